@@ -19,7 +19,7 @@ inputs:
     description: The recipe or executable of the new version, if before is set
     default: ""
   require:
-    description: Limits of single figures, one on each line, such as "wire <= +10%"
+    description: Limits of single figures, one on each line, such as "bandwidth <= +10%"
     default: ""
   options:
     description: More options of "rumormill gate", such as "--nodes 50 --within 10m"

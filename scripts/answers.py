@@ -14,8 +14,8 @@ LIMITS = [part for name, *_ in COUNTS for part in ("--require", f"{name} <= 0")]
 # A sentence about an event that happened, and the row with its time.
 TIMES = [
     (r"The cluster had healed (.*?) after the fault", "Recovery after the end of a fault"),
-    (r"All nodes know that a node is dead after (.*?)\.(?= |$)", "All nodes know that it is dead, p50"),
-    (r"A write reaches all nodes after (.*?)\.(?= |$)", "A write reaches all nodes, p50"),
+    (r"All nodes know that a node is dead after (.*?)\.(?= |$)", "Detection (all nodes know of a death), p50"),
+    (r"A write reaches all nodes after (.*?)\.(?= |$)", "Convergence (all nodes have a write), p50"),
     (r"A shard without a primary is served again after (.*?)\.(?= |$)", "A shard without a primary is served again, p50"),
     (r"All queries were refused for (.*?)\.(?= |$)", "All queries were refused for"),
     (r"All nodes act on a proposed value after (.*?)\.(?= |$)", "All nodes act on a value, p50"),

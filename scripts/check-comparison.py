@@ -14,9 +14,14 @@ def claims_of_variant(name: str, variant: dict) -> list[tuple[bool, str]]:
     wire = bandwidth["layers_bytes_per_node_per_second"]["wire"]
     causes = sum(bandwidth["by_cause_bytes_per_node_per_second"].values())
     kernel, ours = bandwidth["kernel_wire_bytes"], bandwidth["handed_over_wire_bytes"]
+    samples = bandwidth["sent_bytes_per_second"]
     live_pairs = membership["alive_pairs"] + membership["suspect_pairs"] + membership["wrongly_gone_pairs"]
     return [
         (abs(causes - wire) <= 1e-6 * wire, f"{name}: the bytes by cause add up to the wire bytes"),
+        (
+            abs(samples["count"] * samples["mean"] / bandwidth["reported_wire_bytes"] - 1) <= 0.01,
+            f"{name}: the samples of bandwidth add up to the bytes of the run",
+        ),
         (variant["boot"]["nodes_up"] == variant["nodes"], f"{name}: all nodes were up after the boot"),
         (
             abs(kernel - ours) <= 0.01 * ours if kernel is not None else bool(bandwidth["kernel_wire_bytes_reason"]),
@@ -48,8 +53,9 @@ def main() -> None:
         ),
         (delta["convergence"]["unconverged_writes"] == 0, "with delta, all writes reached all nodes"),
         (digest["convergence"]["unconverged_writes"] == 0, "with digest, all writes reached all nodes"),
-        (delta["detection"]["failures"] == 1, "one node crashed"),
-        (delta["detection"]["undetected"] == 0, "with delta, all nodes detected the crash"),
+        (variants["delta-tree"]["convergence"]["unconverged_writes"] == 0, "with delta-tree, all writes reached all nodes"),
+        (delta["detection"]["failures"] == 3, "three nodes crashed"),
+        (delta["detection"]["undetected"] == 0, "with delta, all nodes detected the crashes"),
         (environment["crypto_provider"] is not None, "the crypto provider is known"),
         (environment["socket_receive_buffer_bytes"] > 0, "the size of the socket buffers is known"),
     ]

@@ -62,7 +62,7 @@ print(f"{compared} figures of {len(runs)} runs agree with their results")
 PYTHON
     "$python" scripts/read-histograms.py "$home/compare" "$home/faults"
     "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
-        --charts answer,totals,causes,layers,convergence,percentiles,detection,timeline,causes-over-time \
+        --charts bandwidth,convergence,detection,totals,causes,layers,delivery,percentiles,timeline,causes-over-time \
         "$home/compare" "$home/faults"
     "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts answer,rounds "$home/epidemic"
     "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts matrix "$home/many"
@@ -72,6 +72,10 @@ PYTHON
     for run in compare faults epidemic many; do
         "$rumormill" report "$home/$run" --picture "$home/$run.svg" >/dev/null
         pictures+=("$home/$run.svg")
+    done
+    for chart in bandwidth convergence detection; do
+        "$rumormill" report "$home/compare" --picture "$home/$chart.svg" --chart "$chart" >/dev/null
+        pictures+=("$home/$chart.svg")
     done
     "$python" scripts/check-report-pictures.py "${pictures[@]}"
 }

@@ -4,7 +4,8 @@
 usage: read-histograms.py RUN_DIRECTORY...
 
 Each summary in result.json must have a histogram in the log of its variant (*.hlog), with the same count, percentiles, minimum
-and maximum. Each line of a percentile distribution (*.hgrm) must agree with the same histogram.
+and maximum. Each line of a percentile distribution (*.hgrm) must agree with the same histogram. The samples of bandwidth must add up
+to the bytes of the run within 1 %.
 
 rumormill's percentile is the shortest time that at least this share of all times does not exceed. The independent
 implementation uses the nearest rank instead, so its percentiles are compared only if both ranks are equal. The script needs the
@@ -19,10 +20,17 @@ import sys
 from hdrh.histogram import HdrHistogram
 from hdrh.log import HistogramLogReader
 
-METRICS = [f"convergence.{key}_us" for key in ("pairs", "t50", "t90", "t95", "t99", "t100")]
+BANDWIDTH = "bandwidth.sent_bytes_per_second"
+METRICS = [BANDWIDTH] + [f"convergence.{key}_us" for key in ("pairs", "t50", "t90", "t95", "t99", "t100")]
 METRICS += [f"detection.{key}_us" for key in ("first_suspect", "first_dead", "all_dead", "pairs")]
 METRICS += ["scheduler_lag_us"]
-PLOTTED = {"convergence": "convergence.pairs_us", "detection": "detection.pairs_us", "lag": "scheduler_lag_us"}
+PLOTTED = {
+    "bandwidth": BANDWIDTH,
+    "convergence": "convergence.t100_us",
+    "delivery": "convergence.pairs_us",
+    "detection": "detection.pairs_us",
+    "lag": "scheduler_lag_us",
+}
 PERCENTILES = {"p50": 50, "p90": 90, "p99": 99, "p999": 99.9, "max": 100}
 # The percentiles in thousandths, so that ranks are computed with integers.
 THOUSANDTHS = {"p50": 500, "p90": 900, "p99": 990, "p999": 999, "max": 1000}
@@ -76,14 +84,14 @@ def wrong_summary(summary: dict, histogram: HdrHistogram) -> list[str]:
     return wrong
 
 
-def wrong_distribution(text: str, histogram: HdrHistogram) -> list[str]:
-    """Returns the lines of a percentile distribution (in ms) that disagree with the histogram, at most three."""
+def wrong_distribution(text: str, histogram: HdrHistogram, scale: int) -> list[str]:
+    """Returns the lines of a percentile distribution that disagree with the histogram, at most three. Its values are divided by `scale`."""
     total, steps = histogram.get_total_count(), steps_of(histogram)
     lines = [line.split() for line in text.splitlines()]
     lines = [line for line in lines if line and line[0][0].isdigit()]
     wrong = []
     for value, percentile, reached, *inverse in lines:
-        us, share = round(float(value) * 1000), float(percentile)
+        us, share = round(float(value) * scale), float(percentile)
         rank = max(math.ceil(share * total - 1e-6), 1)
         true = (us, int(reached)) in steps and value_at_rank(steps, rank) == us
         if share < 1:
@@ -111,13 +119,16 @@ def check(directory: pathlib.Path) -> tuple[int, list[str]]:
             elif metric in log:
                 read += 1
                 problems += [f"{name}: {metric}: {wrong}" for wrong in wrong_summary(summary, log[metric])]
+        of_samples = log[BANDWIDTH].get_mean_value() * log[BANDWIDTH].get_total_count()
+        if not math.isclose(of_samples, of_run := variant["bandwidth"]["reported_wire_bytes"], rel_tol=0.01):
+            problems.append(f"{name}: the samples of bandwidth add up to {of_samples} B, but the run sent {of_run} B")
         for file, metric in PLOTTED.items():
             path = directory / f"{name}.{file}.hgrm"
             if path.exists() != (metric in log):
                 problems.append(f"only one of {path.name} and the log has {metric}")
             elif path.exists():
                 read += 1
-                wrong = wrong_distribution(path.read_text(encoding="utf-8"), log[metric])
+                wrong = wrong_distribution(path.read_text(encoding="utf-8"), log[metric], 1 if metric == BANDWIDTH else 1000)
                 problems += [f"{path.name}: {line}" for line in wrong]
     return read, problems
 

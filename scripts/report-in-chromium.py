@@ -6,7 +6,7 @@ usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] RUN_DIRECTO
 The page is report.html, or index.html for a matrix. The script checks that
 
 - the console shows no error or warning, and the page requests nothing from the network;
-- the answers stand on the first screen;
+- the answer stands on the first screen;
 - every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
 - every figure agrees with result.json, or with the mean over the valid runs of a matrix in index.json.
@@ -29,7 +29,7 @@ VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark"
 INSPECTION = r"""
 (() => {
   const problems = [];
-  const answers = document.getElementById('answers'), isReport = document.getElementById('laboratory');
+  const answers = document.getElementById('answer'), isReport = document.getElementById('laboratory');
   if (isReport && innerWidth > 1000 && !(answers?.getBoundingClientRect().top < 400)) problems.push('the first screen has no answers');
   document.querySelectorAll('details').forEach(part => { part.open = true; });
   const shown = element => element.checkVisibility();

@@ -8,7 +8,7 @@ use std::{
 use rumormill_lab::{
     Action, Census, Cluster, ClusterError, Equipment, Inspection, Interrupted, Pulse, Stamped,
 };
-use rumormill_measure::{ClockOffset, Fleet, LoadReport};
+use rumormill_measure::{ClockOffset, Fleet, IpVersion, LoadReport};
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{
@@ -259,6 +259,19 @@ impl Cluster for FleetCluster {
         }
         self.sum_up(&mut census);
         Ok(census)
+    }
+
+    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+        // A lost agent keeps the bytes of its last census.
+        let mut of_agents: Vec<_> =
+            self.agents.iter().map(|link| link.census.last.sent_wire_bytes(ip)).collect();
+        for (number, reply) in self.ask(|_| AgentRequest::SentBytes(ip))? {
+            match reply {
+                Reply::SentBytes(sent) if sent.len() == of_agents[number].len() => of_agents[number] = sent,
+                _ => return Err(self.nonsense(number)),
+            }
+        }
+        Ok(of_agents.concat())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use rumormill_crypto::real::Seal;
 use rumormill_lab::Equipment;
-use rumormill_measure::LoadReport;
+use rumormill_measure::{IpVersion, LoadReport};
 use rumormill_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +56,8 @@ pub(crate) enum AgentRequest {
         members: Vec<NodeId>,
         writers: Vec<NodeId>,
     },
+    /// Has an answer.
+    SentBytes(IpVersion),
     /// The agent stops its nodes and ends.
     End,
 }
@@ -84,4 +86,6 @@ pub(crate) enum Reply {
     Inspections(InspectionsForm),
     /// A sentence with the reason why the agent failed.
     Failed(String),
+    /// The bytes that each node has sent, with headers.
+    SentBytes(Vec<u64>),
 }

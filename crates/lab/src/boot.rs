@@ -1,5 +1,6 @@
 use std::{sync::Arc, time::Duration};
 
+use rand_distr::Poisson;
 use rumormill_measure::{Boot as BootReport, Histogram, IpVersion, bytes_by_cause};
 use rumormill_protocol::{
     Command, Contact, Dot, Entry, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time, WarmBoot, generator,
@@ -28,6 +29,9 @@ const LOOKS: usize = 2;
 /// Time over which nodes with a discovery service start. A late node then joins nodes that already have enough peers, as in a real network.
 /// 50 real nodes on two cores need about as long.
 const STARTS_OVER: Duration = Duration::from_secs(5);
+
+/// The age of a cluster after a warm boot.
+const HISTORY: Duration = Duration::from_secs(3_600);
 
 /// Boots the cluster, lets each node write its keys, and fills in the report. A node is up when it knows all
 /// members and has once had all the connections that it wants. It need not have them now, because large
@@ -84,8 +88,30 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
         Boot::Join => scenario.cluster.seeds,
     };
     let seeds = &contacts[..warm.min(contacts.len())];
-    let entries = seeds.iter().flat_map(|seed| entries(scenario, seed.id)).collect();
-    WarmBoot::new(seeds.to_vec(), entries)
+    let mut all = Vec::new();
+    for seed in seeds {
+        let replaced = replaced_writes(scenario, seed.id);
+        for mut entry in entries(scenario, seed.id) {
+            entry.dot.counter += replaced;
+            all.push(entry);
+        }
+    }
+    WarmBoot::new(seeds.to_vec(), all)
+}
+
+/// The number of a node's writes before a warm boot that later ones have replaced. They show only in its version.
+///
+/// The cluster has made the writes of the scenario for [`HISTORY`], and at least one per second. Each write had a random writer, so the
+/// number has a Poisson distribution.
+pub(crate) fn replaced_writes(scenario: &Scenario, writer: NodeId) -> u64 {
+    let has_history = scenario.node.traits.boots_with_history && scenario.cluster.boot == Boot::Warm;
+    if !has_history || initial_writes(scenario) == 0 {
+        return 0;
+    }
+    let writes = scenario.workload.writes_per_second.max(1.0) * HISTORY.as_secs_f64();
+    let of_writer =
+        Poisson::new(writes / scenario.cluster.nodes as f64).expect("the mean is above 0 and finite");
+    generator(stream(scenario.run.seed, Purpose::History, Some(writer))).sample(of_writer) as u64
 }
 
 /// The number of all initial writes, which do not count. Other writes have their own numbers.

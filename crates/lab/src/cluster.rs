@@ -1,6 +1,6 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_measure::{Fleet, Histogram, Ledger, LoadReport};
+use rumormill_measure::{Fleet, Histogram, IpVersion, Ledger, LoadReport};
 use rumormill_protocol::{Contact, Event, NodeId, NodeSet, Time};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -102,6 +102,15 @@ pub trait Cluster {
         self.census().map(Look::from)
     }
 
+    /// Reads the bytes that each node has sent since the run began, with the headers of this IP version. The runner calls it once per
+    /// second, so it must not delay the nodes.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue.
+    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+        Ok(self.census()?.sent_wire_bytes(ip))
+    }
+
     /// Asks every live node for its view of these members, and for its latest version of these writers' data.
     ///
     /// # Errors
@@ -193,6 +202,13 @@ pub struct Census {
     /// A hash of the time, sender, receiver and size of all packets. `None` if the run is not deterministic
     /// or does not simulate single packets.
     pub packet_hash: Option<String>,
+}
+
+impl Census {
+    /// The bytes that each node has sent, with the headers of this IP version.
+    pub fn sent_wire_bytes(&self, ip: IpVersion) -> Vec<u64> {
+        self.nodes.iter().map(|node| node.ledger.wire_bytes(ip)).collect()
+    }
 }
 
 /// The state of a cluster at one moment, for progress reports.

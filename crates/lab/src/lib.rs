@@ -1,5 +1,6 @@
 //! Runs a scenario: the cluster trait, phases, faults, the runner and the recorder.
 
+mod bandwidth;
 mod boot;
 mod cluster;
 mod faults;
@@ -22,7 +23,7 @@ pub use cluster::{
     Census, Cluster, ClusterError, Delivery, Equipment, Interface, Interrupted, Look, Stamped, Transfer,
     TransitTimes, contacts,
 };
-pub use machine::{Load, Pulse, Resources, Stall, environment, interface_counters};
+pub use machine::{Load, Pulse, Resources, Stall, busy_share, environment, interface_counters};
 #[cfg(unix)]
 pub use machine::{Lock, raise_descriptor_limit};
 pub use progress::{Light, Phase, Progress, Snapshot, Strain};

@@ -6,7 +6,7 @@ mod proposals;
 mod random_writes;
 mod writers;
 
-use rumormill_protocol::Time;
+use rumormill_protocol::{Purpose, Time};
 use rumormill_scenario::Scenario;
 
 pub(crate) use self::{
@@ -27,9 +27,12 @@ pub(crate) trait Load {
 /// All loads of a scenario, from the start of the warm-up to the end of the measured phase. If steps have the same time, those of earlier
 /// loads come first.
 pub(crate) fn of_scenario(scenario: &Scenario, start: Time, writers: &Writers) -> Vec<Box<dyn Load>> {
+    let measured = start + scenario.phases.warm_up;
+    let end = measured + scenario.phases.measure;
     vec![
-        Box::new(proposals::Proposals::new(scenario, start + scenario.phases.warm_up)),
-        Box::new(fixed_writes::FixedWrites::new(scenario, start + scenario.phases.warm_up, writers)),
-        Box::new(random_writes::RandomWrites::new(scenario, start, writers)),
+        Box::new(proposals::Proposals::new(scenario, measured)),
+        Box::new(fixed_writes::FixedWrites::new(scenario, measured, writers)),
+        Box::new(random_writes::RandomWrites::new(scenario, start..measured, Purpose::WarmUp, writers)),
+        Box::new(random_writes::RandomWrites::new(scenario, measured..end, Purpose::Workload, writers)),
     ]
 }

@@ -30,6 +30,9 @@ pub trait Progress {
     /// Called about once per second.
     fn tick(&mut self, snapshot: &Snapshot);
 
+    /// The time since the phase began. Called several times per second, even if snapshots are rare because the cluster is large.
+    fn clock(&mut self, _elapsed: Duration) {}
+
     /// Whether the run must end now. The run keeps its measurements, but its result is invalid.
     fn interrupted(&self) -> bool {
         false
@@ -242,6 +245,7 @@ impl<'a> Ticker<'a> {
             let (began, now) = (Instant::now(), cluster.now());
             let end = until.min(now + self.step);
             cluster.advance_to(end)?;
+            self.progress.clock(end - self.began);
             self.check()?;
             let took = began.elapsed();
             if took > CHECK_EVERY {

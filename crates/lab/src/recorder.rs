@@ -33,12 +33,12 @@ mod zones;
 use std::{ops::Range, time::Duration};
 
 use rumormill_measure::{ConcernKind, Membership, OF_DEATHS, Opinion, Opinions};
-use rumormill_protocol::{Event, Key, NodeId, Time, is_shared};
+use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_shared};
 use rumormill_scenario::{CountedNodes, FaultKind, PlannedFault, Scenario};
 
 use crate::{
     Cluster, Delivery, Stamped,
-    boot::{INITIAL, initial_writes},
+    boot::{INITIAL, initial_writes, replaced_writes},
 };
 use catch_up::CatchUp;
 use concerns::Concerns;
@@ -150,6 +150,12 @@ impl Recorder {
         let (measured, faults) = (begin..begin + phases.measure, scenario.plan.faults.clone());
         let booted = initial_writes(scenario) as u64;
         let mut recorder = Self::new(residents, nodes - residents, measured, booted, faults);
+        for writer in (0..residents as u32).map(NodeId) {
+            let replaced = replaced_writes(scenario, writer);
+            if replaced > 0 {
+                recorder.writes.began_with(Dot { writer, counter: booted + replaced });
+            }
+        }
         recorder.zones = Zones::of_scenario(scenario);
         recorder.writes.topics = scenario.topics();
         recorder.writes.from_origin = cluster.equipment().writes_count_from_origin;

@@ -7,6 +7,7 @@ use rumormill_protocol::{Command, Event, NodeId, Time};
 
 use crate::{
     Action, Census, Cluster, ClusterError, Load, Phase, Progress, Stamped, Tap,
+    bandwidth::BandwidthSamples,
     boot::boot,
     faults::FaultInjector,
     progress::Ticker,
@@ -122,6 +123,7 @@ struct Measured {
     after: Option<(Time, Census)>,
     /// Traffic in each part of the phase.
     parts: Vec<Part>,
+    samples: Option<BandwidthSamples>,
     load: Option<Load>,
     load_report: LoadReport,
 }
@@ -185,6 +187,9 @@ impl<'a> Run<'a> {
     /// Runs the measured phase, with a census after each part.
     fn measure(&mut self, time: &Range<Time>, measured: &mut Measured) -> Result<(), Stop> {
         let before = measured.before.insert(self.census()?);
+        let ip = self.scenario.network.ip;
+        let samples =
+            measured.samples.insert(BandwidthSamples::new(time.start, before.1.sent_wire_bytes(ip)));
         self.cluster.begin_load();
         let is_alone = self.cluster.equipment().uses_one_thread;
         measured.load = Some(if is_alone { Load::of_thread() } else { Load::start() });
@@ -197,7 +202,14 @@ impl<'a> Run<'a> {
         let mut alarms = [0; 3];
         for part in 1..=BATCHES {
             let began = self.cluster.now();
-            self.advance(time.start + length * part as u32 / BATCHES as u32)?;
+            let part_end = time.start + length * part as u32 / BATCHES as u32;
+            // The last census ends the last second, so that the samples add up to the bytes of the phase.
+            while samples.second().end <= part_end && samples.second().end < time.end {
+                self.advance(samples.second().end)?;
+                let sent = self.cluster.sent_wire_bytes(ip)?;
+                samples.end_second(&sent, &self.recorder.live_seconds(samples.second()));
+            }
+            self.advance(part_end)?;
             let census = self.census()?;
             let (now, alarms_now) = (total(&census), self.recorder.false_alarms());
             let across = across_zones(&census, &zones);

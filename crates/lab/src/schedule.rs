@@ -14,7 +14,7 @@ const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
 /// The actions of a scenario and their times. They are fixed before the run, so every variant gets the same
 /// ones.
 ///
-/// Writes are a Poisson process from the start of the warm-up to the end of the measured phase. Each write
+/// Writes come at random times, from the start of the warm-up to the end of the measured phase. Each write
 /// comes from a random node that was there at the start and has not crashed or left. It sets or deletes a random
 /// key of this node, or a shared key. The scenario can add writes at fixed times. Nodes join and leave during the
 /// measured phase. Faults begin in the measured phase or its head start, and may end after it.
@@ -165,14 +165,46 @@ mod tests {
             [&(crash, ScheduledStep::Begin(0)), &(crash + Duration::from_secs(90), ScheduledStep::End(0))]
         );
         let writes = all.len() - faults.len();
-        // 100 writes per second for 100 s. Six standard deviations of this Poisson number are 600.
-        assert!(writes.abs_diff(10_000) < 600, "{writes}");
+        assert_eq!(writes, 10_000, "100 writes per second for 100 s");
         for (at, step) in &all {
             if let ScheduledStep::Write { writer, value: Some(value), .. } = step {
                 assert!(*at < crash || writer.0 % 2 == 1, "{writer} wrote at {at:?}");
                 assert_eq!(value.len(), 128);
             }
         }
+    }
+
+    /// The writes of the measured phase, with their times since its start.
+    fn measured_writes(scenario: &Scenario) -> Vec<(Duration, ScheduledStep)> {
+        let mut schedule = Schedule::new(scenario, &Plan::default(), Time::ZERO);
+        let begin = Time::ZERO + scenario.phases.warm_up;
+        let all = std::iter::from_fn(|| schedule.pop(Time(u64::MAX)));
+        all.filter(|(at, _)| *at >= begin).map(|(at, step)| (at - begin, step)).collect()
+    }
+
+    #[test]
+    fn each_seed_has_the_same_number_of_writes_at_other_times() {
+        for (per_second, measure_ms, expected) in [(10.0, 10_000, 100), (0.1, 30_000, 3), (7.3, 2_500, 18)] {
+            let mut scenario = scenario();
+            scenario.workload.writes_per_second = per_second;
+            scenario.phases.measure = Duration::from_millis(measure_ms);
+            let mut first_times = BTreeSet::new();
+            for seed in 1..=10 {
+                scenario.run.seed = seed;
+                let writes = measured_writes(&scenario);
+                assert_eq!(writes.len(), expected);
+                assert!(writes.iter().all(|(at, _)| *at < scenario.phases.measure));
+                first_times.insert(writes[0].0);
+            }
+            assert_eq!(first_times.len(), 10);
+        }
+    }
+
+    #[test]
+    fn a_longer_warm_up_does_not_change_the_measured_writes() {
+        let mut longer = scenario();
+        longer.phases.warm_up = Duration::from_secs(17);
+        assert_eq!(measured_writes(&longer), measured_writes(&scenario()));
     }
 
     #[test]

@@ -1,8 +1,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
+use rumormill_link::connections_kept;
 use rumormill_measure::{
-    Bandwidth, FaultReport, Fleet, Handshaking, IpVersion, Ledger, Part, ProbeTimeoutTooShort, Transport,
-    WritesAt, bandwidth_errors, error_of_count, mean, seed_differences, statistics::BATCHES, wire_parts,
+    Bandwidth, FaultReport, Fleet, Handshaking, IpVersion, Ledger, NodeTraffic, Part, ProbeTimeoutTooShort,
+    Transport, WritesAt, bandwidth_errors, error_of_count, mean, seed_differences, statistics::BATCHES,
+    wire_parts,
 };
 use rumormill_protocol::{Cause, Meshes, NodeId, Time};
 use rumormill_scenario::{FaultKind, Scenario};
@@ -76,6 +78,9 @@ impl Traffic<'_> {
     pub(crate) fn bandwidth(&self, real_time: bool, faults: &[FaultReport], writes: u64) -> Bandwidth {
         let Self { scenario, ledgers, .. } = self;
         let mut bandwidth = Bandwidth::from_ledgers(ledgers, &self.live_seconds, scenario.network.ip);
+        let seconds = self.seconds();
+        bandwidth.cluster_wire_bytes_per_second =
+            (seconds > 0.0).then(|| bandwidth.reported_wire_bytes as f64 / seconds);
         let undisturbed = self.undisturbed(faults);
         if let Some((parts, _)) = undisturbed.as_ref().filter(|_| !faults.is_empty()) {
             let bytes: u64 = parts.iter().map(|part| part.ledger.wire_bytes(scenario.network.ip)).sum();
@@ -106,13 +111,16 @@ impl Traffic<'_> {
         });
         let mut total = Ledger::default();
         ledgers.iter().for_each(|ledger| total.add(ledger));
+        if scenario.node.traits.uses_zstd && bandwidth.reported_wire_bytes > 0 {
+            let saved = total.departed().saved_bytes as f64;
+            bandwidth.zstd_saved_share = Some(saved / (bandwidth.reported_wire_bytes as f64 + saved));
+        }
         bandwidth.duplicates_per_write = self.duplicates(&total, bandwidth.writes_applied);
         if scenario.node.traits.sends_single_writes && bandwidth.writes_applied > 0 {
             let applied = bandwidth.writes_applied as f64;
             bandwidth.copies_per_write = Some(self.messages(Cause::Delta) as f64 / applied);
-            let [random, fixed] = self.written_bytes(writes);
             let mean = if writes > 0 {
-                (random + fixed) / writes as f64
+                self.written_bytes(writes) / writes as f64
             } else {
                 scenario.workload.write_bytes as f64
             };
@@ -123,11 +131,11 @@ impl Traffic<'_> {
         bandwidth
     }
 
-    /// The bytes of these writes: of those at random times, and of those at fixed times.
-    fn written_bytes(&self, writes: u64) -> [f64; 2] {
+    /// The bytes of this number of writes, including those at fixed times.
+    fn written_bytes(&self, writes: u64) -> f64 {
         let (count, fixed_bytes) = self.scenario.fixed_writes();
         let random = writes.saturating_sub(count as u64);
-        [random as f64 * self.scenario.workload.write_bytes as f64, fixed_bytes as f64]
+        random as f64 * self.scenario.workload.write_bytes as f64 + fixed_bytes as f64
     }
 
     /// The mean size of a mesh at the end of the phase. `None` if the protocol has no meshes.
@@ -206,17 +214,28 @@ impl Traffic<'_> {
     }
 
     /// How much another seed can change the rates.
-    pub(crate) fn seed_differences(&self, writes: u64, false_suspicions: u64) -> BTreeMap<String, f64> {
+    pub(crate) fn seed_differences(&self, false_suspicions: u64) -> BTreeMap<String, f64> {
         // The bursts of faults and joins are the same with every seed, and would look like noise.
         if changes_traffic(self.scenario) {
             return BTreeMap::new();
         }
-        let [random, fixed] = self.written_bytes(writes);
-        // The scenario sets the number of fixed writes, so only that of the others depends on the seed.
-        let of_one = self.scenario.workload.write_bytes as f64;
-        let error_of_writes = if random > 0.0 { (random * of_one).sqrt() / (random + fixed) } else { 0.0 };
-        let errors = [error_of_writes, error_of_count(false_suspicions)];
-        seed_differences(&self.ledgers, &self.live_seconds, &self.parts, errors, self.scenario.network.ip)
+        let error = error_of_count(false_suspicions);
+        seed_differences(&self.ledgers, &self.live_seconds, &self.parts, error, self.scenario.network.ip)
+    }
+
+    /// The traffic of each node, by its number.
+    pub(crate) fn of_nodes(&self) -> Vec<NodeTraffic> {
+        let zones = Zones::of_scenario(self.scenario);
+        let mut nodes = Vec::with_capacity(self.ledgers.len());
+        for ((id, ledger), &up_seconds) in (0..).map(NodeId).zip(&self.ledgers).zip(&self.live_seconds) {
+            nodes.push(NodeTraffic {
+                zone: zones.name(id).map(str::to_owned),
+                up_seconds,
+                sent_wire_bytes: ledger.wire_bytes(self.scenario.network.ip),
+                received_wire_bytes: ledger.wire_bytes_received,
+            });
+        }
+        nodes
     }
 
     /// Fills in the traffic of each agent's nodes.
@@ -248,11 +267,21 @@ impl Traffic<'_> {
         let second = handshakes(&since(&self.after.1.nodes, &half.nodes));
         Some(if failures > 0 && failed as f64 >= dials as f64 * DIALS_TO_THE_DEAD {
             Handshaking::ToTheDead { dials, failed }
-        } else if second < first * MEETING_FALL {
+        } else if second < first * MEETING_FALL || self.keeps_new_connections(dials.saturating_sub(failed)) {
             Handshaking::FirstContacts
         } else {
             Handshaking::Repeated
         })
+    }
+
+    /// Whether most of the `opened` connections were still open at the end, and nodes have room for one to each member. Handshakes then
+    /// end when all pairs are connected.
+    fn keeps_new_connections(&self, opened: u64) -> bool {
+        let nodes = self.scenario.nodes_ever();
+        // Both ends of a connection count it.
+        let open = |census: &Census| census.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
+        let kept = open(&self.after.1).saturating_sub(open(&self.before.1));
+        connections_kept(nodes) + 1 >= nodes && 2 * kept > opened
     }
 
     /// Packets that these nodes received but did not send to each other.

@@ -11,7 +11,7 @@ mod config;
 #[cfg(test)]
 mod tests;
 
-pub use config::{BACKLOG_BYTES, LinkConfig};
+pub use config::{BACKLOG_BYTES, LinkConfig, connections_kept};
 
 /// A request from the connection policy to its owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

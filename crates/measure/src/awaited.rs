@@ -59,7 +59,7 @@ impl Awaited {
         let rank = share * all.count() as f64;
         let share_of_came = rank / self.came.count() as f64;
         rank > self.came.count() as f64
-            || self.came.quantile_us(share_of_came) as f64 > all.quantile_us(share) as f64 * (1.0 + PRECISION)
+            || self.came.quantile(share_of_came) as f64 > all.quantile(share) as f64 * (1.0 + PRECISION)
     }
 
     /// The times of the events that happened.

@@ -5,7 +5,8 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use crate::{
-    Better, Detection, FailureTimes, FaultReport, Figure, Level, Rounds, Section, Summary, Unit, Variant,
+    Basis, Better, Detection, FailureTimes, FaultReport, Figure, Level, Rounds, Section, Summary, Unit,
+    Variant,
     figure::{Field, Measured, Number},
     result::is_cause,
     units,
@@ -21,8 +22,8 @@ const FAILURES_LISTED: usize = 5;
 const FAULTS_MAX: usize = 40;
 
 pub(crate) const BY_CAUSE: &str = "bandwidth.by_cause_bytes_per_node_per_second.";
-/// Prefix of the short names of bytes by cause, as in `wire-for-delta`.
-const OF_CAUSE: &str = "wire-for-";
+/// Prefix of the short names of bytes by cause, as in `bandwidth-for-delta`.
+const OF_CAUSE: &str = "bandwidth-for-";
 pub(crate) const WIRE: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
 pub(crate) const TCP: &str = "bandwidth.tcp_bytes_per_node_per_second";
 pub(crate) const PACKETS: &str = "bandwidth.packets_per_node_per_second";
@@ -31,10 +32,15 @@ pub(crate) const FALSE_POSITIVES: &str = "detection.false_positives";
 pub(crate) const FALSE_DEATHS_OF_HEALTHY: &str = "detection.false_deaths_of_healthy";
 
 impl Figure {
-    /// The figure with this short name or path. The path of a cause is also valid if only another version has the cause.
+    /// The figure with this short name or path. The name of a median can end in `-p50`. The path of a cause is also valid if only another
+    /// version has the cause.
     pub fn find(name_or_path: &str) -> Option<Self> {
-        if let Some(known) = figures().iter().find(|one| one.path == name_or_path || one.name == name_or_path)
-        {
+        let is_meant = |one: &&Self| {
+            let is_median =
+                one.path.ends_with(".p50") && name_or_path.strip_suffix("-p50") == Some(&one.name);
+            one.path == name_or_path || one.name == name_or_path || is_median
+        };
+        if let Some(known) = figures().iter().find(is_meant) {
             return Some(known.clone());
         }
         let of_name = name_or_path.strip_prefix(OF_CAUSE).filter(|cause| is_cause(cause));
@@ -47,6 +53,13 @@ pub fn figures() -> &'static [Figure] {
     static FIGURES: LazyLock<Vec<Figure>> =
         LazyLock::new(|| catalogue(&[]).into_iter().flat_map(|section| section.figures).collect());
     &FIGURES
+}
+
+/// The same figures as [`figures`], by section.
+pub fn all_sections() -> Vec<Section> {
+    let mut sections = catalogue(&[]);
+    sections.retain(|section| !section.figures.is_empty());
+    sections
 }
 
 /// The path of the bytes that are sent for a cause.
@@ -107,13 +120,16 @@ fn catalogue(variants: &[Variant]) -> Vec<Section> {
     // With a warm boot, all nodes know each other from the start.
     let joins = if variants.iter().any(|variant| variant.boot.mode == "join") { Subject } else { Full };
     vec![
-        section("Bandwidth, sent per node and second", [
-            one(field!(bandwidth.wire_bytes_per_node_per_second.mean), "wire", "Sent per node, mean", Rate, Lower, Matrix),
-            one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), "wire-undisturbed", "Sent per node without faults, mean", Rate, Lower, Subject),
+        section_of(Basis::Bytes, "Bandwidth, sent per node and second", [
+            one(field!(bandwidth.wire_bytes_per_node_per_second.mean), "bandwidth", "Bandwidth (sent per node), mean", Rate, Lower, Matrix),
+            one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), "bandwidth-undisturbed", "Bandwidth without faults, mean", Rate, Lower, Subject),
             one(field!(bandwidth.tcp_bytes_per_node_per_second), "tcp", "Sent over TCP, the rest over UDP", Rate, Lower, Main),
-            one(field!(bandwidth.wire_bytes_per_node_per_second.p50), "wire-p50", "Sent per node, p50 of nodes", Rate, Lower, Full),
-            one(field!(bandwidth.wire_bytes_per_node_per_second.p99), "wire-p99", "Sent per node, p99 of nodes", Rate, Lower, Main),
-            one(field!(bandwidth.wire_bytes_per_node_per_second.max), "wire-max", "Sent per node, max of nodes", Rate, Lower, Full),
+            one(field!(bandwidth.wire_bytes_per_node_per_second.p50), "bandwidth-node-p50", "Bandwidth (sent per node), p50 of nodes", Rate, Lower, Full),
+            one(field!(bandwidth.wire_bytes_per_node_per_second.p99), "bandwidth-node-p99", "Bandwidth (sent per node), p99 of nodes", Rate, Lower, Main),
+            one(field!(bandwidth.wire_bytes_per_node_per_second.max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full),
+            percentiles(field!(bandwidth.sent_bytes_per_second), "bandwidth-p50", "bandwidth", "Bandwidth of a node in one second", Rate, [Listed, Listed]),
+            one(field!(bandwidth.cluster_wire_bytes_per_second), "bandwidth-cluster", "Bandwidth of the whole cluster", Rate, Lower, Full),
+            one(field!(bandwidth.zstd_saved_share), "zstd-saved", "Bandwidth that zstd saves", Share, Higher, Full),
             one(field!(bandwidth.packets_per_node_per_second), "packets", "IP packets per node and second", Plain, Lower, Matrix),
             one(field!(bandwidth.messages_per_node_per_second), "messages", "Messages per node and second", Plain, Lower, Listed),
             one(field!(bandwidth.copies_per_write), "write-copies", "Copies of a write for each node", Precise, Lower, Main),
@@ -121,31 +137,31 @@ fn catalogue(variants: &[Variant]) -> Vec<Section> {
             one(field!(bandwidth.duplicates_per_write), "duplicates", "Copies of a write for each node, beyond the first", Precise, Lower, Listed),
             one(field!(bandwidth.control_messages_per_write), "control", "Messages per write that carry no write", Plain, Lower, Listed),
             one(("bandwidth.wire_bytes_per_write_byte", |of| of.bandwidth.wire_bytes_per_write_byte.as_ref()), "write-multiple", "Sent per node for a write, as a multiple of its size", Precise, Lower, Main),
-            one(field!(bandwidth.reported_wire_bytes), "wire-total", "Sent by all nodes in the measured phase", Bytes, Lower, Full),
-            one(field!(bandwidth.across_zones_wire_bytes), "wire-across", "Sent to other zones in the measured phase, all nodes", Bytes, Lower, Main),
+            one(field!(bandwidth.reported_wire_bytes), "bandwidth-total", "Sent by all nodes in the measured phase", Bytes, Lower, Full),
+            one(field!(bandwidth.across_zones_wire_bytes), "bandwidth-across", "Sent to other zones in the measured phase, all nodes", Bytes, Lower, Main),
             one(field!(bandwidth.across_zones_cost_per_month), "cost-across", "Monthly cost between zones, in your currency", Precise, Lower, Matrix),
             one(field!(bandwidth.across_zones_cost), "cost-across-phase", "Cost between zones in the measured phase, in your currency", Precise, Lower, Subject),
             one(field!(bandwidth.kernel_wire_bytes), "kernel-total", "Sent by all nodes in the measured phase, as the kernel counted", Bytes, Neither, Full),
             one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full),
             one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full),
         ]),
-        section("The same bytes by layer", [
+        section_of(Basis::Bytes, "The same bytes by layer", [
             one(field!(bandwidth.layers_bytes_per_node_per_second.payload), "payload", "Messages", Rate, Lower, Full),
             one(field!(bandwidth.layers_bytes_per_node_per_second.quic), "quic", "With headers of QUIC or TCP", Rate, Lower, Full),
             one(field!(bandwidth.layers_bytes_per_node_per_second.wire), "layer-wire", "With UDP and IP headers", Rate, Lower, Full),
         ]),
-        section("The same bytes by cause", [shares(variants).into_iter().map(|(cause, share)| of_cause(cause, share)).collect()]),
+        section_of(Basis::Bytes, "The same bytes by cause", [shares(variants).into_iter().map(|(cause, share)| of_cause(cause, share)).collect()]),
         section("Convergence of writes", [
-            one(field!(convergence.writes), "writes", "Writes", Count, Neither, Main),
-            times(field!(convergence.pairs_us), "reach-one", "A write reaches a node", [Main, Main]),
+            with_basis(Basis::Facts, one(field!(convergence.writes), "writes", "Writes", Count, Neither, Main)),
+            times(field!(convergence.pairs_us), "delivery", "Delivery (one node has a write)", [Main, Main]),
             mean_delivery(),
             one(field!(convergence.reliability), "reliability", "Share of live nodes that a write reaches", Share, Higher, Listed),
             one(field!(convergence.lowest_reliability), "reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth", Share, Higher, Subject),
-            times(field!(convergence.t50_us), "reach-50", "A write reaches 50 % of the nodes", [Compared, Full]),
-            times(field!(convergence.t90_us), "reach-90", "A write reaches 90 % of the nodes", [Full, Full]),
-            times(field!(convergence.t95_us), "reach-95", "A write reaches 95 % of the nodes", [Listed, Listed]),
-            times(field!(convergence.t99_us), "reach-99", "A write reaches 99 % of the nodes", [Compared, Full]),
-            times(field!(convergence.t100_us), "reach", "A write reaches all nodes", [Matrix, Compared]),
+            times(field!(convergence.t50_us), "convergence-50", "A write reaches 50 % of the nodes", [Compared, Full]),
+            times(field!(convergence.t90_us), "convergence-90", "A write reaches 90 % of the nodes", [Full, Full]),
+            times(field!(convergence.t95_us), "convergence-95", "A write reaches 95 % of the nodes", [Listed, Listed]),
+            times(field!(convergence.t99_us), "convergence-99", "A write reaches 99 % of the nodes", [Compared, Full]),
+            times(field!(convergence.t100_us), "convergence", "Convergence (all nodes have a write)", [Matrix, Compared]),
             one(("convergence.last_hops", |of| of.convergence.last_hops.as_ref()), "hops", "Hops of the last delivery of a write, mean", Precise, Lower, Main),
             one(("convergence.last_times.distance_us", |of| Some(&of.convergence.last_times.as_ref()?.distance_us)), "last-distance", "Last delivery of a write: latency of the paths, mean", Micros, Lower, Full),
             one(("convergence.last_times.links_us", |of| Some(&of.convergence.last_times.as_ref()?.links_us)), "last-links", "Last delivery of a write: limited uplinks and downlinks, mean", Micros, Lower, Full),
@@ -171,13 +187,13 @@ fn catalogue(variants: &[Variant]) -> Vec<Section> {
             one(field!(queues?.warnings), "queue-warnings", "Log lines about long queues, all nodes", Count, Lower, Full),
         ]),
         section("Detection of failures", [
-            one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main),
+            with_basis(Basis::Facts, one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main)),
             times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", [Compared, Full]),
             times(field!(detection.first_dead_us), "first-dead", "First node declares it dead", [Main, Full]),
-            times(field!(detection.half_dead_us), "detect-50", "Half of the nodes know that it is dead", [Subject, Full]),
-            times(field!(detection.most_dead_us), "detect-99", "99 % of the nodes know that it is dead", [Subject, Full]),
-            times(field!(detection.all_dead_us), "detect", "All nodes know that it is dead", [Matrix, Full]),
-            times(field!(detection.pairs_us), "detect-one", "A node knows that it is dead", [Compared, Compared]),
+            times(field!(detection.half_dead_us), "detection-50", "Half of the nodes know that it is dead", [Subject, Full]),
+            times(field!(detection.most_dead_us), "detection-99", "99 % of the nodes know that it is dead", [Subject, Full]),
+            times(field!(detection.all_dead_us), "detection", "Detection (all nodes know of a death)", [Matrix, Full]),
+            times(field!(detection.pairs_us), "detection-one", "Detection by one node", [Compared, Compared]),
             failures(variants),
             one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix),
             one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject),
@@ -270,10 +286,10 @@ fn catalogue(variants: &[Variant]) -> Vec<Section> {
             one(field!(boot.seconds), "boot", "All nodes are up after their start", Seconds, Lower, joins),
             times(field!(boot.know_all_us), "boot-known", "A node knows all nodes after its start", [joins, Full]),
             one(field!(boot.nodes_up), "boot-nodes", "Nodes up", Count, Higher, Full),
-            one(field!(boot.wire_bytes_per_node), "boot-wire", "Sent per node until all are up", Bytes, Lower, joins),
+            one(field!(boot.wire_bytes_per_node), "boot-bytes", "Sent per node until all are up", Bytes, Lower, joins),
             one(field!(boot.settle_seconds), "settle", "Traffic is steady", Seconds, Lower, Full),
         ]),
-        section("This machine", [
+        section_of(Basis::Facts, "This machine", [
             times(field!(scheduler_lag_us), "lag", "Nodes woken late by", [Exported, Full]),
             one(field!(measured_seconds), "measured", "Measured", Seconds, Neither, Full),
             one(("wall_seconds", |of| Some(&of.load.wall_seconds)), "wall", "Measured, on the wall clock", Seconds, Neither, Full),
@@ -289,6 +305,16 @@ fn section<const N: usize>(title: &'static str, figures: [Vec<Figure>; N]) -> Se
     Section { title, figures: figures.concat() }
 }
 
+/// A section whose figures are not based on times.
+fn section_of<const N: usize>(basis: Basis, title: &'static str, figures: [Vec<Figure>; N]) -> Section {
+    Section { title, figures: with_basis(basis, figures.concat()) }
+}
+
+fn with_basis(basis: Basis, mut figures: Vec<Figure>) -> Vec<Figure> {
+    figures.iter_mut().for_each(|figure| figure.basis = basis);
+    figures
+}
+
 fn one<N: Number>(
     (path, field): Field<N>,
     name: &str,
@@ -300,19 +326,40 @@ fn one<N: Number>(
     vec![Figure::new(path, name, label, (unit, better, level), move |of| field(of)?.measured())]
 }
 
-/// The percentiles of a [`Summary`], with the levels of the median and of the 99th percentile. The short name alone means the median.
-fn times((path, summary): Field<Summary>, name: &str, label: &str, [p50, p99]: [Level; 2]) -> Vec<Figure> {
-    let (exported, full) = (Level::Exported, Level::Full);
-    let of_one = [("p50", p50), ("p90", exported), ("p99", p99), ("p999", exported), ("max", full)].map(
-        |(key, level)| {
-            let name = if key == "p50" { name.to_owned() } else { format!("{name}-{key}") };
-            let (path, label) = (format!("{path}.{key}"), format!("{label}, {key}"));
-            Figure::new(&path, &name, &label, (Unit::Micros, Better::Lower, level), move |of| {
-                percentile(summary(of)?, key)
-            })
-        },
-    );
-    of_one.into()
+/// The percentiles of times. The short name alone means the median.
+fn times(field: Field<Summary>, name: &str, label: &str, levels: [Level; 2]) -> Vec<Figure> {
+    percentiles(field, name, name, label, Unit::Micros, levels)
+}
+
+/// The percentiles of a [`Summary`], with the levels of the median and of the 99th percentile. `median` is the short name of the median,
+/// and those of the others begin with `name`.
+fn percentiles(
+    (path, summary): Field<Summary>,
+    median: &str,
+    name: &str,
+    label: &str,
+    unit: Unit,
+    [p50, p99]: [Level; 2],
+) -> Vec<Figure> {
+    let mut figures = Vec::new();
+    for (key, level) in [
+        ("p50", p50),
+        ("p90", Level::Exported),
+        ("p99", p99),
+        ("p999", Level::Exported),
+        ("max", Level::Full),
+    ] {
+        let name = if key == "p50" { median.to_owned() } else { format!("{name}-{key}") };
+        let read = move |of: &Variant| percentile(summary(of)?, key);
+        figures.push(Figure::new(
+            &format!("{path}.{key}"),
+            &name,
+            &format!("{label}, {key}"),
+            (unit, Better::Lower, level),
+            read,
+        ));
+    }
+    figures
 }
 
 /// Times without service. The table of several runs also shows the longest one.
@@ -344,8 +391,8 @@ fn described(mut figures: Vec<Figure>) -> Vec<Figure> {
 /// The mean time until a write reached a node. Missing deliveries would make it longer.
 fn mean_delivery() -> Vec<Figure> {
     let kind = (Unit::Micros, Better::Lower, Level::Listed);
-    let (path, label) = ("convergence.pairs_us.mean", "A write reaches a node, mean");
-    vec![Figure::new(path, "reach-one-mean", label, kind, |of| {
+    let (path, label) = ("convergence.pairs_us.mean", "Delivery (one node has a write), mean");
+    vec![Figure::new(path, "delivery-mean", label, kind, |of| {
         let Summary { count, mean, at_least, .. } = of.convergence.pairs_us;
         let mean = Measured { value: mean as f64, is_bound: at_least.is_some(), is_of_all: false };
         (count > 0).then_some(mean)
@@ -395,9 +442,11 @@ fn of_cause(cause: &str, share: f64) -> Figure {
     let level = if share < SMALL_SHARE { Level::Exported } else { Level::Compared };
     let (path, name, label) = (cause_path(cause), format!("{OF_CAUSE}{cause}"), format!("Sent for {cause}"));
     let cause = cause.to_owned();
-    Figure::new(&path, &name, &label, (Unit::Rate, Better::Lower, level), move |of| {
+    let mut figure = Figure::new(&path, &name, &label, (Unit::Rate, Better::Lower, level), move |of| {
         of.bandwidth.by_cause_bytes_per_node_per_second.get(&cause)?.measured()
-    })
+    });
+    figure.basis = Basis::Bytes;
+    figure
 }
 
 /// The times of single failures. Results have them if there are too few failures for percentiles.

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use derive_more::Debug;
 
 use crate::{
-    Epidemic, Rounds, Unit, Variant, catalogue::BY_CAUSE, noise::DIFFERENCE_95, statistics::BATCHES,
+    Basis, Epidemic, Rounds, Unit, Variant, catalogue::BY_CAUSE, noise::DIFFERENCE_95, statistics::BATCHES,
 };
 
 /// A number that the variants of a result may have.
@@ -22,6 +22,8 @@ pub struct Figure {
     pub better: Better,
     /// The tables that show it.
     pub level: Level,
+    /// The kind of measurement behind it.
+    pub basis: Basis,
     read: Arc<Read>,
 }
 
@@ -113,7 +115,7 @@ impl Figure {
         read: impl Fn(&Variant) -> Option<Measured> + Send + Sync + 'static,
     ) -> Self {
         let [path, name, label] = [path, name, label].map(str::to_owned);
-        Self { path, name, label, unit, better, level, read: Arc::new(read) }
+        Self { path, name, label, unit, better, level, basis: Basis::Times, read: Arc::new(read) }
     }
 
     /// Reads the figure. `None` if the variant does not have it.

@@ -5,7 +5,7 @@ use hdrhistogram::Histogram as Hdr;
 /// The longest recorded time, one day. Longer times are recorded as this value.
 const MAX_US: u64 = 86_400_000_000;
 
-/// Times in microseconds with 3 significant digits. Histograms are merged by adding their counts. The size
+/// Times in microseconds, or numbers of bytes, with 3 significant digits. Histograms are merged by adding their counts. The size
 /// grows with the longest time, from 16 kB for 2 ms to 230 kB for one day.
 #[derive(Clone, Debug)]
 pub struct Histogram {
@@ -23,6 +23,11 @@ impl Histogram {
     pub fn record(&mut self, time: Duration) {
         let us = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         self.record_often(us, 1);
+    }
+
+    /// Records one value in the unit of the histogram.
+    pub fn record_value(&mut self, value: u64) {
+        self.record_often(value, 1);
     }
 
     /// Adds the counts of another histogram.
@@ -46,14 +51,14 @@ impl Histogram {
         self.counts.len()
     }
 
-    /// The number of times up to `us` microseconds, within the precision of the histogram.
-    pub fn count_until(&self, us: f64) -> u64 {
-        self.counts.count_between(0, self.counts.lowest_equivalent((us as u64).saturating_add(1)) - 1)
+    /// The number of values up to `value`, within the precision of the histogram.
+    pub fn count_until(&self, value: f64) -> u64 {
+        self.counts.count_between(0, self.counts.lowest_equivalent((value as u64).saturating_add(1)) - 1)
     }
 
-    /// The quantile in microseconds: the shortest recorded time that at least `share` of all times do not
+    /// The quantile: the smallest recorded value that at least `share` of all values do not
     /// exceed. `share` is between 0 and 1.
-    pub fn quantile_us(&self, share: f64) -> u64 {
+    pub fn quantile(&self, share: f64) -> u64 {
         self.counts.value_at_quantile(share.max(f64::MIN_POSITIVE))
     }
 
@@ -120,12 +125,12 @@ mod tests {
         let mut histogram = Histogram::default();
         (1..=5_000).for_each(|index| histogram.record(Duration::from_micros(index * index % 9_999_991)));
         for share in [0.01, 0.5, 0.99, 1.0] {
-            let us = histogram.quantile_us(share) as f64;
+            let us = histogram.quantile(share) as f64;
             let wanted = share * histogram.count() as f64;
             assert!(histogram.count_until(us) as f64 >= wanted, "{share}");
             assert!((histogram.count_until(us - 1.0) as f64) < wanted, "{share}");
         }
-        assert_eq!((histogram.count_until(0.0), Histogram::default().quantile_us(0.5)), (0, 0));
+        assert_eq!((histogram.count_until(0.0), Histogram::default().quantile(0.5)), (0, 0));
     }
 
     #[test]

@@ -17,6 +17,8 @@ pub struct Ledger {
     pub checks: u64,
     /// Bytes of messages by cause, after compression. They count with the packets that carry them.
     pub compressed: [u64; CAUSES],
+    /// Bytes by which compression shortened messages.
+    pub saved_bytes: u64,
     /// Bytes of all packets without UDP and IP headers. Includes `tcp_bytes`.
     pub quic_bytes: u64,
     /// Packets sent.
@@ -53,8 +55,8 @@ pub struct Ledger {
     pub dials: u64,
     /// Packets received.
     pub packets_received: u64,
-    /// UDP payload bytes received.
-    pub quic_bytes_received: u64,
+    /// Bytes received, with UDP and IP headers.
+    pub wire_bytes_received: u64,
     /// Packets that the modelled network lost. They count in `packets`, but never reached the kernel.
     pub lost_packets: u64,
     /// UDP payload bytes of the lost packets.
@@ -91,6 +93,7 @@ macro_rules! parts {
         parts!(
             $ledger,
             checks,
+            saved_bytes,
             quic_bytes,
             packets,
             offered_packets,
@@ -103,7 +106,7 @@ macro_rules! parts {
             tcp_overhead_bytes,
             dials,
             packets_received,
-            quic_bytes_received,
+            wire_bytes_received,
             lost_packets,
             lost_quic_bytes,
             crowded_out,
@@ -132,13 +135,14 @@ pub const ZONES_MAX: usize = 64;
 impl Ledger {
     /// Counts a message that leaves in one step.
     pub fn message(&mut self, cause: Cause, sizes: Sizes) {
-        self.begin_message(cause);
+        self.begin_message(cause, sizes);
         self.message_part(cause, sizes.compressed);
     }
 
-    /// Counts a message without its bytes.
-    pub fn begin_message(&mut self, cause: Cause) {
+    /// Counts a message without the bytes that it sends.
+    pub fn begin_message(&mut self, cause: Cause, sizes: Sizes) {
         self.messages[cause.index()] += 1;
+        self.saved_bytes += sizes.payload.saturating_sub(sizes.compressed) as u64;
     }
 
     /// Counts bytes of a message that leave now.
@@ -159,6 +163,7 @@ impl Ledger {
         };
         let bytes = (self.quic_bytes, self.offered_quic_bytes);
         for part in departed.compressed.iter_mut().chain([
+            &mut departed.saved_bytes,
             &mut departed.handshake_bytes,
             &mut departed.ack_bytes,
             &mut departed.close_bytes,
@@ -278,7 +283,7 @@ mod tests {
             udp_wire_bytes: 30 * scale,
             dials: 14 * scale,
             packets_received: 15 * scale,
-            quic_bytes_received: 16 * scale,
+            wire_bytes_received: 16 * scale,
             lost_packets: 22 * scale,
             lost_quic_bytes: 23 * scale,
             crowded_out: 26 * scale,

@@ -31,7 +31,7 @@ mod unit;
 pub mod units;
 
 pub use awaited::Awaited;
-pub use catalogue::{cause_path, causes, figures, sections};
+pub use catalogue::{all_sections, cause_path, causes, figures, sections};
 pub use fault_kind::FaultKind;
 pub use fault_words::FaultWords;
 pub use fidelity::{Difference, differences};
@@ -52,7 +52,7 @@ pub use noise::{
 };
 pub use printable::{is_hidden, printable, printable_lines};
 pub use problem::Problem;
-pub use recording::{OPINIONS_MAX, Opinion, Opinions, Recording};
+pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
 pub use regression::{
     Answer, Cell, Compared, Counted, Diff, Finding, Growth, Method, Row, across, can_answer, diff, growths,
 };

@@ -3,7 +3,7 @@ use std::fmt;
 use crate::{Figure, Measured, Unit, Variant, units};
 
 /// A limit for a figure, such as `detection.all_dead_us.p99 <= 15s`. With a second result, a limit can also
-/// bound the change, as in `wire <= +10%`.
+/// bound the change, as in `bandwidth <= +10%`.
 #[derive(Clone, Debug)]
 pub struct Limit {
     figure: Figure,
@@ -29,12 +29,12 @@ impl Limit {
         let (name, is_upper, value) = match (text.split_once("<="), text.split_once(">=")) {
             (Some((name, value)), _) => (name.trim(), true, value.trim()),
             (None, Some((name, value))) => (name.trim(), false, value.trim()),
-            (None, None) => return Err("needs <= or >=, as in \"detect-p99 <= 15s\"".to_owned()),
+            (None, None) => return Err("needs <= or >=, as in \"detection-p99 <= 15s\"".to_owned()),
         };
         let figure = Figure::find(name).ok_or_else(|| {
             format!(
-                "has an unknown figure \"{name}\". Use a short name such as wire or detect-p99, or a path in \
-                 result.json such as detection.all_dead_us.p99"
+                "has an unknown figure \"{name}\". Use a short name such as bandwidth, convergence-p99 or detection, or a path in \
+                 result.json. rumormill keys metrics lists them"
             )
         })?;
         let bound = if value.starts_with(['+', '-']) && value.ends_with('%') {
@@ -119,16 +119,18 @@ mod tests {
 
     #[test]
     fn a_limit_names_a_figure_and_a_value_in_its_unit() {
-        for (text, compares) in
-            [("detection.all_dead_us.p99 <= 15s", false), ("wire<=1.5 kB/s", false), ("wire <= +10%", true)]
-        {
+        for (text, compares) in [
+            ("detection.all_dead_us.p99 <= 15s", false),
+            ("bandwidth<=1.5 kB/s", false),
+            ("bandwidth <= +10%", true),
+        ] {
             assert!(Limit::parse(text, compares).is_ok(), "{text}");
         }
         for (text, part) in [
-            ("wire", "needs <= or >="),
+            ("bandwidth", "needs <= or >="),
             ("wier <= 3 B/s", "unknown figure \"wier\""),
-            ("wire <= 3s", "\"3s\" is not a value such as"),
-            ("wire <= +10%", "Use diff"),
+            ("bandwidth <= 3s", "\"3s\" is not a value such as"),
+            ("bandwidth <= +10%", "Use diff"),
         ] {
             let sentence = Limit::parse(text, false).expect_err(text);
             assert!(sentence.contains(part), "{sentence}");
@@ -141,15 +143,15 @@ mod tests {
             let limit = Limit::parse(text, true).expect("a valid limit");
             limit.broken_by_value("delta", Some((10e6, true)), Some(9.9e6))
         };
-        for text in ["detect <= 15s", "detect <= +10%"] {
+        for text in ["detection <= 15s", "detection <= +10%"] {
             assert!(broken(text).is_some_and(|why| why.ends_with(" is longer than 10.0 s.")), "{text}");
         }
-        assert_eq!(broken("detect >= 5s"), None);
+        assert_eq!(broken("detection >= 5s"), None);
     }
 
     #[test]
     fn a_limit_for_a_change_needs_an_old_value() {
-        let limit = Limit::parse("detect <= +10%", true).expect("a valid limit");
+        let limit = Limit::parse("detection <= +10%", true).expect("a valid limit");
         let broken = limit.broken_by_value("delta", Some((10e6, false)), None);
         assert!(broken.is_some_and(|why| why.ends_with(" was not measured in the old result.")));
     }

@@ -4,10 +4,12 @@ use derive_more::Display;
 
 use crate::{Awaited, Histogram, Summary, Variant};
 
-/// The times whose complete distributions are stored beside a result.
+/// The values whose complete distributions are stored beside a result.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[display("{}", self.path())]
 pub enum Metric {
+    /// [`Bandwidth::sent_bytes_per_second`](crate::Bandwidth::sent_bytes_per_second). It is in bytes, and all others are in microseconds.
+    Bandwidth,
     /// [`Convergence::pairs_us`](crate::Convergence::pairs_us).
     ConvergencePairs,
     /// [`Convergence::t50_us`](crate::Convergence::t50_us).
@@ -34,7 +36,8 @@ pub enum Metric {
 
 impl Metric {
     /// All metrics, in the order of the declaration.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
+        Self::Bandwidth,
         Self::ConvergencePairs,
         Self::ConvergenceT50,
         Self::ConvergenceT90,
@@ -60,6 +63,7 @@ impl Metric {
 
     const fn entry(self) -> (&'static str, fn(&Variant) -> &Summary) {
         match self {
+            Self::Bandwidth => ("bandwidth.sent_bytes_per_second", |of| &of.bandwidth.sent_bytes_per_second),
             Self::ConvergencePairs => ("convergence.pairs_us", |of| &of.convergence.pairs_us),
             Self::ConvergenceT50 => ("convergence.t50_us", |of| &of.convergence.t50_us),
             Self::ConvergenceT90 => ("convergence.t90_us", |of| &of.convergence.t90_us),

@@ -78,23 +78,22 @@ pub fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> 
 pub(crate) const DIFFERENCE_95: f64 = 2.262 * std::f64::consts::SQRT_2;
 
 /// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `ledgers` and
-/// `seconds` have a value for each node. `errors` are the relative standard errors of the written bytes and of the number of false
-/// suspicions, which can depend on the seed too.
+/// `seconds` have a value for each node. `of_suspicions` is the relative standard error of the number of false suspicions, which depends on
+/// the seed too.
 pub fn seed_differences(
     ledgers: &[Ledger],
     seconds: &[f64],
     parts: &[Part],
-    [of_writes, of_suspicions]: [f64; 2],
+    of_suspicions: f64,
     ip: IpVersion,
 ) -> BTreeMap<String, f64> {
     let wire: Vec<f64> = ledgers.iter().map(|ledger| ledger.wire_bytes(ip) as f64).collect();
     let tcp: Vec<f64> = ledgers.iter().map(|ledger| ledger.tcp_wire_bytes(ip) as f64).collect();
     let tcp_parts: Vec<f64> = parts.iter().map(|part| part.ledger.tcp_wire_bytes(ip) as f64).collect();
     let of_news = of_suspicions * share_of_causes(ledgers, &[Cause::News.name()]);
-    let of_events = of_news.hypot(of_writes * share_of_causes(ledgers, &OF_WRITES));
     let of_wire = relative_error(&wire, seconds, &wire_parts(parts, 1.0, ip));
     let of_tcp = relative_error(&tcp, seconds, &tcp_parts);
-    let errors = [(WIRE, of_wire.map(|error| error.hypot(of_events))), (TCP, of_tcp)];
+    let errors = [(WIRE, of_wire.map(|error| error.hypot(of_news))), (TCP, of_tcp)];
     errors.into_iter().filter_map(|(path, error)| Some((path.to_owned(), DIFFERENCE_95 * error?))).collect()
 }
 
@@ -192,7 +191,7 @@ mod tests {
         let ledgers: Vec<_> = nodes.iter().map(sent).collect();
         let parts: Vec<_> = parts.iter().map(|sum| Part { ledger: sent(sum), ..Part::default() }).collect();
         let seconds = vec![1.0; nodes.len()];
-        seed_differences(&ledgers, &seconds, &parts, [0.0, 0.0], IpVersion::V4)[WIRE]
+        seed_differences(&ledgers, &seconds, &parts, 0.0, IpVersion::V4)[WIRE]
     }
 
     #[test]

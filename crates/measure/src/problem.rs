@@ -9,11 +9,13 @@ pub struct Problem {
     pub text: String,
     /// Whether the run ended before everything was measured.
     pub is_unfinished: bool,
+    /// Whether the problem changes times, but leaves bytes as they would be on a quiet machine.
+    pub only_times: bool,
 }
 
 impl Problem {
     const fn new(status: Status, text: String) -> Self {
-        Self { status, text, is_unfinished: false }
+        Self { status, text, is_unfinished: false, only_times: false }
     }
 
     /// A problem that the reader of the figures should know.
@@ -21,9 +23,14 @@ impl Problem {
         Self::new(Status::Valid, text)
     }
 
-    /// The machine was overloaded.
+    /// The machine was overloaded. That changed times and bytes.
     pub const fn saturated(text: String) -> Self {
         Self::new(Status::Saturated, text)
+    }
+
+    /// The machine was overloaded. That changed only times.
+    pub fn delayed(text: String) -> Self {
+        Self { only_times: true, ..Self::saturated(text) }
     }
 
     /// Data is missing.

@@ -10,6 +10,21 @@ pub struct Recording {
     pub series: Series,
     /// The changes of opinions in the measured phase and after it.
     pub opinions: Opinions,
+    /// The traffic of each node, by its number.
+    pub nodes: Vec<NodeTraffic>,
+}
+
+/// The traffic of one node in the measured phase. Bytes include UDP and IP headers.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NodeTraffic {
+    /// The name of its zone. `None` without zones.
+    pub zone: Option<String>,
+    /// How long the node was up.
+    pub up_seconds: f64,
+    /// Bytes that it sent, including those that the network lost.
+    pub sent_wire_bytes: u64,
+    /// Bytes that it received.
+    pub received_wire_bytes: u64,
 }
 
 /// What nodes believed about each other, in the order of time.

@@ -16,6 +16,7 @@ mod load;
 mod membership;
 mod queues;
 mod reduction;
+mod replication;
 mod shards;
 mod spread;
 mod staleness;
@@ -34,8 +35,8 @@ use serde_json::Value;
 pub use self::{
     bandwidth::*, boot::*, concern::*, conflicts::*, consensus::*, convergence::*, detection::*, election::*,
     environment::*, epidemic::*, fault::*, fleet::*, load::*, membership::*, queues::*, reduction::*,
-    shards::*, spread::*, staleness::*, summary::*, transport::*, turnover::*, verdict::*, world::*,
-    zones::*,
+    replication::*, shards::*, spread::*, staleness::*, summary::*, transport::*, turnover::*, verdict::*,
+    world::*, zones::*,
 };
 use crate::{Difference, FaultKind, IpVersion, figures, units};
 
@@ -152,6 +153,9 @@ pub struct Variant {
     /// started them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
+    /// How the nodes share their state. Only the variants of a comparison of full state with deltas have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<Replication>,
     /// Things that users do not find while a live member counts as dead, such as `services in DNS`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hides: Option<String>,

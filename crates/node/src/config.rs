@@ -80,12 +80,26 @@ impl Config {
     pub(crate) fn carries_deltas(&self) -> bool {
         self.state == StateTransfer::Delta
     }
+
+    /// The time between two exchanges with one random peer. `None` if writes leave in gossip rounds or along a tree.
+    pub(crate) const fn exchange_interval(&self) -> Option<Duration> {
+        match (self.state, self.dissemination) {
+            (StateTransfer::Full { every } | StateTransfer::Digest { every }, _)
+            | (StateTransfer::Delta, Dissemination::Periodic { every }) => Some(every),
+            (StateTransfer::Delta, _) => None,
+        }
+    }
+
+    /// Whether writes leave only in exchanges. Probes, acks and gossip rounds then carry none.
+    pub(crate) const fn has_exchanges(&self) -> bool {
+        self.exchange_interval().is_some()
+    }
 }
 
 /// The members with which a node exchanges probes and updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Peers {
-    /// A few partners that stay the same for a long time, over open connections. [`Dissemination`] is push or tree.
+    /// A few partners that stay the same for a long time, over open connections. [`Dissemination`] is push, periodic or tree.
     Sticky,
     /// Random members. Connections open when needed, and stay open while there is room. [`Dissemination`] is push, pull or both.
     Uniform,
@@ -112,12 +126,17 @@ pub enum Dissemination {
     PushPull,
     /// A node sends new writes immediately along a tree, and announces them to its other partners.
     Tree,
+    /// A node regularly sends one random partner the writes that this partner lacks. Full state and digests have the same schedule.
+    Periodic {
+        /// The interval.
+        every: Duration,
+    },
 }
 
 impl Dissemination {
     /// Whether nodes announce writes, and send them on request.
     pub const fn announces(self) -> bool {
-        !matches!(self, Self::Push)
+        !matches!(self, Self::Push | Self::Periodic { .. })
     }
 
     /// Whether nodes ask for new writes.

@@ -24,7 +24,7 @@ pub(crate) use self::{
     stall::Stall,
 };
 use crate::{
-    config::{Config, StateTransfer},
+    config::Config,
     membership::Membership,
     quorum::Quorum,
     replication::{Replication, Write, store::Boot},
@@ -44,8 +44,8 @@ pub struct Node {
     /// The members through which this node joins, and the time to release them.
     seeds: Vec<NodeId>,
     release_seeds: Option<Time>,
-    /// With full state or digests: the time of the next transfer.
-    next_full_state: Option<Time>,
+    /// With full state, digests or periodic deltas: the time of the next exchange.
+    next_exchange: Option<Time>,
     /// The time to ask peers for updates again.
     next_pull: Option<Time>,
     /// The time at which this node wants to be woken, as of the last input.
@@ -64,7 +64,7 @@ impl Protocol for Node {
             quorum: Quorum::new(config.election),
             seeds: Vec::new(),
             release_seeds: None,
-            next_full_state: None,
+            next_exchange: None,
             next_pull: None,
             wake_at: None,
         }
@@ -278,8 +278,8 @@ impl Node {
         self.replication.begin(cx);
         self.membership.begin(cx);
         cx.gossip_phase = cx.random_part_of(Part::Replication, cx.config.gossip_interval);
-        if let StateTransfer::Full { every } | StateTransfer::Digest { every } = cx.config.state {
-            self.next_full_state = Some(cx.now + cx.random_part_of(Part::Replication, every));
+        if let Some(every) = cx.config.exchange_interval() {
+            self.next_exchange = Some(cx.now + cx.random_part_of(Part::Replication, every));
         }
         if cx.config.dissemination.pulls() {
             self.next_pull = Some(cx.now + cx.random_part_of(Part::Replication, cx.config.gossip_interval));

@@ -149,8 +149,10 @@ impl Replication {
     /// Schedules gossip rounds, because there is a new write to pass on.
     fn pass_on(&mut self, cx: &mut Context) {
         cx.state_divergence.changed(cx.now);
-        self.rounds = cx.config.rounds(cx.members.count());
-        cx.schedule_gossip(cx.now);
+        if !cx.config.has_exchanges() {
+            self.rounds = cx.config.rounds(cx.members.count());
+            cx.schedule_gossip(cx.now);
+        }
     }
 
     /// Counts a gossip round with uniform peers. Returns whether the node passes on writes in the next one.
@@ -180,17 +182,21 @@ impl Replication {
         }
     }
 
-    /// Sends the whole state, or the versions of all writers, to one random peer.
-    pub(crate) fn send_state(&mut self, cx: &mut Context) {
+    /// Sends one random peer the whole state, the versions of all writers, or the writes that it lacks.
+    pub(crate) fn exchange(&mut self, cx: &mut Context) {
         let Some(peer) = cx.random_peer(Part::Replication) else { return };
-        if matches!(cx.config.state, StateTransfer::Digest { .. }) {
-            for digest in batches::shared_digests(&self.store) {
-                cx.send(peer, Channel::Stream, Cause::Digest, digest);
+        match cx.config.state {
+            StateTransfer::Full { .. } => {
+                for page in self.store.state().pages() {
+                    cx.send(peer, Channel::Stream, Cause::FullState, Body::FullState(page));
+                }
             }
-        } else {
-            for page in self.store.state().pages() {
-                cx.send(peer, Channel::Stream, Cause::FullState, Body::FullState(page));
+            StateTransfer::Digest { .. } => {
+                for digest in batches::shared_digests(&self.store) {
+                    cx.send(peer, Channel::Stream, Cause::Digest, digest);
+                }
             }
+            StateTransfer::Delta => self.exchange_deltas(cx, peer),
         }
     }
 

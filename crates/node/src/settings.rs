@@ -41,7 +41,7 @@ settings! {
         zone_aware: bool = false, Range::Flag;
         /// Average time after which a node dials one new partner, in place of an old one.
         rotate_every: Duration = Duration::from_secs(180), Range::INTERVAL;
-        /// With state = "full" or "digest": time between two exchanges with a random peer.
+        /// With state = "full" or "digest", or dissemination = "periodic": time between two exchanges with a random peer.
         full_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Compression of large messages.
         compression: Compression = Compression::Zstd, Compression::RANGE;
@@ -110,6 +110,8 @@ choices! {
         PushPull = "push-pull",
         /// A node sends a write at once along a tree, and announces it to its other partners.
         Tree = "tree",
+        /// Once in each full_interval, a node sends one random partner the writes that it lacks. No other message carries writes.
+        Periodic = "periodic",
     }
 }
 
@@ -133,7 +135,10 @@ impl NodeSettings {
     pub const fn kind_of_peers(&self) -> Peers {
         match (self.peers, self.dissemination) {
             (PeersMode::Sticky, _) => Peers::Sticky,
-            (PeersMode::Auto, DisseminationMode::Auto | DisseminationMode::Tree) => Peers::Sticky,
+            (
+                PeersMode::Auto,
+                DisseminationMode::Auto | DisseminationMode::Tree | DisseminationMode::Periodic,
+            ) => Peers::Sticky,
             (PeersMode::Auto | PeersMode::Uniform, _) => Peers::Uniform,
         }
     }
@@ -144,6 +149,7 @@ impl NodeSettings {
             (DisseminationMode::Auto, Peers::Uniform) | (DisseminationMode::Push, _) => Dissemination::Push,
             (DisseminationMode::Pull, _) => Dissemination::Pull,
             (DisseminationMode::PushPull, _) => Dissemination::PushPull,
+            (DisseminationMode::Periodic, _) => Dissemination::Periodic { every: self.full_interval },
         }
     }
 }
@@ -229,9 +235,11 @@ impl Settings for NodeSettings {
             let problem = format!("is {:?}, below node.protocol_period of {period:?}", self.rotate_every);
             return wrong("rotate_every", problem, "raise it: partners would leave before they are probed");
         }
-        if self.dissemination == DisseminationMode::Tree && !is_sticky {
-            let problem =
-                "is \"tree\", which needs partners that stay, but node.peers is \"uniform\"".to_owned();
+        if matches!(self.dissemination, DisseminationMode::Tree | DisseminationMode::Periodic) && !is_sticky {
+            let problem = format!(
+                "is \"{}\", which needs partners that stay, but node.peers is \"uniform\"",
+                self.dissemination
+            );
             return wrong("dissemination", problem, "set it to \"auto\", or node.peers to \"sticky\"");
         }
         if self.dissemination().pulls() && is_sticky {
@@ -256,6 +264,8 @@ impl Settings for NodeSettings {
             election_lease: (self.election == Election::Majority).then_some(self.election_lease),
             shares_paths: self.writes_share_a_tree(),
             has_consensus: true,
+            boots_with_history: true,
+            uses_zstd: self.compression == Compression::Zstd,
             ..ProtocolTraits::default()
         }
     }

@@ -336,7 +336,7 @@ impl Fabric {
             let receiver = &mut self.ports[to];
             if receiver.is_plugged && receiver.device.send(&packet).is_ok() {
                 receiver.ledger.packets_received += 1;
-                receiver.ledger.quic_bytes_received += bytes as u64;
+                receiver.ledger.wire_bytes_received += packet.len() as u64;
             } else {
                 self.ports[from].uplink.lose(bytes);
             }

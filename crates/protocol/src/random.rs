@@ -25,6 +25,10 @@ pub enum Purpose {
     Turnover = 6,
     /// Nodes, keys and values of writes at fixed times.
     FixedWrites = 7,
+    /// Times, nodes and keys of the writes in the warm-up. So its length does not change the measured writes.
+    WarmUp = 8,
+    /// Numbers of the writes before a warm boot.
+    History = 9,
 }
 
 /// The seed of a random stream, derived from the run's seed. `node` is `None` for streams that belong to no

@@ -245,6 +245,11 @@ pub struct ProtocolTraits {
     pub sends_single_writes: bool,
     /// Whether writes are events, which nodes do not store as state. A new cluster then has no writes.
     pub writes_are_events: bool,
+    /// Whether the writers of a warm boot have the versions of a cluster that has written for an hour. Equal versions would compress
+    /// too well.
+    pub boots_with_history: bool,
+    /// Whether zstd compresses messages, and their [`Sizes`](crate::Sizes) show how much it saves.
+    pub uses_zstd: bool,
     /// Maximum length of a written value, in bytes. `None` if it is [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
     pub write_bytes_max: Option<usize>,
     /// The cause of this limit, as the end of a sentence such as `memberlist accepts at most 440 in a user event of 512 bytes`. It can

@@ -13,6 +13,7 @@ use quinn_proto::EndpointConfig;
 use rumormill_crypto::real::{Authority, CRYPTO_PROVIDER, identify};
 use rumormill_lab::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
 use rumormill_link::{Credentials, QuicTemplate, transport};
+use rumormill_measure::IpVersion;
 use rumormill_protocol::{NodeId, Time};
 use tokio::sync::mpsc;
 
@@ -225,6 +226,12 @@ impl Cluster for LocalCluster {
             }
         }
         Ok(census)
+    }
+
+    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+        let answers = self.ask(|reply| Question::SentBytes { ip, reply })?;
+        let shards = answers.len();
+        Ok((0..self.addresses.len()).map(|index| answers[index % shards][index / shards]).collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {

@@ -8,7 +8,7 @@ use std::{
 
 use rumormill_lab::{Action, Inspection, NodeCensus, Pulse, Stall, Stamped};
 use rumormill_link::{NetworkConfig, QuicTemplate};
-use rumormill_measure::Histogram;
+use rumormill_measure::{Histogram, IpVersion};
 use rumormill_protocol::{NodeId, Purpose, Time, stream};
 use tokio::{
     net::UdpSocket,
@@ -34,6 +34,7 @@ pub(crate) enum ShardRequest {
 pub(crate) enum Question {
     Events(SyncSender<Vec<Stamped>>),
     Census(SyncSender<ShardCensus>),
+    SentBytes { ip: IpVersion, reply: SyncSender<Vec<u64>> },
     Inspect { members: Arc<[NodeId]>, writers: Arc<[NodeId]>, reply: SyncSender<Vec<Inspection>> },
 }
 
@@ -182,6 +183,11 @@ impl Shard {
                 state.pulse.beat(now);
                 let (lag, stalls) = (state.lag.clone(), state.pulse.stalls().to_vec());
                 let _ = reply.send(ShardCensus { nodes, lag, stalls });
+            }
+            Question::SentBytes { ip, reply } => {
+                let now = self.now();
+                let sent = self.nodes.iter().map(|task| task.node.borrow().census(now).ledger.wire_bytes(ip));
+                let _ = reply.send(sent.collect());
             }
             Question::Inspect { members, writers, reply } => {
                 let nodes = self.nodes.iter().map(|index| index.node.borrow());

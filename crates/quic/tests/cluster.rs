@@ -14,6 +14,7 @@ use chatter::{BUSY, Diary, FRIENDS, Greeting, Heard};
 use rumormill_crypto::real::Authority;
 use rumormill_lab::{Action, Census, Cluster, ClusterError};
 use rumormill_link::{frame, server_name};
+use rumormill_measure::IpVersion;
 use rumormill_protocol::{Cause, Command, Event, LinkEvent, NodeId, Status, Time};
 use rumormill_quic::LocalCluster;
 use stage::{census, command_all, is_greeting, launch, run_until, warm};
@@ -78,9 +79,9 @@ fn nodes_receive_all_sent_packets() {
     command_all(&mut cluster, &Command::Leave);
     let totals = |census: &Census| {
         let sum = |count: fn(&rumormill_lab::NodeCensus) -> u64| census.nodes.iter().map(count).sum::<u64>();
-        let sent = (sum(|node| node.ledger.packets), sum(|node| node.ledger.quic_bytes));
+        let sent = (sum(|node| node.ledger.packets), sum(|node| node.ledger.wire_bytes(IpVersion::V4)));
         let received =
-            (sum(|node| node.ledger.packets_received), sum(|node| node.ledger.quic_bytes_received));
+            (sum(|node| node.ledger.packets_received), sum(|node| node.ledger.wire_bytes_received));
         let lost = sum(|node| node.ledger.send_refused) + census.kernel_drops;
         (sent, received, lost)
     };

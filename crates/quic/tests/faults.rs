@@ -222,8 +222,8 @@ fn packets_that_were_not_lost_are_received() {
         census.nodes.iter().for_each(|node| sum.add(&node.ledger));
         assert_eq!((sum.send_refused, census.kernel_drops), (0, 0), "a few packets fit into every buffer");
         assert!(sum.lost_packets > 0 && sum.copied_packets > 0);
-        (sum.packets + sum.copied_packets, sum.quic_bytes + sum.copied_quic_bytes)
-            == (sum.packets_received + sum.lost_packets, sum.quic_bytes_received + sum.lost_quic_bytes)
+        sum.packets + sum.copied_packets == sum.packets_received + sum.lost_packets
+            && sum.kernel_bytes(IpVersion::V4) == sum.wire_bytes_received
     });
 }
 

@@ -7,7 +7,9 @@ mod false_deaths;
 mod missed;
 mod questions;
 
-use rumormill_measure::{ConcernKind, FaultKind, Figure, Measured, RunResult, Status, Unit, Variant, units};
+use rumormill_measure::{
+    Basis, ConcernKind, FaultKind, Figure, Measured, RunResult, Status, Unit, Variant, units,
+};
 
 use crate::{
     Index, Record,
@@ -16,15 +18,16 @@ use crate::{
     outcome::deaths as mean_deaths,
     purposes::purposes,
     story::duration,
+    strategies,
     text::list,
 };
 pub use better::{better, has_two_libraries};
 pub(crate) use false_deaths::false_deaths;
-use missed::has_failed;
 use questions::{
     DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, RESIDUE, RUMOR, SHORT_PARTITION, START, Times, WRITES,
 };
 
+const BANDWIDTH: &str = "Bandwidth";
 const DEATHS_IN_REACH: &str = "detection.deaths_in_reach.nodes";
 const NOTICED_US: f64 = 100_000.0;
 const UNSERVED: &str = "shards.unserved_us.p50";
@@ -61,6 +64,23 @@ pub(crate) struct Bar {
     pub(crate) text: String,
     /// Whether it has the strong colour.
     pub(crate) is_main: bool,
+    /// The position of the variant whose colour it has. `None` if the bars are parts of one variant.
+    pub(crate) variant: Option<usize>,
+}
+
+impl Answer {
+    /// The figure in large letters. `None` if bars compare variants, because a range over competitors answers nothing.
+    pub(crate) fn headline(&self) -> Option<&str> {
+        match &self.shown {
+            Shown::Bars(bars) if bars.iter().any(|bar| bar.variant.is_some()) => None,
+            _ => Some(&self.figure),
+        }
+    }
+
+    /// Whether one of the three histograms shows the same.
+    pub(crate) fn has_histogram(&self) -> bool {
+        [BANDWIDTH, WRITES.question, DETECTION.question].contains(&self.question)
+    }
 }
 
 /// The worst thing that happened in a run, as a sentence. `None` if nothing went wrong.
@@ -89,26 +109,46 @@ fn leading(result: &RunResult) -> Option<String> {
     answer(&result.variants)?.sentence
 }
 
-/// Which version of a library is better, the worst thing that happened, and then all answers as sentences. A result that is not valid has no answers.
+/// The answer of a comparison, the worst thing that happened, and then all answers as sentences. Figures that are not valid give no answers.
 pub(crate) fn in_words(result: &RunResult) -> String {
-    let sentences = [better(std::slice::from_ref(result)), worst(result), Some(all_answers(result))];
-    sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    let sentences = [comparison(result), worst(result), Some(all_answers(result))];
+    sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+/// The same as [`in_words`] without the worst thing that happened.
+pub(crate) fn without_worst(result: &RunResult) -> String {
+    [comparison(result), Some(all_answers(result))].into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+/// What deltas save, or which version of a library is better.
+fn comparison(result: &RunResult) -> Option<String> {
+    strategies::answer(result).or_else(|| better(std::slice::from_ref(result)))
 }
 
 fn all_answers(result: &RunResult) -> String {
-    match result.verdict.status {
-        Status::Saturated => "This machine was too slow for the run. The figures are not valid.".to_owned(),
-        Status::Invalid => "The run is incomplete. The figures are not valid.".to_owned(),
-        Status::Valid => {
-            let first = leading(result);
-            let sentences = answers(result, &[]).into_iter().filter_map(|answer| answer.sentence);
-            sentences
-                .filter(|sentence| Some(sentence) != first.as_ref())
-                .map(|sentence| sentence + ".")
-                .collect::<Vec<_>>()
-                .join(" ")
-        }
+    let mut answers = answers(result, &[]);
+    if strategies::answer(result).is_some() {
+        let is_complete = result.variants.iter().all(|variant| WRITES.unfinished(variant).is_none());
+        answers.retain(|answer| {
+            answer.question != BANDWIDTH && !(is_complete && answer.question == WRITES.question)
+        });
     }
+    let doubt = match result.verdict.status {
+        Status::Valid => None,
+        Status::Saturated if result.verdict.trusts(Basis::Bytes) => {
+            answers.retain(|answer| answer.question == BANDWIDTH);
+            Some("This machine was too busy, so the times are not valid.".to_owned())
+        }
+        Status::Saturated => {
+            return "This machine was too slow for the run. The figures are not valid.".to_owned();
+        }
+        Status::Invalid => return "The run is incomplete. The figures are not valid.".to_owned(),
+    };
+    let first = leading(result);
+    let sentences = answers.into_iter().filter_map(|answer| answer.sentence);
+    let sentences =
+        sentences.filter(|sentence| Some(sentence) != first.as_ref()).map(|sentence| sentence + ".");
+    sentences.chain(doubt).collect::<Vec<_>>().join(" ")
 }
 
 /// Summarises many runs: what happened or the range of costs, and then how many are valid. If some are not, this comes first.
@@ -219,7 +259,20 @@ pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
         writes(variants),
     ];
     answers.extend(OTHERS.iter().map(|question| times(question, variants)));
-    answers.into_iter().flatten().collect()
+    let mut answers: Vec<_> = answers.into_iter().flatten().collect();
+    if variants.len() > 1 {
+        answers.iter_mut().for_each(|answer| colour_by_variant(answer, variants));
+    }
+    answers
+}
+
+/// Gives each bar the colour of its variant. No bar is marked as the best one, because one run cannot exclude chance.
+fn colour_by_variant(answer: &mut Answer, variants: &[Variant]) {
+    if let Shown::Bars(bars) = &mut answer.shown {
+        for bar in bars {
+            bar.variant = variants.iter().position(|variant| variant.name == bar.name);
+        }
+    }
 }
 
 /// How long all queries were refused. `None` if clients did not notice it, because they repeat a query for some time.
@@ -346,13 +399,10 @@ fn times(question: &Times, variants: &[Variant]) -> Option<Answer> {
             meaning += &format!(". {}", sentence.replace("{}", &text(also)));
         }
         bars.last_mut()?.is_main = true;
-    } else {
-        if bars.len() < variants.len() {
-            let names: Vec<_> = bars.iter().map(|bar| bar.name.clone()).collect();
-            let have = if names.len() == 1 { "has" } else { "have" };
-            meaning += &format!(". Only {} {have} this figure", list(&names));
-        }
-        mark_lowest(&mut bars);
+    } else if bars.len() < variants.len() {
+        let names: Vec<_> = bars.iter().map(|bar| bar.name.clone()).collect();
+        let have = if names.len() == 1 { "has" } else { "have" };
+        meaning += &format!(". Only {} {have} this figure", list(&names));
     }
     if happened.is_empty() && figure.starts_with(LONGER) {
         meaning = unfinished;
@@ -363,7 +413,7 @@ fn times(question: &Times, variants: &[Variant]) -> Option<Answer> {
 }
 
 pub(crate) fn bar(name: &str, value: f64, text: String) -> Bar {
-    Bar { name: name.to_owned(), value, text, is_main: false }
+    Bar { name: name.to_owned(), value, text, is_main: false, variant: None }
 }
 
 /// The least and the largest value as text. `None` without bars.
@@ -377,26 +427,11 @@ fn range(bars: &[Bar]) -> Option<String> {
     })
 }
 
-/// Marks the best variant. A lower bound can be any value above it.
-fn mark_lowest(bars: &mut [Bar]) {
-    let exact = bars.iter().filter(|bar| !bar.text.starts_with(LONGER));
-    let lowest = exact.map(|bar| bar.value).fold(f64::INFINITY, f64::min);
-    for bar in bars {
-        bar.is_main = bar.value <= lowest && !bar.text.starts_with(LONGER);
-    }
-}
-
 /// The meaning of the strong colour. Empty if no bar has it.
-pub(crate) fn strong_colour(answers: &[Answer], variants: &[Variant]) -> &'static str {
+pub(crate) fn strong_colour(answers: &[Answer]) -> &'static str {
     let is_strong =
         |answer: &Answer| matches!(&answer.shown, Shown::Bars(bars) if bars.iter().any(|bar| bar.is_main));
-    match variants {
-        _ if !answers.iter().any(is_strong) => "",
-        [_] => "Dark bars: the figures on the left.",
-        _ => {
-            "Dark bars: the best value. A variant that lost writes or missed dead nodes is never the cheapest."
-        }
-    }
+    if answers.iter().any(is_strong) { "Dark bars: the figures on the left." } else { "" }
 }
 
 /// Leaves out a picture whose bars are all the same.
@@ -410,7 +445,7 @@ fn cost(variants: &[Variant], records: &[Record]) -> Option<Answer> {
     if variants.iter().all(|variant| variant.wire_rate() == 0.0 && variant.measured_seconds == 0.0) {
         return None;
     }
-    let mut bars: Vec<Bar> = variants
+    let bars: Vec<Bar> = variants
         .iter()
         .map(|variant| bar(&variant.name, variant.wire_rate(), units::bytes_per_second(variant.wire_rate())))
         .collect();
@@ -418,12 +453,6 @@ fn cost(variants: &[Variant], records: &[Record]) -> Option<Answer> {
     let mut meaning = "sent per node".to_owned();
     let named: Vec<_> = bars.iter().map(|bar| format!("{} with {}", bar.text, bar.name)).collect();
     let mut sent = list(&named);
-    // A protocol that loses writes is not the best one because it sends little.
-    let working = variants.iter().filter(|variant| !has_failed(variant));
-    let lowest = working.map(Variant::wire_rate).fold(f64::INFINITY, f64::min);
-    for (bar, variant) in bars.iter_mut().zip(variants) {
-        bar.is_main = bar.value <= lowest && !has_failed(variant);
-    }
     let mut shown = informative(bars);
     if let [only] = variants {
         figure += &plus_minus(only.seed_differences.get(WIRE).copied());
@@ -463,7 +492,7 @@ fn cost(variants: &[Variant], records: &[Record]) -> Option<Answer> {
         meaning += &set_up;
         sentence += &set_up;
     }
-    Some(Answer { question: "Cost", figure, meaning, sentence: Some(sentence), shown })
+    Some(Answer { question: BANDWIDTH, figure, meaning, sentence: Some(sentence), shown })
 }
 
 fn share_of_handshakes(variants: &[Variant]) -> f64 {

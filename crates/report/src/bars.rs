@@ -1,4 +1,4 @@
-use rumormill_measure::{Variant, units};
+use rumormill_measure::{Basis, Variant, units};
 
 use crate::text::width;
 
@@ -12,7 +12,7 @@ pub(crate) fn bars(variants: &[Variant]) -> String {
         return String::new();
     }
     let name_width = variants.iter().map(|variant| width(&variant.name)).max().unwrap_or(0);
-    let mut lines = "Wire bytes per node and second\n".to_owned();
+    let mut lines = "Bandwidth: bytes that a node sends per second\n".to_owned();
     for variant in variants {
         let mut line = format!(
             "  {:<name_width$}  {} {}",
@@ -20,7 +20,7 @@ pub(crate) fn bars(variants: &[Variant]) -> String {
             bar(variant.wire_rate() / largest),
             units::bytes_per_second(variant.wire_rate())
         );
-        if !variant.verdict.status.is_valid() {
+        if !variant.verdict.trusts(Basis::Bytes) {
             line += &format!(", not valid: {}", variant.verdict.status);
         }
         lines += &(line + "\n");
@@ -30,7 +30,7 @@ pub(crate) fn bars(variants: &[Variant]) -> String {
 
 /// A bar for a share of the maximum, with a resolution of one eighth of a column. Every share above 0 is
 /// visible.
-fn bar(share: f64) -> String {
+pub(crate) fn bar(share: f64) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
     let eighths = (share * (FULL * 8) as f64).round() as usize;
     let eighths = if share > 0.0 { eighths.max(1) } else { eighths };

@@ -7,7 +7,7 @@ mod answer;
 mod before_after;
 mod bytes;
 mod convergence;
-mod detection;
+mod distribution;
 mod frame;
 mod growths;
 mod intervals;
@@ -29,14 +29,15 @@ pub(crate) use answer::answer;
 pub use before_after::before_after_picture;
 pub(crate) use bytes::{by_cause, by_layer, totals};
 pub(crate) use convergence::convergence;
-pub(crate) use detection::detection;
+pub(crate) use distribution::distribution;
 pub(crate) use frame::time;
 pub(crate) use growths::growths_picture;
 pub(crate) use intervals::interval_bars;
 pub(crate) use matrix::{BOUND, Lines};
 pub(crate) use percentiles::percentiles;
-pub use picture::{matrix_picture, picture};
+pub use picture::{distribution_picture, matrix_picture, picture};
 pub(crate) use rounds::rounds;
+pub(crate) use scale::Scale;
 pub(crate) use svg::{Svg, escape};
 pub(crate) use timeline::{causes_over_time, timelines};
 pub(crate) use tradeoff::tradeoff;
@@ -47,7 +48,7 @@ use crate::Record;
 pub(crate) const VARIANTS_MAX: usize = 8;
 
 /// The size of a chart with axes, in CSS pixels. Charts with rows can be higher.
-const WIDTH: f64 = 340.0;
+pub(crate) const WIDTH: f64 = 340.0;
 const HEIGHT: f64 = 220.0;
 /// Approximate number of labels that fit along the horizontal axis.
 const TICKS: usize = 4;

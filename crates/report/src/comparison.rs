@@ -1,18 +1,20 @@
 use std::collections::BTreeSet;
 
-use rumormill_measure::{Environment, Figure, IpVersion, RunResult, Variant, units};
+use rumormill_measure::{Environment, Figure, IpVersion, RunResult, Variant, printable, units};
 use rumormill_scenario::LIBRARY;
 
 use crate::{
+    Record,
     answers::in_words,
     bars::bars,
     differences::differences,
     epidemic,
-    figures::{PLUS_MINUS, key_figures, plus_minus, sections, shown},
+    figures::{MARK, PLUS_MINUS, key_figures, plus_minus, sections, shown},
+    histograms::histograms,
     notes::notes,
-    ratio::ratios,
+    strategies::{explanations, warm_ups},
     table::Table,
-    text::paragraph,
+    text::{WIDTH, paragraph, width},
     zones,
 };
 
@@ -26,8 +28,8 @@ pub enum Detail {
 }
 
 /// A result as text for the terminal: a summary in words, a table with one column per variant, and the
-/// verdict. Lines have at most 100 characters unless names are long.
-pub fn comparison(result: &RunResult, detail: Detail) -> String {
+/// verdict. A single variant also has its three histograms, from `records`. Lines have at most 100 characters unless names are long.
+pub fn comparison(result: &RunResult, records: &[Record], detail: Detail) -> String {
     let parts = if result.variants.iter().any(|variant| variant.epidemic.is_some()) {
         let notes = notes(result, detail) + &epidemic::formulas(result);
         vec![
@@ -37,15 +39,19 @@ pub fn comparison(result: &RunResult, detail: Detail) -> String {
             "Terms\n".to_owned() + &epidemic::terms(),
         ]
     } else {
-        let mut table = table(result, detail).render();
+        let mut table = table(result, detail);
         if table.contains('±') {
             table += &paragraph("", PLUS_MINUS);
         }
+        let distributions = match &result.variants[..] {
+            [only] => histograms(only, records.first()),
+            several => bars(several),
+        };
         vec![
-            title(result, detail),
+            title(result, detail) + &strategies(result),
             table,
             zones::text(result),
-            bars(&result.variants) + &ratios(&result.variants) + &differences(result),
+            distributions + &differences(result),
             notes(result, detail),
         ]
     };
@@ -53,19 +59,56 @@ pub fn comparison(result: &RunResult, detail: Detail) -> String {
     paragraph("", &in_words(result)) + "\n" + &parts.join("\n")
 }
 
-fn table(result: &RunResult, detail: Detail) -> Table {
+/// One line for each way to share state that the result compares.
+fn strategies(result: &RunResult) -> String {
+    let all = explanations(result);
+    let name_width = all.iter().map(|(name, _)| width(name)).max().unwrap_or(0);
+    let lines = all
+        .iter()
+        .map(|(name, explanation)| paragraph(&format!("  {:name_width$}  ", printable(name)), explanation));
+    lines.chain(warm_ups(result).map(|sentence| paragraph("", &sentence))).collect()
+}
+
+fn table(result: &RunResult, detail: Detail) -> String {
     let variants = &result.variants;
     let mut table = Table::new(variants.iter().map(|variant| variant.name.clone()).collect());
     match detail {
-        Detail::Main => rows(&mut table, "", &key_figures(variants), variants),
+        Detail::Main => {
+            let is_zero = |figure: &Figure| {
+                let is_zero_in =
+                    |variant| figure.get(variant).is_some_and(|one| one.value == 0.0 && !one.is_bound);
+                variants.iter().all(is_zero_in)
+            };
+            let (zeros, others): (Vec<_>, Vec<_>) = key_figures(variants).into_iter().partition(is_zero);
+            rows(&mut table, "", &others, variants);
+            table.render() + &line_of_zeros(&zeros, result)
+        }
         Detail::Full => {
             for section in sections(variants) {
                 table.heading(section.title);
                 rows(&mut table, "  ", &section.figures, variants);
             }
+            table.render()
         }
     }
-    table
+}
+
+/// Names the figures that are 0 in all variants. If the line is too long, it continues after a whole name.
+fn line_of_zeros(zeros: &[Figure], result: &RunResult) -> String {
+    const HEAD: &str = "Zero:";
+    let mut text = String::new();
+    let mut line = HEAD.to_owned();
+    for (position, figure) in zeros.iter().enumerate() {
+        let mark = if result.verdict.trusts(figure.basis) { "" } else { MARK };
+        let end = if position + 1 < zeros.len() { ";" } else { "" };
+        let name = format!(" {}{mark}{end}", figure.label);
+        if width(&line) + width(&name) > WIDTH {
+            text += &format!("{line}\n");
+            line = " ".repeat(HEAD.len());
+        }
+        line += &name;
+    }
+    if zeros.is_empty() { text } else { format!("{text}{line}\n") }
 }
 
 fn rows(table: &mut Table, indent: &str, figures: &[Figure], variants: &[Variant]) {

@@ -24,8 +24,8 @@ pub(crate) fn curve(variant: &Variant, record: &Record) -> Option<Vec<(f64, f64)
         0 => times.count(),
         awaited => awaited,
     };
-    let last = (times.quantile_us(1.0) as f64 / 1e6).max(SHORTEST_SECONDS);
-    let first = (times.quantile_us(0.0) as f64 / 1e6).clamp(SHORTEST_SECONDS / 10.0, last);
+    let last = (times.quantile(1.0) as f64 / 1e6).max(SHORTEST_SECONDS);
+    let first = (times.quantile(0.0) as f64 / 1e6).clamp(SHORTEST_SECONDS / 10.0, last);
     let factor = (last / first).powf(1.0 / (POINTS - 1) as f64);
     let points = (0..POINTS).map(|index| {
         let seconds = if index + 1 == POINTS { last } else { first * factor.powi(index as i32) };

@@ -1,7 +1,8 @@
 use rumormill_measure::{Histogram, Metric, RunResult, Summary};
 
 use crate::{
-    Record, curve, epidemic, events, files::stems, hgrm, hlog, html, markdown, over_time, prometheus, series,
+    Record, curve, epidemic, events, files::stems, hgrm, hlog, html, markdown, nodes, over_time, prometheus,
+    series,
 };
 
 /// A file beside `result.json`.
@@ -23,14 +24,18 @@ const CURVES: &str = "convergence.csv";
 const WRITES: &str = "writes.csv";
 /// What nodes believed about each other.
 const EVENTS: &str = "events.csv";
+/// The traffic of each node.
+const NODES: &str = "nodes.csv";
 const TABLES: &str = "result.md";
 const GAUGES: &str = "metrics.prom";
 /// The report for a browser.
 pub const PAGE: &str = "report.html";
 
-/// Metrics with many times, which have their own files with percentiles. The log contains all metrics.
-const PLOTTED: [(Metric, &str); 3] = [
-    (Metric::ConvergencePairs, "convergence"),
+/// Metrics that have their own files with percentiles. The log contains all metrics.
+const PLOTTED: [(Metric, &str); 5] = [
+    (Metric::Bandwidth, "bandwidth"),
+    (Metric::ConvergenceT100, "convergence"),
+    (Metric::ConvergencePairs, "delivery"),
     (Metric::DetectionPairs, "detection"),
     (Metric::SchedulerLag, "lag"),
 ];
@@ -49,7 +54,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
         }
         for (metric, name) in PLOTTED {
             if let Some(histogram) = record.histograms.of(metric) {
-                let content = hgrm::write(histogram).into_bytes();
+                let content = hgrm::write(histogram, metric).into_bytes();
                 exports.push(Export { name: format!("{stem}.{name}.hgrm"), content });
             }
         }
@@ -59,6 +64,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
         (CURVES, curve::write(result, records)),
         (WRITES, over_time::write(result)),
         (EVENTS, events::write(result, records)),
+        (NODES, nodes::write(result, records)),
         (ROUNDS, epidemic::curves(result)),
         (TABLES, Some(markdown::write(result))),
         (GAUGES, Some(prometheus::write(result))),
@@ -127,7 +133,7 @@ pub fn is_export(name: &str, content: &[u8]) -> bool {
 
 /// The files with data of all variants.
 fn names_of_all(is_epidemic: bool) -> Vec<String> {
-    let data: &[&str] = if is_epidemic { &[ROUNDS] } else { &[SERIES, CURVES, WRITES, EVENTS] };
+    let data: &[&str] = if is_epidemic { &[ROUNDS] } else { &[SERIES, CURVES, WRITES, EVENTS, NODES] };
     [data, &[TABLES, GAUGES, PAGE]].concat().into_iter().map(str::to_owned).collect()
 }
 

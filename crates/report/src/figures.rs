@@ -4,7 +4,7 @@ use rumormill_measure::{Figure, Level, Section, Spread, Summary, Variant, cause_
 
 use crate::answers::is_mostly_handshakes;
 
-/// Marks the figures of a variant that is not valid.
+/// Marks a figure that is not valid.
 pub(crate) const MARK: &str = " !";
 
 /// Marks a lower bound, because the run ended before the event.
@@ -24,6 +24,14 @@ const OF_FALSE_DEATHS: [&str; 3] = [
     "detection.false_deaths_of_healthy",
     "detection.false_positives_by_majority",
     "detection.false_positive_observers_max",
+];
+
+/// Further main figures in a comparison of full state with deltas.
+const OF_STRATEGIES: [&str; 4] = [
+    "bandwidth.sent_bytes_per_second.p99",
+    "bandwidth.cluster_wire_bytes_per_second",
+    "bandwidth.zstd_saved_share",
+    SLOW_WRITES,
 ];
 
 /// A figure shows how much it can differ with another seed, if this is more than this share.
@@ -74,7 +82,7 @@ pub(crate) fn shown(variant: &Variant, figure: &Figure) -> String {
     }
     let Some(measured) = figure.get(variant) else { return "–".to_owned() };
     let bound = if measured.is_bound { LONGER } else { "" };
-    let mark = if variant.verdict.status.is_valid() { "" } else { MARK };
+    let mark = if variant.verdict.trusts(figure.basis) { "" } else { MARK };
     format!("{bound}{}{mark}", figure.unit.show(measured.value))
 }
 
@@ -98,12 +106,12 @@ fn is_of_one_failure(figure: &Figure) -> bool {
 /// The main figures. Figures about writes, failures and false deaths are left out if there were none.
 pub(crate) fn key_figures(variants: &[Variant]) -> Vec<Figure> {
     let mut figures: Vec<_> = sections(variants).into_iter().flat_map(|section| section.figures).collect();
-    let mut of_failures = figures.iter().filter(|figure| is_of_one_failure(figure)).peekable();
-    let is_unlisted = of_failures.peek().is_some() && of_failures.all(|figure| figure.level < Level::Main);
     let are_few = figures.iter().any(is_of_one_failure);
+    if variants.len() > 1 {
+        figures.retain(|figure| !is_of_one_failure(figure));
+    }
     for figure in &mut figures {
-        let is_share = are_few && SLOWEST_SHARES.contains(&figure.path.as_str());
-        if is_share || is_unlisted && figure.path == SLOWEST {
+        if are_few && (SLOWEST_SHARES.contains(&figure.path.as_str()) || figure.path == SLOWEST) {
             figure.level = Level::Main;
             if variants.iter().all(|variant| variant.detection.failures <= 1) {
                 figure.label = figure.label.replace(", max", "");
@@ -116,6 +124,9 @@ pub(crate) fn key_figures(variants: &[Variant]) -> Vec<Figure> {
         let is_quoted = match figure.path.as_str() {
             path if path == handshakes => is_mostly_handshakes(variants),
             BUSIEST => matches!(variants, [only] if busiest(only).is_some()),
+            path if OF_STRATEGIES.contains(&path) => {
+                variants.iter().any(|variant| variant.replication.is_some())
+            }
             _ => false,
         };
         if is_quoted {

@@ -1,15 +1,15 @@
 //! A percentile distribution in the text format of HdrHistogram's tools and plotters. Times are in
-//! milliseconds.
+//! milliseconds, and bandwidth is in bytes per second.
 
-use rumormill_measure::Histogram;
+use rumormill_measure::{Histogram, Metric};
 
 /// Number of lines per halving of the distance to 100 %, as in HdrHistogram's tools.
 const TICKS_PER_HALF_DISTANCE: f64 = 5.0;
 
-/// Microseconds per millisecond.
-const SCALE: f64 = 1_000.0;
+const MICROS_PER_MILLI: f64 = 1_000.0;
 
-pub(crate) fn write(histogram: &Histogram) -> String {
+pub(crate) fn write(histogram: &Histogram, metric: Metric) -> String {
+    let scale = if metric == Metric::Bandwidth { 1.0 } else { MICROS_PER_MILLI };
     let (counts, total) = (histogram.counts(), histogram.count());
     let mut text =
         format!("{:>12} {:>14} {:>10} {:>14}\n\n", "Value", "Percentile", "TotalCount", "1/(1-Percentile)");
@@ -21,7 +21,7 @@ pub(crate) fn write(histogram: &Histogram) -> String {
         while 100.0 * until as f64 / total as f64 >= percent {
             text += &format!(
                 "{} {:14.2}\n",
-                line(step.value_iterated_to(), percent, until),
+                line(step.value_iterated_to() as f64 / scale, percent, until),
                 100.0 / (100.0 - percent)
             );
             percent = next(percent);
@@ -31,14 +31,14 @@ pub(crate) fn write(histogram: &Histogram) -> String {
         }
     }
     // The last line has no value of 1/(1-Percentile), which would be infinite. Plotters ignore this line.
-    text += &(line(counts.max(), 100.0, total) + "\n");
-    let (mean, deviation, max) = (counts.mean() / SCALE, counts.stdev() / SCALE, counts.max() as f64 / SCALE);
+    text += &(line(counts.max() as f64 / scale, 100.0, total) + "\n");
+    let (mean, deviation, max) = (counts.mean() / scale, counts.stdev() / scale, counts.max() as f64 / scale);
     text += &format!("#[Mean    = {mean:12.3}, StdDeviation   = {deviation:12.3}]\n");
     text + &format!("#[Max     = {max:12.3}, Total count    = {total:12}]\n")
 }
 
-fn line(us: u64, percent: f64, until: u64) -> String {
-    format!("{:12.3} {:2.12} {until:10}", us as f64 / SCALE, percent / 100.0)
+fn line(value: f64, percent: f64, until: u64) -> String {
+    format!("{value:12.3} {:2.12} {until:10}", percent / 100.0)
 }
 
 /// The next percentile. Steps become half as long with each halving of the distance to 100 %.
@@ -57,7 +57,7 @@ mod tests {
     fn a_thousand_times_give_the_same_lines_as_the_reference() {
         let mut histogram = Histogram::default();
         (1..=1_000).for_each(|us| histogram.record(Duration::from_micros(us)));
-        let text = write(&histogram);
+        let text = write(&histogram, Metric::AllDead);
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines[0], "       Value     Percentile TotalCount 1/(1-Percentile)");
         assert_eq!(lines[2], "       0.001 0.000000000000          1           1.00");

@@ -2,7 +2,7 @@
 //!
 //! A log has one interval per [`Metric`] of a variant. It is tagged with the path of the metric, and uses
 //! HdrHistogram's V2 compressed encoding. The log stores the complete distributions of a run. Times are in
-//! microseconds. An interval begins at 0 and is as long as the measured phase. A metric takes at most 40 kB.
+//! microseconds, and bandwidth is in bytes per second. An interval begins at 0 and is as long as the measured phase. A metric takes at most 40 kB.
 
 use std::time::Duration;
 
@@ -23,7 +23,9 @@ pub(crate) fn write(variant: &Variant, histograms: &Histograms) -> Option<Vec<u8
     let mut serializer = V2DeflateSerializer::new();
     let mut head = IntervalLogWriterBuilder::new();
     let name: String = variant.name.chars().filter(|&c| !is_hidden(c)).collect();
-    head.add_comment(&format!("[rumormill: variant {name}, times in microseconds]"));
+    head.add_comment(&format!(
+        "[rumormill: variant {name}, times in microseconds, bandwidth in bytes per second]"
+    ));
     let mut writer = head.begin_log_with(&mut log, &mut serializer).expect("writing to memory cannot fail");
     // A result file may contain a number that is too large for `Duration`.
     let lasted = Duration::try_from_secs_f64(variant.measured_seconds).unwrap_or_default();

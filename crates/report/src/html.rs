@@ -14,16 +14,16 @@ use rumormill_measure::{Metric, RunResult, Variant};
 pub(crate) use matrix::write as matrix;
 
 use crate::{
-    Record,
-    answers::{answers, strong_colour, worst},
+    Distribution, Record,
+    answers::{answers, strong_colour, without_worst, worst},
     chart,
     chart::{Chart, escape},
     comparison::{facts, settings},
     differences::differences,
     epidemic,
     figures::{key_figures, sections},
-    ratio::ratios,
     story::story,
+    strategies::explanations,
     zones,
 };
 
@@ -33,11 +33,12 @@ pub(crate) const COLOURS: &str = include_str!("html/colours.css");
 pub(crate) const CHARTS: &str = include_str!("html/charts.css");
 const STYLE: &str = include_str!("html/style.css");
 
+/// Width of the three large charts on a wide page, in CSS pixels.
+const LARGE_WIDTH: f64 = 1_080.0;
+
 pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> String {
     let variants = &result.variants;
     let laboratory = [
-        between_zones(result),
-        charts(variants, records),
         section_of("All figures", "figures", &tables::all(&sections(variants), variants)),
         environment::environment(result),
         scenario(result),
@@ -45,11 +46,14 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
     let body = [
         header(result),
         verdict::verdict(result),
+        histograms(variants, records),
         answered(result, records),
         verdict::warnings(result),
         comparison(result),
+        between_zones(result),
+        charts(variants, records),
         format!(
-            "<details id=\"laboratory\">\n<summary>All charts, all figures and the machine</summary>\n{}</details>\n",
+            "<details id=\"laboratory\">\n<summary>All figures, the machine and the scenario</summary>\n{}</details>\n",
             laboratory.concat()
         ),
         footer(result),
@@ -85,22 +89,58 @@ fn header(result: &RunResult) -> String {
             escape(&worst)
         )
     });
-    head(&result.scenario, &story(result), &[]) + &worst + "</header>\n"
+    let answer = format!("<p id=\"answer\">{}</p>\n", escape_lines(&without_worst(result)).trim_end());
+    head(&result.scenario, &story(result), &[]) + &worst + &answer + &strategies(result) + "</header>\n"
 }
 
-/// The answer to each question of the scenario, with a picture.
+/// The colour of each way to share state, and what its nodes send. Empty for other results.
+fn strategies(result: &RunResult) -> String {
+    let mut items = String::new();
+    for (index, (name, explanation)) in explanations(result).into_iter().enumerate() {
+        let swatch = format!("<span class=\"swatch {}\"></span>", chart::colour(index));
+        items += &format!("<li>{swatch}<span><strong>{}</strong> {explanation}.</span></li>", escape(name));
+    }
+    if items.is_empty() { items } else { format!("<ul class=\"legend variants\">{items}</ul>\n") }
+}
+
+/// The three large charts. Each is drawn twice, and the style sheet shows the one that fits the page.
+fn histograms(variants: &[Variant], records: &[Record]) -> String {
+    let mut figures = String::new();
+    for distribution in Distribution::ALL {
+        let drawn = |width| chart::distribution(distribution, variants, records, width);
+        let (Some(wide), Some(narrow)) = (drawn(LARGE_WIDTH), drawn(chart::WIDTH)) else { continue };
+        figures += &format!(
+            "<figure data-chart=\"{}\">\n<figcaption><h2>{}</h2><p>{}</p></figcaption>\n<div class=\"wide\">{}</div>\n\
+             <div class=\"narrow\">{}</div>\n</figure>\n",
+            wide.kind,
+            wide.title,
+            wide.caption,
+            wide.picture.finish(&wide.title),
+            narrow.picture.finish(&wide.title)
+        );
+    }
+    if figures.is_empty() { figures } else { format!("<section id=\"histograms\">\n{figures}</section>\n") }
+}
+
+/// The answer to each question of the scenario, with a picture. A comparison leaves out those that the histograms answer.
 fn answered(result: &RunResult, records: &[Record]) -> String {
     let mut rows = String::new();
-    let answers = answers(result, records);
-    let colour = strong_colour(&answers, &result.variants);
+    let mut answers = answers(result, records);
+    let has_histograms = records.iter().any(|record| Distribution::Bandwidth.histogram(record).is_some());
+    if result.variants.len() > 1 && has_histograms {
+        answers.retain(|answer| !answer.has_histogram());
+    }
+    let colour = strong_colour(&answers);
     for answer in answers {
+        let headline = answer
+            .headline()
+            .map_or_else(String::new, |figure| format!("<p class=\"figure\">{}</p>\n", escape(figure)));
         let picture = chart::answer(&answer, result, records).map_or_else(String::new, |picture| {
             format!("<figure data-chart=\"answer\">\n{}\n</figure>\n", picture.finish(answer.question))
         });
         rows += &format!(
-            "<div class=\"answer\">\n<div>\n<h2>{}</h2>\n<p class=\"figure\">{}</p>\n<p>{}</p>\n</div>\n{picture}</div>\n",
+            "<div class=\"answer\">\n<div>\n<h2>{}</h2>\n{headline}<p>{}</p>\n</div>\n{picture}</div>\n",
             answer.question,
-            escape(&answer.figure),
             escape(&answer.meaning)
         );
     }
@@ -137,11 +177,8 @@ fn scenario(result: &RunResult) -> String {
 fn comparison(result: &RunResult) -> String {
     let variants = &result.variants;
     let mut inside = tables::key(&key_figures(variants), variants);
-    for sentence in ratios(variants).split('\n').filter(|line| !line.trim().is_empty()) {
-        inside += &format!("<p class=\"ratio\">{}</p>\n", escape(sentence.trim()));
-    }
     if variants.iter().any(|variant| !variant.verdict.status.is_valid()) {
-        inside += "<p class=\"note\">A ! marks figures of a variant that is not valid. They say nothing about the protocol.</p>\n";
+        inside += "<p class=\"note\">A ! marks figures that are not valid. They say nothing about the protocol.</p>\n";
     }
     if variants.len() > chart::VARIANTS_MAX {
         let most = chart::VARIANTS_MAX;
@@ -170,16 +207,21 @@ fn charts(variants: &[Variant], records: &[Record]) -> String {
         chart::timelines(variants, records).into_iter().chain(chart::causes_over_time(variants, records));
     [
         (
-            "Bytes",
+            "Bandwidth",
             "bytes",
             vec![chart::totals(variants), chart::by_cause(variants), chart::by_layer(variants)],
         ),
         (
-            "Convergence",
+            "Convergence and detection",
             "convergence",
-            vec![chart::rounds(variants, records), chart::convergence(variants, records), writes, all_nodes],
+            vec![
+                chart::rounds(variants, records),
+                chart::convergence(variants, records),
+                writes,
+                all_nodes,
+                failures,
+            ],
         ),
-        ("Detection", "detection", vec![chart::detection(variants, records), failures]),
         ("Over time", "time", over_time.map(Some).chain([lag]).collect()),
     ]
     .map(|(title, id, charts)| section(title, id, charts.iter().flatten()))

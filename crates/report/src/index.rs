@@ -53,6 +53,9 @@ pub struct Outline {
     pub name: String,
     /// Verdict of the variant.
     pub verdict: Status,
+    /// Whether the verdict is `saturated`, but the bytes are valid.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_times: bool,
     /// The figures, by their paths in a variant of `result.json`. Times include events that had not happened
     /// when the run ended.
     pub figures: BTreeMap<String, Number>,
@@ -167,7 +170,14 @@ fn outline(variant: &Variant, figures: &[&Figure]) -> Outline {
         let error = figure.error_of_repetitions(variant).and_then(Number::from_f64);
         errors.extend(error.map(|error| (figure.path.clone(), error)));
     }
-    Outline { name: variant.name.clone(), verdict: variant.verdict.status, figures: shown, bounds, errors }
+    Outline {
+        name: variant.name.clone(),
+        verdict: variant.verdict.status,
+        only_times: variant.verdict.only_times,
+        figures: shown,
+        bounds,
+        errors,
+    }
 }
 
 /// Splits the settings of a cell. Values in a matrix contain no comma.

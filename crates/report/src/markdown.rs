@@ -7,7 +7,7 @@ use crate::{
     comparison::{facts, machine, settings},
     figures::{key_figures, sections, shown},
     notes::said_once,
-    ratio::ratios,
+    strategies::explanations,
     table::Table,
 };
 
@@ -33,8 +33,8 @@ pub(crate) fn write(result: &RunResult) -> String {
         text.push('\n');
     }
     text += &table("", &key_figures(variants), variants);
-    for line in ratios(variants).lines() {
-        text += &format!("\n{}", escape(line));
+    for (name, explanation) in explanations(result) {
+        text += &format!("\n- {} {explanation}.\n", escape(name));
     }
     text += "\n<details><summary>All figures</summary>\n";
     for section in sections(variants) {

@@ -166,6 +166,12 @@ impl Row<'_> {
         self.valid() > 0
     }
 
+    /// Whether the estimate of a figure comes only from runs in which it is valid.
+    pub(crate) fn trusts(&self, figure: &Figure) -> bool {
+        self.is_valid()
+            || self.runs.iter().all(|(_, outline)| figure.basis.is_valid(outline.verdict, outline.only_times))
+    }
+
     /// A figure over the valid runs. If no run is valid, over all runs.
     pub(crate) fn estimate(&self, path: &str) -> Option<Estimate> {
         let any_valid = self.is_valid();
@@ -205,7 +211,7 @@ impl Row<'_> {
     /// The mean of a figure with its confidence interval.
     fn shown(&self, figure: &Figure) -> String {
         let Some(estimate) = self.estimate(&figure.path) else { return "–".to_owned() };
-        let mark = if self.is_valid() { "" } else { MARK };
+        let mark = if self.trusts(figure) { "" } else { MARK };
         let margin = estimate.margin().filter(|_| figure.is_compared());
         let margin = margin.map_or_else(String::new, |share| format!(" ±{:.0} %", (share * 100.0).ceil()));
         estimate.shown(figure.unit) + mark + &margin + &self.worst_shown(figure)

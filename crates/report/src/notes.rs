@@ -13,13 +13,21 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
     let verdict = &result.verdict;
     let mut notes = match verdict.status {
         status if status.is_valid() => "Verdict: valid\n".to_owned(),
+        status if verdict.only_times => {
+            format!(
+                "Verdict: {status}. The bytes are valid. Figures marked ! depend on times, and are not.\n"
+            )
+        }
         status => format!("Verdict: not valid: {status}. Figures marked ! say nothing about the protocol.\n"),
     };
     let variants = &result.variants;
+    // The intervals of a comparison of full state with deltas already explain its times.
+    let explains_writes =
+        detail == Detail::Full || variants.iter().all(|variant| variant.replication.is_none());
     for (label, sentences) in [
         ("  reason   ", said_once(&verdict.reasons, variants)),
         ("  warning  ", said_once(&verdict.warnings, variants)),
-        ("  writes   ", said_of(variants, last_delivery)),
+        ("  writes   ", if explains_writes { said_of(variants, last_delivery) } else { Vec::new() }),
         ("  deaths   ", said_of(variants, false_deaths)),
         ("  members  ", said_of(variants, |variant| wrong_beliefs(&variant.membership))),
         ("  check    ", if detail == Detail::Full { said_of(variants, kernel) } else { Vec::new() }),
@@ -120,9 +128,75 @@ fn kernel(variant: &Variant) -> Option<String> {
     Some(format!("Nodes handed {ours} B to the kernel, which counted {kernel} B{ratio}."))
 }
 
-/// The sentences of a run's verdict. A sentence about several variants appears once, with their names.
+/// The sentences of a run's verdict. A problem of several variants appears once, with their names. Numbers that differ stand in the order
+/// of the names, as in `a, b: Nodes woke up 120 ms / 1.50 s late.`
 pub(crate) fn said_once(sentences: &[String], variants: &[Variant]) -> Vec<String> {
-    gathered(sentences.iter().map(|text| split_name(text, variants)))
+    let mut problems: Vec<Vec<Said<'_>>> = Vec::new();
+    for sentence in sentences {
+        let (name, text) = split_name(sentence, variants);
+        let said = Said { name, words: words(&text) };
+        match problems.iter_mut().find(|problem| problem.iter().all(|other| other.is_like(&said))) {
+            Some(problem) => problem.push(said),
+            None => problems.push(vec![said]),
+        }
+    }
+    gathered(problems.iter().flat_map(|problem| {
+        let text = joined(problem);
+        problem.iter().map(move |said| (said.name, text.clone()))
+    }))
+}
+
+/// A sentence about one variant, or about the whole run.
+struct Said<'a> {
+    name: Option<&'a str>,
+    words: Vec<String>,
+}
+
+impl Said<'_> {
+    /// Whether the sentence about another variant differs at most in its numbers.
+    fn is_like(&self, other: &Self) -> bool {
+        let mut pairs = self.words.iter().zip(&other.words);
+        let is_of_another = self.name.is_some() && other.name.is_some() && self.name != other.name;
+        is_of_another
+            && self.words.len() == other.words.len()
+            && pairs.all(|(one, two)| one == two || is_number(one) && is_number(two))
+    }
+}
+
+fn is_number(word: &str) -> bool {
+    word.starts_with(|letter: char| letter.is_ascii_digit())
+}
+
+/// The words of a text. A number and its unit are one word.
+fn words(text: &str) -> Vec<String> {
+    const UNITS: [&str; 8] = ["%", "µs", "ms", "s", "B", "kB", "MB", "GB"];
+    let mut words: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match words.last_mut().filter(|last| is_number(last) && UNITS.contains(&without_punctuation(word))) {
+            Some(number) => *number += &format!(" {word}"),
+            None => words.push(word.to_owned()),
+        }
+    }
+    words
+}
+
+fn without_punctuation(word: &str) -> &str {
+    word.trim_end_matches(['.', ',', ')'])
+}
+
+/// One text for sentences that differ only in their numbers.
+fn joined(problem: &[Said<'_>]) -> String {
+    let Some((last, others)) = problem.split_last() else { return String::new() };
+    let mut words = Vec::new();
+    for (position, word) in last.words.iter().enumerate() {
+        if others.iter().any(|other| other.words[position] != *word) {
+            words.extend(
+                others.iter().map(|other| format!("{} /", without_punctuation(&other.words[position]))),
+            );
+        }
+        words.push(word.clone());
+    }
+    words.join(" ")
 }
 
 /// The number of agents, and the accuracy of times between them. `None` if the world is not `fleet`.
@@ -170,4 +244,24 @@ fn gathered<'a>(sentences: impl Iterator<Item = (Option<&'a str>, String)>) -> V
         }
     }
     gathered.into_iter().map(|(_, text)| text).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_of_several_variants_appears_once_with_all_its_numbers() {
+        let variants = ["a", "b"].map(|name| Variant { name: name.to_owned(), ..Variant::default() });
+        let reasons = [
+            "a: Nodes woke up 120 ms late (p99). Other programs used 97.0 %.",
+            "a: The kernel dropped 5 packets.",
+            "b: Nodes woke up 1.50 s late (p99). Other programs used 95.0 %.",
+        ];
+        let expected = [
+            "a, b: Nodes woke up 120 ms / 1.50 s late (p99). Other programs used 97.0 % / 95.0 %.",
+            "a: The kernel dropped 5 packets.",
+        ];
+        assert_eq!(said_once(&reasons.map(str::to_owned), &variants), expected);
+    }
 }

@@ -1,6 +1,6 @@
 use rumormill_measure::{Variant, units};
 
-use crate::answers::Bar;
+use crate::answers::{Bar, bar};
 
 /// The purposes of messages with their causes. Headers and connections are the rest.
 const PURPOSES: [(&str, &[&str]); 4] = [
@@ -29,5 +29,5 @@ pub(crate) fn purposes(variant: &Variant) -> Vec<Bar> {
 }
 
 fn part(name: &str, bytes: f64) -> Bar {
-    Bar { name: name.to_owned(), value: bytes, text: units::bytes_per_second(bytes), is_main: false }
+    bar(name, bytes, units::bytes_per_second(bytes))
 }

@@ -1,4 +1,4 @@
-use rumormill_measure::{Histograms, Opinions, RunResult, Span};
+use rumormill_measure::{Histograms, NodeTraffic, Opinions, RunResult, Span};
 
 use crate::csv::field;
 
@@ -11,6 +11,8 @@ pub struct Record {
     pub spans: Vec<Span>,
     /// What nodes believed about each other. `None` if the record comes from files, because no other file needs it.
     pub opinions: Option<Opinions>,
+    /// The traffic of each node. Empty if the record comes from files.
+    pub nodes: Vec<NodeTraffic>,
 }
 
 impl Record {

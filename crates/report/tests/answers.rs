@@ -109,7 +109,7 @@ fn a_page_begins_with_the_answers_to_the_questions_of_the_scenario() {
 /// A reader must not think that the nodes of the cut are meant.
 #[test]
 fn a_result_begins_with_the_healthy_nodes_that_were_declared_dead() {
-    let first = |one: Variant| comparison(&result(vec![one]), Detail::Main).replace('\n', " ");
+    let first = |one: Variant| comparison(&result(vec![one]), &[], Detail::Main).replace('\n', " ");
     let text = first(cut_off());
     assert!(text.starts_with("5 healthy nodes outside the cut were declared dead, 56.0 to 60.0 s"), "{text}");
     assert_eq!(text.matches("outside the cut").count(), 1, "{text}");

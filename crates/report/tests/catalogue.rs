@@ -99,7 +99,7 @@ fn each_figure_appears_in_all_tables_and_files_of_its_level() {
         let Compared::Done(found) = diff(&cells[0], &cells[1], None) else {
             panic!("the results are comparable")
         };
-        let (table, terminal) = (rumormill_report::diff(&found, None), comparison(&old, Detail::Full));
+        let (table, terminal) = (rumormill_report::diff(&found, None), comparison(&old, &[], Detail::Full));
         let [page, markdown, csv, prometheus] =
             ["report.html", "result.md", "figures.csv", "metrics.prom"].map(text);
         for figure in all {
@@ -132,11 +132,11 @@ fn figures_are_found_by_short_name_and_by_path() {
         }
     }
     // A protocol sends deltas, and a program sends UDP packets.
-    for name in ["wire-for-delta", "wire-for-udp"] {
+    for name in ["bandwidth-for-delta", "bandwidth-for-udp"] {
         let cause = path(name).expect("a cause");
         assert_eq!(path(&cause), Some(cause));
     }
-    assert_eq!([path("wire-for-nothing"), path("speed")], [None, None]);
+    assert_eq!([path("bandwidth-for-nothing"), path("speed")], [None, None]);
     // The result of another version can have a cause that this version does not know.
     assert!(Figure::find(&cause_path("nothing")).is_some());
     let detect = Figure::find("detection.all_dead_us.p99").expect("a figure");

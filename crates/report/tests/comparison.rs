@@ -4,7 +4,8 @@ use expect_test::{expect, expect_file};
 use rumormill_measure::{
     Agent, Bandwidth, Boot, Conflicts, Convergence, Detection, Difference, Environment, FailureTimes,
     FalseDeathSpan, FaultKind, FaultReport, Fleet, Layers, LoadReport, METHOD_VERSION, Membership, Problem,
-    Reduction, RunResult, SCHEMA_VERSION, Spread, Staleness, Status, Summary, Variant, Verdict, WorldKind,
+    Reduction, Replication, RunResult, SCHEMA_VERSION, Spread, Staleness, Status, Strategy, Summary, Variant,
+    Verdict, WorldKind,
 };
 use rumormill_report::{Detail, Entry, Index, better, matrix};
 
@@ -151,12 +152,12 @@ fn row<'a>(text: &'a str, label: &str) -> Vec<&'a str> {
 
 /// The main figures as text.
 fn comparison(result: &RunResult) -> String {
-    rumormill_report::comparison(result, Detail::Main)
+    rumormill_report::comparison(result, &[], Detail::Main)
 }
 
 /// All figures as text.
 fn full(result: &RunResult) -> String {
-    rumormill_report::comparison(result, Detail::Full)
+    rumormill_report::comparison(result, &[], Detail::Full)
 }
 
 fn on_one_line(text: &str) -> String {
@@ -172,27 +173,71 @@ fn the_comparison_of_two_variants_equals_the_stored_text() {
     expect_file!["comparison.txt"].assert_eq(&text);
 }
 
-#[test]
-fn full_state_is_compared_by_mean_wire_bytes() {
-    let text = comparison(&result(vec![
-        variant("full", 84_200.0, "full-state", valid()),
-        variant("delta", 2_000.0, "delta", valid()),
-        variant("digest", 4_210.0, "digest", valid()),
-    ]));
-    assert!(text.contains("full state costs 42.1 × the bytes of delta\n"), "{text}");
-    assert!(text.contains("full state costs 20.0 × the bytes of digest\n"), "{text}");
+/// A variant of `compare` with 1 kB of state per node.
+fn strategy(strategy: Strategy, wire: f64, verdict: Verdict) -> Variant {
+    let interval_us = strategy.is_periodic().then_some(1_000_000);
+    let mut variant = variant(strategy.name(), wire, "delta", verdict);
+    variant.replication = Some(Replication {
+        strategy,
+        interval_us,
+        warm_up_us: 1_000_000,
+        state_bytes_per_node: 1_000,
+        write_bytes: 128,
+    });
+    variant.bandwidth.cluster_wire_bytes_per_second = Some(wire * variant.nodes as f64);
+    variant
 }
 
 #[test]
-fn only_full_state_as_first_variant_is_compared_with_others() {
-    let swapped = result(vec![
-        variant("delta", 2_000.0, "delta", valid()),
-        variant("full", 1.0, "full-state", valid()),
-    ]);
-    let alone = result(vec![variant("full", 2_000.0, "full-state", valid())]);
-    for result in [swapped, alone] {
-        assert!(!comparison(&result).contains(" × "));
+fn the_answer_begins_with_the_ratio_of_full_state_to_deltas_and_names_its_conditions() {
+    let text = on_one_line(&comparison(&result(vec![
+        strategy(Strategy::Full, 84_200.0, valid()),
+        strategy(Strategy::Digest, 4_210.0, valid()),
+        strategy(Strategy::Delta, 2_000.0, valid()),
+    ])));
+    assert!(
+        text.starts_with(
+            "Full state needs 42.1 times the bandwidth of deltas: 84.2 kB/s against 2.00 kB/s per node."
+        ),
+        "{text}"
+    );
+    for part in [
+        " nodes, 1.00 kB of state per node, and ",
+        " writes/s of 128 B.",
+        "The whole cluster sends ",
+        "Digests need 4.21 kB/s",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
     }
+}
+
+#[test]
+fn a_difference_that_chance_can_explain_has_no_ratio() {
+    let mut digest = strategy(Strategy::Digest, 2_300.0, valid());
+    let delta = strategy(Strategy::Delta, 2_000.0, valid());
+    let text = comparison(&result(vec![digest.clone(), delta.clone()]));
+    assert!(text.starts_with("Digests need 1.15 times the bandwidth of deltas"), "{text}");
+    digest.seed_differences.insert("bandwidth.wire_bytes_per_node_per_second.mean".to_owned(), 0.2);
+    let text = comparison(&result(vec![digest, delta]));
+    assert!(text.starts_with("Digests need about the same bandwidth as deltas"), "{text}");
+}
+
+#[test]
+fn a_busy_machine_keeps_the_bytes_and_marks_the_times() {
+    let busy =
+        |share| Verdict::from_iter([Problem::delayed(format!("The cores were busy {share} % of the time."))]);
+    let text = comparison(&result(vec![
+        strategy(Strategy::Full, 84_200.0, busy(99)),
+        strategy(Strategy::Delta, 2_000.0, busy(100)),
+    ]));
+    assert!(text.starts_with("Full state needs 42.1 times"), "{text}");
+    assert!(on_one_line(&text).contains("the times are not valid"), "{text}");
+    assert_eq!(row(&text, "Bandwidth (sent per node), mean"), ["84.2 kB/s", "2.00 kB/s"]);
+    assert!(
+        row(&text, "Convergence (all nodes have a write), p50").iter().all(|cell| cell.ends_with('!')),
+        "{text}"
+    );
+    assert_eq!(text.matches("The cores were busy").count(), 1, "{text}");
 }
 
 #[test]
@@ -205,12 +250,14 @@ fn each_figure_of_an_invalid_variant_is_marked() {
         text.starts_with("This machine was too slow for the run. The figures are not valid.\n"),
         "{text}"
     );
-    for label in ["Sent per node, mean", "IP packets per node and second", "A write reaches all nodes, p50"] {
+    for label in [
+        "Bandwidth (sent per node), mean",
+        "IP packets per node and second",
+        "Convergence (all nodes have a write), p50",
+    ] {
         let cells = row(&text, label);
         assert!(cells[0].ends_with('!') && !cells[1].ends_with('!'), "{label}: {cells:?}");
     }
-    let doubt = "42.1 × the bytes of delta (do not rely on this: full is not valid: saturated)";
-    assert!(text.contains(doubt), "{text}");
     assert!(text.contains("84.2 kB/s, not valid: saturated"), "{text}");
     assert!(text.contains("Verdict: not valid: saturated"), "{text}");
     assert!(text.contains("full: Nodes woke up 180 ms late (p99)"), "{text}");
@@ -228,7 +275,7 @@ fn a_warning_about_both_variants_appears_once() {
 
 #[test]
 fn few_crashes_have_single_times_and_many_have_percentiles() {
-    let label = "All nodes know that it is dead";
+    let label = "Detection (all nodes know of a death)";
     let crashed = |failures: u64| {
         let mut variant = variant("delta", 2_000.0, "delta", valid());
         variant.detection.failures = failures;
@@ -265,7 +312,7 @@ fn the_terminal_shows_at_most_25_rows_unless_all_are_requested() {
     let rows = |text: String| {
         let mut parts = text.split("\n\n");
         parts
-            .find(|part| part.contains("Sent per node") || part.contains("Sent per node, p50"))
+            .find(|part| part.contains("Sent per node") || part.contains("Bandwidth (sent per node), p50"))
             .expect("a table")
             .lines()
             .count()
@@ -471,8 +518,8 @@ fn the_accuracy_of_times_between_agents_is_reported() {
 }
 
 #[test]
-fn a_longer_interval_of_full_state_is_reported() {
-    let mut full = variant("full", 84_200.0, "full-state", valid());
+fn a_longer_interval_is_reported() {
+    let mut full = strategy(Strategy::Full, 84_200.0, valid());
     let reduction = Reduction {
         asked_interval_us: 1_000_000,
         used_interval_us: 25_000_000,
@@ -481,12 +528,9 @@ fn a_longer_interval_of_full_state_is_reported() {
     };
     full.bandwidth.reduction = Some(reduction);
     full.verdict.add(reduction.problem());
-    let text = comparison(&result(vec![full, variant("delta", 2_000.0, "delta", valid())]));
-    assert!(
-        text.contains("42.1 × the bytes of delta, although it was sent every 25.0 s instead of every"),
-        "{text}"
-    );
-    assert!(text.contains("full: Nodes exchanged full state every 25.0 s instead of every"), "{text}");
+    let text = on_one_line(&comparison(&result(vec![full, strategy(Strategy::Delta, 2_000.0, valid())])));
+    assert!(text.contains("All periodic variants send every 25 s instead of every 1 s"), "{text}");
+    assert!(text.contains("full: Nodes exchanged state every 25.0 s instead of every"), "{text}");
 }
 
 #[test]
@@ -505,7 +549,7 @@ fn each_row_of_a_matrix_names_its_cell() {
     let limited = vec!["bandwidth.wire_bytes_per_node_per_second.p99".to_owned()];
     let text =
         matrix(&Index { scenario: "many".into(), repetitions: 1, runs: vec![run], limited, better: None });
-    assert!(text.contains("wire-p99"), "a figure with a limit has a column: {text}");
+    assert!(text.contains("bandwidth-node-p99"), "a figure with a limit has a column: {text}");
     let rows: Vec<_> = text.lines().filter(|line| line.starts_with("delta ")).collect();
     assert!(rows.len() > 1, "{text}");
     assert!(rows.iter().all(|row| row.contains("1000") && row.contains("memberlist-lan")), "{text}");
@@ -565,10 +609,10 @@ fn differences_between_worlds_are_shown_with_their_limits() {
     let text = comparison(&result);
     assert!(text.contains("several worlds") && text.contains("Differences from local"), "{text}");
     let (_, table) = text.split_once("Differences").expect("the table exists");
-    assert_eq!(row(table, "Sent per node, mean"), ["± 3.00 %", "+1.00 % within"]);
+    assert_eq!(row(table, "Bandwidth (sent per node), mean"), ["± 3.00 %", "+1.00 % within"]);
     assert_eq!(row(table, "Sent for probe"), ["-50.0 %"]);
     assert_eq!(row(table, "First node declares it dead, p50"), ["± 10.0 %", "+200 % (few)"]);
-    assert_eq!(row(table, "A write reaches all nodes, p50"), ["± 10.0 %", "-50.0 % OUTSIDE"]);
+    assert_eq!(row(table, "Convergence (all nodes have a write), p50"), ["± 10.0 %", "-50.0 % OUTSIDE"]);
     assert_eq!(row(table, "False suspicions of live nodes"), ["3 for 0"]);
     assert_eq!(text.matches("fewer than 20 failures").count(), 1);
 
@@ -601,10 +645,10 @@ fn the_first_sentence_names_the_better_version_of_a_library() {
     let sentence = |new| better(&runs(new)).expect("two libraries");
     assert_eq!(
         sentence(1_000.0),
-        "new is better than old in \"Sent per node, mean\" (-50.4 %). Chance does not explain this."
+        "new is better than old in \"Bandwidth (sent per node), mean\" (-50.4 %). Chance does not explain this."
     );
     assert!(
-        sentence(3_000.0).starts_with("new is worse than old in \"Sent per node, mean\""),
+        sentence(3_000.0).starts_with("new is worse than old in \"Bandwidth (sent per node), mean\""),
         "{}",
         sentence(3_000.0)
     );

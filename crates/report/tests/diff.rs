@@ -48,12 +48,15 @@ fn a_regression_is_reported_with_its_block_and_figure() {
         .expect("a regression");
     assert_eq!(
         verdict,
-        "  bandwidth: delta: Sent per node, mean: +10.0 %\n  bandwidth: delta: Sent for delta: +20.0 %\n"
+        "  bandwidth: delta: Bandwidth (sent per node), mean: +10.0 %\n  bandwidth: delta: Sent for delta: +20.0 %\n"
     );
-    let wire = text.lines().find(|line| line.contains("Sent per node, mean")).expect("a line");
+    let wire = text.lines().find(|line| line.contains("Bandwidth (sent per node), mean")).expect("a line");
     let cells: Vec<_> = wire.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).collect();
-    assert_eq!(cells, ["Sent per node, mean", "1.00 kB/s", "1.10 kB/s", "+10.0 %", "2.00 %", "WORSE"]);
-    assert!(text.contains("A write reaches all nodes, p99"), "{text}");
+    assert_eq!(
+        cells,
+        ["Bandwidth (sent per node), mean", "1.00 kB/s", "1.10 kB/s", "+10.0 %", "2.00 %", "WORSE"]
+    );
+    assert!(text.contains("Convergence (all nodes have a write), p99"), "{text}");
     assert!(
         !text.contains("Dead nodes that some node missed"),
         "a figure that is 0 on both sides has no row: {text}"
@@ -72,7 +75,7 @@ fn two_settings_are_compared_without_a_judgement() {
     let changes = text.split("What the second setting changes\n").nth(1).expect("a summary");
     let lines: Vec<&str> = changes.lines().map(str::trim).collect();
     assert!(lines[0].starts_with("99.0 % fewer false deaths of live nodes"), "{changes}");
-    assert_eq!(lines[1], "All nodes know that it is dead, p50: 26.0 s later (12.4 s → 38.4 s)");
+    assert_eq!(lines[1], "Detection (all nodes know of a death), p50: 26.0 s later (12.4 s → 38.4 s)");
     assert_eq!(lines.len(), 2, "{changes}");
 }
 
@@ -122,7 +125,8 @@ fn a_lower_bound_is_marked() {
     let mut late = row("detection.all_dead_us.p50", 4_000_000.0, 30_000_000.0, Finding::NotJudged);
     late.new_is_bound = true;
     let text = shown(vec![late]);
-    let line = text.lines().find(|line| line.contains("All nodes know that it is dead")).expect("a line");
+    let line =
+        text.lines().find(|line| line.contains("Detection (all nodes know of a death)")).expect("a line");
     assert!(line.contains("> 30.0 s") && !line.contains("> 4"), "{line}");
     assert!(text.contains("> marks a lower bound"), "{text}");
 }

@@ -47,7 +47,7 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
         },
         ..Epidemic::default()
     });
-    let text = comparison(&result, Detail::Main);
+    let text = comparison(&result, &[], Detail::Main);
     assert!(text.contains("push, fanout 1, clock rounds, stop never, 2 repetitions"), "{text}");
     assert_eq!(row(&text, "all knew"), ["18.50", "0.5000", "0.7071", "19.00", "2", "17.87"]);
     assert_eq!(row(&text, "50 % of the nodes knew"), ["–", "–", "–", "–", "0", "–"]);
@@ -69,7 +69,7 @@ fn small_residues_have_enough_digits() {
         theory: EpidemicTheory { residue_of_traffic: Some(0.0022), ..EpidemicTheory::default() },
         ..Epidemic::default()
     });
-    let text = comparison(&result, Detail::Main);
+    let text = comparison(&result, &[], Detail::Main);
     assert_eq!(row(&text, "residue "), ["4.0e-6", "1.0e-7", "–"]);
     assert_eq!(row(&text, "residue, compared with e^-traffic"), ["4.0e-6", "1.0e-7", "0.0022"]);
     assert!(text.contains(", k 3,"));

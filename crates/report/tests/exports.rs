@@ -204,7 +204,7 @@ fn make_all(result: &RunResult, records: &[Record]) -> Vec<String> {
     let mut entry = Entry::new("r01".into(), "cluster.nodes=3".into(), 1, 1);
     entry.finish(result);
     let index = Index { scenario: "index".into(), repetitions: 1, runs: vec![entry], ..Index::default() };
-    let mut texts = vec![comparison(result, Detail::Full), matrix(&index)];
+    let mut texts = vec![comparison(result, &[], Detail::Full), matrix(&index)];
     texts.extend(picture(result, records));
     texts.extend(matrix_picture(&index, &[]));
     let files = files(result, records).into_iter().chain(index.exports());
@@ -437,7 +437,7 @@ fn markdown_tables_escape_names_and_mention_no_users() {
     }
     assert!(!markdown.contains('@') && !markdown.contains("<b>"), "{markdown}");
     assert!(markdown.contains("\nSettings: network.latency=300ms\n"), "{markdown}");
-    assert!(markdown.contains("| Sent per node, mean | 1.23 kB/s | 1.23 kB/s |"), "{markdown}");
+    assert!(markdown.contains("| Bandwidth (sent per node), mean | 1.23 kB/s | 1.23 kB/s |"), "{markdown}");
 }
 
 #[test]

@@ -17,6 +17,7 @@ fn run(cell: &str, repetition: u64, verdict: Status, figures: &[(&str, f64)]) ->
     let outline = Outline {
         name: "delta".into(),
         verdict,
+        only_times: false,
         figures,
         bounds: Default::default(),
         errors: Default::default(),
@@ -224,9 +225,11 @@ fn a_picture_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys(
             }
         }
     }
-    let wire = Figure::find("wire").expect("a figure");
+    let wire = Figure::find("bandwidth").expect("a figure");
     let picture = matrix_picture(&index(runs), &[wire]).expect("there are runs");
-    for text in [">Nodes 50<", ">Nodes 200<", ">Packet loss 5 %<", ">Fanout<", ">Sent per node, mean<"] {
+    for text in
+        [">Nodes 50<", ">Nodes 200<", ">Packet loss 5 %<", ">Fanout<", ">Bandwidth (sent per node), mean<"]
+    {
         assert!(picture.contains(text), "{text}: {picture}");
     }
     assert!(!picture.contains("cluster.nodes<") && !picture.contains("reaches all"), "{picture}");
@@ -244,7 +247,7 @@ fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
         if is_bound {
             runs[2].variants[0].bounds.insert(T100.to_owned());
         }
-        matrix_picture(&index(runs.into()), &[Figure::find("reach").expect("a figure")])
+        matrix_picture(&index(runs.into()), &[Figure::find("convergence").expect("a figure")])
             .expect("there are runs")
     };
     let [exact, bound] = [false, true].map(picture);
@@ -269,8 +272,8 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
             runs.push(run);
         }
     }
-    let picture =
-        matrix_picture(&index(runs), &[Figure::find("wire").expect("a figure")]).expect("there are runs");
+    let picture = matrix_picture(&index(runs), &[Figure::find("bandwidth").expect("a figure")])
+        .expect("there are runs");
     assert!(picture.contains(">memberlist</text>") && !picture.contains("Protocol"), "{picture}");
     let x = |text: &str| {
         let (before, _) = picture.split_once(&format!(">{text}</text>")).expect("a label");

@@ -242,8 +242,8 @@ impl<'a> Campaign<'a> {
             }
             Existing::Refuse | Existing::Overwrite => None,
         };
-        let (result, saved) = match earlier {
-            Some((result, directory)) => (result, Ok(Saved { directory, files: Ok(()) })),
+        let (result, records, saved) = match earlier {
+            Some((result, directory)) => (result, Vec::new(), Ok(Saved { directory, files: Ok(()) })),
             None => {
                 let mut measured = None;
                 let task = Task { number: 0, directory: "", experiment: experiment.clone() };
@@ -258,7 +258,7 @@ impl<'a> Campaign<'a> {
                     measured.unwrap_or_else(|| experiment.result(self.registry, Vec::new()));
                 COMMIT.clone_into(&mut result.environment.commit);
                 let saved = save::save(home, &self.file, &result, &records);
-                (result, saved)
+                (result, records, saved)
             }
         };
         // The terminal shows the figures even if the result cannot be saved.
@@ -273,7 +273,7 @@ impl<'a> Campaign<'a> {
             monitor.say(&place);
             output::print(&result::json(&result)?)?;
         } else {
-            let text = rumormill_report::comparison(&result, self.options.detail());
+            let text = rumormill_report::comparison(&result, &records, self.options.detail());
             let why = match &saved {
                 Ok(saved) if rumormill_report::worst(&result).is_some() => {
                     format!("Why this went wrong: rumormill explain {}\n", saved.directory.path().display())

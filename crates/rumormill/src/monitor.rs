@@ -60,6 +60,10 @@ impl Progress for Monitor {
         }
     }
 
+    fn clock(&mut self, elapsed: Duration) {
+        self.display.clock(elapsed);
+    }
+
     fn interrupted(&self) -> bool {
         interruption::is_asked()
     }

@@ -75,7 +75,7 @@ pub(crate) struct Common {
     /// Sets any key of the scenario, such as node.partners=12; may be repeated
     #[arg(long, value_name = "KEY=VALUE", action = ArgAction::Append)]
     pub(crate) set: Vec<String>,
-    /// Ends with exit code 1 unless the result keeps this limit, such as 'detect-p99 <= 15s'; may be repeated
+    /// Ends with exit code 1 unless the result keeps this limit, such as 'detection-p99 <= 15s'; may be repeated
     #[arg(long, value_name = "LIMIT", action = ArgAction::Append)]
     pub(crate) require: Vec<String>,
     /// Directory for the result [default: runs/TIME-SCENARIO]
@@ -152,8 +152,9 @@ pub(crate) fn limits(asked: &[String], compares: bool) -> Result<Vec<Limit>, Fai
 pub(crate) fn figures(option: &str, names: &[String]) -> Result<Vec<Figure>, Failure> {
     let mut figures = Vec::new();
     for name in names {
-        let unknown =
-            || Failure::BadInput(format!("{option} {name}: give names of figures, such as wire,detect"));
+        let unknown = || {
+            Failure::BadInput(format!("{option} {name}: give names of figures, such as bandwidth,detection"))
+        };
         figures.push(Figure::find(name).ok_or_else(unknown)?);
     }
     Ok(figures)

@@ -226,14 +226,15 @@ fn an_exceeded_limit_causes_exit_code_1() {
     // One crash is too few for a comparison, but not for a limit.
     assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 60s").0, Some(0));
     assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 1ms").0, Some(1));
-    let (code_of_limit, sentence) = code("wire <= 10 B/s");
+    let (code_of_limit, sentence) = code("bandwidth <= 10 B/s");
     assert!(
-        code_of_limit == Some(1) && sentence.contains("wire <= 10 B/s is not kept: Sent per node, mean is"),
+        code_of_limit == Some(1)
+            && sentence.contains("bandwidth <= 10 B/s is not kept: Bandwidth (sent per node), mean is"),
         "{sentence}"
     );
     assert_eq!(code("wier <= 10 B/s").0, Some(2));
     let twice = "run --preset idle --nodes 5 --seconds 2 --on sim --quiet --repetitions 2 --out twice";
-    let sentences = code_of(twice, "wire <= 10 B/s").1;
+    let sentences = code_of(twice, "bandwidth <= 10 B/s").1;
     assert!(
         ["r01, delta: wire", "r02, delta: wire"].iter().all(|run| sentences.contains(run)),
         "{sentences}"

@@ -182,7 +182,7 @@ fn limits_apply_to_measured_values(home: &Path) {
         let result = fs::read(home.join(format!("seed-{seed}/result.json"))).expect("it is there");
         let result: Value = serde_json::from_slice(&result).expect("JSON");
         let wire = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
-        let limits = format!("--require wire<={wire}B/s --require wire>={wire}B/s");
+        let limits = format!("--require bandwidth<={wire}B/s --require bandwidth>={wire}B/s");
         let (code, text) = diff(home, &format!("seed-1 seed-{seed} {limits}"));
         assert_eq!(code, 0, "{text}");
     }
@@ -197,24 +197,28 @@ fn a_limit_applies_to_each_variant(home: &Path) {
     other["unsupported"] = vec!["convergence"].into();
     result["variants"].as_array_mut().expect("a list").push(other);
     fs::write(home.join("two.json"), result.to_string()).expect("writable");
-    let (code, text) = diff(home, "two.json two.json --require reach<=60s --json");
+    let (code, text) = diff(home, "two.json two.json --require convergence<=60s --json");
     let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
-    let broken = "other: reach<=60s is not kept: A write reaches all nodes, p50 was not measured.";
+    let broken =
+        "other: convergence<=60s is not kept: Convergence (all nodes have a write), p50 was not measured.";
     assert_eq!((code, &found["broken_limits"]), (1, &vec![broken].into()), "{text}");
 }
 
 fn larger_deltas_are_a_bandwidth_regression(home: &Path) {
     run(home, &heavier(), "--seed 100", "heavier");
-    let (code, text) = diff(home, "seed-1 heavier --require reach<=60s");
-    assert!(code == 1 && text.contains("Sent per node, mean became worse"), "{text}");
-    assert_eq!(diff(home, "seed-1 heavier --require reach<=60s --only reach").0, 0);
+    let (code, text) = diff(home, "seed-1 heavier --require convergence<=60s");
+    assert!(code == 1 && text.contains("Bandwidth (sent per node), mean became worse"), "{text}");
+    assert_eq!(diff(home, "seed-1 heavier --require convergence<=60s --only convergence").0, 0);
     for seed in [1, 2, 3] {
         let (code, text) = diff(home, &format!("seed-{seed} heavier"));
         assert_eq!(code, 1, "{text}");
         let verdict = text.split("REGRESSION").nth(1).expect("it says so");
         let named =
             |figure: &str| verdict.lines().any(|line| line.contains("bandwidth: ") && line.contains(figure));
-        assert!(named("delta: Sent per node, mean: +") && named("delta: Sent for delta: +"), "{text}");
+        assert!(
+            named("delta: Bandwidth (sent per node), mean: +") && named("delta: Sent for delta: +"),
+            "{text}"
+        );
         assert!(!verdict.contains("convergence"), "nothing else became worse: {verdict}");
         let (code, text) = diff(home, &format!("heavier seed-{seed}"));
         assert!(code == 0 && text.contains("better"), "{text}");
@@ -292,13 +296,15 @@ fn two_settings_of_one_result_are_compared(home: &Path) {
     let (code, text) = diff(home, "cells --across node.compression=zstd,none");
     assert!(code == 0 && text.contains("figures are compared exactly"), "{text}");
     for fanout in [2, 3] {
-        let cell = format!("node.compression=zstd,none, node.fanout={fanout}, digest: Sent per node, mean: ");
+        let cell = format!(
+            "node.compression=zstd,none, node.fanout={fanout}, digest: Bandwidth (sent per node), mean: "
+        );
         assert!(text.contains(&cell) && !text.contains("REGRESSION"), "{text}");
     }
-    let (code, text) = diff(home, "cells --across node.compression=zstd,none --require wire<=+0%");
+    let (code, text) = diff(home, "cells --across node.compression=zstd,none --require bandwidth<=+0%");
     assert_eq!(code, 1, "the user judges: {text}");
     // This figure has no row in the comparison. A limit for it compares each cell with the same cell.
-    let (code, text) = diff(home, "cells cells --require wire-p50<=+0%");
+    let (code, text) = diff(home, "cells cells --require bandwidth-node-p50<=+0%");
     assert_eq!(code, 0, "{text}");
     let (code, text) = diff(home, "cells --across compression=none,zstd");
     assert!(code == 0 && text.contains(" less ("), "{text}");

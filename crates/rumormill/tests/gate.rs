@@ -132,20 +132,23 @@ fn the_advice_shows_the_first_mistake() {
 fn limits_replace_the_usual_ones() {
     // Fewer heartbeats: 1/3 fewer bytes, and a detection that takes half as long again.
     let slower = "node.heartbeat_interval=1500ms";
-    let (code, text) = compare(slower, "--require wire<=+50%");
-    assert!(code == 1 && verdict(&text).contains("\"All nodes know that it is dead, p50\" (+"), "{text}");
-    let (code, text) = compare(slower, "--only wire");
+    let (code, text) = compare(slower, "--require bandwidth<=+50%");
+    assert!(
+        code == 1 && verdict(&text).contains("\"Detection (all nodes know of a death), p50\" (+"),
+        "{text}"
+    );
+    let (code, text) = compare(slower, "--only bandwidth");
     assert_eq!(code, 0, "{text}");
-    let (code, text) = compare("node.bug=none", "--require detect<=1s");
-    assert!(code == 1 && text.contains("detect<=1s is not kept"), "{text}");
+    let (code, text) = compare("node.bug=none", "--require detection<=1s");
+    assert!(code == 1 && text.contains("detection<=1s is not kept"), "{text}");
     // 5 heartbeats in 4 s instead of 4.
     let (code, text) = compare("node.heartbeat_interval=800ms", "");
-    assert!(code == 1 && verdict(&text).contains("\"Sent per node, mean\" (+"), "{text}");
+    assert!(code == 1 && verdict(&text).contains("\"Bandwidth (sent per node), mean\" (+"), "{text}");
 }
 
 fn the_same_faults_break_only_the_new_version() {
     let home = home("node.bug=buries-leavers");
-    let (code, text) = gate(home.path(), "./old ./new --on sim --out found --only wire --hunt");
+    let (code, text) = gate(home.path(), "./old ./new --on sim --out found --only bandwidth --hunt");
     let verdict = verdict(&text);
     assert!(code == 1 && verdict.contains("leaves and returns after"), "{text}");
     // The run that shows it is kept.

@@ -32,7 +32,7 @@ fn other_seeds_are_within_the_difference_that_a_result_shows() {
     for seed in 1..=4 {
         let (text, variant) =
             run(home.path(), &format!("--preset idle --protocol consul --nodes 400 --set seed={seed}"));
-        assert!(cell(&text, "Sent per node, mean").contains('±'), "{text}");
+        assert!(cell(&text, "Bandwidth (sent per node), mean").contains('±'), "{text}");
         let wire = "bandwidth.wire_bytes_per_node_per_second.mean";
         let bytes = variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64();
         let difference = variant["seed_differences"][wire].as_f64();
@@ -89,10 +89,10 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (text, _) = run(home.path(), "--preset crash --nodes 20 --repetitions 2 --seconds 20");
     let table = text.split("\n\n").nth(1).expect("a table");
-    assert!(table.contains("wire") && table.contains("Sent per node, mean"), "{text}");
+    assert!(table.contains("bandwidth") && table.contains("Bandwidth (sent per node), mean"), "{text}");
     assert!(!table.contains('–') && !table.contains("Cost") && !table.contains("missing"), "{text}");
     assert!(table.lines().all(|line| line.chars().count() <= 100), "{text}");
-    assert_eq!(table.matches("Sent per node, mean").count(), 1, "{text}");
+    assert_eq!(table.matches("Bandwidth (sent per node), mean").count(), 1, "{text}");
 }
 
 #[test]
@@ -239,7 +239,7 @@ fn the_sentence_the_table_the_limit_and_explain_have_the_same_false_deaths() {
 fn the_first_sentence_names_a_node_that_sends_much_more_than_the_others() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(home.path(), "--preset idle --protocol central --nodes 60");
-    let busiest = cell(&text, "Sent per node, max of nodes");
+    let busiest = cell(&text, "Bandwidth (sent per node), max of nodes");
     assert!(text.contains(&format!(", but the busiest one sends {busiest}.")), "{text}");
     let spread = &variant["bandwidth"]["wire_bytes_per_node_per_second"];
     assert!(spread["max"].as_f64() > spread["mean"].as_f64().map(|mean| 5.0 * mean), "{spread}");

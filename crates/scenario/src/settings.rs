@@ -2,7 +2,9 @@ use std::time::Duration;
 
 use rumormill_epidemic::NODES_MAX;
 use rumormill_measure::{IpVersion, WorldKind};
-use rumormill_protocol::{Declared, MAX_VALUE_BYTES, NodeId, NodeSet, Range, Topics, choices, settings};
+use rumormill_protocol::{
+    Declared, MAX_VALUE_BYTES, NodeId, NodeSet, Range, SettingValue, Topics, choices, settings,
+};
 use toml::{Table, Value};
 
 use crate::{
@@ -170,7 +172,7 @@ choices! {
 settings! {
     /// `[workload]`: writes, proposals, joins and leaves.
     pub struct WorkloadSettings {
-        /// Writes per second in the whole cluster, each at a random node.
+        /// Writes per second in the whole cluster. Their number is exact, and each comes at a random time from a random node.
         writes_per_second: f64 = 0.0, Range::number(0.0, 100_000.0);
         /// Size of each written value in bytes.
         write_bytes: usize = 128, Range::whole(1, WRITE_BYTES_MAX as u64);
@@ -295,6 +297,22 @@ impl Scenario {
         let groups = self.groups.iter().map(|group| group.resolved(&self.node.asked, protocol));
         let (node, groups) = (protocol.settings(&self.node.asked)?, groups.collect::<Result<_, _>>()?);
         Ok(Self { protocol: own.to_owned(), node, groups, ..self.clone() })
+    }
+
+    /// The same scenario with other values for some keys of `[node]`. Groups get them too, unless they have their own.
+    ///
+    /// # Errors
+    /// If the settings then contradict each other.
+    pub fn with_node_settings(
+        &self,
+        settings: &[(&str, SettingValue)],
+        protocols: &Protocols,
+    ) -> Result<Self, ScenarioError> {
+        let mut changed = self.clone();
+        for (name, value) in settings {
+            changed.node.asked.insert((*name).to_owned(), values::written(*value));
+        }
+        changed.with_protocol(&self.protocol, protocols)
     }
 
     /// Selects the nodes of all faults, joins and leaves again.

@@ -2,8 +2,8 @@ use std::{sync::Arc, time::Duration};
 
 use humantime::format_duration;
 use rumormill_lab::Tap;
-use rumormill_measure::Reduction;
-use rumormill_node::{NodeSettings, StateMode};
+use rumormill_measure::{Problem, Reduction, Replication};
+use rumormill_node::NodeSettings;
 use rumormill_report::list;
 use rumormill_scenario::{Fidelity, RUMORMILL, Scenario, without_effect};
 
@@ -29,41 +29,30 @@ pub struct Variant {
     pub scenario: Scenario,
     /// The world of the nodes.
     pub world: Arc<dyn World>,
-    /// If set, full state is sent at a longer interval than requested.
+    /// How the nodes share their state, if the variants differ in that.
+    pub replication: Option<Replication>,
+    /// If set, nodes exchange state at a longer interval than requested.
     pub reduction: Option<Reduction>,
+    /// Problems that are known before the run. They become a part of the verdict.
+    pub warnings: Vec<Problem>,
     /// They see everything that happens in the cluster.
     pub taps: Vec<Arc<dyn Tap>>,
 }
 
 impl Variant {
-    /// Creates a variant. Variants of our own node are named after their state mode, others after their
-    /// protocol.
+    /// Creates a variant. It has the name of the product or the protocol that the scenario asks for.
     pub fn new(scenario: Scenario, protocol: &'static str, world: Arc<dyn World>) -> Self {
-        let name = match (protocol, scenario.node.read::<NodeSettings>().state) {
-            (RUMORMILL, StateMode::Delta) => "delta",
-            (RUMORMILL, StateMode::Full) => "full",
-            (RUMORMILL, StateMode::Digest) => "digest",
-            (other, _) => other,
-        };
-        Self { name, protocol, scenario, world, reduction: None, taps: Vec::new() }
-    }
-
-    /// Creates a variant of our own node for each way to send state. If a world cannot keep up with full state or digests,
-    /// it uses a longer interval.
-    pub fn of_states(scenario: &Scenario, world: &Arc<dyn World>) -> Vec<Self> {
-        let mut variants = Vec::new();
-        for state in [StateMode::Full, StateMode::Delta, StateMode::Digest] {
-            let mut node = NodeSettings { state, ..scenario.node.read() };
-            let mut scenario = scenario.clone();
-            scenario.node.write(&node);
-            let reduction = world.reduction(&scenario);
-            if let Some(reduction) = &reduction {
-                node.full_interval = Duration::from_micros(reduction.used_interval_us);
-                scenario.node.write(&node);
-            }
-            variants.push(Self { reduction, ..Self::new(scenario, RUMORMILL, world.clone()) });
+        let name = scenario.node.product.map_or(protocol, |product| product.name);
+        Self {
+            name,
+            protocol,
+            scenario,
+            world,
+            replication: None,
+            reduction: None,
+            warnings: Vec::new(),
+            taps: Vec::new(),
         }
-        variants
     }
 
     /// Whether another variant runs in the same kind of world.
@@ -145,12 +134,15 @@ impl Experiment {
         self.scenario.epidemic.is_none().then_some(single)
     }
 
-    /// Whether all variants use the same protocol.
+    /// Whether all variants use the same protocol and product.
     pub fn has_one_protocol(&self) -> bool {
         let first = &self.variants[0];
         // A program can have the name of a protocol.
         self.variants.iter().all(|variant| {
-            variant.protocol == first.protocol && variant.has_programs() == first.has_programs()
+            let product = |variant: &Variant| variant.scenario.node.product.map(|product| product.name);
+            variant.protocol == first.protocol
+                && variant.has_programs() == first.has_programs()
+                && product(variant) == product(first)
         })
     }
 
@@ -216,13 +208,13 @@ impl Experiment {
                 self.option("--protocols", false),
                 self.option("--programs", true)
             );
-        } else if self.variants.len() > 1 && !self.crosses_worlds() {
-            let quoted: Vec<_> =
-                self.variants.iter().map(|variant| format!("\"{}\"", variant.name)).collect();
+        } else if first.replication.is_some() {
+            let names: Vec<_> = self.variants.iter().map(|variant| variant.name).collect();
             head += &format!(
-                "# What the variants have in common. They differ in node.state alone: {}.\n\
-                 # rumormill compare with this file measures them all again; run measures one.\n",
-                list(&quoted)
+                "# What the variants have in common. Each sets node.state and node.dissemination, and can lengthen phases.warm_up.\n\
+                 # This command measures them all again:\n\
+                 # rumormill compare scenario.toml --variants {}\n",
+                names.join(",")
             );
         }
         for Variant { name, scenario, .. } in self.variants.iter().filter(|one| one.reduction.is_some()) {
@@ -237,8 +229,11 @@ impl Experiment {
     /// The option of `compare` that names the protocols or the programs of the variants.
     fn option(&self, option: &str, programs: bool) -> String {
         let variants = self.variants.iter().filter(|variant| variant.has_programs() == programs);
-        let names: Vec<_> =
-            variants.map(|variant| variant.scenario.protocol.trim_end_matches(".toml")).collect();
+        let mut names = Vec::new();
+        for Variant { scenario, .. } in variants {
+            let protocol = scenario.protocol.trim_end_matches(".toml");
+            names.push(scenario.node.product.map_or(protocol, |product| product.name));
+        }
         if names.is_empty() { String::new() } else { format!(" {option} {}", names.join(",")) }
     }
 }

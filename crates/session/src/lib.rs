@@ -35,6 +35,7 @@ mod run;
 mod settings;
 mod sim;
 mod simulate;
+mod strategies;
 mod world;
 
 pub use change::Change;
@@ -44,8 +45,9 @@ pub use memory::{END_BYTES, JOINED_BYTES, MEMORY_SHARE, room_for};
 pub use observer::{Observer, Silent};
 pub use pool::{at_once, pool};
 pub use registry::{Registry, SpecialNodes};
+pub use rumormill_link::connections_kept;
 pub use run::Measured;
-pub use settings::{connections_kept, how_many, own};
+pub use settings::{how_many, own};
 pub use sim::{Sim, cores, idle_timeout, network, threads};
 pub use simulate::{simulate, simulate_all};
 pub use world::{Finish, Launched, World};

@@ -1,14 +1,18 @@
 //! Measures the variants of an experiment.
 
 use humantime::format_duration;
-use rumormill_lab::{Equipment, environment, run_variant};
+use rumormill_lab::{Equipment, busy_share, environment, run_variant};
 use rumormill_measure::{
     self as measure, Environment, METHOD_VERSION, Problem, RunResult, SCHEMA_VERSION, Verdict, differences,
+    units,
 };
 use rumormill_report::Record;
 use rumormill_scenario::changed;
 
 use crate::{Experiment, Failure, Launched, Observer, Registry, Variant, epidemic};
+
+/// Share of the CPU that other programs can use before the start without a warning.
+const BUSY_BEFORE_START_SHARE: f64 = 0.25;
 
 impl Experiment {
     /// Measures all variants. Returns the result, and the recorded data of each variant.
@@ -51,7 +55,7 @@ impl Experiment {
         Ok(self.result(registry, measured))
     }
 
-    /// Says what will run, and which settings have no effect.
+    /// Says what will run, which settings have no effect, and whether the machine is busy.
     pub fn announce(&self, registry: &Registry, observer: &mut dyn Observer) {
         let (name, nodes) = (&self.scenario.name, self.scenario.cluster.nodes);
         let index = match self.crosses_worlds() {
@@ -62,6 +66,13 @@ impl Experiment {
         observer.say(&format!("{name}: {nodes} nodes {index}, at most {most} besides booting and settling"));
         if let Some(Problem { text, .. }) = self.idle_settings(registry) {
             observer.say(&format!("{name}: {text}"));
+        }
+        let has_real_nodes = self.variants.iter().any(|variant| !variant.world.name().has_virtual_time());
+        if has_real_nodes && let Some(share) = busy_share().filter(|&share| share > BUSY_BEFORE_START_SHARE) {
+            observer.say(&format!(
+                "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. Stop them, or use --on sim.",
+                units::percent(share)
+            ));
         }
     }
 
@@ -136,8 +147,7 @@ impl Variant {
     /// # Errors
     /// If its cluster cannot start or continue.
     pub fn measure(&self, registry: &Registry, observer: &mut dyn Observer) -> Result<Measured, Failure> {
-        let reduced = self.reduction.map(|reduction| reduction.problem());
-        if let Some(Problem { text, .. }) = &reduced {
+        for Problem { text, .. } in &self.warnings {
             observer.say(&format!("{}: {text}", self.name));
         }
         let Launched { cluster, finish } = self.world.launch(self, registry, observer)?;
@@ -149,7 +159,8 @@ impl Variant {
             variant.follows = registry.command(self.protocol).map(str::to_owned).or(variant.follows.take());
             variant.fidelity = self.world.fidelity().map(|fidelity| fidelity.name().to_owned());
             variant.bandwidth.reduction = self.reduction;
-            reduced.into_iter().for_each(|problem| variant.verdict.add(problem));
+            variant.replication = self.replication;
+            self.warnings.iter().cloned().for_each(|problem| variant.verdict.add(problem));
         }
         if let Some(finish) = finish {
             finish(measured.as_mut().ok().map(|(variant, _)| variant));
@@ -159,6 +170,7 @@ impl Variant {
             histograms: recording.histograms,
             spans: recording.series.spans(),
             opinions: Some(recording.opinions),
+            nodes: recording.nodes,
         };
         Ok(Measured { variant, record, equipment })
     }

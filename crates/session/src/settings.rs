@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_link::LinkConfig;
+use rumormill_link::{LinkConfig, connections_kept};
 use rumormill_measure::{IpVersion, WorldKind};
 use rumormill_models::{
     CentralConfig, Chitchat, ChitchatConfig, FocaConfig, GossipsubConfig, MemberlistConfig,
@@ -12,9 +12,6 @@ use rumormill_node::{Config, NodeSettings, Peers};
 use rumormill_protocol::{MAX_MESSAGE_BYTES, NodeId};
 use rumormill_scenario::Scenario;
 
-/// Limits for idle connections of nodes with uniform peers: for the whole cluster, and per node.
-const CACHED_ENDS: usize = 1 << 18;
-const CACHED_MAX: usize = 256;
 /// How long a node keeps an idle connection. Without writes, two nodes exchange messages only when one of
 /// them probes the other.
 const CACHED_FOR: Duration = Duration::from_secs(600);
@@ -81,11 +78,6 @@ fn to_anybody(scenario: &Scenario) -> LinkConfig {
         linger: CACHED_FOR,
         ..usual
     }
-}
-
-/// The number of idle connections that a node with uniform peers keeps, by cluster size.
-pub fn connections_kept(nodes: usize) -> usize {
-    (CACHED_ENDS / nodes).clamp(LinkConfig::default().unpinned, CACHED_MAX)
 }
 
 pub(crate) fn chitchat(scenario: &Scenario) -> ChitchatConfig {

@@ -117,7 +117,7 @@ fn the_summary_says_that_no_replica_took_over() {
     for (nodes, replaced, lacking) in [("[0, 3]", "the dead primary", 1), ("[0, 1]", "the dead primaries", 2)]
     {
         let crash = format!(r#"fault=[{{at = "5s", kind = "crash", nodes = {nodes}}}]"#);
-        let text = comparison(&measure(&["protocol=valkey", &crash]), Detail::Main);
+        let text = comparison(&measure(&["protocol=valkey", &crash]), &[], Detail::Main);
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
         let refused = format!("refused until the end, because {lacking} of 3 shards had no primary.");
         for part in [refused, format!("No replica replaced {replaced}.")] {

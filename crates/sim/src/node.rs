@@ -26,6 +26,8 @@ pub(crate) struct Node<M: Simulated> {
     downlink: Option<Box<Downlink>>,
     /// Number of packets sent so far.
     sent: u64,
+    /// Bytes of the packets that arrived while the node was up, with UDP and IP headers.
+    received_wire_bytes: u64,
     /// Events of packets that came at the same time as the last one, or before a timeout or an action.
     caused: VecDeque<(Event, Option<Delivery>)>,
     /// The packet that causes the next events.
@@ -52,6 +54,7 @@ impl<M: Simulated> Node<M> {
             downlink: Downlink::of(me, &network).map(Box::new),
             uplink: Uplink::new(network, me, stream(seed, Purpose::Network, Some(me))),
             sent: 0,
+            received_wire_bytes: 0,
             caused: VecDeque::new(),
             last: None,
         }
@@ -72,9 +75,16 @@ impl<M: Simulated> Node<M> {
         }
     }
 
-    /// When packets that arrive now have passed the downlink. `None` without a limit. See [`Downlink::pass`].
-    pub(crate) fn passes(&mut self, now: Time, (packets, bytes): (u32, u32)) -> Option<Result<Time, Time>> {
-        Some(self.downlink.as_mut()?.pass(now, packets as usize, bytes as usize))
+    /// Packets arrive now. Returns when they have passed the downlink, or `None` without a limit. See [`Downlink::pass`].
+    pub(crate) fn arrive(&mut self, now: Time, (packets, bytes): (u32, u32)) -> Option<Result<Time, Time>> {
+        let passed =
+            self.downlink.as_mut().map(|downlink| downlink.pass(now, packets as usize, bytes as usize));
+        // A notice of a loss has no bytes, and is no packet of the network.
+        if bytes > 0 && !matches!(passed, Some(Err(_))) && self.life.current().is_some() {
+            let headers = u64::from(packets) * self.uplink.network().ip.header_bytes();
+            self.received_wire_bytes += u64::from(bytes) + headers;
+        }
+        passed
     }
 
     /// Tells the sender that the downlink had no room for a packet. Later packets reveal the loss. They pass at `revealed`.
@@ -202,6 +212,7 @@ impl<M: Simulated> Node<M> {
     pub(crate) fn census(&self, now: Time) -> NodeCensus {
         let mut census = self.life.census(now);
         self.uplink.count_in(now, &mut census.ledger);
+        census.ledger.wire_bytes_received = self.received_wire_bytes;
         census.ledger.downlink_drops += self.downlink.as_ref().map_or(0, |downlink| downlink.dropped());
         census
     }

@@ -175,7 +175,7 @@ impl<M: Simulated> Shard<M> {
             }
             What::Packet(packet)
                 if entry.load.0 > 0
-                    && let Some(passed) = self.nodes[index].passes(entry.at, entry.load) =>
+                    && let Some(passed) = self.nodes[index].arrive(entry.at, entry.load) =>
             {
                 match passed {
                     Ok(at) => {

@@ -4,9 +4,11 @@
 
 use std::time::Duration;
 
-use rumormill_link::{NetworkConfig, Path};
+use rumormill_link::Path;
 use rumormill_measure::Ledger;
 use rumormill_protocol::NodeId;
+
+use crate::shortcut::Shortcut;
 
 /// The bytes by which a TCP header with timestamps (32) is longer than a UDP header (8).
 pub(crate) const SEGMENT_OVERHEAD_BYTES: usize = 32 - 8;
@@ -30,10 +32,10 @@ const RETRANSMISSION_MAX: Duration = Duration::from_secs(120);
 pub(crate) const TRIES_MAX: u32 = 5;
 
 /// Counts segments without payload, such as acknowledgements. They are not simulated as events, so they count as received immediately.
-pub(crate) fn count_segments(network: &NetworkConfig, ledger: &mut Ledger, to: NodeId, segments: u32) {
+pub(crate) fn count_segments(shortcut: &Shortcut, ledger: &mut Ledger, to: NodeId, segments: u32) {
     let bytes = u64::from(segments) * SEGMENT_OVERHEAD_BYTES as u64;
     let segments = u64::from(segments);
-    network.count(ledger, to, segments, bytes);
+    shortcut.send(ledger, to, segments, bytes);
     ledger.packets_received += segments;
     ledger.tcp_packets += segments;
     ledger.tcp_bytes += bytes;
@@ -81,6 +83,8 @@ impl TcpTimeouts {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_link::NetworkConfig;
+
     use super::*;
 
     #[test]

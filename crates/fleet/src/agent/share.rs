@@ -2,6 +2,7 @@ use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc, time::D
 
 use rumormill_crypto::real::{Authority, Seal};
 use rumormill_lab::{Action, Cluster, Load, Stamped, contacts, warm_boot};
+use rumormill_measure::IpVersion;
 use rumormill_protocol::{NodeId, Time, WarmBoot};
 use rumormill_scenario::{Draft, Scenario};
 
@@ -89,6 +90,7 @@ impl<'a> AgentServer<'a> {
             AgentRequest::Load => Ok(vec![Reply::Load(self.load.take().map(Load::stop).unwrap_or_default())]),
             AgentRequest::Events => self.events(),
             AgentRequest::Census => self.take_census().map(|reply| vec![reply]),
+            AgentRequest::SentBytes(ip) => self.sent_bytes(ip).map(|reply| vec![reply]),
             AgentRequest::Inspect { members, writers } => {
                 self.inspect(&members, &writers).map(|reply| vec![reply])
             }
@@ -173,6 +175,11 @@ impl<'a> AgentServer<'a> {
         let origin = Duration::from_nanos(running.origin_ns);
         census.stalls.iter_mut().for_each(|stall| stall.began += origin);
         Ok(Reply::Census { census: self.census.write(census), late_us_max: self.late_us_max })
+    }
+
+    fn sent_bytes(&mut self, ip: IpVersion) -> Result<Reply, String> {
+        let sent = self.running()?.cluster.sent_wire_bytes(ip);
+        Ok(Reply::SentBytes(sent.map_err(|error| error.to_string())?))
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Reply, String> {

@@ -108,7 +108,7 @@ mod tests {
                 node.ledger.packets += 3;
                 node.ledger.quic_bytes += 200;
                 node.ledger.packets_received += 3;
-                node.ledger.quic_bytes_received += 190;
+                node.ledger.wire_bytes_received += 190;
                 node.links_up = 8;
                 node.alive = 100;
             }

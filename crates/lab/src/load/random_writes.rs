@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{Purpose, Random, Time, generator, stream};
@@ -10,58 +10,71 @@ use super::{
 };
 use crate::schedule::ScheduledStep;
 
-/// Writes at random times, a Poisson process. Each comes from a random node, and sets or deletes a random key of this node, or a shared key.
+/// The writes of one phase, at random times. Each comes from a random node, and sets or deletes a random key of this node, or a shared key.
+///
+/// Their number is exact: the rate times the length of the phase, rounded. The phase is divided into equal slots of about one second,
+/// which share the writes evenly. At rates below one per second, each slot is longer and has one write. So no seed has more load than another.
 pub(super) struct RandomWrites {
     random: Random,
-    per_second: f64,
     bytes: usize,
     deletes: f64,
     keys: Keys,
-    end: Time,
-    next_at: Option<Time>,
+    phase: Range<Time>,
+    writes: u64,
+    slots: u64,
+    /// The number of slots whose writes have times.
+    slots_drawn: u64,
+    /// The times of the remaining writes of the present slot, the next one last.
+    times: Vec<Time>,
 }
 
 impl RandomWrites {
-    pub(super) fn new(scenario: &Scenario, start: Time, writers: &Writers) -> Self {
+    /// The writes of a phase. Each `purpose` has other ones.
+    pub(super) fn new(scenario: &Scenario, phase: Range<Time>, purpose: Purpose, writers: &Writers) -> Self {
+        let seconds = (phase.end - phase.start).as_secs_f64();
+        let count = (scenario.workload.writes_per_second * seconds).round() as u64;
         let mut writes = Self {
-            random: generator(stream(scenario.run.seed, Purpose::Workload, None)),
-            per_second: scenario.workload.writes_per_second,
+            random: generator(stream(scenario.run.seed, purpose, None)),
             bytes: scenario.workload.write_bytes,
             deletes: scenario.workload.deletes,
             keys: Keys::new(scenario),
-            end: start + scenario.phases.warm_up + scenario.phases.measure,
-            next_at: None,
+            phase,
+            writes: count,
+            slots: count.min(seconds.ceil() as u64),
+            slots_drawn: 0,
+            times: Vec::new(),
         };
-        writes.next_at = writes.after(start, writers);
+        writes.draw_times(writers);
         writes
     }
 
-    /// The time of the write after one at `at`. Intervals are exponential. Skips times at which no node writes.
-    fn after(&mut self, mut at: Time, writers: &Writers) -> Option<Time> {
-        if self.per_second <= 0.0 {
-            return None;
-        }
-        loop {
-            let interval_seconds = -(1.0 - self.random.random::<f64>()).ln() / self.per_second;
-            at += Duration::try_from_secs_f64(interval_seconds).unwrap_or(Duration::MAX);
-            if at >= self.end {
-                return None;
+    /// Draws the times of further slots until a write is due. Leaves out times at which no node writes.
+    fn draw_times(&mut self, writers: &Writers) {
+        while self.times.is_empty() && self.slots_drawn < self.slots {
+            let slot = self.slots_drawn;
+            self.slots_drawn += 1;
+            let count = self.writes * (slot + 1) / self.slots - self.writes * slot / self.slots;
+            let slot_ns = (self.phase.end - self.phase.start).as_nanos() as u64 / self.slots;
+            for _ in 0..count {
+                let at = self.phase.start
+                    + Duration::from_nanos(slot * slot_ns + self.random.random_range(0..slot_ns));
+                if writers.at(at).next().is_some() {
+                    self.times.push(at);
+                }
             }
-            if writers.at(at).next().is_some() {
-                return Some(at);
-            }
+            self.times.sort_unstable_by(|one, two| two.cmp(one));
         }
     }
 }
 
 impl Load for RandomWrites {
     fn next_at(&self) -> Option<Time> {
-        self.next_at
+        self.times.last().copied()
     }
 
     fn next(&mut self, writers: &Writers) -> Option<ScheduledStep> {
-        let at = self.next_at?;
-        self.next_at = self.after(at, writers);
+        let at = self.times.pop()?;
+        self.draw_times(writers);
         let writer = writers.draw(&mut self.random, at);
         let shared = self.keys.draw_shared(&mut self.random);
         let key = shared.unwrap_or_else(|| self.keys.draw_own(&mut self.random));

@@ -41,6 +41,13 @@ impl Load {
     }
 }
 
+/// The share of this machine's CPU that other programs use now. The measurement takes a quarter of a second. `None` if it cannot be read.
+pub fn busy_share() -> Option<f64> {
+    let mut gauge = Gauge::start();
+    thread::sleep(Duration::from_millis(250));
+    gauge.look().foreign_share
+}
+
 /// Measures the resources used between two looks. Independent of [`Load`].
 #[derive(Debug)]
 pub(crate) struct Gauge {

@@ -14,7 +14,7 @@ pub(super) fn effect(until: &'static str, events: &[(Time, Time)], stalls: &[Sta
         measured.record(end - began);
         without.record(time_without(stalls, began, end));
     }
-    Some(StallEffect { until, p99_us: measured.quantile_us(0.99), without_us: without.quantile_us(0.99) })
+    Some(StallEffect { until, p99_us: measured.quantile(0.99), without_us: without.quantile(0.99) })
 }
 
 #[cfg(test)]

@@ -41,6 +41,13 @@ impl Run<'_> {
         self.recorder.finish(end.0);
         let before = measured.before.unwrap_or_else(|| end.clone());
         let after = measured.after.unwrap_or_else(|| end.clone());
+        let ip = self.scenario.network.ip;
+        let mut histograms = Histograms::default();
+        let sent_bytes_per_second = measured.samples.map(|mut samples| {
+            let last_second = samples.second().start..after.0.min(samples.second().end);
+            samples.end_second(&after.1.sent_wire_bytes(ip), &self.recorder.live_seconds(last_second));
+            histograms.keep(Metric::Bandwidth, samples.into_histogram())
+        });
         let traffic = Traffic {
             scenario: self.scenario,
             ledgers: since(&after.1.nodes, &before.1.nodes),
@@ -50,7 +57,6 @@ impl Run<'_> {
             half: measured.half,
             after,
         };
-        let mut histograms = Histograms::default();
         let negative_latencies = self.recorder.negative_latencies();
         let fleet = self.cluster.fleet().map(|fleet| Fleet { negative_latencies, ..fleet });
         let mut variant = Variant {
@@ -61,15 +67,17 @@ impl Run<'_> {
             fleet: fleet.map(|fleet| traffic.of_agents(fleet)),
             ..self.figures(&traffic, &end, &mut histograms)
         };
+        variant.bandwidth.sent_bytes_per_second = sent_bytes_per_second.unwrap_or_default();
         let conditions = Conditions {
             interrupted: is_interrupted,
             steady: formed.is_steady,
             ..self.conditions(&variant, &traffic, &end.1)
         };
         variant.verdict = judge(&variant, &conditions);
+        let series = self.ticker.into_series();
         Ok((
             variant,
-            Recording { histograms, series: self.ticker.into_series(), opinions: self.recorder.opinions },
+            Recording { histograms, series, opinions: self.recorder.opinions, nodes: traffic.of_nodes() },
         ))
     }
 
@@ -114,7 +122,7 @@ impl Run<'_> {
             nodes: self.scenario.cluster.nodes as u64,
             measured_seconds: traffic.seconds(),
             bandwidth: traffic.bandwidth(self.cluster.equipment().real_time, &faults, convergence.writes),
-            seed_differences: traffic.seed_differences(convergence.writes, detection.false_suspicions),
+            seed_differences: traffic.seed_differences(detection.false_suspicions),
             convergence,
             staleness,
             conflicts: recorder.conflicts(),

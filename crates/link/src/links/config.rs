@@ -76,3 +76,12 @@ impl LinkConfig {
         wait.mul_f64(0.5 + chance)
     }
 }
+
+/// Limits for the idle connections of nodes that contact random members: for the whole cluster, and per node.
+const CACHED_ENDS: usize = 1 << 18;
+const CACHED_MAX: usize = 256;
+
+/// The number of idle connections that a node keeps if it contacts random members, by cluster size.
+pub fn connections_kept(nodes: usize) -> usize {
+    (CACHED_ENDS / nodes).clamp(LinkConfig::default().unpinned, CACHED_MAX)
+}

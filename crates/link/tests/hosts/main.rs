@@ -6,6 +6,7 @@ mod world;
 use std::time::Duration;
 
 use rumormill_link::{LinkConfig, NodeGeneration};
+use rumormill_measure::IpVersion;
 use rumormill_protocol::{Cause, Channel, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output};
 use world::{IDLE, Note, World, at, connect, send};
 
@@ -168,8 +169,8 @@ fn the_ledger_counts_every_byte_once_at_its_sender() {
         assert_eq!((ledger.quic_bytes, ledger.packets), world.sent(node));
         assert!(ledger.handshake_bytes > 2_000);
         assert!(ledger.handshake_bytes + ledger.ack_bytes + ledger.close_bytes <= ledger.quic_bytes);
-        sent = (sent.0 + ledger.quic_bytes, sent.1 + ledger.packets);
-        received = (received.0 + ledger.quic_bytes_received, received.1 + ledger.packets_received);
+        sent = (sent.0 + ledger.wire_bytes(IpVersion::V4), sent.1 + ledger.packets);
+        received = (received.0 + ledger.wire_bytes_received, received.1 + ledger.packets_received);
         assert_eq!(ledger.garbage_packets, 0);
     }
     assert_eq!(sent, received, "no packet was lost");

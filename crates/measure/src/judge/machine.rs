@@ -12,6 +12,10 @@ use crate::{
 pub const LAG_SATURATED_US: u64 = 100_000;
 /// Scheduler lag (p99, in µs) above which a run on real nodes gets a warning.
 pub const LAG_WARNING_US: u64 = 25_000;
+/// Scheduler lag (p99, in µs) above which the bytes are not valid either. They then differ by 3 % from a quiet run (docs/METHOD.md).
+const LAG_OF_BYTES_US: u64 = 100_000;
+/// Share of packets dropped by the kernel above which the bytes are not valid either, for the same reason.
+const DROPS_OF_BYTES_SHARE: f64 = 0.005;
 /// CPU use of the machine above which a run on real nodes is saturated.
 pub const BUSY_SATURATED_SHARE: f64 = 0.90;
 /// CPU use of the machine above which a run on real nodes gets a warning. Late nodes cause retries, so an
@@ -67,10 +71,11 @@ pub(super) fn judge(verdict: &mut Verdict, of: &Variant, seen: &RealTime, held_u
 fn delays(verdict: &mut Verdict, p99_us: u64, stalls: &[StallEffect], relief: &str) {
     let late = duration_us(p99_us);
     if p99_us > LAG_SATURATED_US {
-        verdict.add(Problem::saturated(format!(
+        let text = format!(
             "Nodes woke up {late} late (p99), so the measured times depend on this machine and not on the protocol. {relief}, or use \
              a machine with more cores."
-        )));
+        );
+        verdict.add(if p99_us > LAG_OF_BYTES_US { Problem::saturated(text) } else { Problem::delayed(text) });
     } else if p99_us > LAG_WARNING_US {
         verdict.add(Problem::warning(format!(
             "Nodes woke up {late} late (p99), and all measured times include this delay. {relief}."
@@ -96,7 +101,7 @@ fn cpu(verdict: &mut Verdict, load: &LoadReport, relief: &str) {
     };
     let share = percent(busy);
     if busy > BUSY_SATURATED_SHARE {
-        verdict.add(Problem::saturated(format!(
+        verdict.add(Problem::delayed(format!(
             "The machine's cores were busy {share} of the time, which leaves no reserve for bursts. {relief}."
         )));
     } else if busy > BUSY_WARNING_SHARE {
@@ -104,7 +109,9 @@ fn cpu(verdict: &mut Verdict, load: &LoadReport, relief: &str) {
             "The machine's cores were busy {share} of the time, so a burst may overload it. {relief}."
         )));
     }
-    if let Some(share) = load.foreign_share.filter(|&share| share > FOREIGN_WARNING_SHARE) {
+    // The advice above can already name the other programs.
+    let is_named = busy > BUSY_WARNING_SHARE && mostly_foreign(load).is_some();
+    if let Some(share) = load.foreign_share.filter(|&share| share > FOREIGN_WARNING_SHARE && !is_named) {
         verdict.add(Problem::warning(format!(
             "Other programs used {} of the machine's CPU. Stop them, and repeat the run.",
             percent(share)
@@ -115,7 +122,7 @@ fn cpu(verdict: &mut Verdict, load: &LoadReport, relief: &str) {
 fn memory(verdict: &mut Verdict, load: &LoadReport, nodes: u64) {
     let fewer_nodes = fewer_nodes(fitting_by_memory(nodes, load));
     if let Some(pages) = load.swapped_in_pages.filter(|&pages| pages > 0) {
-        verdict.add(Problem::saturated(format!(
+        verdict.add(Problem::delayed(format!(
             "The machine read {} pages back from swap, which stops nodes for a while. Run {fewer_nodes}, or free memory.",
             count(pages)
         )));
@@ -123,7 +130,7 @@ fn memory(verdict: &mut Verdict, load: &LoadReport, nodes: u64) {
     let share = load.memory_stalled_share.unwrap_or(0.0);
     let waited = format!("Processes waited for memory {} of the time", percent(share));
     if share > STALLED_SATURATED_SHARE {
-        verdict.add(Problem::saturated(format!(
+        verdict.add(Problem::delayed(format!(
             "{waited}, which stops nodes for a while. Run {fewer_nodes}, or free memory."
         )));
     } else if share > STALLED_WARNING_SHARE {
@@ -150,10 +157,12 @@ fn packets(verdict: &mut Verdict, of: &Variant, strange: u64, held_up: bool, fit
     );
     // The kernel also drops packets to nodes that a fault paused.
     if !held_up && dropped as f64 > packets as f64 * DROPS_SATURATED_SHARE {
-        verdict.add(Problem::saturated(format!(
+        let text = format!(
             "{full} The scenario did not ask for this loss. Raise net.core.rmem_max, or run {}.",
             fewer_nodes(fits)
-        )));
+        );
+        let changes_bytes = dropped as f64 > packets as f64 * DROPS_OF_BYTES_SHARE;
+        verdict.add(if changes_bytes { Problem::saturated(text) } else { Problem::delayed(text) });
     } else if dropped > 0 {
         verdict.add(Problem::warning(format!("{full} Raise net.core.rmem_max to avoid this.")));
     }
@@ -168,12 +177,16 @@ fn packets(verdict: &mut Verdict, of: &Variant, strange: u64, held_up: bool, fit
 
 /// Advice for an overloaded machine. `fits` is the estimated number of nodes that fit.
 fn relief(load: &LoadReport, fits: Option<u64>) -> String {
-    match (load.foreign_share, load.machine_busy_share) {
-        (Some(foreign), Some(busy)) if foreign > busy / 2.0 => {
-            format!("Stop other programs, which used {} of the CPU", percent(foreign))
-        }
-        _ => format!("Run {}", fewer_nodes(fits)),
+    match mostly_foreign(load) {
+        Some(foreign) => format!("Stop other programs, which used {} of the CPU", percent(foreign)),
+        None => format!("Run {}", fewer_nodes(fits)),
     }
+}
+
+/// The share of the CPU that other programs used, if they caused most of the load.
+fn mostly_foreign(load: &LoadReport) -> Option<f64> {
+    let busy = load.machine_busy_share?;
+    load.foreign_share.filter(|&foreign| foreign > busy / 2.0)
 }
 
 /// The advice to run fewer nodes, with the estimated number.

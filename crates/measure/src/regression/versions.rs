@@ -14,7 +14,7 @@ const LAG_SHARE_MAX: f64 = 0.05;
 
 /// The figures that count unless the user chooses others.
 const COUNTED: [&str; 8] =
-    ["wire", "reach", "detect", "recovery", "join-known", "missing", "unnoticed", "false-dead"];
+    ["bandwidth", "convergence", "detection", "recovery", "join-known", "missing", "unnoticed", "false-dead"];
 
 /// The runs continue until a growth of a time by this share would have been noticed. Times vary more than bytes.
 const TIME_GROWTH_NOTICED: f64 = 0.25;

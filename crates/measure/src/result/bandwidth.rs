@@ -12,6 +12,17 @@ use crate::Ledger;
 pub struct Bandwidth {
     /// Bytes on the wire.
     pub wire_bytes_per_node_per_second: Spread,
+    /// The histogram of bandwidth. One sample is the number of bytes on the wire that one node sent in one second of the phase. A node
+    /// has a sample for each second in which it was up. If the phase ends within a second, the last samples cover less time.
+    #[serde(default)]
+    pub sent_bytes_per_second: Summary,
+    /// Bytes on the wire of the whole cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_wire_bytes_per_second: Option<f64>,
+    /// The share by which zstd reduced the bytes on the wire, from 0 to 1. It leaves out the headers of saved packets. Missing if zstd
+    /// is not in use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zstd_saved_share: Option<f64>,
     /// The mean bytes on the wire in the measured phase without its faults and the recovery from them. Missing if there are
     /// no faults, or if less than 10 s are left.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -75,7 +86,7 @@ pub struct Bandwidth {
     /// All bytes that were sent, per node that applied a write and per byte of the write. Missing if a message can carry several writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wire_bytes_per_write_byte: Option<f64>,
-    /// Set if full state was sent less often than the scenario asks, because the machine could not keep up.
+    /// Set if nodes exchanged state less often than the scenario asks, because the machine could not keep up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reduction: Option<Reduction>,
 }

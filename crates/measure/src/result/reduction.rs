@@ -4,11 +4,11 @@ use crate::{
     units::{bytes_per_second, duration_us},
 };
 
-/// How much less often full state was sent than the scenario asks. Rates are estimates for the whole cluster.
+/// How much less often nodes exchanged state than the scenario asks. Rates are estimates for the whole cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Reduction {
-    /// Requested interval between two full-state messages of one node.
+    /// Requested interval between two exchanges of one node.
     pub asked_interval_us: u64,
     /// Interval that was used.
     pub used_interval_us: u64,
@@ -22,8 +22,8 @@ impl Reduction {
     /// The warning about a reduction.
     pub fn problem(&self) -> Problem {
         Problem::warning(format!(
-            "Nodes exchanged full state every {} instead of every {}. The requested interval needs about {} in the whole cluster, \
-             and this machine can handle about {}. Run fewer nodes, or use --force to try the requested interval.",
+            "Nodes exchanged state every {} instead of every {}. With the requested interval, the largest variant needs about {} in the \
+             whole cluster. This machine can handle about {}. Run fewer nodes, or use --force to try the requested interval.",
             duration_us(self.used_interval_us),
             duration_us(self.asked_interval_us),
             bytes_per_second(self.asked_bytes_per_second),

@@ -1,14 +1,14 @@
 use super::*;
 use crate::Histogram;
 
-/// The percentiles of recorded times in whole microseconds. All values are 0 if there are no times.
+/// The percentiles of a histogram. Times are in whole microseconds, and their keys end in `_us`. All values are 0 if there are no samples.
 ///
-/// A percentile is the shortest recorded time that at least that share of all times do not exceed. It has 3
+/// A percentile is the smallest sample that at least that share of all samples do not exceed. It has 3
 /// significant digits and is rounded up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Summary {
-    /// Number of recorded times.
+    /// Number of samples.
     pub count: u64,
     /// Minimum.
     pub min: u64,

@@ -18,6 +18,9 @@ pub struct Verdict {
     /// Whether the run ended before everything was measured. Missing if it finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
+    /// Whether the status is `saturated`, but the reasons affect only times. The bytes are then valid. Missing otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_times: bool,
 }
 
 /// How far figures can be trusted, from good to bad.
@@ -42,6 +45,28 @@ impl Status {
     }
 }
 
+/// The kind of measurement behind a figure. An overloaded machine does not affect all kinds alike.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Basis {
+    /// Counts of sent bytes and packets.
+    Bytes,
+    /// Times, and everything that depends on timeouts.
+    Times,
+    /// Facts about the scenario or the machine, such as the number of writes.
+    Facts,
+}
+
+impl Basis {
+    /// Whether figures with this basis can be trusted. The arguments are those of a [`Verdict`].
+    pub const fn is_valid(self, status: Status, only_times: bool) -> bool {
+        match (status, self) {
+            (Status::Valid, _) | (Status::Saturated, Self::Facts) => true,
+            (Status::Saturated, Self::Bytes) => only_times,
+            (Status::Saturated, Self::Times) | (Status::Invalid, _) => false,
+        }
+    }
+}
+
 impl FromIterator<Problem> for Verdict {
     fn from_iter<P: IntoIterator<Item = Problem>>(problems: P) -> Self {
         let mut verdict = Self::default();
@@ -52,10 +77,22 @@ impl FromIterator<Problem> for Verdict {
 
 impl Verdict {
     /// Adds a problem. The verdict is as bad as the worst one.
-    pub fn add(&mut self, Problem { status, text, is_unfinished }: Problem) {
-        self.status = self.status.max(status);
+    pub fn add(&mut self, Problem { status, text, is_unfinished, only_times }: Problem) {
+        self.worsen(status, only_times);
         self.unfinished |= is_unfinished;
         if status.is_valid() { &mut self.warnings } else { &mut self.reasons }.push(text);
+    }
+
+    /// Whether figures with this basis can be trusted.
+    pub const fn trusts(&self, basis: Basis) -> bool {
+        basis.is_valid(self.status, self.only_times)
+    }
+
+    fn worsen(&mut self, status: Status, only_times: bool) {
+        if !status.is_valid() {
+            self.only_times = only_times && self.trusts(Basis::Bytes);
+            self.status = self.status.max(status);
+        }
     }
 
     /// The verdict on a whole run. It has the worst status of the variants, and all their reasons and
@@ -66,7 +103,7 @@ impl Verdict {
         }
         let mut all = Self::default();
         for Variant { name, verdict, .. } in variants {
-            all.status = all.status.max(verdict.status);
+            all.worsen(verdict.status, verdict.only_times);
             all.reasons.extend(verdict.reasons.iter().map(|text| format!("{name}: {text}")));
             all.warnings.extend(verdict.warnings.iter().map(|text| format!("{name}: {text}")));
             all.unfinished |= verdict.unfinished;
@@ -89,6 +126,21 @@ mod tests {
             Status::Saturated
         );
         assert_eq!(status(vec![Problem::interrupted(), saturated()]), Status::Invalid);
+    }
+
+    #[test]
+    fn bytes_stay_valid_until_one_reason_affects_them() {
+        let delayed = Problem::delayed("The machine was busy.".to_owned());
+        let lossy = Problem::saturated("The kernel dropped packets.".to_owned());
+        let trusted = |problems: &[&Problem]| {
+            let verdict: Verdict = problems.iter().copied().cloned().collect();
+            [Basis::Bytes, Basis::Times, Basis::Facts].map(|basis| verdict.trusts(basis))
+        };
+        assert_eq!(trusted(&[]), [true, true, true]);
+        assert_eq!(trusted(&[&delayed, &delayed]), [true, false, true]);
+        assert_eq!(trusted(&[&delayed, &lossy]), [false, false, true]);
+        assert_eq!(trusted(&[&lossy, &delayed]), [false, false, true]);
+        assert_eq!(trusted(&[&Problem::interrupted(), &delayed]), [false, false, false]);
     }
 
     #[test]

@@ -50,7 +50,8 @@ impl Node {
         if state_differs {
             self.quorum.send_settled(&mut self.cx, from);
         }
-        let writes_differ = state_differs && self.cx.config.carries_deltas();
+        // Exchanges lose no write: they cover the whole state, or continue at the cursor of a reliable stream.
+        let writes_differ = state_differs && !self.cx.config.has_exchanges();
         if writes_differ {
             // Without new writes the peer notices the difference too, and requests what it lacks. Otherwise it may not.
             let cx = &mut self.cx;

@@ -4,7 +4,7 @@ use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{Cause, Channel, NodeId};
 
 use crate::{
-    config::{Dissemination, Peers, StateTransfer},
+    config::{Dissemination, Peers},
     node::{Node, Part, Stage},
     wire::{Body, Check},
 };
@@ -110,11 +110,11 @@ impl Node {
         self.replication.send_writes(&mut self.cx, from);
     }
 
-    /// Sends the whole state, or the versions of all writers, to one random peer.
-    pub(super) fn send_state(&mut self) {
-        if let StateTransfer::Full { every } | StateTransfer::Digest { every } = self.cx.config.state {
-            self.next_full_state = self.next_after(self.next_full_state, every);
-            self.replication.send_state(&mut self.cx);
+    /// Sends the whole state, a digest or periodic deltas to one random peer.
+    pub(super) fn exchange(&mut self) {
+        if let Some(every) = self.cx.config.exchange_interval() {
+            self.next_exchange = self.next_after(self.next_exchange, every);
+            self.replication.exchange(&mut self.cx);
             self.cx.stall.gossips();
         }
     }

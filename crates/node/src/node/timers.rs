@@ -16,8 +16,8 @@ enum Timer {
     /// Start a protocol period.
     Period,
     Gossip,
-    /// Send the whole state or a digest.
-    FullState,
+    /// Send the whole state, a digest or periodic deltas.
+    Exchange,
     /// Request missing writes from the next peer.
     CatchUp,
     /// Release the seeds.
@@ -40,7 +40,7 @@ impl Timer {
         Self::Probe,
         Self::Period,
         Self::Gossip,
-        Self::FullState,
+        Self::Exchange,
         Self::CatchUp,
         Self::Seeds,
         Self::LocalWrites,
@@ -70,7 +70,7 @@ impl Node {
             Timer::Probe => self.membership.next_probe_step(),
             Timer::Period => Some(self.membership.next_period()),
             Timer::Gossip => self.cx.next_gossip,
-            Timer::FullState => self.next_full_state,
+            Timer::Exchange => self.next_exchange,
             Timer::CatchUp => self.replication.next_source(),
             Timer::Seeds => self.release_seeds,
             Timer::LocalWrites => self.replication.next_recall(),
@@ -117,7 +117,7 @@ impl Node {
             Timer::Probe => self.membership.continue_probes(cx),
             Timer::Period => self.begin_period(),
             Timer::Gossip => self.gossip(),
-            Timer::FullState => self.send_state(),
+            Timer::Exchange => self.exchange(),
             Timer::CatchUp => self.replication.request_next(cx),
             Timer::Seeds => self.release_seeds(),
             Timer::LocalWrites => self.replication.end_recall(cx),

@@ -70,6 +70,12 @@ impl Replication {
     pub(crate) fn greet(&mut self, cx: &mut Context, peer: NodeId, equal_at: Option<u64>, recent_only: bool) {
         let recent = recent_only.then(|| self.recent.begin(recent_since(cx), self.log.end()));
         let Some(cursor) = self.cursors.get_mut(peer) else { return };
+        if cx.config.has_exchanges() {
+            // A later Hello leaves the cursor where it is. An unknown position waits for the next exchange.
+            cursor.position = cursor.position.or(equal_at);
+            cursor.complete = cursor.position.is_some();
+            return;
+        }
         let doubted = std::mem::take(&mut cursor.doubted);
         cursor.position = equal_at.or_else(|| recent.filter(|_| !doubted));
         cursor.complete = equal_at.is_some();
@@ -121,6 +127,9 @@ impl Replication {
     /// Whether a partner receives writes in a separate message. Announcements beside the tree wait for a message that the partner gets
     /// anyway, unless there are many.
     pub(crate) fn owes(&self, cx: &Context, peer: NodeId) -> bool {
+        if cx.config.has_exchanges() {
+            return false;
+        }
         let behind = self.behind(cx, peer);
         behind >= ANNOUNCED_AT_ONCE || behind > 0 && !(cx.config.has_tree() && form(cx, peer) == Form::Have)
     }
@@ -135,8 +144,24 @@ impl Replication {
         }
     }
 
-    /// Sends a peer all writes that it lacks, now or after the next Hello.
+    /// Sends a peer all writes that it lacks, unless they wait for an exchange.
     pub(crate) fn send_writes(&mut self, cx: &mut Context, to: NodeId) {
+        if !cx.config.has_exchanges() {
+            self.send_after_cursor(cx, to);
+        }
+    }
+
+    /// An exchange of periodic deltas. If the position of the peer is unknown or too old, its digest tells what it lacks.
+    pub(super) fn exchange_deltas(&mut self, cx: &mut Context, to: NodeId) {
+        if self.position(cx, to).is_some_and(|position| self.log.reaches(position)) {
+            self.send_after_cursor(cx, to);
+        } else if cx.links.has_greeted(to) {
+            cx.send(to, Channel::Stream, Cause::Digest, Body::AskDigest);
+        }
+    }
+
+    /// Sends a peer all writes after its cursor, now or after the next Hello.
+    fn send_after_cursor(&mut self, cx: &mut Context, to: NodeId) {
         if !cx.config.is_sticky() && cx.config.carries_deltas() && !cx.links.has_greeted(to) {
             if self.cursors.contains(to) || self.owed.len() < MAX_OWED {
                 self.owed.insert(to);
@@ -206,7 +231,7 @@ impl Replication {
 /// How a peer receives writes at present.
 fn form(cx: &Context, to: NodeId) -> Form {
     match cx.config.dissemination {
-        Dissemination::Push => Form::Delta,
+        Dissemination::Push | Dissemination::Periodic { .. } => Form::Delta,
         Dissemination::Pull | Dissemination::PushPull => Form::Have,
         Dissemination::Tree if is_eager(cx, to) => Form::Rumors,
         Dissemination::Tree => Form::Have,

@@ -2,7 +2,7 @@
 
 use rumormill_measure::{DeathsInReach, FaultKind, FaultReport, Variant, units};
 
-use super::{Answer, Bar, Shown, bar, informative, mark_lowest, range};
+use super::{Answer, Bar, Shown, bar, informative, range};
 
 /// Live nodes that were declared dead. `None` if a run without faults has none.
 pub(crate) fn false_deaths(variants: &[Variant]) -> Option<Answer> {
@@ -20,7 +20,6 @@ pub(crate) fn false_deaths(variants: &[Variant]) -> Option<Answer> {
         [only] => units::count(described_nodes(only)),
         _ => range(&bars)?,
     };
-    mark_lowest(&mut bars);
     let (meaning, shown) = match &detecting[..] {
         _ if is_free => ("live nodes were declared dead by mistake".to_owned(), Shown::Nothing),
         [only] => (described(only), informative_parts(by_believers(only))),

@@ -2,11 +2,6 @@
 
 use rumormill_measure::{Consensus, FaultKind, OpenReason, Variant, units};
 
-/// Whether a protocol lost writes or missed dead nodes. Then its other figures say little about it.
-pub(super) fn has_failed(variant: &Variant) -> bool {
-    variant.convergence.unconverged_writes > 0 || variant.detection.undetected > 0
-}
-
 /// Writes that did not reach all nodes.
 pub(super) fn writes(variant: &Variant) -> Option<String> {
     let [missing, made] = [variant.convergence.unconverged_writes, variant.convergence.writes];

@@ -101,7 +101,7 @@ pub(super) const RECOVERY: Times = Times {
 };
 
 pub(super) const WRITES: Times = Times {
-    question: "Writes",
+    question: "Convergence",
     meaning: "until half of the writes have reached all nodes",
     sentence: "A write reaches all nodes after {}",
     unfinished: Some("Some node lacked a write at the end, {} after it was made"),

@@ -3,6 +3,7 @@
 use rumormill_measure::{RunResult, Span, Variant, units};
 
 use super::{
+    colour,
     rows::{BOLD, cut},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
@@ -42,9 +43,13 @@ pub(super) fn bars(width: f64, bars: &[Bar]) -> Svg {
     for (index, bar) in bars.iter().enumerate() {
         let top = ROW * index as f64;
         let length = ((width - names - values) * bar.value / largest).max(1.0);
-        let class = if bar.is_main { "bar main" } else { "bar" };
+        let class = match bar.variant {
+            Some(index) => format!("fill {}", colour(index)),
+            None if bar.is_main => "bar main".to_owned(),
+            None => "bar".to_owned(),
+        };
         svg.text("step", Anchor::Start, (0.0, top + 16.0), &cut(&bar.name, names - GAP));
-        svg.rect(class, (names, top + 5.0), (length, BAR), &format!("{}: {}", bar.name, bar.text));
+        svg.rect(&class, (names, top + 5.0), (length, BAR), &format!("{}: {}", bar.name, bar.text));
         svg.text("value", Anchor::Start, (names + length + 7.0, top + 16.0), &bar.text);
     }
     svg

@@ -35,12 +35,12 @@ pub fn before_after_picture(before: &[RunResult], after: &[RunResult], change: &
     {
         let error = (now.high / now.mean).max(then.high / then.mean) - 1.0;
         let meaning = change.in_words(&format!("sent per node without faults, ±{:.0} %", error * 100.0));
-        sections.push(compared("Cost", &meaning, [now.mean, then.mean], units::bytes_per_second));
+        sections.push(compared("Bandwidth", &meaning, [now.mean, then.mean], units::bytes_per_second));
     }
     if !change.values.is_empty() {
         sections.push(Section {
             question: "Change",
-            figure: change.settings(),
+            figure: Some(change.settings()),
             meaning: change.replaced(),
             picture: Some(code(change)),
         });
@@ -59,7 +59,7 @@ fn compared(
     both[1].is_main = true;
     Section {
         question,
-        figure: format!("{} → {}", show(now), show(then)),
+        figure: Some(format!("{} → {}", show(now), show(then))),
         meaning: meaning.to_owned(),
         picture: Some(bars(WIDTH, &both)),
     }

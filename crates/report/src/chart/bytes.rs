@@ -7,7 +7,7 @@ use super::{
     rows::{BAR, ROW, Row, rows, words},
     svg::{Anchor, Svg},
 };
-use crate::answers::bar;
+use crate::answers::{Bar, bar};
 
 /// Number of colours for causes. Further causes share the last colour.
 const CAUSES: usize = 8;
@@ -26,7 +26,7 @@ pub(crate) fn totals(variants: &[Variant]) -> Option<Chart> {
     let (picture, by) = rows(&drawn, frame::bytes)?;
     Some(Chart {
         kind: "totals",
-        title: format!("Wire bytes per node and second{by}"),
+        title: format!("Bandwidth: bytes per node and second{by}"),
         caption: "Mean over nodes, each byte counted once, at its sender, in the measured phase.".into(),
         legend: Vec::new(),
         picture,
@@ -40,9 +40,10 @@ pub(crate) fn by_layer(variants: &[Variant]) -> Option<Chart> {
         return None;
     }
     let mut all = Vec::new();
-    for variant in drawn {
+    for (index, variant) in drawn.iter().enumerate() {
         let layers = &variant.bandwidth.layers_bytes_per_node_per_second;
-        let of_layer = |(name, bytes)| bar(name, bytes, units::bytes_per_second(bytes));
+        let of_layer =
+            |(name, bytes)| Bar { variant: Some(index), ..bar(name, bytes, units::bytes_per_second(bytes)) };
         let of_layers = [("messages", layers.compressed), ("transport", layers.quic), ("wire", layers.wire)]
             .map(of_layer);
         all.push((variant, bars(WIDTH, &of_layers)));

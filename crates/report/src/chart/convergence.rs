@@ -34,8 +34,8 @@ pub(crate) fn convergence(variants: &[Variant], records: &[Record]) -> Option<Ch
         frame.path(&format!("line {}", colour(*index)), shown);
     }
     Some(Chart {
-        kind: "convergence",
-        title: "Dissemination of writes".into(),
+        kind: "delivery",
+        title: "Delivery: nodes that have a write".into(),
         caption:
             "Share of the other nodes that have a write, by the time since the write, over all writes of the \
              measured phase."

@@ -20,8 +20,8 @@ pub(crate) fn percentiles(metric: Metric, variants: &[Variant], records: &[Recor
     let most = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
     let nines = (most as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =
-        lines.iter().map(|(.., line)| line.quantile_us(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
-    let largest = lines.iter().map(|(.., line)| line.quantile_us(1.0)).max().unwrap_or(1) as f64 / 1e6;
+        lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
+    let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
     let figure = Figure::find(&format!("{}.p50", metric.path())).expect("a metric has a figure");
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, 20.0), label: time, name: "at most" };
@@ -31,7 +31,7 @@ pub(crate) fn percentiles(metric: Metric, variants: &[Variant], records: &[Recor
         let last = Scale::Nines(nines).position(1.0 - 1.0 / line.count() as f64);
         let points = (0..=POINTS_MAX).map(|step| {
             let share = Scale::Nines(nines).value(last * step as f64 / POINTS_MAX as f64);
-            (share, line.quantile_us(share) as f64 / 1e6)
+            (share, line.quantile(share) as f64 / 1e6)
         });
         frame.path(&format!("line {}", colour(*index)), points.collect::<Vec<_>>());
         let summary = metric.summary(variant);

@@ -1,19 +1,20 @@
 //! Pictures as files, for slides and papers.
 
-use rumormill_measure::{Figure, Level, RunResult, Status};
+use rumormill_measure::{Basis, Figure, Level, RunResult, Status};
 
 use super::{
-    BOUND, Chart, Lines, WIDTH as CHART, answer, interval_bars,
+    BOUND, Chart, Lines, WIDTH as CHART, answer, distribution, interval_bars,
     matrix::Range,
     plain::{FONTS, plain},
     svg::{Anchor, Svg, text_width},
 };
 use crate::{
-    Index, Record,
+    Distribution, Index, Record,
     answers::{Answer, answers, in_words, of_index, strong_colour},
     comparison::facts,
     matrix::cells,
     story::story,
+    strategies,
 };
 
 const MARGIN: f64 = 28.0;
@@ -22,6 +23,8 @@ const GAP: f64 = 40.0;
 /// Width of the picture of a run, and of the column with the main figures.
 const WIDTH: f64 = 900.0;
 const FIGURES: f64 = WIDTH - 2.0 * MARGIN - GAP - answer::WIDTH;
+/// Width of a single chart for a slide.
+const SLIDE_WIDTH: f64 = 800.0;
 /// Height of a line of words.
 const WORDS: f64 = 18.0;
 
@@ -33,14 +36,20 @@ const LINE: f64 = 20.0;
 /// A question with its answer, and a picture beside it.
 pub(super) struct Section {
     pub(super) question: &'static str,
-    pub(super) figure: String,
+    /// The figure in large letters, if one answers the question.
+    pub(super) figure: Option<String>,
     pub(super) meaning: String,
     pub(super) picture: Option<Svg>,
 }
 
 impl Section {
+    /// The distance from the top to the first line of the meaning.
+    const fn meaning_top(&self) -> f64 {
+        if self.figure.is_some() { 73.0 } else { 45.0 }
+    }
+
     fn height(&self) -> f64 {
-        let text = 62.0 + WORDS * lines(&self.meaning, FIGURES).len() as f64;
+        let text = self.meaning_top() - 11.0 + WORDS * lines(&self.meaning, FIGURES).len() as f64;
         text.max(self.picture.as_ref().map_or(0.0, Svg::height) + 16.0) + 18.0
     }
 }
@@ -49,18 +58,47 @@ impl Section {
 pub fn picture(result: &RunResult, records: &[Record]) -> Option<String> {
     let mut sections = Vec::new();
     let answers = answers(result, records);
-    let colour = strong_colour(&answers, &result.variants);
+    let colour = strong_colour(&answers);
     for answer in answers {
         let picture = answer::answer(&answer, result, records);
-        let Answer { question, figure, meaning, .. } = answer;
+        let figure = answer.headline().map(str::to_owned);
+        let Answer { question, meaning, .. } = answer;
         sections.push(Section { question, figure, meaning, picture });
     }
-    let doubt = match result.verdict.status {
-        Status::Valid => None,
-        status => Some(format!("The figures are not valid: the run is {status}.")),
-    };
     let label = format!("{}: {}. {}", result.scenario, facts(result).join(", "), in_words(result));
-    (!sections.is_empty()).then(|| page(result, &story(result), doubt, &sections, colour, &label))
+    let introduction = strategies::answer(result).unwrap_or_else(|| story(result));
+    (!sections.is_empty()).then(|| page(result, &introduction, doubt(result), &sections, colour, &label))
+}
+
+/// The warning about a result that is not valid.
+fn doubt(result: &RunResult) -> Option<String> {
+    let which = if result.verdict.trusts(Basis::Bytes) { "times" } else { "figures" };
+    match result.verdict.status {
+        Status::Valid => None,
+        status => Some(format!("The {which} are not valid: the run is {status}.")),
+    }
+}
+
+/// One of the three histograms as an SVG file for a slide. `None` if the run has no samples of it.
+pub fn distribution_picture(which: Distribution, result: &RunResult, records: &[Record]) -> Option<String> {
+    let inner = SLIDE_WIDTH - 2.0 * MARGIN;
+    let chart = distribution(which, &result.variants, records, inner)?;
+    let mut above: Vec<_> = lines(&story(result), inner).into_iter().map(|line| ("words", line)).collect();
+    above.extend(doubt(result).map(|doubt| ("doubt", doubt)));
+    let below = lines(&format!("{} {}, {}.", chart.caption, result.tool, facts(result).join(", ")), inner);
+    let top = MARGIN + 34.0 + WORDS * above.len() as f64;
+    let bottom = top + chart.picture.height();
+    let mut svg = Svg::new(SLIDE_WIDTH, bottom + WORDS * below.len() as f64 + MARGIN);
+    svg.background("card");
+    svg.text("title", Anchor::Start, (MARGIN, MARGIN + 16.0), &chart.title);
+    for (line, (class, text)) in above.iter().enumerate() {
+        svg.text(class, Anchor::Start, (MARGIN, MARGIN + 40.0 + WORDS * line as f64), text);
+    }
+    svg.nest((MARGIN, top), &chart.picture);
+    for (line, text) in below.iter().enumerate() {
+        svg.text("small", Anchor::Start, (MARGIN, bottom + 22.0 + WORDS * line as f64), text);
+    }
+    Some(plain(&svg.finish_alone(&chart.title, FONTS)))
 }
 
 /// A page about a result: its name, an introduction, sections below each other, the meaning of the colours, and the source.
@@ -88,9 +126,16 @@ pub(super) fn page(
     for section in sections {
         svg.line("grid", (MARGIN, top), (WIDTH - MARGIN, top));
         svg.text("question", Anchor::Start, (MARGIN, top + 24.0), section.question);
-        svg.text("figure", Anchor::Start, (MARGIN, top + 52.0), &section.figure);
+        if let Some(figure) = &section.figure {
+            svg.text("figure", Anchor::Start, (MARGIN, top + 52.0), figure);
+        }
         for (line, text) in lines(&section.meaning, FIGURES).iter().enumerate() {
-            svg.text("words", Anchor::Start, (MARGIN, top + 73.0 + WORDS * line as f64), text);
+            svg.text(
+                "words",
+                Anchor::Start,
+                (MARGIN, top + section.meaning_top() + WORDS * line as f64),
+                text,
+            );
         }
         if let Some(picture) = &section.picture {
             svg.nest((MARGIN + FIGURES + GAP, top + 16.0), picture);

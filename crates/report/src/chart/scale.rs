@@ -1,6 +1,6 @@
 /// Maps values to positions on an axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Scale {
+pub(crate) enum Scale {
     /// Linear between two values.
     Linear(f64, f64),
     /// Logarithmic between two values above 0.
@@ -80,8 +80,8 @@ impl Scale {
         if position.is_nan() { 0.0 } else { position.clamp(0.0, 1.0) }
     }
 
-    /// The value at a position, the inverse of [`place`](Self::place).
-    pub(super) fn value(self, position: f64) -> f64 {
+    /// The value at a position, the inverse of [`position`](Self::position).
+    pub(crate) fn value(self, position: f64) -> f64 {
         match self {
             Self::Linear(low, high) => low + (high - low) * position,
             Self::Log(low, high) => low * (high / low).powf(position),

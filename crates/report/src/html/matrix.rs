@@ -97,7 +97,7 @@ fn cell(row: &Row<'_>, figure: &Figure) -> String {
     let shown = escape(&(estimate.shown(*unit) + &row.worst_shown(figure)));
     let [low, high] = [low, high].map(|value| escape(&unit.show(value)));
     let around = if low == high { String::new() } else { format!("<small>{low} to {high}</small>") };
-    let (data, mark) = (row.data(path, mean), mark(row.is_valid()));
+    let (data, mark) = (row.data(path, mean), mark(row.trusts(figure)));
     format!("<td {data}>{shown}{mark}{around}</td>")
 }
 

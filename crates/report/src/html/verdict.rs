@@ -6,6 +6,10 @@ use crate::{chart::escape, notes::said_once};
 pub(super) fn verdict(result: &RunResult) -> String {
     let verdict = &result.verdict;
     let reasons = sentences("Reasons", "reason", &said_once(&verdict.reasons, &result.variants));
+    if verdict.only_times {
+        let meaning = "The machine was busy. The bytes are valid, but figures marked ! describe the machine and not the protocol.";
+        return section(verdict.status, "Times not valid: saturated", meaning, &reasons);
+    }
     stated(verdict.status, &reasons)
 }
 
@@ -17,21 +21,22 @@ pub(super) fn warnings(result: &RunResult) -> String {
 
 /// The explanation of a status, followed by `more`.
 pub(super) fn stated(status: Status, more: &str) -> String {
-    let (class, word, meaning) = match status {
-        Status::Valid => ("valid", "Valid", "The figures describe the protocol."),
+    let (heading, meaning) = match status {
+        Status::Valid => ("Valid", "The figures describe the protocol."),
         Status::Saturated => (
-            "saturated",
             "Not valid: saturated",
             "The machine was overloaded, so the figures describe the machine and not the protocol.",
         ),
-        Status::Invalid => (
-            "invalid",
-            "Not valid: invalid",
-            "Data is missing, so the figures say nothing about the protocol.",
-        ),
+        Status::Invalid => {
+            ("Not valid: invalid", "Data is missing, so the figures say nothing about the protocol.")
+        }
     };
+    section(status, heading, meaning, more)
+}
+
+fn section(status: Status, heading: &str, meaning: &str, more: &str) -> String {
     format!(
-        "<section id=\"verdict\" class=\"{class}\" data-status=\"{status}\">\n<h2>{word}</h2>\n<p>{meaning}</p>\n{more}</section>\n"
+        "<section id=\"verdict\" class=\"{status}\" data-status=\"{status}\">\n<h2>{heading}</h2>\n<p>{meaning}</p>\n{more}</section>\n"
     )
 }
 

@@ -1,10 +1,10 @@
-//! The command `compare`: runs state modes, protocols, programs or worlds side by side.
+//! The command `compare`: runs ways to share state, protocols, programs or worlds side by side.
 
 use std::{fmt::Display, path::Path};
 
 use clap::Args;
-use rumormill_node::{NodeSettings, StateMode};
-use rumormill_scenario::{LIBRARY, RUMORMILL, Scenario, Series};
+use rumormill_measure::Strategy;
+use rumormill_scenario::{LIBRARY, Scenario, Series};
 use rumormill_session::{Experiment, Failure, Registry, Variant};
 
 use crate::{
@@ -19,6 +19,7 @@ const PRESET: &str = "compare";
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill compare
+  rumormill compare --variants full,delta
   rumormill compare --nodes 10000 --on sim
   rumormill compare --nodes 100 --on sim --protocols rumormill,foca
 
@@ -27,19 +28,32 @@ Examples:
 pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill compare
+  rumormill compare --variants full,delta
   rumormill compare --nodes 300 --seconds 60 --out compare-300
   rumormill compare --nodes 10000 --on sim
   rumormill compare --nodes 50 --set cluster.value_bytes=1024 --json > result.json
   rumormill compare --set network.latency=20ms --set network.loss=0.01
   rumormill compare --nodes 100 --on sim --protocols rumormill,all-to-all,central
 
-If this machine cannot keep up with full state or digests at the requested interval, compare uses a longer interval and
-reports it. With --force it keeps the requested interval.";
+All variants have the same partners, writes and crashes. Each differs from the one before in one thing:
+  full        sends its whole state, once per second to one partner
+  digest      sends its versions instead, and then both nodes send what differs
+  delta       sends what this partner has not acknowledged instead
+  delta-tree  sends each write immediately, along a tree
+
+Bandwidth is the bytes that a node sends per second. Convergence is the time until all nodes have a write. Detection is
+the time until all nodes know that a node is dead.
+
+If this machine cannot keep up with the interval of one second, the first three variants all get a longer one. With --force
+they keep it.";
 
 #[derive(Debug, Args)]
 pub(crate) struct Compare {
     #[command(flatten)]
     pub(crate) source: Source,
+    /// Ways to share state that are compared: full, digest, delta, delta-tree [default: all four]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["protocols", "programs", "libraries", "worlds"])]
+    pub(crate) variants: Vec<Strategy>,
     /// Compares these protocols: rumormill, all-to-all, central, chitchat, foca, gossipsub, memberlist, valkey
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) protocols: Vec<String>,
@@ -106,7 +120,7 @@ impl Compare {
         let variants = if !self.worlds.is_empty() {
             self.in_worlds(&scenario, registry)?
         } else if self.protocols.is_empty() && self.programs.is_empty() {
-            self.of_states(&scenario)?
+            self.of_strategies(&scenario, registry)?
         } else {
             self.of_protocols(&scenario, registry)?
         };
@@ -114,14 +128,11 @@ impl Compare {
         Experiment::new(scenario, variants, registry)
     }
 
-    /// Creates a variant for each way to send state.
-    fn of_states(&self, scenario: &Scenario) -> Result<Vec<Variant>, Failure> {
-        if scenario.node.read::<NodeSettings>().state != StateMode::Delta || scenario.protocol != RUMORMILL {
-            let problem = "node.state and protocol cannot be set, because compare runs all states of our own node: use \
-                           --protocols to compare protocols, and run to measure one alone";
-            return Err(Failure::BadInput(problem.into()));
-        }
-        Ok(Variant::of_states(scenario, &world(scenario, &self.common, None)?))
+    /// Creates a variant for each chosen way to share state.
+    fn of_strategies(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Failure> {
+        refuse_twins("--variants", self.variants.iter())?;
+        let strategies = if self.variants.is_empty() { &Strategy::ALL[..] } else { &self.variants };
+        Variant::from_strategies(strategies, scenario, &world(scenario, &self.common, None)?, registry)
     }
 
     /// Creates a variant for each protocol and each program.
@@ -131,8 +142,11 @@ impl Compare {
             let name = registry.named("--protocols", asked)?;
             let scenario = with_protocol(scenario, asked, registry)?;
             let world = world(&scenario, &self.common, None)?;
-            let title = registry.command(name).map_or(name, |command| title(command).leak());
-            variants.push(Variant { name: title, ..Variant::new(scenario, name, world) });
+            let mut variant = Variant::new(scenario, name, world);
+            if let Some(command) = registry.command(name) {
+                variant.name = title(command).leak();
+            }
+            variants.push(variant);
         }
         refuse_twins("--protocols", variants.iter().map(|variant| variant.name))?;
         for program in &self.programs {
@@ -208,6 +222,8 @@ fn refuse_twins<T: PartialEq + Display>(option: &str, names: impl Iterator<Item 
 mod tests {
     use std::time::Duration;
 
+    use rumormill_node::NodeSettings;
+
     use super::*;
     use crate::commands::{Command, parse};
 
@@ -227,15 +243,13 @@ mod tests {
                             --set node.full_interval=1ms";
 
     #[test]
-    fn compare_lengthens_the_interval_of_full_state_if_necessary() {
+    fn all_periodic_variants_get_the_interval_that_full_state_needs() {
         let experiment = experiment(&format!("compare {TOO_MUCH}"));
-        let [full, delta, digest] = experiment.variants.as_slice() else { panic!("three variants") };
-        let (reduction, used) = (full.reduction.expect("it does not fit"), full_interval(full));
-        assert_eq!(used, Duration::from_micros(reduction.used_interval_us));
+        let [full, digest, delta, tree] = experiment.variants.as_slice() else { panic!("four variants") };
+        let used = Duration::from_micros(full.reduction.expect("it does not fit").used_interval_us);
         assert!(used >= Duration::from_secs(1) && used.subsec_nanos() == 0, "{used:?}");
-        assert_eq!((full_interval(delta), delta.reduction), (Duration::from_millis(1), None));
-        // Even without the versions, an exchange every millisecond needs too many packets.
-        assert_eq!(full_interval(digest), Duration::from_secs(1));
+        assert_eq!([full, digest, delta].map(full_interval), [used; 3]);
+        assert_eq!(tree.reduction, None);
         assert!(experiment.scenario_toml().contains("\"full\" was measured at a node.full_interval of "));
     }
 
@@ -250,7 +264,7 @@ mod tests {
 
     #[test]
     fn small_or_forced_comparisons_keep_their_interval() {
-        for options in ["compare --nodes 3".to_owned(), format!("compare --force {TOO_MUCH}")] {
+        for options in ["compare --nodes 5".to_owned(), format!("compare --force {TOO_MUCH}")] {
             let experiment = experiment(&options);
             let asked = experiment.scenario.node.read::<NodeSettings>().full_interval;
             for variant in &experiment.variants {

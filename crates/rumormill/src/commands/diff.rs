@@ -63,11 +63,11 @@ pub(crate) struct Diff {
     /// Smallest relative change that counts [default: 0.05, or any change if runs are compared exactly]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     pub(crate) min_effect: Option<String>,
-    /// Sets the limit of a figure, such as 'wire <= +10%' or 'detect-p99 <= 15s'. The figures that
+    /// Sets the limit of a figure, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. The figures that
     /// count for gate still count without a limit; may be repeated
     #[arg(long, value_name = "LIMIT")]
     pub(crate) require: Vec<String>,
-    /// Counts only these figures and those of --require, such as wire,detect
+    /// Counts only these figures and those of --require, such as bandwidth,detection
     #[arg(long, value_name = "FIGURE,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Prints the comparison as JSON

@@ -59,7 +59,7 @@ const PART_OF_RUNS: u32 = 3;
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill gate gossip.toml --base origin/main
-  rumormill gate gossip.toml --base origin/main --build make --require 'wire <= +10%'
+  rumormill gate gossip.toml --base origin/main --build make --require 'bandwidth <= +10%'
   rumormill gate slow.toml fast.toml --nodes 50
   rumormill gate target/release/mine --base origin/main --build 'cargo build --release' --on sim
 
@@ -112,10 +112,10 @@ pub(crate) struct Gate {
     /// Sets any key of the scenario, such as network.loss=0.01; may be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) set: Vec<String>,
-    /// Sets the limit of one figure, such as 'wire <= +10%'. The other figures still count; may be repeated
+    /// Sets the limit of one figure, such as 'bandwidth <= +10%'. The other figures still count; may be repeated
     #[arg(long, value_name = "LIMIT")]
     pub(crate) require: Vec<String>,
-    /// Counts only these figures, such as wire,detect
+    /// Counts only these figures, such as bandwidth,detection
     #[arg(long, value_name = "FIGURE,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Also tests both versions with many faults of one node, as the command hunt does. Needs --on sim
@@ -298,7 +298,7 @@ fn programs(asked: &Gate) -> Result<[PathBuf; 2], Failure> {
     }
 }
 
-/// Explains the limits for values, such as `detect <= 15s`, that more than half of the runs exceed.
+/// Explains the limits for values, such as `detection <= 15s`, that more than half of the runs exceed.
 fn broken(limits: &[Limit], runs: &[RunResult]) -> Vec<String> {
     let mut sentences = Vec::new();
     for limit in limits {

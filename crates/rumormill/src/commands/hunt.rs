@@ -36,7 +36,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill hunt --protocol consul --nodes 50 --out hunt
   rumormill hunt --config /etc/consul.d/consul.hcl --nodes 400
-  rumormill hunt --protocol gossipsub --nodes 100 --require 'reach-99-max <= 4s' --faults partition,loss
+  rumormill hunt --protocol gossipsub --nodes 100 --require 'convergence-99-max <= 4s' --faults partition,loss
   rumormill hunt incident.toml --budget 10m
 
 The command simulates hundreds of clusters, and tries short faults of one node first. It leaves out all that the cluster does not need to
@@ -68,7 +68,7 @@ pub(crate) struct HuntArguments {
     /// Tests only these promises: messages, crashes, agreement, shards, writes, values or false-deaths [default: all that the protocol makes]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     promises: Vec<String>,
-    /// Adds a promise, such as 'reach-99-max <= 4s'. Its figure counts only writes between nodes that no fault hits; may be repeated
+    /// Adds a promise, such as 'convergence-99-max <= 4s'. Its figure counts only writes between nodes that no fault hits; may be repeated
     #[arg(long, value_name = "LIMIT")]
     require: Vec<String>,
     /// Sets any key of the scenario, such as node.suspicion_mult=6; may be repeated

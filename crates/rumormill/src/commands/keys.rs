@@ -1,21 +1,24 @@
-//! The command `keys`: explains all keys of a scenario.
+//! The command `keys`: explains all keys of a scenario, and lists the metrics of a result.
 
 use clap::Args;
+use rumormill_measure::{Figure, all_sections, figures};
 use rumormill_report::paragraph;
 use rumormill_scenario::{Key, Protocols, keys, search};
 use rumormill_session::Failure;
+use serde_json::{Value, json};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill keys
   rumormill keys network
   rumormill keys loss
+  rumormill keys metrics
 
 Set a key in a scenario file, or with --set KEY=VALUE. rumormill run --preset NAME --print shows a whole scenario.";
 
 #[derive(Debug, Args)]
 pub(crate) struct Keys {
-    /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`
+    /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`. The word `metrics` lists the short names for --require
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
     /// Prints the tables of docs/SCENARIO.md
@@ -31,12 +34,41 @@ pub(crate) fn text(asked: &Keys, protocols: &Protocols) -> Result<String, Failur
     if asked.markdown {
         return Ok(markdown(&keys(protocols)));
     }
+    if asked.word.as_deref() == Some("metrics") {
+        return Ok(if asked.json { metrics_json() } else { metrics() });
+    }
     let found = search(asked.word.as_deref().unwrap_or_default(), protocols).map_err(Failure::BadInput)?;
     if asked.json {
         return Ok(serde_json::to_string_pretty(&found.keys).expect("keys are plain data") + "\n");
     }
     let note = found.note.map_or_else(String::new, |note| paragraph("", &note) + "\n");
     Ok(note + &found.keys.iter().map(lines).collect::<Vec<_>>().join("\n"))
+}
+
+const METRICS_HEAD: &str = "\
+Short names of metrics, as in --require 'convergence-p99 <= 1s'. Their paths in result.json work too.
+
+  bandwidth    bytes that a node sends per second
+  convergence  time until all nodes have a write
+  detection    time until all nodes know that a node is dead
+";
+
+/// The short name and the meaning of each metric, by section.
+fn metrics() -> String {
+    let width = figures().iter().map(|figure| figure.name.len()).max().unwrap_or(0);
+    let mut text = METRICS_HEAD.to_owned();
+    for section in all_sections() {
+        text += &format!("\n{}\n", section.title);
+        for Figure { name, label, .. } in &section.figures {
+            text += &paragraph(&format!("  {name:width$}  "), label);
+        }
+    }
+    text + "\nbandwidth-for-CAUSE is the part of the bandwidth with one cause, such as bandwidth-for-delta.\n"
+}
+
+fn metrics_json() -> String {
+    let row = |figure: &Figure| json!({ "name": figure.name, "path": figure.path, "meaning": figure.label });
+    format!("{:#}\n", figures().iter().map(row).collect::<Value>())
 }
 
 fn lines(key: &Key) -> String {

@@ -9,7 +9,10 @@ use std::{
 
 use clap::Args;
 use rumormill_measure::{RunResult, printable};
-use rumormill_report::{Entry, Index, Kept, before_after_picture, kept, matrix_picture, picture};
+use rumormill_report::{
+    Distribution, Entry, Index, Kept, before_after_picture, distribution_picture, kept, matrix_picture,
+    picture,
+};
 use rumormill_scenario::{Protocols, changed};
 use rumormill_session::{Failure, Registry};
 use serde_json::Value;
@@ -29,9 +32,9 @@ Examples:
   rumormill report compare-300
   rumormill report runs/20260101T120000Z-matrix
   rumormill report compare-300 --picture compare.svg
-  rumormill report compare-300 --picture compare.pdf
+  rumormill report compare-300 --picture slide.pdf --chart bandwidth
   rumormill report tuned/now tuned/proposed --picture page.pdf
-  rumormill report runs/20260101T120000Z-matrix --picture matrix.svg --figure duplicates,reach-99
+  rumormill report runs/20260101T120000Z-matrix --picture matrix.svg --figure duplicates,convergence-99
 
 The command reads result.json, *.hlog, series.csv and convergence.csv. It writes report.html, result.md, metrics.prom and
 *.hgrm. For a matrix it also writes index.html, figures.csv, intervals.csv, summary.txt and index.json.
@@ -51,9 +54,17 @@ pub(crate) struct Report {
     /// Instead of the report, writes the main results as a picture to this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
     pub(crate) picture: Option<PathBuf>,
-    /// With --picture and a matrix: the figures, such as duplicates,reach-99 [default: the main ones]
+    /// With --picture: draws one histogram for a slide: bandwidth, convergence or detection
+    #[arg(long, value_name = "NAME", requires = "picture", conflicts_with_all = ["after", "figure"], value_parser = distribution)]
+    pub(crate) chart: Option<Distribution>,
+    /// With --picture and a matrix: the figures, such as duplicates,convergence-99 [default: the main ones]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "picture")]
     pub(crate) figure: Vec<String>,
+}
+
+fn distribution(name: &str) -> Result<Distribution, &'static str> {
+    let known = Distribution::ALL.into_iter().find(|distribution| distribution.name() == name);
+    known.ok_or("the charts are bandwidth, convergence and detection")
 }
 
 /// Writes all files again for which the data exists, lists them, and returns the exit code.
@@ -81,8 +92,20 @@ pub(crate) fn carry_out(asked: &Report, registry: &Registry) -> Result<u8, Failu
         }
         (None, Some(file)) => {
             let Run { result, kept, .. } = Run::read(path, registry.protocols())?;
-            let drawn = picture(&result, &kept.records);
-            save(file, drawn, "the run has no figures")
+            match asked.chart {
+                None => save(file, picture(&result, &kept.records), "the run has no figures"),
+                Some(chart) => {
+                    let why = kept.missing.first().map_or(chart.without_samples(), String::as_str);
+                    save(file, distribution_picture(chart, &result, &kept.records), why)
+                }
+            }
+        }
+        (Some(_), Some(_)) if asked.chart.is_some() => {
+            let problem = format!(
+                "--chart: {} has several runs: name the directory of one, or use --figure",
+                path.display()
+            );
+            return Err(Failure::BadInput(problem));
         }
         (Some(index), None) => remake_all(path, index, registry),
         (Some(index), Some(file)) => {

@@ -12,6 +12,12 @@ use rumormill_measure::{printable, printable_lines, units};
 /// The shortest time between two lines of progress if standard error is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
+/// The time between two updates of the clock in the progress bar.
+const CLOCK_EVERY: Duration = Duration::from_millis(500);
+
+/// After this time without a snapshot, the line shows the time by itself.
+const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(2);
+
 /// The steps of the progress bar.
 const STEPS: u64 = 1_000;
 
@@ -26,6 +32,9 @@ pub(crate) struct Display<W: Write> {
     next_line: Duration,
     /// The start of the variant's warm-up, and the remaining cluster time at that moment.
     course: Option<(Instant, Duration)>,
+    /// The present phase, and its last snapshot.
+    phase: Phase,
+    snapshot: Option<Snapshot>,
 }
 
 /// How progress is shown.
@@ -54,9 +63,18 @@ impl Display<io::Stderr> {
 impl<W: Write> Display<W> {
     fn new(out: W, style: Style) -> Self {
         let bar = if style == Style::Bar { ProgressBar::new(STEPS) } else { ProgressBar::hidden() };
-        let template = "{bar:10} {percent:>3} % {wide_msg}";
+        let template = "{elapsed_precise} {bar:10} {percent:>3} % {wide_msg}";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
-        Self { out, style, bar, variant: String::new(), next_line: LINE_EVERY, course: None }
+        Self {
+            out,
+            style,
+            bar,
+            variant: String::new(),
+            next_line: LINE_EVERY,
+            course: None,
+            phase: Phase::Boot,
+            snapshot: None,
+        }
     }
 
     /// Prints a sentence above the progress bar.
@@ -73,6 +91,10 @@ impl<W: Write> Display<W> {
         self.variant = variant;
         self.course = None;
         self.bar.reset();
+        if self.style == Style::Bar {
+            // The clock runs while the nodes start, before the first snapshot.
+            self.bar.enable_steady_tick(CLOCK_EVERY);
+        }
     }
 
     /// Shows how many repetitions are done.
@@ -91,7 +113,7 @@ impl<W: Write> Display<W> {
     /// Shows which share of all work is done, and the estimated remaining time.
     pub(crate) fn share(&mut self, done: f64, left: Option<Duration>, elapsed: Duration) {
         self.bar.set_position((done * STEPS as f64) as u64);
-        let mut line = format!("{:.0} % done", done * 100.0);
+        let mut line = format!("{:.0} % done after {} s", done * 100.0, elapsed.as_secs());
         if let Some(left) = left {
             line += &format!(", about {} left", format_duration(Duration::from_secs(left.as_secs())));
         }
@@ -160,6 +182,8 @@ impl<W: Write> Display<W> {
     /// Shows the start of a phase.
     pub(crate) fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
         self.next_line = LINE_EVERY;
+        self.phase = phase;
+        self.snapshot = None;
         let mut line = format!("{}: {phase}", self.variant);
         if let Some(lasts) = lasts {
             // Writing to a string cannot fail.
@@ -179,7 +203,21 @@ impl<W: Write> Display<W> {
         if let Some(done) = self.done(snapshot) {
             self.bar.set_position((done * STEPS as f64) as u64);
         }
+        self.snapshot = Some(*snapshot);
         self.show(self.line(snapshot), snapshot.elapsed);
+    }
+
+    /// Shows the time since the phase began, if no snapshot has shown it. Snapshots of a large cluster are rare.
+    pub(crate) fn clock(&mut self, elapsed: Duration) {
+        let shown = self.snapshot.map_or(Duration::ZERO, |snapshot| snapshot.elapsed);
+        if elapsed < shown + SNAPSHOT_AGE_MAX {
+            return;
+        }
+        let line = match self.snapshot {
+            Some(snapshot) => self.line(&Snapshot { elapsed, ..snapshot }),
+            None => format!("{}: {} {} s", self.variant, self.phase, elapsed.as_secs()),
+        };
+        self.show(line, elapsed);
     }
 }
 
@@ -244,6 +282,16 @@ mod tests {
             "{text}"
         );
         assert!(!text.contains('\r'), "{text}");
+    }
+
+    #[test]
+    fn a_boot_without_snapshots_shows_its_time() {
+        let mut out = Vec::new();
+        let mut display = Display::new(&mut out, Style::Lines);
+        display.begin("full".into());
+        display.phase(Phase::Boot, None);
+        (0..=11).for_each(|seconds| display.clock(Duration::from_secs(seconds)));
+        assert_eq!(String::from_utf8(out).expect("text"), "full: boot\nfull: boot 5 s\nfull: boot 10 s\n");
     }
 
     #[test]

@@ -97,10 +97,10 @@ fn fewer_bytes_are_better() {
 
 #[test]
 fn a_limit_excuses_only_its_own_figure() {
-    let counted = Counted::new(&[limit("wire <= +30%")], &[]);
+    let counted = Counted::new(&[limit("bandwidth <= +30%")], &[]);
     assert!(!decide(1.1, 1.0, &counted, 1).0.contains(&Answer::Worse));
     assert!(decide(1.1, 2.0, &counted, 1).0.contains(&Answer::Worse));
-    let only = Counted::new(&[], &[Figure::find("wire").expect("a figure")]);
+    let only = Counted::new(&[], &[Figure::find("bandwidth").expect("a figure")]);
     assert_eq!(decide(1.0, 2.0, &only, 1).0, [Answer::Fine]);
 }
 
@@ -119,7 +119,8 @@ fn runs_on_a_busy_machine_count_only_for_bytes() {
     let found = growths(&usual(), &sides[0], &sides[1], 1);
     let answers: Vec<_> = found.iter().map(|growth| (growth.figure.name.as_str(), growth.answer)).collect();
     assert!(
-        answers.contains(&("wire", Answer::Worse)) && answers.contains(&("detect", Answer::NotMeasured)),
+        answers.contains(&("bandwidth", Answer::Worse))
+            && answers.contains(&("detection", Answer::NotMeasured)),
         "{answers:?}"
     );
     assert!(!can_answer(&found), "no time was measured");
@@ -139,7 +140,7 @@ fn runs_with_the_same_seed_are_compared_in_pairs() {
         }
     }
     let found = growths(&usual(), &old, &new, 1);
-    let wire = found.iter().find(|growth| growth.figure.name == "wire").expect("it is counted");
+    let wire = found.iter().find(|growth| growth.figure.name == "bandwidth").expect("it is counted");
     assert_eq!(wire.answer, Answer::Worse, "{wire:?}");
 }
 
@@ -157,7 +158,7 @@ fn a_run_counts_only_with_its_counterpart() {
     old[1].verdict.status = Status::Invalid;
     new[4].verdict.status = Status::Invalid;
     let found = growths(&usual(), &old, &new, 1);
-    let wire = found.iter().find(|growth| growth.figure.name == "wire").expect("it is counted");
+    let wire = found.iter().find(|growth| growth.figure.name == "bandwidth").expect("it is counted");
     assert!(wire.growth.is_some_and(|growth| (growth - 0.1).abs() < 0.05), "{wire:?}");
 }
 

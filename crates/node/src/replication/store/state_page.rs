@@ -157,7 +157,7 @@ impl StatePage {
 
     /// The approximate compressed length of the message. It starts with the length of the same page of the warm boot. Each changed log adds
     /// its compressed length, minus that of the log that it replaced. Returns `None` if that would be inaccurate: with full names, or after
-    /// changes to a quarter of the page.
+    /// changes to a quarter of a page whose values compress.
     pub(crate) fn squeezed(
         &self,
         names: Names,
@@ -168,17 +168,21 @@ impl StatePage {
         if names != Names::Roster(unchanged.roster) {
             return None;
         }
-        let (mut bytes, mut change) = (0, 0);
+        let mut bytes = 0;
+        let mut squeezed = 0;
+        let mut change = 0;
         for (old, log) in self.replaced() {
             bytes += log.bytes();
-            change += (log.squeezed(&of_log) + newcomer_bytes(old, names, log.writer())) as isize;
-            change -= boot.squeezed_log(log.writer(), &of_log) as isize;
+            squeezed += log.squeezed(&of_log);
+            change += newcomer_bytes(old, names, log.writer()) as isize
+                - boot.squeezed_log(log.writer(), &of_log) as isize;
         }
-        if bytes > unchanged.bytes / 4 {
+        let of_boot = *unchanged.squeezed.get_or_init(|| of_page(self.over(Snapshot::of(Arc::clone(boot)))));
+        let is_random = hardly_compresses(unchanged.bytes, of_boot) && hardly_compresses(bytes, squeezed);
+        if bytes > unchanged.bytes / 4 && !is_random {
             return None;
         }
-        let of_boot = unchanged.squeezed.get_or_init(|| of_page(self.over(Snapshot::of(Arc::clone(boot)))));
-        of_boot.checked_add_signed(change)
+        (of_boot + squeezed).checked_add_signed(change)
     }
 
     fn boot(&self) -> Option<&Arc<Boot>> {
@@ -187,6 +191,11 @@ impl StatePage {
             Source::Read(_) => None,
         }
     }
+}
+
+/// Whether compression saves less than a twentieth.
+const fn hardly_compresses(bytes: usize, squeezed: usize) -> bool {
+    squeezed >= bytes - bytes / 20
 }
 
 /// A page of a warm boot, with its lengths on the wire.

@@ -110,7 +110,7 @@ impl Measured {
 
     /// A quantile of the times until all nodes know of a crash, in seconds.
     pub(super) fn detection(&self, share: f64) -> f64 {
-        self.detections.quantile_us(share) as f64 / 1e6
+        self.detections.quantile(share) as f64 / 1e6
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use humantime::format_duration;
 use rumormill_measure::units;
-use rumormill_node::{Peers, StateMode};
+use rumormill_node::{DisseminationMode, Peers, StateMode};
 use rumormill_scenario::{Boot, RUMORMILL, Scenario};
 use rumormill_session::{END_BYTES, JOINED_BYTES, connections_kept, own};
 
@@ -140,6 +140,9 @@ pub(crate) fn cores(scenario: &Scenario) -> f64 {
     let writes_per_second = scenario.workload.writes_per_second;
     let writes = match node.state {
         StateMode::Delta if node.writes_share_a_tree() => writes_per_second * PACKETS_PER_WRITE_ON_A_TREE,
+        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
+            (writes_per_second * PACKETS_PER_WRITE).min(PACKETS_PER_WRITE / node.full_interval.as_secs_f64())
+        }
         StateMode::Delta => (writes_per_second * PACKETS_PER_WRITE).min(flushes_per_second),
         // Full state and digests carry the writes.
         StateMode::Full | StateMode::Digest => 0.0,

@@ -1,0 +1,61 @@
+//! The histogram of bandwidth. One sample is the number of bytes that one node sends in one second of the measured phase.
+
+use std::{ops::Range, time::Duration};
+
+use rumormill_measure::Histogram;
+use rumormill_protocol::Time;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Turns readings of the nodes' byte counters into samples. The samples add up to the bytes between the first and the last reading.
+#[derive(Debug)]
+pub(crate) struct BandwidthSamples {
+    /// The start of the present second.
+    since: Time,
+    /// The bytes that each node had sent until then.
+    sent_wire_bytes: Vec<u64>,
+    histogram: Histogram,
+}
+
+impl BandwidthSamples {
+    /// Begins the first second.
+    pub(crate) fn new(start: Time, sent_wire_bytes: Vec<u64>) -> Self {
+        Self { since: start, sent_wire_bytes, histogram: Histogram::default() }
+    }
+
+    /// The present second.
+    pub(crate) fn second(&self) -> Range<Time> {
+        self.since..self.since + SECOND
+    }
+
+    /// Ends the present second with a sample for each node that was up in it. `live_seconds` tells how long each node was up.
+    pub(crate) fn end_second(&mut self, sent_wire_bytes: &[u64], live_seconds: &[f64]) {
+        for ((before, &now), &live) in self.sent_wire_bytes.iter_mut().zip(sent_wire_bytes).zip(live_seconds)
+        {
+            let bytes = now.saturating_sub(*before);
+            *before += bytes;
+            // A node that leaves is down while it sends its last messages.
+            if live > 0.0 || bytes > 0 {
+                self.histogram.record_value(bytes);
+            }
+        }
+        self.since += SECOND;
+    }
+
+    pub(crate) fn into_histogram(self) -> Histogram {
+        self.histogram
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_node_has_a_sample_and_a_dead_one_has_none() {
+        let mut samples = BandwidthSamples::new(Time::ZERO, vec![100, 100, 100]);
+        samples.end_second(&[400, 100, 150], &[1.0, 1.0, 0.5]);
+        samples.end_second(&[500, 100, 150], &[1.0, 1.0, 0.0]);
+        assert_eq!(samples.into_histogram().entries(), [(0, 2), (50, 1), (100, 1), (300, 1)]);
+    }
+}

@@ -1,0 +1,73 @@
+use std::str::FromStr;
+
+use derive_more::Display;
+
+use super::*;
+
+/// How a variant of `rumormill compare` shares its state, and the size of that state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Replication {
+    /// What a node sends.
+    pub strategy: Strategy,
+    /// The time between two exchanges of a node with one partner. Missing if writes leave immediately.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interval_us: Option<u64>,
+    /// The length of the warm-up. Each strategy needs another time until its traffic is steady.
+    pub warm_up_us: u64,
+    /// Bytes of the values that one node owns after the boot.
+    pub state_bytes_per_node: u64,
+    /// Bytes of one written value.
+    pub write_bytes: u64,
+}
+
+/// A way to share state. Each one differs from the one before in one thing.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[display("{}", self.name())]
+#[serde(rename_all = "kebab-case")]
+pub enum Strategy {
+    /// A node regularly sends its whole state to one partner.
+    Full,
+    /// A node regularly sends its versions to one partner. Then both send what differs.
+    Digest,
+    /// A node regularly sends one partner the writes that this partner has not acknowledged.
+    Delta,
+    /// A node sends each write once, immediately, along a tree.
+    DeltaTree,
+}
+
+impl Strategy {
+    /// All strategies, in the order of the columns.
+    pub const ALL: [Self; 4] = [Self::Full, Self::Digest, Self::Delta, Self::DeltaTree];
+
+    /// The name of the variant.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Full => "full",
+            Self::Digest => "digest",
+            Self::Delta => "delta",
+            Self::DeltaTree => "delta-tree",
+        }
+    }
+
+    /// Whether nodes send at an interval, and not immediately.
+    pub const fn is_periodic(self) -> bool {
+        !matches!(self, Self::DeltaTree)
+    }
+}
+
+/// A name that no [`Strategy`] has.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq)]
+#[display("the variants are {}", Strategy::ALL.map(Strategy::name).join(", "))]
+pub struct UnknownStrategy;
+
+impl std::error::Error for UnknownStrategy {}
+
+impl FromStr for Strategy {
+    type Err = UnknownStrategy;
+
+    fn from_str(name: &str) -> Result<Self, UnknownStrategy> {
+        Self::ALL.into_iter().find(|strategy| strategy.name() == name).ok_or(UnknownStrategy)
+    }
+}

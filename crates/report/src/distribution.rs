@@ -1,0 +1,137 @@
+//! The three histograms of a run: bandwidth, convergence and detection. The terminal and the charts show them with the same words.
+
+use std::ops::Range;
+
+use rumormill_measure::{Figure, Histogram, Metric, Unit, Variant};
+
+use crate::{Record, chart::Scale, figures::shown};
+
+/// From this ratio of the largest to the smallest value on, bins have a logarithmic scale.
+const FAR_APART: f64 = 20.0;
+
+/// One of the three main histograms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Distribution {
+    /// One sample for each node and second.
+    Bandwidth,
+    /// One sample for each write.
+    Convergence,
+    /// One sample for each pair of a dead node and a live one. A run has too few deaths for a histogram of the last observers.
+    Detection,
+}
+
+impl Distribution {
+    /// All three, in the order of reports.
+    pub const ALL: [Self; 3] = [Self::Bandwidth, Self::Convergence, Self::Detection];
+
+    /// The name on the command line.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Bandwidth => "bandwidth",
+            Self::Convergence => "convergence",
+            Self::Detection => "detection",
+        }
+    }
+
+    /// The reason why a run has no samples.
+    pub const fn without_samples(self) -> &'static str {
+        match self {
+            Self::Bandwidth => "the run has no histogram of bandwidth",
+            Self::Convergence => "no write of the run reached all nodes",
+            Self::Detection => "the run has no dead node that another one detected",
+        }
+    }
+
+    /// The name with the meaning of a sample.
+    pub(crate) const fn title(self) -> &'static str {
+        match self {
+            Self::Bandwidth => "Bandwidth: bytes that one node sends in one second",
+            Self::Convergence => "Convergence: time until all nodes have a write",
+            Self::Detection => "Detection: time until a node knows that another one is dead",
+        }
+    }
+
+    pub(crate) const fn metric(self) -> Metric {
+        match self {
+            Self::Bandwidth => Metric::Bandwidth,
+            Self::Convergence => Metric::ConvergenceT100,
+            Self::Detection => Metric::DetectionPairs,
+        }
+    }
+
+    pub(crate) const fn unit(self) -> Unit {
+        match self {
+            Self::Bandwidth => Unit::Rate,
+            Self::Convergence | Self::Detection => Unit::Micros,
+        }
+    }
+
+    pub(crate) fn histogram(self, record: &Record) -> Option<&Histogram> {
+        record.histograms.of(self.metric())
+    }
+
+    /// The median, p90, p99 and the maximum as text. They include events that the run did not wait for. `None` without any events.
+    pub(crate) fn percentiles(self, variant: &Variant) -> Option<Vec<String>> {
+        let mut texts = Vec::new();
+        for key in ["p50", "p90", "p99", "max"] {
+            let figure =
+                Figure::find(&format!("{}.{key}", self.metric())).expect("each metric has percentiles");
+            figure.get(variant)?;
+            texts.push(format!("{key} {}", shown(variant, &figure)));
+        }
+        Some(texts)
+    }
+
+    /// The number of events that had not happened when the run ended. The histogram does not contain them.
+    pub(crate) fn missing(self, variant: &Variant) -> u64 {
+        self.metric().summary(variant).at_least.map_or(0, |all| all.missing)
+    }
+}
+
+/// The smallest value above 0 and the largest value of some histograms. `None` if all values are 0.
+pub(crate) fn range<'a>(histograms: impl IntoIterator<Item = &'a Histogram>) -> Option<Range<f64>> {
+    let values = histograms.into_iter().flat_map(Histogram::entries).map(|(value, _)| value as f64);
+    values
+        .filter(|&value| value > 0.0)
+        .map(|value| value..value)
+        .reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))
+}
+
+/// A logarithmic scale for a wide range of values. `None` for a narrow one.
+pub(crate) fn log_scale(range: &Range<f64>) -> Option<Scale> {
+    (range.end / range.start >= FAR_APART).then_some(Scale::Log(range.start, range.end))
+}
+
+/// A part of a histogram. It begins where the one before ends.
+pub(crate) struct Bin {
+    /// The largest value.
+    pub(crate) up_to: f64,
+    pub(crate) samples: u64,
+}
+
+/// Divides a scale into `count` equal parts, and counts the samples of each. The first and the last bin also have all samples beyond the scale.
+pub(crate) fn bins(histogram: &Histogram, scale: Scale, count: usize) -> Vec<Bin> {
+    let mut bins: Vec<_> =
+        (1..=count).map(|end| Bin { up_to: scale.value(end as f64 / count as f64), samples: 0 }).collect();
+    for (value, samples) in histogram.entries() {
+        // The histogram rounds values up, by at most a thousandth.
+        let index = bins.partition_point(|bin| bin.up_to < value as f64 * 0.999);
+        bins[index.min(count - 1)].samples += samples;
+    }
+    bins
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_sample_is_in_the_first_bin_that_reaches_it() {
+        let mut histogram = Histogram::default();
+        [0, 1, 9, 11, 99, 101, 1_000].into_iter().for_each(|value| histogram.record_value(value));
+        let scale =
+            range([&histogram]).and_then(|range| log_scale(&range)).expect("the values are far apart");
+        let samples: Vec<_> = bins(&histogram, scale, 3).iter().map(|bin| bin.samples).collect();
+        assert_eq!(samples, [3, 2, 2]);
+    }
+}

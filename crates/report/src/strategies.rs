@@ -1,0 +1,186 @@
+//! The answer of a comparison of full state with deltas.
+
+use rumormill_measure::{Basis, Figure, Replication, RunResult, Strategy, Variant, units};
+
+use crate::{chart::time, figures::shown, text::list};
+
+/// Two bandwidths count as the same if they differ by less than this share, even if the run shows less noise. Seeds differ by as much.
+const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
+/// The same for convergence. Its noise is larger than a run shows, because the writes of one run share their exchanges.
+const CONVERGENCE_NOISE_SHARE: f64 = 0.2;
+
+/// A variant with its strategy.
+#[derive(Clone, Copy)]
+struct Column<'a> {
+    variant: &'a Variant,
+    replication: Replication,
+}
+
+impl Column<'_> {
+    /// The strategy as a noun.
+    const fn noun(&self) -> &'static str {
+        match self.replication.strategy {
+            Strategy::Full => "full state",
+            Strategy::Digest => "digests",
+            Strategy::Delta => "deltas",
+            Strategy::DeltaTree => "deltas along a tree",
+        }
+    }
+
+    /// The noun at the start of a sentence, with a verb in the right form.
+    fn subject(&self, verb: &str) -> String {
+        let (first, rest) = self.noun().split_at(1);
+        let ending = if self.replication.strategy == Strategy::Full { "s" } else { "" };
+        format!("{}{rest} {verb}{ending}", first.to_uppercase())
+    }
+
+    fn shown(&self, metric: &str) -> String {
+        shown(self.variant, &figure(metric))
+    }
+
+    /// Whether all writes reached all nodes, and the times are valid.
+    fn has_converged(&self) -> bool {
+        let convergence = &self.variant.convergence;
+        convergence.writes > 0
+            && convergence.unconverged_writes == 0
+            && self.variant.verdict.trusts(Basis::Times)
+    }
+}
+
+fn figure(metric: &str) -> Figure {
+    Figure::find(metric).expect("the catalogue has all figures of answers")
+}
+
+fn columns(result: &RunResult) -> Vec<Column<'_>> {
+    result
+        .variants
+        .iter()
+        .filter_map(|variant| Some(Column { variant, replication: variant.replication? }))
+        .collect()
+}
+
+/// The name of each variant, with what its nodes send and when. Empty for other results.
+pub(crate) fn explanations(result: &RunResult) -> Vec<(&str, String)> {
+    let mut explanations = Vec::new();
+    for Column { variant, replication } in columns(result) {
+        let when = match replication.interval_us {
+            Some(interval_us) => format!("every {} to one partner", time(interval_us as f64 / 1e6)),
+            None => "immediately".to_owned(),
+        };
+        let explanation = match replication.strategy {
+            Strategy::Full => format!("sends its whole state, {when}"),
+            Strategy::Digest => format!("sends its versions, {when}. Then both send what differs"),
+            Strategy::Delta => format!("sends what the partner has not acknowledged, {when}"),
+            Strategy::DeltaTree => format!("sends each write once and {when}, along a tree"),
+        };
+        explanations.push((variant.name.as_str(), explanation));
+    }
+    explanations
+}
+
+/// The sentence with the warm-up of each variant. `None` for other results.
+pub(crate) fn warm_ups(result: &RunResult) -> Option<String> {
+    let times: Vec<_> =
+        columns(result).iter().map(|column| time(column.replication.warm_up_us as f64 / 1e6)).collect();
+    (!times.is_empty()).then(|| format!("Warm-up until the traffic is steady: {}.", list(&times)))
+}
+
+/// The ratio of two bandwidths with the conditions that it depends on, then convergence and the other variants. `None` if the result
+/// compares something else, or if its bytes are not valid.
+pub(crate) fn answer(result: &RunResult) -> Option<String> {
+    let mut others = columns(result);
+    if others.len() < 2
+        || !result.verdict.trusts(Basis::Bytes)
+        || others.iter().any(|one| one.variant.wire_rate() <= 0.0)
+    {
+        return None;
+    }
+    // The main question is full state against deltas.
+    others.sort_by_key(|column| !matches!(column.replication.strategy, Strategy::Full | Strategy::Delta));
+    let mut pair = [others.remove(0), others.remove(0)];
+    pair.sort_by(|one, two| two.variant.wire_rate().total_cmp(&one.variant.wire_rate()));
+    let [more, less] = pair;
+    let mut sentences = vec![ratio(more, less), conditions(more)];
+    sentences.push(format!(
+        "The whole cluster sends {} against {}.",
+        more.shown("bandwidth-cluster"),
+        less.shown("bandwidth-cluster")
+    ));
+    sentences.extend(longer_interval(result));
+    sentences.extend(convergence(more, less));
+    for other in others {
+        let converges = if other.has_converged() {
+            format!(", with convergence after {}", other.shown("convergence"))
+        } else {
+            String::new()
+        };
+        sentences.push(format!("{} {}{converges}.", other.subject("need"), other.shown("bandwidth")));
+    }
+    Some(sentences.join(" "))
+}
+
+fn ratio(more: Column<'_>, less: Column<'_>) -> String {
+    let relation = if is_same("bandwidth", BANDWIDTH_NOISE_SHARE, more, less) {
+        "about the same bandwidth as".to_owned()
+    } else {
+        format!(
+            "{} times the bandwidth of",
+            units::significant(more.variant.wire_rate() / less.variant.wire_rate())
+        )
+    };
+    format!(
+        "{} {relation} {}: {} against {} per node.",
+        more.subject("need"),
+        less.noun(),
+        more.shown("bandwidth"),
+        less.shown("bandwidth")
+    )
+}
+
+fn conditions(Column { variant, replication }: Column<'_>) -> String {
+    let writes = match variant.convergence.writes {
+        0 => "no writes".to_owned(),
+        writes => {
+            let per_second = units::significant(writes as f64 / variant.measured_seconds);
+            format!("{per_second} writes/s of {}", units::bytes(replication.write_bytes as f64))
+        }
+    };
+    let state = units::bytes(replication.state_bytes_per_node as f64);
+    format!("This holds for {} nodes, {state} of state per node, and {writes}.", units::count(variant.nodes))
+}
+
+fn longer_interval(result: &RunResult) -> Option<String> {
+    let reduction = result.variants.iter().find_map(|variant| variant.bandwidth.reduction)?;
+    let used = time(reduction.used_interval_us as f64 / 1e6);
+    let asked = time(reduction.asked_interval_us as f64 / 1e6);
+    Some(format!(
+        "All periodic variants send every {used} instead of every {asked}, because this machine cannot send more."
+    ))
+}
+
+fn convergence(one: Column<'_>, two: Column<'_>) -> Option<String> {
+    if !one.has_converged() || !two.has_converged() {
+        return None;
+    }
+    let first = one.shown("convergence");
+    let second = two.shown("convergence");
+    let times = if is_same("convergence", CONVERGENCE_NOISE_SHARE, one, two) {
+        format!("is about the same: {first} and {second}")
+    } else {
+        format!("is {first} with {} and {second} with {}", one.noun(), two.noun())
+    };
+    Some(format!("Convergence, the time until all nodes have a write, {times}."))
+}
+
+/// Whether chance can explain the difference between two variants.
+fn is_same(metric: &str, least_noise: f64, one: Column<'_>, two: Column<'_>) -> bool {
+    let figure = figure(metric);
+    let noise = [one, two]
+        .iter()
+        .filter_map(|column| figure.seed_difference(column.variant))
+        .fold(least_noise, f64::max);
+    match (figure.value(one.variant), figure.value(two.variant)) {
+        (Some(first), Some(second)) => (first - second).abs() <= noise * first.min(second),
+        _ => false,
+    }
+}

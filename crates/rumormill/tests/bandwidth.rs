@@ -1,0 +1,98 @@
+//! The histogram of bandwidth and `nodes.csv`, for each transport of the simulator.
+
+use std::{fs, path::Path, process::Command};
+
+use serde_json::Value;
+
+/// A row of `nodes.csv`.
+struct Node {
+    zone: String,
+    sent_bytes: f64,
+    received_bytes: f64,
+}
+
+/// Runs 12 simulated nodes. Returns the terminal's text, the variant and its nodes.
+fn run(home: &Path, options: &str) -> (String, Value, Vec<Node>) {
+    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+        .current_dir(home)
+        .args(["run", "--on", "sim", "--nodes", "12", "--quiet", "--overwrite", "--out", "out"])
+        .args(options.split_whitespace())
+        .output()
+        .expect("the binary runs");
+    assert!(output.status.success(), "{options}: {}", String::from_utf8_lossy(&output.stderr));
+    let read = |name: &str| fs::read_to_string(home.join("out").join(name)).expect("the run wrote this file");
+    let result: Value = serde_json::from_str(&read("result.json")).expect("JSON");
+    let table = read("nodes.csv");
+    assert!(table.starts_with("variant,node,zone,up_s,sent_bytes,received_bytes\n"));
+    let mut nodes = Vec::new();
+    for line in table.lines().skip(1) {
+        let fields: Vec<_> = line.split(',').collect();
+        let bytes = |column: usize| fields[column].parse().expect("a number");
+        nodes.push(Node { zone: fields[2].to_owned(), sent_bytes: bytes(4), received_bytes: bytes(5) });
+    }
+    (String::from_utf8(output.stdout).expect("text"), result["variants"][0].clone(), nodes)
+}
+
+#[test]
+fn samples_and_nodes_add_up_to_the_bytes_of_the_run_and_all_bytes_arrive() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for options in
+        ["", "--fidelity quic", "--protocol memberlist", "--protocol gossipsub", "--protocol valkey"]
+    {
+        let load = if options.contains("valkey") {
+            "--preset idle"
+        } else {
+            "--preset writes --set workload.write_bytes=200"
+        };
+        let (_, variant, nodes) = run(home.path(), &format!("{load} --seconds 20.5 {options}"));
+        let bytes = variant["bandwidth"]["reported_wire_bytes"].as_f64().expect("a number");
+        let samples = &variant["bandwidth"]["sent_bytes_per_second"];
+        assert_eq!(samples["count"], 12 * 21, "{options}");
+        let of_samples = 12.0 * 21.0 * samples["mean"].as_f64().expect("a number");
+        assert!((of_samples / bytes - 1.0).abs() < 0.01, "{options}: {of_samples} and {bytes}");
+        assert_eq!(nodes.iter().map(|node| node.sent_bytes).sum::<f64>(), bytes, "{options}");
+        let received: f64 = nodes.iter().map(|node| node.received_bytes).sum();
+        assert!((received / bytes - 1.0).abs() < 0.01, "{options}: {received} and {bytes}");
+    }
+}
+
+#[test]
+fn a_central_node_receives_what_all_others_send() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let (_, _, nodes) = run(home.path(), "--preset idle --protocol central --topology three-zones");
+    let sent_by_others: f64 = nodes[1..].iter().map(|node| node.sent_bytes).sum();
+    assert!((nodes[0].received_bytes / sent_by_others - 1.0).abs() < 0.02);
+    assert!(nodes.iter().all(|node| !node.zone.is_empty()));
+}
+
+#[test]
+fn a_run_has_the_name_of_its_product_and_shows_three_histograms() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for name in ["rumormill", "loki"] {
+        let (text, variant, _) = run(home.path(), &format!("--preset compare --protocol {name}"));
+        assert_eq!(variant["name"], name);
+        for (title, file) in
+            [("Bandwidth", "bandwidth"), ("Convergence", "convergence"), ("Detection", "detection")]
+        {
+            let (_, block) =
+                text.split_once(&format!("\n{title}: ")).unwrap_or_else(|| panic!("no {title}: {text}"));
+            let lines: Vec<_> = block.lines().collect();
+            assert!(["p50 ", "p90 ", "p99 ", "max "].iter().all(|key| lines[1].contains(key)), "{text}");
+            assert!(lines[2].starts_with("  up to "), "{text}");
+            assert!(home.path().join(format!("out/{name}.{file}.hgrm")).exists());
+        }
+    }
+}
+
+#[test]
+fn handshakes_count_as_first_contacts_if_nodes_keep_all_connections() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+        .current_dir(home.path())
+        .args("run --preset idle --on sim --quiet --json --set node.dissemination=push".split(' '))
+        .output()
+        .expect("the binary runs");
+    let result: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let warnings = result["verdict"]["warnings"].to_string();
+    assert!(warnings.contains("Their share falls while nodes connect for the first time"), "{warnings}");
+}

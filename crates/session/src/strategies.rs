@@ -1,0 +1,137 @@
+//! The comparison of full state with deltas: one variant of our own node for each [`Strategy`].
+//!
+//! The variants have the same partners, writes and faults. The periodic ones also have the same interval, so they differ only in what a
+//! node sends.
+
+use std::{sync::Arc, time::Duration};
+
+use humantime::format_duration;
+use rumormill_measure::{Problem, Reduction, Replication, Strategy};
+use rumormill_node::{DisseminationMode, Peers, StateMode};
+use rumormill_protocol::SettingValue;
+use rumormill_scenario::{RUMORMILL, Scenario};
+
+use crate::{Failure, Registry, Variant, World, own};
+
+/// The time in which the first writes build the tree.
+const TREE_WARM_UP: Duration = Duration::from_secs(2);
+
+/// The longest warm-up that a variant gets unless the scenario asks for more.
+const WARM_UP_MAX: Duration = Duration::from_secs(300);
+
+impl Variant {
+    /// Creates a variant of our own node for each strategy. If the world cannot keep up with one periodic variant, all of them get a
+    /// longer interval. The warm-up of each variant lasts until its traffic is steady, and at least `phases.warm_up`.
+    ///
+    /// # Errors
+    /// If the scenario sets something that the strategies decide.
+    pub fn from_strategies(
+        strategies: &[Strategy],
+        scenario: &Scenario,
+        world: &Arc<dyn World>,
+        registry: &Registry,
+    ) -> Result<Vec<Self>, Failure> {
+        refuse_own_strategy(scenario)?;
+        let asked_interval = own(scenario).full_interval;
+        let mut reductions = Vec::new();
+        for &strategy in strategies {
+            reductions.extend(world.reduction(&with_strategy(scenario, strategy, asked_interval, registry)?));
+        }
+        let reduction = reductions.into_iter().max_by_key(|reduction| reduction.used_interval_us);
+        let mut variants = Vec::new();
+        for &strategy in strategies {
+            let reduction = reduction.filter(|_| strategy.is_periodic());
+            let interval = reduction
+                .map_or(asked_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
+            let scenario = with_strategy(scenario, strategy, interval, registry)?;
+            let mut variant = Self {
+                name: strategy.name(),
+                reduction,
+                warnings: reduction.iter().map(Reduction::problem).collect(),
+                ..Self::new(scenario, RUMORMILL, Arc::clone(world))
+            };
+            variant.lengthen_warm_up(strategy);
+            variant.replication = Some(replication(strategy, &variant.scenario));
+            variants.push(variant);
+        }
+        Ok(variants)
+    }
+
+    fn lengthen_warm_up(&mut self, strategy: Strategy) {
+        let needed = time_until_steady(strategy, &self.scenario);
+        let warm_up = &mut self.scenario.phases.warm_up;
+        *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
+        if *warm_up < needed {
+            self.warnings.push(Problem::warning(format!(
+                "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the figures can be too low. Set \
+                 phases.warm_up to that time, or use --on sim.",
+                format_duration(*warm_up),
+                format_duration(needed)
+            )));
+        }
+    }
+}
+
+fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Failure> {
+    let node = own(scenario);
+    let problem = if scenario.protocol != RUMORMILL {
+        "protocol cannot be set, because compare runs the variants of our own node: use --protocols to compare protocols"
+    } else if node.state != StateMode::Delta || node.dissemination != DisseminationMode::Auto {
+        "node.state and node.dissemination cannot be set, because the variants of compare differ in them: choose with --variants, or use run"
+    } else if node.kind_of_peers() != Peers::Sticky {
+        "node.peers is \"uniform\", but all variants of compare use the same partners: leave it out, or use run"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::BadInput(problem.to_owned()))
+}
+
+fn with_strategy(
+    scenario: &Scenario,
+    strategy: Strategy,
+    interval: Duration,
+    registry: &Registry,
+) -> Result<Scenario, Failure> {
+    let mut settings = vec![match strategy {
+        Strategy::Full => ("state", SettingValue::Name(StateMode::Full.name())),
+        Strategy::Digest => ("state", SettingValue::Name(StateMode::Digest.name())),
+        Strategy::Delta => ("dissemination", SettingValue::Name(DisseminationMode::Periodic.name())),
+        Strategy::DeltaTree => ("dissemination", SettingValue::Name(DisseminationMode::Auto.name())),
+    }];
+    if interval != own(scenario).full_interval {
+        settings.push(("full_interval", SettingValue::Duration(interval)));
+    }
+    Ok(scenario.with_node_settings(&settings, registry.protocols())?)
+}
+
+fn replication(strategy: Strategy, scenario: &Scenario) -> Replication {
+    Replication {
+        strategy,
+        interval_us: strategy.is_periodic().then(|| own(scenario).full_interval.as_micros() as u64),
+        warm_up_us: scenario.phases.warm_up.as_micros() as u64,
+        state_bytes_per_node: (scenario.cluster.keys_per_node * scenario.cluster.value_bytes) as u64,
+        write_bytes: scenario.workload.write_bytes as u64,
+    }
+}
+
+/// The time from the first write until traffic and stale reads are steady.
+///
+/// Exchanges in both directions triple the informed nodes in each round, and exchanges in one direction double them (Karp and others,
+/// "Randomized rumor spreading", 2000). A delta then still has to cross the remaining links, which takes about one round for each partner.
+fn time_until_steady(strategy: Strategy, scenario: &Scenario) -> Duration {
+    if scenario.workload.writes_per_second == 0.0 {
+        return Duration::ZERO;
+    }
+    let node = own(scenario);
+    let nodes = scenario.cluster.nodes;
+    let rounds = match strategy {
+        Strategy::Full => nodes.ilog2() + 1,
+        Strategy::Digest => nodes.ilog(3) + 3,
+        Strategy::Delta => nodes.ilog2() + 1 + node.partners.min(nodes - 1) as u32,
+        Strategy::DeltaTree => {
+            return TREE_WARM_UP
+                .max(Duration::from_secs_f64(1.0 / scenario.workload.writes_per_second.max(0.1)));
+        }
+    };
+    node.full_interval * rounds
+}
