@@ -2,7 +2,7 @@
 FROM docker.io/library/rust:1-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN cargo install --locked --path crates/rumormill --root /install
+RUN cargo install --locked --path crates/apps/rumormill --root /install
 
 FROM docker.io/library/debian:bookworm-slim
 COPY --from=build /install/bin/rumormill /usr/local/bin/rumormill

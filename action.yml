@@ -61,7 +61,7 @@ runs:
           release=$GITHUB_SERVER_URL/$GITHUB_ACTION_REPOSITORY/releases/download/$(basename "$GITHUB_ACTION_PATH")
           curl --fail --silent --show-error --location "$release/rumormill-$(uname -m)-unknown-linux-musl.tar.gz" |
             tar --extract --gzip --directory ~/.rumormill/bin rumormill ||
-            cargo install --locked --root ~/.rumormill --path "$GITHUB_ACTION_PATH/crates/rumormill"
+            cargo install --locked --root ~/.rumormill --path "$GITHUB_ACTION_PATH/crates/apps/rumormill"
         fi
         # Programs run in network namespaces of their own.
         sudo sysctl -q -w kernel.apparmor_restrict_unprivileged_userns=0 || true

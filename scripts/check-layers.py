@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Checks that the parts of the program stay apart.
 
-- No import cycle spans two folders of crates/node/src or crates/rumormill/src. A folder with all its subfolders is one part.
-- In crates/node, only node/ and lib.rs name the type `Node`.
-- Only the code of a world and the list of worlds in crates/rumormill/src/worlds use names such as `WorldKind::Sim`.
+- No import cycle spans two folders of crates/protocols/node/src or crates/apps/rumormill/src. A folder with all its subfolders is one part.
+- In crates/protocols/node, only node/ and lib.rs name the type `Node`.
+- Only the code of a world and the list of worlds in crates/apps/rumormill/src/worlds use names such as `WorldKind::Sim`.
 - The crate scenario depends on no protocol. session and playground depend neither on clap nor on tokio.
 
     scripts/check-layers.py               checks this workspace
@@ -21,12 +21,12 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 WORLD = re.compile(r"\bWorldKind::(Sim|Local|Fleet|Programs)\b")
 # The names of worlds in results, the simulator, and the list of all worlds.
-OF_WORLDS = ["measure/src/result/world.rs", "session/src/sim.rs", "rumormill/src/worlds"]
+OF_WORLDS = ["core/metrics/src/result/world.rs", "core/session/src/sim.rs", "apps/rumormill/src/worlds"]
 # Crates that another crate must not depend on, directly or through others.
 FORBIDDEN = {
     "rumormill-scenario": ["rumormill-node", "rumormill-models"],
     "rumormill-session": ["clap", "tokio"],
-    "rumormill-playground": ["clap", "tokio"],
+    "rumormill-web": ["clap", "tokio"],
 }
 
 
@@ -43,12 +43,12 @@ def main(arguments):
 
 def check(root):
     """Returns all violations, one line each."""
-    errors = [error for crate in ("node", "rumormill") for error in cycles(root / "crates" / crate / "src")]
-    for path in (root / "crates/node/src").rglob("*.rs"):
-        name = module(path.relative_to(root / "crates/node/src"))
+    errors = [error for crate in ("protocols/node", "apps/rumormill") for error in cycles(root / "crates" / crate / "src")]
+    for path in (root / "crates/protocols/node/src").rglob("*.rs"):
+        name = module(path.relative_to(root / "crates/protocols/node/src"))
         if name[:1] not in [("node",), ()] and re.search(r"\bNode\b", without_comments(path.read_text())):
             errors.append(f"{'::'.join(name)} uses the type Node")
-    for path in root.glob("crates/*/src/**/*.rs"):
+    for path in root.glob("crates/*/*/src/**/*.rs"):
         file = str(path.relative_to(root / "crates"))
         is_test = path.stem == "tests" or "tests" in path.parts
         named = WORLD.search(without_comments(path.read_text()))
@@ -158,12 +158,12 @@ def circles(imports):
 def self_test():
     """Adds each kind of violation to a copy."""
     additions = {
-        "node/src/membership/table.rs": "use crate::node::Context;\n",
-        "node/src/quorum/recall.rs": "fn lead(node: &mut crate::node::Node) {}\n",
-        "rumormill/src/files/index.rs": "use crate::commands::diff::Diff;\n",
-        "lab/src/runner.rs": "const HERE: WorldKind = WorldKind::Sim;\n",
-        "scenario/Cargo.toml": "\n[dependencies.rumormill-node]\nworkspace = true\n",
-        "session/Cargo.toml": "\n[dependencies.clap]\nworkspace = true\n",
+        "protocols/node/src/membership/table.rs": "use crate::node::Context;\n",
+        "protocols/node/src/quorum/recall.rs": "fn lead(node: &mut crate::node::Node) {}\n",
+        "apps/rumormill/src/files/index.rs": "use crate::commands::diff::Diff;\n",
+        "core/harness/src/runner.rs": "const HERE: WorldKind = WorldKind::Sim;\n",
+        "core/scenario/Cargo.toml": "\n[dependencies.rumormill-node]\nworkspace = true\n",
+        "core/session/Cargo.toml": "\n[dependencies.clap]\nworkspace = true\n",
     }
     for file, addition in additions.items():
         with tempfile.TemporaryDirectory() as folder:

@@ -34,7 +34,7 @@ def main():
     parser.add_argument("tree", nargs="?", type=pathlib.Path, default=ROOT, help="the root of the repository [this one]")
     options = parser.parse_args()
     rows = []
-    for crate in sorted((options.tree / "crates").iterdir()):
+    for crate in sorted(options.tree.glob("crates/*/*")):
         files = [file for file in crate.glob("src/**/*.rs") if not is_test(file)]
         code = [production_code(file) for file in files]
         closures = sum(len(NAMED_CLOSURE.findall("\n".join(lines))) for lines in code)

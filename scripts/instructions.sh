@@ -65,7 +65,7 @@ self_test() {
     git -C "$root" ls-files -z | (cd "$root" && xargs -0 tar c) | tar x -C "$copy"
     compare "$root" "$copy"
     # Add a few instructions for each entry.
-    file=crates/node/src/wire/codec/write.rs
+    file=crates/protocols/node/src/wire/codec/write.rs
     sed -i 's/^ *self.text(&entry.value);$/&\nlet _ = std::hint::black_box(entry.value.first());\nlet _ = std::hint::black_box(entry.key.len());\nlet _ = std::hint::black_box(entry.dot.writer);/' \
         "$copy/$file"
     cmp -s "$root/$file" "$copy/$file" && { echo "instructions: the self-test did not find the line that it changes in $file" >&2; return 1; }

@@ -18,11 +18,11 @@ esac
 FOLDER=${PROFILE/#dev/debug}
 TARGET=${CARGO_TARGET_DIR:-target}
 
-cargo rustc --locked --profile "$PROFILE" --target wasm32-unknown-unknown --package rumormill-playground --crate-type cdylib
+cargo rustc --locked --profile "$PROFILE" --target wasm32-unknown-unknown --package rumormill-web --crate-type cdylib
 rm -rf site
-cp -R crates/playground/site site
-cargo run --quiet --locked --target-dir "$TARGET" --manifest-path crates/playground/bindgen/Cargo.toml -- \
-    "$TARGET/wasm32-unknown-unknown/$FOLDER/rumormill_playground.wasm" site
+cp -R crates/apps/web/site site
+cargo run --quiet --locked --target-dir "$TARGET" --manifest-path crates/apps/web/bindgen/Cargo.toml -- \
+    "$TARGET/wasm32-unknown-unknown/$FOLDER/rumormill_web.wasm" site
 for file in $(find site -type f | sort); do
     printf '%8d bytes with gzip  %s\n' "$(gzip -9 <"$file" | wc -c)" "$file"
 done

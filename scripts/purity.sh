@@ -8,7 +8,7 @@
 # configuration is scripts/sans-io.clippy.toml. This script checks that each of these crates uses that file.
 set -euo pipefail
 
-PURE=(protocol node models epidemic link crypto measure report)
+PURE=(core/protocol core/net core/crypto core/metrics core/report protocols/node protocols/models backends/epidemic)
 BANNED=(tokio mio socket2 quinn quinn-udp async-std async-io smol hyper)
 
 main() {
@@ -23,16 +23,17 @@ main() {
 
 # check ROOT: prints all violations in the workspace at ROOT to standard error.
 check() {
-    local root=$1 crate banned tree impure=0
+    local root=$1 crate package banned tree impure=0
     for crate in "${PURE[@]}"; do
-        tree=$(dependencies "$root" "$crate") || return 1
-        if ! grep -qx "rumormill-$crate" <<<"$tree"; then
-            echo "purity: cannot list the dependencies of rumormill-$crate" >&2
+        package=rumormill-${crate#*/}
+        tree=$(dependencies "$root" "$package") || return 1
+        if ! grep -qx "$package" <<<"$tree"; then
+            echo "purity: cannot list the dependencies of $package" >&2
             return 1
         fi
         for banned in "${BANNED[@]}"; do
             if grep -qx "$banned" <<<"$tree"; then
-                echo "purity: rumormill-$crate must be free of I/O and depends on $banned" >&2
+                echo "purity: $package must be free of I/O and depends on $banned" >&2
                 impure=1
             fi
         done
@@ -44,10 +45,10 @@ check() {
     return "$impure"
 }
 
-# dependencies ROOT CRATE: prints the names of a crate and of all its dependencies, one per line. All features are enabled, so
+# dependencies ROOT PACKAGE: prints the names of a crate and of all its dependencies, one per line. All features are enabled, so
 # optional dependencies are included. Dependencies of tests are not.
 dependencies() {
-    cargo tree --quiet --manifest-path "$1/Cargo.toml" -p "rumormill-$2" --all-features -e normal,build \
+    cargo tree --quiet --manifest-path "$1/Cargo.toml" -p "$2" --all-features -e normal,build \
         --prefix none --format '{p}' | cut -d' ' -f1 | sort -u
 }
 
@@ -62,12 +63,12 @@ self_test() {
     cp -R "$1/crates" "$1/benches" "$1/examples" "$copy"
     check "$copy"
 
-    sed -i 's/^\[dependencies\]$/&\ntokio.workspace = true/' "$copy/crates/node/Cargo.toml"
+    sed -i 's/^\[dependencies\]$/&\ntokio.workspace = true/' "$copy/crates/protocols/node/Cargo.toml"
     expect_complaint "$copy" "rumormill-node must be free of I/O and depends on tokio"
-    cp "$1/crates/node/Cargo.toml" "$copy/crates/node"
+    cp "$1/crates/protocols/node/Cargo.toml" "$copy/crates/protocols/node"
 
-    rm "$copy/crates/link/clippy.toml"
-    expect_complaint "$copy" "crates/link/clippy.toml is not"
+    rm "$copy/crates/core/net/clippy.toml"
+    expect_complaint "$copy" "crates/core/net/clippy.toml is not"
     echo "the purity check fails when it should"
 }
 

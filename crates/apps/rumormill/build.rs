@@ -3,7 +3,7 @@
 use std::{path::Path, process::Command};
 
 /// The sources of the binary, relative to this crate.
-const SOURCES: [&str; 3] = ["..", "../../Cargo.toml", "../../Cargo.lock"];
+const SOURCES: [&str; 3] = ["../..", "../../../Cargo.toml", "../../../Cargo.lock"];
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

@@ -1,6 +1,6 @@
 //! The simplest protocol of your own. Once per period, each node sends a heartbeat with its latest writes to
 //! all others. A node without heartbeats for three periods is suspected, and declared dead after three more.
-//! To stay short, the example has no join, leave or restart. `crates/models` shows them.
+//! To stay short, the example has no join, leave or restart. `crates/protocols/models` shows them.
 //!
 //!     cargo run --release -p own-protocol -- compare --protocols rumormill,mine --nodes 50 --on sim
 //!     cargo run --release -p own-protocol -- run --preset crash --protocol mine --nodes 20 --on local

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_lab::Transfer;
-use rumormill_measure::{Concern, ConcernKind};
+use rumormill_harness::Transfer;
+use rumormill_metrics::{Concern, ConcernKind};
 use rumormill_protocol::NodeId;
 
 use crate::{

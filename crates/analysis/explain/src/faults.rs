@@ -1,6 +1,6 @@
 //! The faults of a story.
 
-use rumormill_measure::FaultWords;
+use rumormill_metrics::FaultWords;
 use rumormill_protocol::NodeId;
 use rumormill_scenario::{FaultKind, PlannedFault};
 

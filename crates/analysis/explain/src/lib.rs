@@ -16,7 +16,7 @@ mod writes;
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_measure::{self as measure, Concern, ConcernKind};
+use rumormill_metrics::{self as measure, Concern, ConcernKind};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::LIBRARY;
 use rumormill_session::{Experiment, Failure, Observer, Registry, Variant};

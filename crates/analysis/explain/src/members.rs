@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
-use rumormill_lab::{Stamped, Transfer};
-use rumormill_measure::{Concern, ConcernKind};
+use rumormill_harness::{Stamped, Transfer};
+use rumormill_metrics::{Concern, ConcernKind};
 use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_lab::{Interrupted, Stamped, Transfer};
-use rumormill_measure::{self as measure, Concern, ConcernKind};
+use rumormill_harness::{Interrupted, Stamped, Transfer};
+use rumormill_metrics::{self as measure, Concern, ConcernKind};
 use rumormill_protocol::{NodeId, Time};
 use rumormill_session::{Change, Failure, Registry, Variant};
 use web_time::Instant;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rumormill_lab::{Stamped, Transfer};
+use rumormill_harness::{Stamped, Transfer};
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::Serialize;
 

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::{
+use rumormill_harness::{
     Action, Cluster, Interrupted, Phase, Progress, Snapshot, Stamped, Tap, Transfer, TransitTimes,
 };
 use rumormill_protocol::{Command, Dot, Event, NodeId, NodeSet, Time};

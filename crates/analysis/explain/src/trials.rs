@@ -2,8 +2,8 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use rumormill_lab::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_measure::{Concern, statistics::fisher};
+use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_metrics::{Concern, statistics::fisher};
 use rumormill_session::{Change, Failure, Observer, Registry, Sim, Variant, at_once, room_for};
 use web_time::Instant;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_lab::Stamped;
-use rumormill_measure::{Concern, ConcernKind, Variant};
+use rumormill_harness::Stamped;
+use rumormill_metrics::{Concern, ConcernKind, Variant};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 use rumormill_session::Change;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_lab::{Stamped, Transfer, TransitTimes};
-use rumormill_measure::{Concern, units};
+use rumormill_harness::{Stamped, Transfer, TransitTimes};
+use rumormill_metrics::{Concern, units};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use crate::{

@@ -1,12 +1,12 @@
 //! The stories of planted bugs name the faulty step.
 
 use rumormill_explain::{Story, Subject, TESTS_MAX, explain};
-use rumormill_measure::{Concern, ConcernKind};
+use rumormill_metrics::{Concern, ConcernKind};
 use rumormill_session::{Experiment, Silent};
 
 /// Runs a scenario, and explains its worst concern. `None` if the protocol made no mistake, except during a partition.
 fn story(settings: &[&str]) -> Option<(Concern, Story)> {
-    let registry = rumormill_planted::registry();
+    let registry = rumormill_buggy::registry();
     let mut draft = registry.draft();
     let common = [
         "protocol=heartbeats",

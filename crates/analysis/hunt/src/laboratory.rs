@@ -1,7 +1,7 @@
 use std::{sync::Arc, time::Instant};
 
-use rumormill_lab::Interrupted;
-use rumormill_measure::statistics::fisher;
+use rumormill_harness::Interrupted;
+use rumormill_metrics::statistics::fisher;
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::Draft;
 use rumormill_session::{Experiment, Failure, Registry, SpecialNodes, simulate_all};

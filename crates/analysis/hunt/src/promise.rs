@@ -1,6 +1,6 @@
 use std::fmt;
 
-use rumormill_measure::{ConcernKind, Limit, Variant};
+use rumormill_metrics::{ConcernKind, Limit, Variant};
 
 use crate::{
     Written,

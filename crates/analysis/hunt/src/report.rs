@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use rumormill_measure::units;
+use rumormill_metrics::units;
 use rumormill_report::{list, paragraph};
 use rumormill_scenario::Scenario;
 use rumormill_session::Failure;

@@ -4,8 +4,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_lab::Interrupted;
-use rumormill_measure::Variant;
+use rumormill_harness::Interrupted;
+use rumormill_metrics::Variant;
 use rumormill_protocol::{Purpose, generator, stream};
 use rumormill_scenario::{Draft, FaultKind, Scenario};
 use rumormill_session::{Experiment, Failure, Registry, cores, simulate_all};

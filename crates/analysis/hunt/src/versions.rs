@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Variant,
     statistics::{fisher, holm},
 };

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
+use rumormill_buggy::{Bug, registry};
 use rumormill_hunt::{Find, Hunt, Promise, Report, kinds};
-use rumormill_planted::{Bug, registry};
 use rumormill_scenario::{Fault, FaultKind};
 
 /// The smallest find with these settings.

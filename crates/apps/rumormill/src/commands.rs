@@ -23,7 +23,7 @@ mod view;
 use std::{ffi::OsString, path::PathBuf};
 
 use clap::{Args, CommandFactory, Parser, Subcommand, error::ErrorKind};
-use rumormill_measure::RESULT_SCHEMA;
+use rumormill_metrics::RESULT_SCHEMA;
 use rumormill_session::{Failure, Registry};
 
 use crate::{
@@ -197,7 +197,7 @@ impl Command {
     /// Carries out the command and returns its exit code.
     pub(crate) fn carry_out(self, registry: &Registry) -> Result<u8, Failure> {
         let mut registry = registry.clone();
-        rumormill_library::add(&mut registry, &self.libraries(), &interruption::flag());
+        rumormill_external::add(&mut registry, &self.libraries(), &interruption::flag());
         let registry = &registry;
         let text = match self {
             Self::Compare(asked) => return compare::carry_out(asked, registry),

@@ -24,7 +24,7 @@ mod worlds;
 use commands::{Arguments, Request};
 use terminal::output;
 
-pub use rumormill_link::LinkConfig;
+pub use rumormill_net::LinkConfig;
 pub use rumormill_protocol as protocol;
 use rumormill_scenario::LIBRARY;
 pub use rumormill_scenario::{RUMORMILL, Scenario};

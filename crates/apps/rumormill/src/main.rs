@@ -3,7 +3,9 @@
 use std::process::ExitCode;
 
 use rumormill::standard_registry;
-use rumormill_allocator as _;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     rumormill::run(&standard_registry())

@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
 use rumormill_session::{Failure, Observer};
 
 use crate::{

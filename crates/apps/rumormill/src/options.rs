@@ -7,7 +7,7 @@ use std::{
 
 use clap::{ArgAction, Args, value_parser};
 use humantime::format_duration;
-use rumormill_measure::{Figure, Limit};
+use rumormill_metrics::{Figure, Limit};
 use rumormill_report::Detail;
 use rumormill_scenario::{Draft, Scenario, Series, presets};
 use rumormill_session::{Failure, Registry};

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_lab::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_measure::RunResult;
+use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_metrics::RunResult;
 use rumormill_report::Record;
 use rumormill_session::{Experiment, Failure, Measured, Observer, Registry, pool};
 

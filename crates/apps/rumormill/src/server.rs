@@ -17,8 +17,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use rumormill_playground::SITE;
 use rumormill_session::Failure;
+use rumormill_web::SITE;
 use serde::Serialize;
 use tokio::{
     runtime, select,
@@ -134,7 +134,7 @@ fn is_from_here(headers: &HeaderMap) -> bool {
     ["127.0.0.1", "localhost"].contains(&name) && is_same_origin
 }
 
-/// Sends lines of JSON to a page. Each is a message for `Replay` in `crates/playground/site/replay.js`.
+/// Sends lines of JSON to a page. Each is a message for `Replay` in `crates/apps/web/site/replay.js`.
 #[derive(Clone)]
 pub(crate) struct Lines(mpsc::Sender<Result<Vec<u8>, Infallible>>);
 

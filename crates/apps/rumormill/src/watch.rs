@@ -11,10 +11,10 @@ use std::{
 
 use axum::{Json, Router, http::header, response::Response, routing::get};
 use clap::Args;
-use rumormill_lab::{Phase, Snapshot};
-use rumormill_playground::{Part, Watch};
+use rumormill_harness::{Phase, Snapshot};
 use rumormill_report::Exposition;
 use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_web::{Part, Watch};
 use serde_json::{Value, json};
 
 use crate::{

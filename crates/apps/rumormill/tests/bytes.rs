@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! RUMORMILL_REMAKE_BYTES=1 cargo test -p rumormill --test bytes
-//! git diff crates/rumormill/tests/bytes.txt
+//! git diff crates/apps/rumormill/tests/bytes.txt
 //! ```
 
 use std::{env, fs, process::Command};

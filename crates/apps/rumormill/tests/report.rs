@@ -30,7 +30,7 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
 #[test]
 fn the_picture_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     let kept = root.join("bench-results/2026-11-26-compare-10000-sim");
     let (code, said) = rumormill(home.path(), &["report", &kept.display().to_string(), "--picture", "p.svg"]);
     assert_eq!((code, said.as_str()), (Some(0), "Made p.svg\n"));
@@ -197,7 +197,8 @@ fn report_regenerates_the_files_of_a_run() {
 #[test]
 fn report_writes_what_an_old_result_allows() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let old = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bench-results/2026-11-24-compare-100/result.json");
+    let old =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results/2026-11-24-compare-100/result.json");
     fs::copy(old, home.path().join("result.json")).expect("a result of before there was a report");
     let (code, said) = rumormill(home.path(), &["report", "."]);
     assert_eq!(code, Some(0), "{said}");

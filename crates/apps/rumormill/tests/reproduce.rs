@@ -32,7 +32,7 @@ fn reproduce(home: &Path, arguments: &str) -> Output {
 
 #[test]
 fn every_file_is_listed_and_names_existing_figures_and_cells() {
-    let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/papers"));
+    let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scenarios/papers"));
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).expect("it is there") {
         let path = entry.expect("it can be read").path();
@@ -44,22 +44,22 @@ fn every_file_is_listed_and_names_existing_figures_and_cells() {
     let list = String::from_utf8(reproduce(home.path(), "").stdout).expect("text");
     assert!(files.iter().all(|name| list.contains(name)), "{list}");
     // The figures and cells are checked before the first run.
-    let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bench-results/papers");
+    let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results/papers");
     let page = reproduce(home.path(), &format!("--all --markdown --kept {kept}"));
     let error = String::from_utf8_lossy(&page.stderr);
     assert_eq!(error, "");
     let printed = String::from_utf8_lossy(&page.stdout).into_owned();
-    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/PAPERS.md");
+    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/PAPERS.md");
     assert_eq!(fs::read_to_string(document).expect("it is there"), printed, "docs/PAPERS.md is out of date");
 }
 
 #[test]
 fn the_league_page_shows_the_kept_figures() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bench-results");
+    let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results");
     let page = reproduce(home.path(), &format!("league --markdown --kept {kept}"));
     assert_eq!(String::from_utf8_lossy(&page.stderr), "");
-    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/COMPARISON.md");
+    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/COMPARISON.md");
     let printed = String::from_utf8_lossy(&page.stdout).into_owned();
     assert_eq!(
         fs::read_to_string(document).expect("it is there"),

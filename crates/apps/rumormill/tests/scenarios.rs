@@ -12,7 +12,7 @@ const SECONDS_LOCAL: f64 = 3.0;
 /// All scenario files of clusters, with their names.
 fn files() -> Vec<(String, String)> {
     let mut files = Vec::new();
-    for directory in ["../../scenarios", "tests/scenarios"] {
+    for directory in ["../../../scenarios", "tests/scenarios"] {
         for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)).expect("it is there")
         {
             let path = entry.expect("an entry").path();

@@ -122,7 +122,7 @@ between = ["zone:a", "zone:b"]
 #[test]
 fn members_that_gossip_in_their_zones_need_bridges_or_failover() {
     let (scenario, _) =
-        include_str!("../../../scenarios/zone-bridges.toml").split_once("[matrix]").expect("a matrix");
+        include_str!("../../../../scenarios/zone-bridges.toml").split_once("[matrix]").expect("a matrix");
     let home = tempfile::tempdir().expect("a temporary directory");
     let mut costs = Vec::new();
     for (routing, is_cut_off) in [("off", false), ("strict", true), ("failover", false)] {

@@ -1,4 +1,4 @@
-// Gets runs from the program that serves this page (crates/rumormill/src/server.rs).
+// Gets runs from the program that serves this page (crates/apps/rumormill/src/server.rs).
 
 /** What the page shows first. `runs` has the names of recorded runs, and `live` tells whether the last one goes on. */
 export const start = await (await fetch("start.json")).json();

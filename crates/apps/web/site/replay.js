@@ -1,7 +1,7 @@
 // The state of all nodes at any time of a run. A worker delivers the changes, and `seek` applies them.
 // Times count in milliseconds from the start of the measured phase, or from the boot if real nodes run now.
 
-// The kinds of changes, as in crates/playground/src/changes.rs.
+// The kinds of changes, as in crates/apps/web/src/changes.rs.
 const [STARTED, STOPPED, WROTE, RECEIVED, SUSPECTED, DEAD, MEASURED, TRAFFIC] = Array(8).keys();
 const NUMBERS_PER_CHANGE = 4;
 

@@ -1,5 +1,5 @@
 // Runs one scenario, or tells the story of its node, so that the page stays responsive.
-import { initSync, outline, run, story } from "./rumormill_playground.js";
+import { initSync, outline, run, story } from "./rumormill_web.js";
 
 onmessage = ({ data: { module, scenario, isOutline, node } }) => {
   try {

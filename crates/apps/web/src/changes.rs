@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_lab::{Action, Stamped};
+use rumormill_harness::{Action, Stamped};
 use rumormill_protocol::{Command, Dot, Event, NodeId, Time};
 use serde::Serialize;
 

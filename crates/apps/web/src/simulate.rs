@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use rumormill_lab::{Phase, Progress, Snapshot};
-use rumormill_measure::RunResult;
+use rumormill_harness::{Phase, Progress, Snapshot};
+use rumormill_metrics::RunResult;
 use rumormill_report::{PAGE, exports};
 use rumormill_session::{Experiment, Observer, Registry};
 use serde::Serialize;

@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::{Action, Cluster, Phase, Snapshot, Stamped, Tap};
+use rumormill_harness::{Action, Cluster, Phase, Snapshot, Stamped, Tap};
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 use rumormill_session::{Registry, Variant};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_crypto::real::Authority;
-use rumormill_lab::Cluster;
+use rumormill_harness::Cluster;
 use rumormill_scenario::{Protocols, Scenario};
 use thiserror::Error;
 

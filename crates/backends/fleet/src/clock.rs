@@ -1,6 +1,6 @@
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_lab::{Pulse, Stall};
+use rumormill_harness::{Pulse, Stall};
 use rumormill_protocol::Time;
 
 /// Maximum drift between two clocks, in parts per million. Crystals have up to 50 each.

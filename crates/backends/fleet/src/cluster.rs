@@ -5,10 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_lab::{
+use rumormill_harness::{
     Action, Census, Cluster, ClusterError, Equipment, Inspection, Interrupted, Pulse, Stamped,
 };
-use rumormill_measure::{ClockOffset, Fleet, IpVersion, LoadReport};
+use rumormill_metrics::{ClockOffset, Fleet, IpVersion, LoadReport};
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use rumormill_crypto::real::Seal;
-use rumormill_lab::Equipment;
-use rumormill_measure::{IpVersion, LoadReport};
+use rumormill_harness::Equipment;
+use rumormill_metrics::{IpVersion, LoadReport};
 use rumormill_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 

@@ -11,7 +11,7 @@ use std::{
 use rumormill_fleet::{
     AgentError, AgentOptions, AgentPipe, FleetCluster, FleetSpec, Hosting, Launch, OnLoss, Setup, serve,
 };
-use rumormill_lab::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
+use rumormill_harness::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Command, Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario};

@@ -1,6 +1,6 @@
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use rumormill_lab::ClusterError;
+use rumormill_harness::ClusterError;
 
 use crate::socket::{Binder, Buffers};
 

@@ -11,9 +11,9 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_crypto::real::{Authority, CRYPTO_PROVIDER, identify};
-use rumormill_lab::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
-use rumormill_link::{Credentials, QuicTemplate, transport};
-use rumormill_measure::IpVersion;
+use rumormill_harness::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
+use rumormill_metrics::IpVersion;
+use rumormill_net::{Credentials, QuicTemplate, transport};
 use rumormill_protocol::{NodeId, Time};
 use tokio::sync::mpsc;
 

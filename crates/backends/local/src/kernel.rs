@@ -6,7 +6,7 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use rumormill_lab::Interface;
+use rumormill_harness::Interface;
 
 mod counters;
 mod sockets;

@@ -1,6 +1,6 @@
 //! Runs a cluster of real QUIC nodes in this process.
 //!
-//! Read [`LocalCluster`] first. This crate has the sockets, clocks and threads. `rumormill-link` manages the
+//! Read [`LocalCluster`] first. This crate has the sockets, clocks and threads. `rumormill-net` manages the
 //! connections of a node, and `rumormill-crypto` creates the certificates.
 
 mod bound_sockets;

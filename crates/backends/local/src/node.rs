@@ -1,8 +1,8 @@
 use std::rc::Rc;
 
 use bytes::BytesMut;
-use rumormill_lab::{Action, NodeCensus, Stamped};
-use rumormill_link::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
+use rumormill_harness::{Action, NodeCensus, Stamped};
+use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
 use tokio::net::UdpSocket;
 

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_link::{Egress, NetworkConfig};
+use rumormill_net::{Egress, NetworkConfig};
 use rumormill_protocol::{NodeId, Time};
 use socket2::SockRef;
 use tokio::net::UdpSocket;

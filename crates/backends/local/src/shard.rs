@@ -6,9 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_lab::{Action, Inspection, NodeCensus, Pulse, Stall, Stamped};
-use rumormill_link::{NetworkConfig, QuicTemplate};
-use rumormill_measure::{Histogram, IpVersion};
+use rumormill_harness::{Action, Inspection, NodeCensus, Pulse, Stall, Stamped};
+use rumormill_metrics::{Histogram, IpVersion};
+use rumormill_net::{NetworkConfig, QuicTemplate};
 use rumormill_protocol::{NodeId, Purpose, Time, stream};
 use tokio::{
     net::UdpSocket,

@@ -1,7 +1,7 @@
 use std::{collections::VecDeque, rc::Rc, time::Duration};
 
-use rumormill_lab::{Pulse, Stamped};
-use rumormill_measure::Histogram;
+use rumormill_harness::{Pulse, Stamped};
+use rumormill_metrics::Histogram;
 use tokio::sync::Notify;
 
 /// Maximum number of events that a shard stores until they are drained. Each takes 24 B.

@@ -1,6 +1,6 @@
 use std::{thread, time::Duration};
 
-use rumormill_link::{LinkConfig, MakeNode, NetworkConfig};
+use rumormill_net::{LinkConfig, MakeNode, NetworkConfig};
 
 /// Up to this number of nodes per core, there are two threads per core.
 const FEW_NODES: usize = 500;

@@ -12,11 +12,11 @@ use std::{
 
 use chatter::{BUSY, Diary, FRIENDS, Greeting, Heard};
 use rumormill_crypto::real::Authority;
-use rumormill_lab::{Action, Census, Cluster, ClusterError};
-use rumormill_link::{frame, server_name};
-use rumormill_measure::IpVersion;
+use rumormill_harness::{Action, Census, Cluster, ClusterError};
+use rumormill_local::LocalCluster;
+use rumormill_metrics::IpVersion;
+use rumormill_net::{frame, server_name};
 use rumormill_protocol::{Cause, Command, Event, LinkEvent, NodeId, Status, Time};
-use rumormill_quic::LocalCluster;
 use stage::{census, command_all, is_greeting, launch, run_until, warm};
 
 #[test]
@@ -78,7 +78,8 @@ fn nodes_receive_all_sent_packets() {
     run_until(&mut cluster, |_| diary.entries().len() > 500);
     command_all(&mut cluster, &Command::Leave);
     let totals = |census: &Census| {
-        let sum = |count: fn(&rumormill_lab::NodeCensus) -> u64| census.nodes.iter().map(count).sum::<u64>();
+        let sum =
+            |count: fn(&rumormill_harness::NodeCensus) -> u64| census.nodes.iter().map(count).sum::<u64>();
         let sent = (sum(|node| node.ledger.packets), sum(|node| node.ledger.wire_bytes(IpVersion::V4)));
         let received =
             (sum(|node| node.ledger.packets_received), sum(|node| node.ledger.wire_bytes_received));

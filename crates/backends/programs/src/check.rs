@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, path::PathBuf, slice, sync::Arc, time::Duration};
 
-use rumormill_lab::{Action, Cluster, ClusterError, Interrupted};
-use rumormill_link::NetworkConfig;
+use rumormill_harness::{Action, Cluster, ClusterError, Interrupted};
+use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, Status, WarmBoot};
 
 use crate::{

@@ -10,11 +10,11 @@ use std::{
 };
 
 use nix::sys::signal::Signal;
-use rumormill_lab::{
+use rumormill_harness::{
     Action, Census, Cluster, ClusterError, Equipment, Inspection, Interface, NodeCensus, Pulse, Stall,
     Stamped,
 };
-use rumormill_measure::{Histogram, LoadReport};
+use rumormill_metrics::{Histogram, LoadReport};
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time, Value};
 
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use rumormill_lab::{Action, Cluster, ClusterError, Interrupted, Load};
-use rumormill_link::NetworkConfig;
+use rumormill_harness::{Action, Cluster, ClusterError, Interrupted, Load};
+use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot};
 
 use crate::{

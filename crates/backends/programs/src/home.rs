@@ -7,8 +7,8 @@ use std::{
 };
 
 use nix::unistd::geteuid;
-use rumormill_lab::Lock;
-use rumormill_measure::is_host_name;
+use rumormill_harness::Lock;
+use rumormill_metrics::is_host_name;
 use tempfile::TempDir;
 
 /// Name prefix of these directories.

@@ -14,8 +14,8 @@ use nix::{
     sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, send, socket},
     unistd::sethostname,
 };
-use rumormill_lab::{Interrupted, interface_counters};
-use rumormill_measure::host_name;
+use rumormill_harness::{Interrupted, interface_counters};
+use rumormill_metrics::host_name;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::{

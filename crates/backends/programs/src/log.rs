@@ -9,7 +9,7 @@ use std::{
     time::Instant,
 };
 
-use rumormill_measure::log_name;
+use rumormill_metrics::log_name;
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{host::VirtualHost, pattern::Pattern, recipe::Recipe, says::Says, urgent::be_urgent};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, process};
 
-use rumormill_measure::LoadReport;
+use rumormill_metrics::LoadReport;
 
 /// Clock ticks per second in `/proc/PID/stat`. Linux has 100 on all machines (`USER_HZ`).
 const TICKS_PER_SECOND: f64 = 100.0;

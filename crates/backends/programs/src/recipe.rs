@@ -8,7 +8,7 @@ use std::{
 };
 
 use regex_lite::Regex;
-use rumormill_measure::stem;
+use rumormill_metrics::stem;
 use serde::Deserialize;
 
 use crate::{

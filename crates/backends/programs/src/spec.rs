@@ -4,8 +4,8 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::Interrupted;
-use rumormill_link::NetworkConfig;
+use rumormill_harness::Interrupted;
+use rumormill_net::NetworkConfig;
 
 use crate::recipe::Recipe;
 

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_lab::Stamped;
+use rumormill_harness::Stamped;
 use rumormill_protocol::{Event, NodeId, Time};
 
 /// A suspicion without a consequence after this time was ignored.

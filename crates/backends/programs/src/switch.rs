@@ -20,9 +20,9 @@ use nix::sys::{
     time::TimeSpec,
     timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags},
 };
-use rumormill_lab::Impairment;
-use rumormill_link::{Carrier, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
-use rumormill_measure::Ledger;
+use rumormill_harness::Impairment;
+use rumormill_metrics::Ledger;
+use rumormill_net::{Carrier, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
 use rumormill_protocol::{NodeId, Purpose, Time, stream};
 use tun_rs::SyncDevice;
 

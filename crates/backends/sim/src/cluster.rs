@@ -5,9 +5,11 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::{Action, Census, Cluster, ClusterError, Equipment, Inspection, Look, Stamped, Transfer};
-use rumormill_link::{NetworkConfig, QuicNode, QuicTemplate};
-use rumormill_measure::{IpVersion, Ledger};
+use rumormill_harness::{
+    Action, Census, Cluster, ClusterError, Equipment, Inspection, Look, Stamped, Transfer,
+};
+use rumormill_metrics::{IpVersion, Ledger};
+use rumormill_net::{NetworkConfig, QuicNode, QuicTemplate};
 use rumormill_protocol::{Conductor, NodeId, NodeSet, Time, Transport};
 use web_time::Instant;
 
@@ -281,7 +283,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_link::{LinkConfig, make_nodes};
+    use rumormill_net::{LinkConfig, make_nodes};
     use rumormill_node::{Config, Node};
     use rumormill_protocol::{Command, WarmBoot};
 

@@ -6,11 +6,11 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_lab::TransitTimes;
-use rumormill_link::{
+use rumormill_harness::TransitTimes;
+use rumormill_metrics::Ledger;
+use rumormill_net::{
     AnyNode, CloseReason, Directory, Generation, LinkAction, Links, Message, NodeGeneration,
 };
-use rumormill_measure::Ledger;
 use rumormill_protocol::{Cause, Channel, Command, Event, LinkEvent, NodeId, Output, Sizes, Time, View};
 
 use crate::{

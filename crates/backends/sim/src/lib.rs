@@ -3,7 +3,7 @@
 //! Read [`cluster()`] first. The trait `Simulated` describes a node together with its transport. There are four kinds:
 //!
 //! - `MessageNode` transfers whole messages and models the packets of QUIC.
-//! - [`QuicNode`](rumormill_link::QuicNode) runs real nodes, here with simulated packets.
+//! - [`QuicNode`](rumormill_net::QuicNode) runs real nodes, here with simulated packets.
 //! - `SocketNode` is for protocols that use UDP and TCP.
 //! - `StreamNode` is for protocols that keep TCP connections to their peers.
 //!

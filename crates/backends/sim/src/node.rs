@@ -1,8 +1,8 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use rumormill_lab::{Delivery, TransitTimes};
-use rumormill_link::{Action, Downlink, Lifecycle, NetworkConfig, NodeCensus, Uplink};
-use rumormill_measure::Ledger;
+use rumormill_harness::{Delivery, TransitTimes};
+use rumormill_metrics::Ledger;
+use rumormill_net::{Action, Downlink, Lifecycle, NetworkConfig, NodeCensus, Uplink};
 use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
 
 use crate::{

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use bytes::BytesMut;
-use rumormill_lab::TransitTimes;
-use rumormill_link::QuicNode;
-use rumormill_measure::IpVersion;
+use rumormill_harness::TransitTimes;
+use rumormill_metrics::IpVersion;
+use rumormill_net::QuicNode;
 use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{

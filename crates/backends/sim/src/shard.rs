@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use rumormill_lab::{Action, Stamped, Transfer};
+use rumormill_harness::{Action, Stamped, Transfer};
 use rumormill_protocol::{Conductor, NodeId, NodeSet, Time};
 
 use crate::{

@@ -5,8 +5,8 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use rumormill_link::NetworkConfig;
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
+use rumormill_net::NetworkConfig;
 use rumormill_protocol::NodeId;
 
 /// Counts packets as received when they are sent. All nodes share it. Sums do not depend on the order of the threads.

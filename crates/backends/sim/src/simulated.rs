@@ -1,7 +1,7 @@
 use std::{sync::Arc, time::Duration};
 
-use rumormill_lab::TransitTimes;
-use rumormill_link::{Carrier, NodeGeneration, Uplink};
+use rumormill_harness::TransitTimes;
+use rumormill_net::{Carrier, NodeGeneration, Uplink};
 use rumormill_protocol::{Conductor, Event, NodeId, Time};
 
 use crate::{blocked::Outgoing, shortcut::Shortcut};

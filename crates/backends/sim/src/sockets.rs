@@ -7,9 +7,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::TransitTimes;
-use rumormill_link::{AnyNode, Carrier, Generation, Message, NetworkConfig, NodeGeneration};
-use rumormill_measure::Ledger;
+use rumormill_harness::TransitTimes;
+use rumormill_metrics::Ledger;
+use rumormill_net::{AnyNode, Carrier, Generation, Message, NetworkConfig, NodeGeneration};
 use rumormill_protocol::{
     Cause, Channel, Command, Conductor, Event, Later, LinkEvent, NodeId, Output, Sizes, Status, Time,
     Transport, View,
@@ -606,8 +606,8 @@ impl SocketNode {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_link::{LinkConfig, Uplink, make_nodes};
     use rumormill_models::{Memberlist, MemberlistConfig};
+    use rumormill_net::{LinkConfig, Uplink, make_nodes};
 
     use super::*;
     use crate::address;

@@ -2,8 +2,8 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_lab::TransitTimes;
-use rumormill_link::{CloseReason, Generation};
+use rumormill_harness::TransitTimes;
+use rumormill_net::{CloseReason, Generation};
 use rumormill_protocol::{Event, Later, NodeId, Time};
 
 use crate::{

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use rumormill_link::Path;
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
+use rumormill_net::Path;
 use rumormill_protocol::NodeId;
 
 use crate::shortcut::Shortcut;
@@ -83,7 +83,7 @@ impl TcpTimeouts {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_link::NetworkConfig;
+    use rumormill_net::NetworkConfig;
 
     use super::*;
 

@@ -16,7 +16,7 @@ mod tokens;
 use std::sync::Arc;
 
 use quinn_proto::{EndpointConfig, ServerConfig};
-use rumormill_link::Credentials;
+use rumormill_net::Credentials;
 use rumormill_protocol::NodeId;
 
 use session::Identity;

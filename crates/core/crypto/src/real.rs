@@ -12,7 +12,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     PKCS_ED25519, SerialNumber,
 };
-use rumormill_link::{Credentials, node_named, server_name};
+use rumormill_net::{Credentials, node_named, server_name};
 use rumormill_protocol::{NodeId, WIRE_ID_BYTES};
 use rustls::{
     ClientConfig, RootCertStore,

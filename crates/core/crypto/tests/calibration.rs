@@ -8,7 +8,7 @@ use quinn_proto::{
     transport_parameters::TransportParameters,
 };
 use rumormill_crypto::{null, real::Authority};
-use rumormill_link::{Credentials, server_name};
+use rumormill_net::{Credentials, server_name};
 use rumormill_protocol::NodeId;
 
 /// QUIC version 1.

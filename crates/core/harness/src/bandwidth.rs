@@ -2,7 +2,7 @@
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_measure::Histogram;
+use rumormill_metrics::Histogram;
 use rumormill_protocol::Time;
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -1,7 +1,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rand_distr::Poisson;
-use rumormill_measure::{Boot as BootReport, Histogram, IpVersion, bytes_by_cause};
+use rumormill_metrics::{Boot as BootReport, Histogram, IpVersion, bytes_by_cause};
 use rumormill_protocol::{
     Command, Contact, Dot, Entry, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time, WarmBoot, generator,
     stream,

@@ -1,6 +1,6 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_measure::{Fleet, Histogram, IpVersion, Ledger, LoadReport};
+use rumormill_metrics::{Fleet, Histogram, IpVersion, Ledger, LoadReport};
 use rumormill_protocol::{Contact, Event, NodeId, NodeSet, Time};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;

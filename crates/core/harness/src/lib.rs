@@ -30,4 +30,4 @@ pub use progress::{Light, Phase, Progress, Snapshot, Strain};
 pub use runner::run_variant;
 pub use tap::Tap;
 
-pub use rumormill_link::{Action, Impairment, Inspection, NodeCensus, NodeLook, Pace, moved};
+pub use rumormill_net::{Action, Impairment, Inspection, NodeCensus, NodeLook, Pace, moved};

@@ -1,6 +1,6 @@
 use std::{fmt, time::Duration};
 
-use rumormill_measure::{
+use rumormill_metrics::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, IpVersion, LAG_SATURATED_US,
     LAG_WARNING_US, LoadReport, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, Series,
 };
@@ -351,7 +351,7 @@ impl<'a> Ticker<'a> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_measure::Ledger;
+    use rumormill_metrics::Ledger;
 
     use super::*;
     use crate::{Census, NodeCensus};

@@ -1,4 +1,4 @@
-use rumormill_measure::{QueueDepth, QueueDepths};
+use rumormill_metrics::{QueueDepth, QueueDepths};
 use rumormill_protocol::Queues;
 
 use crate::{Census, Look};

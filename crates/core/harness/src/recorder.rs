@@ -32,7 +32,7 @@ mod zones;
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_measure::{ConcernKind, Membership, OF_DEATHS, Opinion, Opinions};
+use rumormill_metrics::{ConcernKind, Membership, OF_DEATHS, Opinion, Opinions};
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_shared};
 use rumormill_scenario::{CountedNodes, FaultKind, PlannedFault, Scenario};
 

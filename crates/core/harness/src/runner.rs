@@ -2,7 +2,7 @@ mod result;
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
-use rumormill_measure::{Boot, Ledger, LoadReport, Part, Recording, Variant, statistics::BATCHES};
+use rumormill_metrics::{Boot, Ledger, LoadReport, Part, Recording, Variant, statistics::BATCHES};
 use rumormill_protocol::{Command, Event, NodeId, Time};
 
 use crate::{

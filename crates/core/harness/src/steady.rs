@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_measure::Boot;
+use rumormill_metrics::Boot;
 
 use crate::{Stamped, progress::Ticker, stop::Stop, tap::Tapped};
 use rumormill_scenario::Scenario;

@@ -5,8 +5,8 @@ mod clockwork;
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use clockwork::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
-use rumormill_lab::{Phase, Progress, Snapshot, Stall, run_variant};
-use rumormill_measure::{Metric, Recording, Status, Variant};
+use rumormill_harness::{Phase, Progress, Snapshot, Stall, run_variant};
+use rumormill_metrics::{Metric, Recording, Status, Variant};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
 use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario};
@@ -143,12 +143,12 @@ fn figures_match_the_delays_of_the_cluster() {
 fn the_recorded_data_match_the_figures() {
     let (variant, recording) = record(&scenario("warm", CRASH), Clockwork::new(10), &mut Seen::default());
     for metric in Metric::ALL {
-        let kept = recording.histograms.of(metric).map(rumormill_measure::Histogram::summary);
+        let kept = recording.histograms.of(metric).map(rumormill_metrics::Histogram::summary);
         assert_eq!(kept.unwrap_or_default(), *metric.summary(&variant), "{metric}");
     }
     assert_eq!(variant.convergence.awaited_pairs, variant.convergence.pairs_us.count);
     let spans = recording.series.spans();
-    let rates = |span: &&rumormill_measure::Span| span.phase == "measure" && span.nodes_up == 9;
+    let rates = |span: &&rumormill_metrics::Span| span.phase == "measure" && span.nodes_up == 9;
     // Nine nodes are up after the crash, each with the mean rate of the result.
     for span in spans.iter().filter(rates).skip(1) {
         let each = span.wire_bytes_per_second / 9.0;

@@ -7,7 +7,7 @@ use rumormill_node::NodeSettings;
 use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario, presets};
 
 fn directory() -> &'static Path {
-    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios"))
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scenarios"))
 }
 
 fn draft() -> Draft {

@@ -1,5 +1,5 @@
 use quinn_proto::FrameStats;
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
 
 /// The class of a packet in the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

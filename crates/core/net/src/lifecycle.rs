@@ -1,6 +1,6 @@
 use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
 use rumormill_protocol::{Command, Meshes, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
 use serde::{Deserialize, Serialize};
 

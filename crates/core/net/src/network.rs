@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_measure::{IpVersion, Ledger};
+use rumormill_metrics::{IpVersion, Ledger};
 use rumormill_protocol::{NodeId, NodeSet};
 
 mod access;

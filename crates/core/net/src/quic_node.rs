@@ -5,7 +5,7 @@ use quinn_proto::{
     ClientConfig, ConnectionHandle, DatagramEvent, EcnCodepoint, Endpoint, EndpointConfig, Incoming,
     ServerConfig, TransportConfig, crypto,
 };
-use rumormill_measure::{IpVersion, Ledger};
+use rumormill_metrics::{IpVersion, Ledger};
 use rumormill_protocol::{Command, Event, NodeId, Purpose, Time, View};
 use web_time::Instant;
 

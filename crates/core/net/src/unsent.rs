@@ -1,6 +1,6 @@
 use std::collections::VecDeque;
 
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
 use rumormill_protocol::Cause;
 
 use crate::transport::DATAGRAM_BUFFER_BYTES;

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_link::{Carrier, NetworkConfig, Path, Uplink, Zones};
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
+use rumormill_net::{Carrier, NetworkConfig, Path, Uplink, Zones};
 use rumormill_protocol::{NodeId, Time};
 
 const LATENCY: Duration = Duration::from_millis(20);

@@ -7,7 +7,7 @@ mod false_deaths;
 mod missed;
 mod questions;
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Basis, ConcernKind, FaultKind, Figure, Measured, RunResult, Status, Unit, Variant, units,
 };
 

@@ -1,4 +1,4 @@
-use rumormill_measure::{Basis, Variant, units};
+use rumormill_metrics::{Basis, Variant, units};
 
 use crate::text::width;
 

@@ -1,6 +1,6 @@
 //! Tells in words what happened in an incident, which settings prevent it, and what they cost.
 
-use rumormill_measure::{FaultKind, RunResult, Variant, units};
+use rumormill_metrics::{FaultKind, RunResult, Variant, units};
 
 use crate::{Outcome, answers::false_deaths, story::faults, text::list};
 

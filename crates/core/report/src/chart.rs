@@ -23,7 +23,7 @@ mod timeline;
 mod titles;
 mod tradeoff;
 
-use rumormill_measure::Variant;
+use rumormill_metrics::Variant;
 
 pub(crate) use answer::answer;
 pub use before_after::before_after_picture;

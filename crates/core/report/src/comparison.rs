@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use rumormill_measure::{Environment, Figure, IpVersion, RunResult, Variant, printable, units};
+use rumormill_metrics::{Environment, Figure, IpVersion, RunResult, Variant, printable, units};
 use rumormill_scenario::LIBRARY;
 
 use crate::{

@@ -2,7 +2,7 @@
 //! write, over the time since the write. It covers all writes of the measured phase. Each variant has
 //! [`POINTS`] points.
 
-use rumormill_measure::{Metric, RunResult, Variant};
+use rumormill_metrics::{Metric, RunResult, Variant};
 
 use crate::{Record, csv::field};
 

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_measure::{Better, Diff, Figure, Finding, Level, Method, Row, Unit, printable, units};
+use rumormill_metrics::{Better, Diff, Figure, Finding, Level, Method, Row, Unit, printable, units};
 
 use crate::{figures::LONGER, markdown, table::Table, text::paragraph};
 

@@ -1,4 +1,4 @@
-use rumormill_measure::{Difference, FEW_FAILURES, Figure, RunResult, sections, units};
+use rumormill_metrics::{Difference, FEW_FAILURES, Figure, RunResult, sections, units};
 
 use crate::{figures::MARK, table::Table, text::paragraph};
 

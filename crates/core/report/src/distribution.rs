@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use rumormill_measure::{Figure, Histogram, Metric, Unit, Variant};
+use rumormill_metrics::{Figure, Histogram, Metric, Unit, Variant};
 
 use crate::{Record, chart::Scale, figures::shown};
 

@@ -1,4 +1,4 @@
-use rumormill_measure::{Epidemic, RunResult, Status, units, units::precise};
+use rumormill_metrics::{Epidemic, RunResult, Status, units, units::precise};
 
 use crate::{csv::field, figures::MARK, table::Table, text::paragraph};
 

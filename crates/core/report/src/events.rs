@@ -3,7 +3,7 @@
 //! `time_s` counts from the start of the measured phase. From then on, `node` believes that the node `about` is `alive`, `suspect`, `dead`
 //! or `left`. If a variant has too many changes, its last line has the number of those that were left out.
 
-use rumormill_measure::{Opinion, RunResult};
+use rumormill_metrics::{Opinion, RunResult};
 
 use crate::{Record, csv::field};
 

@@ -1,4 +1,4 @@
-use rumormill_measure::{Histogram, Metric, RunResult, Summary};
+use rumormill_metrics::{Histogram, Metric, RunResult, Summary};
 
 use crate::{
     Record, curve, epidemic, events, files::stems, hgrm, hlog, html, markdown, nodes, over_time, prometheus,

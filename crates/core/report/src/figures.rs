@@ -1,6 +1,6 @@
 //! Selects the figures for the tables of one result, and formats them.
 
-use rumormill_measure::{Figure, Level, Section, Spread, Summary, Variant, cause_path};
+use rumormill_metrics::{Figure, Level, Section, Spread, Summary, Variant, cause_path};
 
 use crate::answers::is_mostly_handshakes;
 
@@ -88,7 +88,7 @@ pub(crate) fn shown(variant: &Variant, figure: &Figure) -> String {
 
 /// All figures by section. Results with few failures show the times of each failure instead of percentiles.
 pub(crate) fn sections(variants: &[Variant]) -> Vec<Section> {
-    let mut sections = rumormill_measure::sections(variants);
+    let mut sections = rumormill_metrics::sections(variants);
     let are_few = sections.iter().flat_map(|section| &section.figures).any(is_of_one_failure);
     for section in &mut sections {
         section.figures.retain(|Figure { path, level, .. }| {

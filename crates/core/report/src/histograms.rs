@@ -1,6 +1,6 @@
 //! The three histograms of a single variant, as text for the terminal.
 
-use rumormill_measure::{Histogram, Unit, Variant, units};
+use rumormill_metrics::{Histogram, Unit, Variant, units};
 
 use crate::{
     Distribution, Record,

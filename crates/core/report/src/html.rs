@@ -9,7 +9,7 @@ mod matrix;
 mod tables;
 mod verdict;
 
-use rumormill_measure::{Metric, RunResult, Variant};
+use rumormill_metrics::{Metric, RunResult, Variant};
 
 pub(crate) use matrix::write as matrix;
 

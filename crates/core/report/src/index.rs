@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_measure::{Figure, Level, RunResult, Status, Unit, Variant, figures};
+use rumormill_metrics::{Figure, Level, RunResult, Status, Unit, Variant, figures};
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
 

@@ -4,7 +4,7 @@
 //! `is_bound`. `runs` is the number of repetitions that have the figure. `is_bound` is `true` if the mean is a lower bound,
 //! because a run ended before the events. `low` and `high` are empty for a single run. An epidemic repeats its run itself.
 
-use rumormill_measure::{Level, statistics::Interval};
+use rumormill_metrics::{Level, statistics::Interval};
 
 use crate::{
     Index,

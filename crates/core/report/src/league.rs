@@ -2,7 +2,7 @@
 
 use std::cmp::{Ordering, Reverse};
 
-use rumormill_measure::{Better, Figure};
+use rumormill_metrics::{Better, Figure};
 use serde::Deserialize;
 
 use crate::{

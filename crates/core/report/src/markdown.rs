@@ -1,6 +1,6 @@
 //! `result.md`: a result as a Markdown table for a pull request comment.
 
-use rumormill_measure::{Figure, RunResult, Variant, is_hidden};
+use rumormill_metrics::{Figure, RunResult, Variant, is_hidden};
 
 use crate::{
     answers::in_words,

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Figure, Level, Status, Unit,
     statistics::{Interval, median},
 };

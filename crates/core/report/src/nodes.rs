@@ -2,7 +2,7 @@
 //!
 //! Bytes include UDP and IP headers. `zone` is empty without zones. `up_s` is the time for which the node was up.
 
-use rumormill_measure::{NodeTraffic, RunResult};
+use rumormill_metrics::{NodeTraffic, RunResult};
 
 use crate::{
     Record,

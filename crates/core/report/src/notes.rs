@@ -1,6 +1,6 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use rumormill_measure::{FaultKind, LastTimes, Membership, RunResult, Variant, units};
+use rumormill_metrics::{FaultKind, LastTimes, Membership, RunResult, Variant, units};
 
 use crate::{
     Detail,

@@ -1,6 +1,6 @@
 //! The effect of a fault on several runs with the same settings.
 
-use rumormill_measure::{
+use rumormill_metrics::{
     RunResult,
     statistics::{Interval, median},
     units,

@@ -4,7 +4,7 @@
 //! until 95 % of them had it, and `hops` the mean number of hops of the last delivery. `duplicates` and `control` are the figures of
 //! these names for the tenth of the phase that contains the part. A field is empty if the protocol has no such figure.
 
-use rumormill_measure::{RunResult, WritesAt};
+use rumormill_metrics::{RunResult, WritesAt};
 
 use crate::csv::{field, number};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_measure::{Figure, Unit, units};
+use rumormill_metrics::{Figure, Unit, units};
 use serde::Deserialize;
 use serde_json::Value;
 

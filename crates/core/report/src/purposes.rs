@@ -1,4 +1,4 @@
-use rumormill_measure::{Variant, units};
+use rumormill_metrics::{Variant, units};
 
 use crate::answers::{Bar, bar};
 

@@ -1,4 +1,4 @@
-use rumormill_measure::{Histograms, NodeTraffic, Opinions, RunResult, Span};
+use rumormill_metrics::{Histograms, NodeTraffic, Opinions, RunResult, Span};
 
 use crate::csv::field;
 

@@ -5,7 +5,7 @@
 //! figures that are lower bounds, separated by spaces. All tables of clusters have the same figures, and so
 //! have all tables of epidemics.
 
-use rumormill_measure::Level;
+use rumormill_metrics::Level;
 
 use crate::{Index, csv::field, matrix::keys_in_full};
 

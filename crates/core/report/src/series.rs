@@ -1,5 +1,5 @@
 //! `series.csv`: the time series of each variant, with one line per sample. A variant has at most
-//! [`SAMPLES_MAX`](rumormill_measure::SAMPLES_MAX) lines.
+//! [`SAMPLES_MAX`](rumormill_metrics::SAMPLES_MAX) lines.
 //!
 //! All times are in seconds. `time_s` is relative to the beginning of the measured phase, and `run_s` to the
 //! beginning of the run. Both use the time of the cluster, and `wall_s` uses the wall clock. Bytes are those
@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeSet, str::FromStr};
 
-use rumormill_measure::{FaultReport, RunResult, Span};
+use rumormill_metrics::{FaultReport, RunResult, Span};
 
 use crate::{
     Record,

@@ -1,6 +1,6 @@
 //! Tells in plain words what happened in a run.
 
-use rumormill_measure::{FaultKind, FaultReport, RunResult, Variant, units};
+use rumormill_metrics::{FaultKind, FaultReport, RunResult, Variant, units};
 
 use crate::chart::time;
 

@@ -1,6 +1,6 @@
 //! The answer of a comparison of full state with deltas.
 
-use rumormill_measure::{Basis, Figure, Replication, RunResult, Strategy, Variant, units};
+use rumormill_metrics::{Basis, Figure, Replication, RunResult, Strategy, Variant, units};
 
 use crate::{chart::time, figures::shown, text::list};
 

@@ -1,6 +1,6 @@
 use comfy_table::{CellAlignment, ContentArrangement, presets};
 
-use rumormill_measure::printable;
+use rumormill_metrics::printable;
 
 use crate::{
     markdown::{self, escape},

@@ -1,6 +1,6 @@
 //! Formats plain text.
 
-use rumormill_measure::printable;
+use rumormill_metrics::printable;
 
 /// Maximum line length of a report.
 pub(crate) const WIDTH: usize = 100;

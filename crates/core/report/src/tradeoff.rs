@@ -1,6 +1,6 @@
 //! The page of the command `tune`: the recommended settings, and what other settings cost.
 
-use rumormill_measure::units;
+use rumormill_metrics::units;
 
 use crate::{
     chart::{escape, tradeoff},

@@ -1,6 +1,6 @@
 //! The comparison of two versions of a program, for the terminal and for a comment on a pull request.
 
-use rumormill_measure::{Answer, Growth, Measured, Unit, units};
+use rumormill_metrics::{Answer, Growth, Measured, Unit, units};
 
 use crate::{
     chart::growths_picture,

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_measure::{RunResult, Unit, Variant};
+use rumormill_metrics::{RunResult, Unit, Variant};
 
 use crate::{chart::escape, table::Table};
 

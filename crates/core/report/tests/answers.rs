@@ -1,6 +1,6 @@
 //! The answers at the top of `report.html` and in pictures, for hand-made results.
 
-use rumormill_measure::{
+use rumormill_metrics::{
     DeathsInReach, Environment, FaultKind, FaultReport, METHOD_VERSION, RunResult, SCHEMA_VERSION, Spread,
     Summary, Variant, Verdict, WorldKind,
 };

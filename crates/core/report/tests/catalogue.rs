@@ -1,7 +1,7 @@
 //! Checks that each figure of the catalogue appears in all tables and files of its level. So a new figure
 //! needs only a line in the catalogue.
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Cell, Compared, Conflicts, Consensus, DeathsInReach, Election, Environment, Epidemic, Figure, LastTimes,
     Level, METHOD_VERSION, QueueDepths, Reduction, RunResult, SCHEMA_VERSION, Shards, Staleness, Variant,
     Verdict, WorldKind, cause_path, diff, figures,

@@ -1,7 +1,7 @@
 //! Tests of the comparison in the terminal, with hand-made results.
 
 use expect_test::{expect, expect_file};
-use rumormill_measure::{
+use rumormill_metrics::{
     Agent, Bandwidth, Boot, Conflicts, Convergence, Detection, Difference, Environment, FailureTimes,
     FalseDeathSpan, FaultKind, FaultReport, Fleet, Layers, LoadReport, METHOD_VERSION, Membership, Problem,
     Reduction, Replication, RunResult, SCHEMA_VERSION, Spread, Staleness, Status, Strategy, Summary, Variant,

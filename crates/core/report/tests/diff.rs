@@ -1,6 +1,6 @@
 //! Tests of the comparison of two results as text.
 
-use rumormill_measure::{Diff, Finding, Method, Row};
+use rumormill_metrics::{Diff, Finding, Method, Row};
 use rumormill_report::{diff, diff_markdown, settings_diff};
 
 fn row(figure: &str, old: f64, new: f64, finding: Finding) -> Row {

@@ -1,6 +1,6 @@
 //! Tests of the text for an epidemic, with a hand-made result.
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Environment, Epidemic, EpidemicTheory, METHOD_VERSION, Rounds, RunResult, SCHEMA_VERSION, StandardErrors,
     Variant, Verdict, WorldKind,
 };

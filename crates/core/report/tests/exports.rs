@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Awaited, Environment, Epidemic, FaultKind, FaultReport, Histogram, Histograms, METHOD_VERSION, Metric,
     Opinions, Problem, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict, WorldKind,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_measure::{Figure, Status};
+use rumormill_metrics::{Figure, Status};
 use rumormill_report::{Entry, Index, Outline, Per, Role, Tradeoff, Tried, matrix_picture, tradeoff_page};
 use serde_json::{Number, Value, json};
 

@@ -1,17 +1,17 @@
 //! Checks that the documents quote the kept results correctly. If a table differs, the test prints the right
 //! one.
 
-use rumormill_measure::{RunResult, Summary, Variant, units};
+use rumormill_metrics::{RunResult, Summary, Variant, units};
 use rumormill_report::{Detail, comparison};
 
-const README: &str = include_str!("../../../README.md");
-const FIGURES: &str = include_str!("../../../docs/FIGURES.md");
-const REAL_NODES: &str = include_str!("../../../scenarios/league/real-nodes.md");
+const README: &str = include_str!("../../../../README.md");
+const FIGURES: &str = include_str!("../../../../docs/FIGURES.md");
+const REAL_NODES: &str = include_str!("../../../../scenarios/league/real-nodes.md");
 
 /// The text of a kept result.
 macro_rules! kept {
     ($directory:expr) => {
-        include_str!(concat!("../../../bench-results/", $directory, "/result.json"))
+        include_str!(concat!("../../../../bench-results/", $directory, "/result.json"))
     };
 }
 

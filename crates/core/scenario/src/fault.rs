@@ -15,7 +15,7 @@ use kinds::{Need, keys_of};
 
 pub(crate) use keys::{FaultKey, Takes, key, keys, kinds_with};
 pub use kinds::{Direction, FaultSettings, RestartAddress, Timing};
-pub use rumormill_measure::FaultKind;
+pub use rumormill_metrics::FaultKind;
 
 /// One `[[fault]]` of a scenario.
 #[derive(Clone, Debug, PartialEq)]

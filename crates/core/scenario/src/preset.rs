@@ -6,7 +6,7 @@ type Preset = (&'static str, &'static str);
 /// The preset of a file in `scenarios/`.
 macro_rules! preset {
     ($name:literal) => {
-        ($name, include_str!(concat!("../../../scenarios/", $name, ".toml")))
+        ($name, include_str!(concat!("../../../../scenarios/", $name, ".toml")))
     };
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_measure::ZONES_MAX;
+use rumormill_metrics::ZONES_MAX;
 use rumormill_protocol::Declared;
 use toml::{Table, Value};
 

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_epidemic::NODES_MAX;
-use rumormill_measure::{IpVersion, WorldKind};
+use rumormill_metrics::{IpVersion, WorldKind};
 use rumormill_protocol::{
     Declared, MAX_VALUE_BYTES, NodeId, NodeSet, Range, SettingValue, Topics, choices, settings,
 };

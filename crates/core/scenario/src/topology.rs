@@ -1,6 +1,6 @@
 //! `topology`: built-in regions with the network between them.
 
-use rumormill_measure::Unit;
+use rumormill_metrics::Unit;
 use toml::{Table, Value};
 
 use crate::{Between, Scenario, ScenarioError, Zone, regions, table::TextFile};
@@ -11,7 +11,10 @@ const NONE: &str = "none";
 /// The topology of a file in `scenarios/topologies/`.
 macro_rules! topology {
     ($name:literal) => {
-        TextFile { name: $name, text: include_str!(concat!("../../../scenarios/topologies/", $name, ".csv")) }
+        TextFile {
+            name: $name,
+            text: include_str!(concat!("../../../../scenarios/topologies/", $name, ".csv")),
+        }
     };
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use humantime::parse_duration;
-use rumormill_measure::ZONES_MAX;
+use rumormill_metrics::ZONES_MAX;
 use rumormill_protocol::{Declared, NodeId};
 use toml::{Table, Value};
 

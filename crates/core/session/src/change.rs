@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use rumormill_lab::{Action, Cluster, Impairment, Tap};
+use rumormill_harness::{Action, Cluster, Impairment, Tap};
 use rumormill_protocol::{NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
@@ -86,7 +86,7 @@ impl Tap for Decided {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_measure as measure;
+    use rumormill_metrics as measure;
 
     use super::*;
     use crate::{Experiment, Registry, Silent};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use rumormill_epidemic::{Course, Spread, Stop};
-use rumormill_measure::{Epidemic, EpidemicTheory, Problem, Rounds, StandardErrors, Variant, mean};
+use rumormill_metrics::{Epidemic, EpidemicTheory, Problem, Rounds, StandardErrors, Variant, mean};
 use rumormill_scenario::{EpidemicSettings, Scenario};
 use web_time::Instant;
 

@@ -1,8 +1,8 @@
 use std::{sync::Arc, time::Duration};
 
 use humantime::format_duration;
-use rumormill_lab::Tap;
-use rumormill_measure::{Problem, Reduction, Replication};
+use rumormill_harness::Tap;
+use rumormill_metrics::{Problem, Reduction, Replication};
 use rumormill_node::NodeSettings;
 use rumormill_report::list;
 use rumormill_scenario::{Fidelity, RUMORMILL, Scenario, without_effect};

@@ -1,6 +1,6 @@
 use std::fmt;
 
-use rumormill_lab::ClusterError;
+use rumormill_harness::ClusterError;
 use rumormill_scenario::ScenarioError;
 
 /// Why a run failed. `Display` gives one sentence for the user.

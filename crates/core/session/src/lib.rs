@@ -45,7 +45,7 @@ pub use memory::{END_BYTES, JOINED_BYTES, MEMORY_SHARE, room_for};
 pub use observer::{Observer, Silent};
 pub use pool::{at_once, pool};
 pub use registry::{Registry, SpecialNodes};
-pub use rumormill_link::connections_kept;
+pub use rumormill_net::connections_kept;
 pub use run::Measured;
 pub use settings::{how_many, own};
 pub use sim::{Sim, cores, idle_timeout, network, threads};

@@ -1,6 +1,6 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
-use rumormill_lab::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
 
 /// Receives the progress of a run. Each method has a default that does nothing.
 pub trait Observer: Progress {

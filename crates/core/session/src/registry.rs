@@ -1,12 +1,12 @@
 use std::{marker::PhantomData, sync::Arc};
 
-use rumormill_lab::{Cluster, ClusterError};
-use rumormill_link::{LinkConfig, MakeNode, make_nodes};
-use rumormill_measure::WorldKind;
+use rumormill_harness::{Cluster, ClusterError};
+use rumormill_metrics::WorldKind;
 use rumormill_models::{
     AllToAll, Central, Chitchat, ChitchatConfig, Foca, FocaSettings, Gossipsub, GossipsubSettings,
     Memberlist, MemberlistSettings, Timing, Valkey, ValkeySettings,
 };
+use rumormill_net::{LinkConfig, MakeNode, make_nodes};
 use rumormill_node::{Node, NodeSettings};
 use rumormill_protocol::{Configs, NodeId, Protocol, Settings, Transport};
 use rumormill_scenario::{Draft, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario};

@@ -1,8 +1,8 @@
 //! Measures the variants of an experiment.
 
 use humantime::format_duration;
-use rumormill_lab::{Equipment, busy_share, environment, run_variant};
-use rumormill_measure::{
+use rumormill_harness::{Equipment, busy_share, environment, run_variant};
+use rumormill_metrics::{
     self as measure, Environment, METHOD_VERSION, Problem, RunResult, SCHEMA_VERSION, Verdict, differences,
     units,
 };
@@ -189,7 +189,7 @@ fn add_equipment(environment: &mut Environment, equipment: Equipment) {
 mod tests {
     use std::{fmt, sync::Arc};
 
-    use rumormill_measure::WorldKind as Name;
+    use rumormill_metrics::WorldKind as Name;
 
     use super::*;
     use crate::{Silent, Sim, World};

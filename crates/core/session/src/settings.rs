@@ -2,12 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_link::{LinkConfig, connections_kept};
-use rumormill_measure::{IpVersion, WorldKind};
+use rumormill_metrics::{IpVersion, WorldKind};
 use rumormill_models::{
     CentralConfig, Chitchat, ChitchatConfig, FocaConfig, GossipsubConfig, MemberlistConfig,
     MemberlistSettings, Shards, Timing, ValkeyConfig, ValkeySettings, ZoneRoles, ZoneRouting,
 };
+use rumormill_net::{LinkConfig, connections_kept};
 use rumormill_node::{Config, NodeSettings, Peers};
 use rumormill_protocol::{MAX_MESSAGE_BYTES, NodeId};
 use rumormill_scenario::Scenario;

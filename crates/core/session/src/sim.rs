@@ -5,11 +5,11 @@ use std::{fmt, net::SocketAddr, sync::Arc, thread, time::Duration};
 use rumormill_crypto::null;
 #[cfg(not(target_family = "wasm"))]
 use rumormill_crypto::real::{self, Authority};
-use rumormill_lab::{Cluster, ClusterError, Resources};
-use rumormill_link::{
+use rumormill_harness::{Cluster, ClusterError, Resources};
+use rumormill_metrics::{self as measure, IpVersion};
+use rumormill_net::{
     Access, Credentials, Identify, LinkConfig, MakeNode, NetworkConfig, Path, QuicTemplate, Zones, transport,
 };
-use rumormill_measure::{self as measure, IpVersion};
 use rumormill_protocol::{NodeId, Transport};
 use rumormill_scenario::{Crypto, Fidelity, NetworkSettings, RunSettings, Scenario};
 use rumormill_sim::{Template, Threads, cluster, quic_cluster};

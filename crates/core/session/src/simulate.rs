@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use rumormill_lab::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_measure::RunResult;
+use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_metrics::RunResult;
 
 use crate::{Experiment, Failure, Measured, Observer, Registry, Silent, Sim, Variant, pool, room_for};
 

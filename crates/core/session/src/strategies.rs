@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use humantime::format_duration;
-use rumormill_measure::{Problem, Reduction, Replication, Strategy};
+use rumormill_metrics::{Problem, Reduction, Replication, Strategy};
 use rumormill_node::{DisseminationMode, Peers, StateMode};
 use rumormill_protocol::SettingValue;
 use rumormill_scenario::{RUMORMILL, Scenario};

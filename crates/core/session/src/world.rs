@@ -1,7 +1,7 @@
 use std::{fmt, sync::Arc};
 
-use rumormill_lab::Cluster;
-use rumormill_measure::{self as measure, Reduction};
+use rumormill_harness::Cluster;
+use rumormill_metrics::{self as measure, Reduction};
 use rumormill_scenario::{Fidelity, Scenario};
 
 use crate::{Failure, Observer, Registry, Variant};

@@ -1,6 +1,6 @@
 //! Questions of blockchains in virtual time: writes of one proposer, groups with their own topics, and the size of meshes.
 
-use rumormill_measure::Variant;
+use rumormill_metrics::Variant;
 use rumormill_session::Registry;
 use simulated::simulate;
 

@@ -1,6 +1,6 @@
 //! Each key that changes nothing is named in the result.
 
-use rumormill_measure::{LoadReport, Variant, Verdict};
+use rumormill_metrics::{LoadReport, Variant, Verdict};
 use rumormill_session::{Experiment, Registry};
 use simulated::simulate;
 

@@ -1,6 +1,6 @@
 //! Effects of faults that are known from real systems, in virtual time.
 
-use rumormill_measure::Variant;
+use rumormill_metrics::Variant;
 use rumormill_session::Registry;
 use simulated::simulate;
 

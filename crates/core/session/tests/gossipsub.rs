@@ -1,6 +1,6 @@
 //! Compares simulated gossipsub nodes with real ones, in virtual time.
 
-use rumormill_measure::Variant;
+use rumormill_metrics::Variant;
 use rumormill_session::Registry;
 use simulated::simulate;
 

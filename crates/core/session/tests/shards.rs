@@ -1,6 +1,6 @@
 //! Simulated clusters of Redis and Valkey, compared with what real servers do in the same situation.
 
-use rumormill_measure::{RunResult, Shards};
+use rumormill_metrics::{RunResult, Shards};
 use rumormill_report::{Detail, comparison};
 use rumormill_session::Registry;
 use simulated::simulate;

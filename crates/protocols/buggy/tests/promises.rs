@@ -1,7 +1,7 @@
 //! The correct protocol keeps its promises under each fault, and each planted bug breaks one.
 
-use rumormill_measure::Concern;
-use rumormill_planted::{Bug, registry};
+use rumormill_buggy::{Bug, registry};
+use rumormill_metrics::Concern;
 use rumormill_session::{Experiment, Silent};
 
 /// Simulates 8 nodes with these faults. Returns the broken promises.

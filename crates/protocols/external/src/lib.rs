@@ -14,7 +14,7 @@ use std::{sync::Arc, time::Duration};
 pub use child::end_all;
 use node::{LibraryConfig, LibraryNode};
 use process::Idle;
-use rumormill_lab::Interrupted;
+use rumormill_harness::Interrupted;
 use rumormill_protocol::{ProtocolTraits, Range, Settings, settings};
 use rumormill_scenario::LIBRARY;
 use rumormill_session::Registry;

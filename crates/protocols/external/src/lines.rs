@@ -3,7 +3,7 @@
 use std::{str::SplitAsciiWhitespace, sync::Arc};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use rumormill_measure::{OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES};
+use rumormill_metrics::{OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES};
 use rumormill_protocol::{Cause, NodeId, Time};
 
 /// Something that a node of the library does.

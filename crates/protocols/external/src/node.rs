@@ -6,8 +6,8 @@ use std::{
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use rumormill_lab::Interrupted;
-use rumormill_measure::OF_WRITES;
+use rumormill_harness::Interrupted;
+use rumormill_metrics::OF_WRITES;
 use rumormill_protocol::{
     Channel, Command, Conductor, DecodeError, Dot, Event, LinkEvent, NodeId, Output, Protocol, Refusal,
     Sizes, Start, Status, Time, Transport, View, Wire,

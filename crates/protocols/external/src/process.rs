@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use rumormill_lab::Interrupted;
+use rumormill_harness::Interrupted;
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{

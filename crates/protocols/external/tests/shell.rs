@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain};
-use rumormill_lab::Interrupted;
-use rumormill_measure::{ConcernKind, Figure, Variant};
+use rumormill_harness::Interrupted;
+use rumormill_metrics::{ConcernKind, Figure, Variant};
 use rumormill_session::{Experiment, Failure, Registry, Silent};
 
 /// Simulates three nodes of a library for 10 s, with one write.
@@ -16,7 +16,7 @@ fn simulate(command: &str) -> Result<Variant, Failure> {
 
 fn registry(command: &str) -> Registry {
     let mut registry = Registry::standard();
-    rumormill_library::add(&mut registry, &[command.to_owned()], &(Arc::new(|| false) as Interrupted));
+    rumormill_external::add(&mut registry, &[command.to_owned()], &(Arc::new(|| false) as Interrupted));
     registry
 }
 

@@ -2,7 +2,7 @@
 
 use std::{env, fs, io::ErrorKind, path::Path};
 
-use rumormill_measure::RunResult;
+use rumormill_metrics::RunResult;
 use rumormill_scenario::differences;
 use rumormill_session::Failure;
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use rumormill_measure::{RunResult, Status};
+use rumormill_metrics::{RunResult, Status};
 use rumormill_report::{Index, better, has_two_libraries, matrix};
 use rumormill_session::{Failure, Observer};
 

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use humantime::format_duration;
-use rumormill_lab::Progress;
-use rumormill_measure::RunResult;
+use rumormill_harness::Progress;
+use rumormill_metrics::RunResult;
 use rumormill_report::Record;
 use rumormill_session::{Experiment, Failure, Observer, Sim, Variant, room_for, threads};
 

@@ -1,6 +1,6 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
-use rumormill_measure::{Cell, Verdict};
+use rumormill_metrics::{Cell, Verdict};
 
 /// A pseudo-key that selects variants by name.
 const VARIANT: &str = "variant";

@@ -3,7 +3,7 @@
 use std::{fmt::Display, path::Path};
 
 use clap::Args;
-use rumormill_measure::Strategy;
+use rumormill_metrics::Strategy;
 use rumormill_scenario::{LIBRARY, Scenario, Series};
 use rumormill_session::{Experiment, Failure, Registry, Variant};
 

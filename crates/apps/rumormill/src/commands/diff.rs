@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use rumormill_measure::{
+use rumormill_metrics::{
     Cell, Compared, Counted, Figure, Limit, Measured, RunResult, Unit, Variant, diff, printable,
     statistics::{Interval, median},
 };
@@ -149,7 +149,7 @@ fn compare(asked: &Diff, min_effect: Option<f64>, registry: &Registry) -> Result
     if let Some(settings) = &asked.across {
         let sides = across::sides(&old, settings)
             .map_err(|problem| Failure::BadInput(format!("--across {settings}: {problem}")))?;
-        let compared = rumormill_measure::across(&sides[0], &sides[1], min_effect);
+        let compared = rumormill_metrics::across(&sides[0], &sides[1], min_effect);
         return Ok(Comparison { sides, compared, defaults: Vec::new() });
     }
     let new = read("NEW", asked.new.as_deref().expect("one of both is asked for"))?;
@@ -180,7 +180,7 @@ fn print_json(
 }
 
 /// Explains the regressions of figures that count although the user set no limit for them.
-fn without_limit(counted: &[Counted], found: &rumormill_measure::Diff) -> Vec<String> {
+fn without_limit(counted: &[Counted], found: &rumormill_metrics::Diff) -> Vec<String> {
     let mut worse = Vec::new();
     for figure in counted.iter().filter_map(Counted::without_limit) {
         for row in found.regressions().filter(|row| row.figure == figure.path) {
@@ -192,7 +192,7 @@ fn without_limit(counted: &[Counted], found: &rumormill_measure::Diff) -> Vec<St
 }
 
 /// Explains for each variant of each cell how it breaks a limit.
-fn broken(limit: &Limit, found: &rumormill_measure::Diff, [olds, news]: &[Vec<Cell>; 2]) -> Vec<String> {
+fn broken(limit: &Limit, found: &rumormill_metrics::Diff, [olds, news]: &[Vec<Cell>; 2]) -> Vec<String> {
     let figure = limit.figure();
     let mut broken = Vec::new();
     for cell in news {

@@ -9,7 +9,7 @@ use std::{
 
 use clap::Args;
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
-use rumormill_measure::{Concern, OF_REPEATABLE_RUNS, RunResult, Variant};
+use rumormill_metrics::{Concern, OF_REPEATABLE_RUNS, RunResult, Variant};
 use rumormill_protocol::NodeId;
 use rumormill_session::{Experiment, Failure, Registry};
 use serde_json::json;

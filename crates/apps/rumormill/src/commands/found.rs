@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rumormill_hunt::{Hunt, Promise, kinds};
-use rumormill_measure::units;
+use rumormill_metrics::units;
 use rumormill_report::list;
 use rumormill_scenario::{FOUND, LIBRARY};
 use rumormill_session::{Failure, Observer, Registry};
@@ -184,7 +184,7 @@ impl Library {
             return Ok((Answer { own, simulated: None }, scenario));
         };
         let mut with_library = registry.clone();
-        rumormill_library::add(&mut with_library, std::slice::from_ref(command), &interruption::flag());
+        rumormill_external::add(&mut with_library, std::slice::from_ref(command), &interruption::flag());
         let (own, scenario) = self.hunt(&with_library, LIBRARY, BUDGET_OF_OWN, monitor)?;
         let (simulated, _) = self.hunt(registry, &self.protocol, BUDGET, monitor)?;
         Ok((Answer { own, simulated: Some(simulated) }, scenario))

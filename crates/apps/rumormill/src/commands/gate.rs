@@ -16,7 +16,7 @@ use std::{
 
 use clap::Args;
 use humantime::format_duration;
-use rumormill_measure::{Answer, Counted, Growth, Limit, RunResult, Status, can_answer, growths};
+use rumormill_metrics::{Answer, Counted, Growth, Limit, RunResult, Status, can_answer, growths};
 use rumormill_report::{Entry, Index, Versions};
 use rumormill_session::Failure;
 

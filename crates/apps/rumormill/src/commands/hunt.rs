@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
 use rumormill_hunt::{Find, Hunt, News, Promise, kinds};
-use rumormill_measure::RunResult;
+use rumormill_metrics::RunResult;
 use rumormill_protocol::Product;
 use rumormill_report::{paragraph, worst};
 use rumormill_scenario::{Draft, FaultKind, LIBRARY};

@@ -1,7 +1,7 @@
 //! The command `keys`: explains all keys of a scenario, and lists the metrics of a result.
 
 use clap::Args;
-use rumormill_measure::{Figure, all_sections, figures};
+use rumormill_metrics::{Figure, all_sections, figures};
 use rumormill_report::paragraph;
 use rumormill_scenario::{Key, Protocols, keys, search};
 use rumormill_session::Failure;
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn docs_scenario_md_is_up_to_date() {
-        let documented = include_str!("../../../../docs/SCENARIO.md");
+        let documented = include_str!("../../../../../docs/SCENARIO.md");
         assert!(
             documented.replace('\r', "") == markdown(&keys(Registry::standard().protocols())),
             "docs/SCENARIO.md is out of date; remake it with: rumormill keys --markdown > docs/SCENARIO.md"

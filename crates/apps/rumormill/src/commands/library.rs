@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use rumormill_measure::{
+use rumormill_metrics::{
     Concern, ConcernKind, OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES, Variant, units,
 };
 use rumormill_scenario::LIBRARY;

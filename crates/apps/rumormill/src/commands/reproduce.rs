@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use rumormill_measure::stem;
+use rumormill_metrics::stem;
 use rumormill_report::{Agreement, Index, Paper, Reproduction, agreeing, papers_page, paragraph};
 use rumormill_scenario::PAPERS;
 use rumormill_session::{Experiment, Failure, Registry};

@@ -14,7 +14,7 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_measure::units;
+use rumormill_metrics::units;
 use rumormill_report::{Change, PAGE, Per, Tradeoff, tradeoff_page};
 use rumormill_scenario::Draft;
 use rumormill_session::{Failure, Registry};

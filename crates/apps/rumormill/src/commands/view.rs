@@ -19,12 +19,12 @@ use axum::{
 };
 use clap::Args;
 use humantime::format_duration;
-use rumormill_lab::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_measure::RunResult;
-use rumormill_playground::{Page, Part, outline, simulate, story};
+use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_metrics::RunResult;
 use rumormill_report::PAGE;
 use rumormill_scenario::{Draft, LIBRARY};
 use rumormill_session::{Failure, Observer, Registry};
+use rumormill_web::{Page, Part, outline, simulate, story};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_measure::{RunResult, Variant};
+use rumormill_metrics::{RunResult, Variant};
 use rumormill_scenario::{LIBRARY, Scenario};
 use rumormill_session::{Failure, Registry};
 

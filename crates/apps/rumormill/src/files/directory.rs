@@ -6,7 +6,7 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_lab::Lock;
+use rumormill_harness::Lock;
 use rumormill_report::Export;
 use rumormill_session::Failure;
 

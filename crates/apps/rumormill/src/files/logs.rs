@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rumormill_measure::{Variant as Measured, host_name, is_log, log_name};
+use rumormill_metrics::{Variant as Measured, host_name, is_log, log_name};
 use rumormill_session::{Failure, Variant};
 
 use super::{RunDirectory, inventory};

@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Read, path::Path};
 
-use rumormill_measure::RunResult;
+use rumormill_metrics::RunResult;
 use rumormill_session::Failure;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! Saves the files of a result.
 
-use rumormill_measure::RunResult;
+use rumormill_metrics::RunResult;
 use rumormill_report::Record;
 use rumormill_session::Failure;
 

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_lab::Interrupted;
+use rumormill_harness::Interrupted;
 use rumormill_session::Failure;
 use tokio::{runtime, signal};
 
@@ -41,7 +41,7 @@ pub(crate) fn end_on_signal() -> Result<(), Failure> {
 
 /// Ends the process and its libraries immediately.
 fn end() {
-    rumormill_library::end_all();
+    rumormill_external::end_all();
     process::exit(ENDED_BY_SIGNAL);
 }
 

@@ -3,9 +3,9 @@
 use std::{env, fmt, time::Duration};
 
 use rumormill_fleet::{FleetCluster, FleetSpec, Launcher, OnLoss};
-use rumormill_lab::raise_descriptor_limit;
-use rumormill_measure as measure;
-use rumormill_quic::threads;
+use rumormill_harness::raise_descriptor_limit;
+use rumormill_local::threads;
+use rumormill_metrics as measure;
 use rumormill_scenario::Scenario;
 use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, cores};
 

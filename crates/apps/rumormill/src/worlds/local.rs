@@ -6,9 +6,9 @@ pub(crate) mod needs;
 
 use std::fmt;
 
-use rumormill_lab::{ClusterError, Resources, raise_descriptor_limit};
-use rumormill_measure::{self as measure, Reduction};
-use rumormill_quic::{LocalCluster, LocalSpec};
+use rumormill_harness::{ClusterError, Resources, raise_descriptor_limit};
+use rumormill_local::{LocalCluster, LocalSpec};
+use rumormill_metrics::{self as measure, Reduction};
 use rumormill_scenario::Scenario;
 use rumormill_session::{
     Failure, Launched, Observer, Registry, Variant, World, cores, idle_timeout, network,

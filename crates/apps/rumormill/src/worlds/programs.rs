@@ -5,8 +5,8 @@ mod check;
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use rumormill_lab::{Resources, raise_descriptor_limit};
-use rumormill_measure::{self as measure, IpVersion, Problem, Status};
+use rumormill_harness::{Resources, raise_descriptor_limit};
+use rumormill_metrics::{self as measure, IpVersion, Problem, Status};
 use rumormill_programs::{BOOT_MAX, Error, NODES_MAX, Recipe, Spec};
 use rumormill_scenario::{Boot, Fault, FaultKind, Scenario};
 use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, network};

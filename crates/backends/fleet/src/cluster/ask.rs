@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_lab::{ClusterError, NodeCensus};
+use rumormill_harness::{ClusterError, NodeCensus};
 
 use super::{FleetCluster, OnLoss, link::AgentLink};
 use crate::message::{AgentRequest, Reply};

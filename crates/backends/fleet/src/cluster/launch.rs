@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_crypto::real;
-use rumormill_lab::{ClusterError, Equipment, Pulse};
+use rumormill_harness::{ClusterError, Equipment, Pulse};
 use rumormill_protocol::Time;
 
 use super::{

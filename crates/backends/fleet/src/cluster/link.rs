@@ -1,7 +1,7 @@
 use std::ops::Range;
 
-use rumormill_lab::Stall;
-use rumormill_measure::{Agent, ClockOffset};
+use rumormill_harness::Stall;
+use rumormill_metrics::{Agent, ClockOffset};
 use rumormill_protocol::Time;
 
 use super::connection::Connection;

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
-use rumormill_lab::Census;
-use rumormill_measure::LoadReport;
+use rumormill_harness::Census;
+use rumormill_metrics::LoadReport;
 
 use super::FleetCluster;
 

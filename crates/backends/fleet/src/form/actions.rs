@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use rumormill_lab::{Action, Impairment};
+use rumormill_harness::{Action, Impairment};
 use rumormill_protocol::{Command, NodeId, NodeSet, WarmBoot};
 use serde::{Deserialize, Serialize};
 
@@ -111,7 +111,7 @@ impl ActionForm {
 mod tests {
     use std::time::Duration;
 
-    use rumormill_lab::Pace;
+    use rumormill_harness::Pace;
     use rumormill_protocol::Contact;
 
     use super::*;

@@ -1,5 +1,5 @@
-use rumormill_lab::{Census, Interface, NodeCensus, NodeLook, Stall};
-use rumormill_measure::{Histogram, Ledger};
+use rumormill_harness::{Census, Interface, NodeCensus, NodeLook, Stall};
+use rumormill_metrics::{Histogram, Ledger};
 use serde::{Deserialize, Serialize};
 
 /// The counters of an agent's nodes, as differences from the previous census.

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_lab::Stamped;
+use rumormill_harness::Stamped;
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::{Deserialize, Serialize};
 

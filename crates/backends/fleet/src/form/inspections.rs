@@ -1,6 +1,6 @@
 use std::iter;
 
-use rumormill_lab::Inspection;
+use rumormill_harness::Inspection;
 use rumormill_protocol::{NodeId, Status};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use rumormill_lab::interface_counters;
+use rumormill_harness::interface_counters;
 
 /// The loopback interface.
 pub(super) const LOOPBACK: &str = "lo";

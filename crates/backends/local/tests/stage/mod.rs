@@ -5,10 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_lab::{Action, Census, Cluster};
-use rumormill_link::{NetworkConfig, make_nodes};
+use rumormill_harness::{Action, Census, Cluster};
+use rumormill_local::{LocalCluster, LocalSpec};
+use rumormill_net::{NetworkConfig, make_nodes};
 use rumormill_protocol::{Command, NodeId, WarmBoot};
-use rumormill_quic::{LocalCluster, LocalSpec};
 
 use crate::chatter::{Chatter, Diary, Heard};
 

@@ -11,8 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_lab::{ClusterError, Pulse, Resources};
-use rumormill_measure::Histogram;
+use rumormill_harness::{ClusterError, Pulse, Resources};
+use rumormill_metrics::Histogram;
 use rumormill_protocol::NodeId;
 
 use super::{Matches, ProgramCluster};

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use rumormill_link::{MAX_PACKET_BYTES, Path};
+use rumormill_net::{MAX_PACKET_BYTES, Path};
 use rumormill_protocol::varint_len;
 
 /// Size of a short header (flags, connection ID, packet number) and the AEAD tag.

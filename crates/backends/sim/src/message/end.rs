@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, VecDeque};
 
-use rumormill_link::PACKETS_UNDER_WAY_MAX;
+use rumormill_net::PACKETS_UNDER_WAY_MAX;
 use rumormill_protocol::{Channel, NodeId, Time};
 
 use super::cost::{self, ACK_DELAY, QuicTimeouts};
@@ -265,7 +265,7 @@ impl OutgoingMessage {
 mod tests {
     use std::time::Duration;
 
-    use rumormill_link::NetworkConfig;
+    use rumormill_net::NetworkConfig;
 
     use super::*;
 

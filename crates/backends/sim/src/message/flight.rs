@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_link::Message;
+use rumormill_net::Message;
 
 use super::cost;
 use crate::connection_id::ConnectionId;

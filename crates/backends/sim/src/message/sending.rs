@@ -1,6 +1,6 @@
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_link::{BACKLOG_BYTES, CloseReason};
+use rumormill_net::{BACKLOG_BYTES, CloseReason};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{

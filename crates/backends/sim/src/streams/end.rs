@@ -3,8 +3,8 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::TransitTimes;
-use rumormill_link::Message;
+use rumormill_harness::TransitTimes;
+use rumormill_net::Message;
 use rumormill_protocol::{Cause, NodeId, Sizes, Time};
 
 use super::flow::Flow;

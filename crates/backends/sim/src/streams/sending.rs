@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_link::{Carrier, CloseReason};
+use rumormill_net::{Carrier, CloseReason};
 use rumormill_protocol::{NodeId, Time, varint_len};
 
 use super::{

@@ -10,8 +10,8 @@ use rumormill_crypto::{
     null,
     real::{self, Authority},
 };
-use rumormill_lab::{Action, Census, Cluster};
-use rumormill_link::{LinkConfig, NetworkConfig, QuicTemplate, make_nodes, transport};
+use rumormill_harness::{Action, Census, Cluster};
+use rumormill_net::{LinkConfig, NetworkConfig, QuicTemplate, make_nodes, transport};
 use rumormill_node::Node;
 use rumormill_protocol::{Command, Key, NodeId, WarmBoot};
 use rumormill_sim::{Threads, address, quic_cluster};

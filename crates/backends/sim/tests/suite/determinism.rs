@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use rumormill_lab::{Action, Look, Pace};
-use rumormill_link::NetworkConfig;
-use rumormill_measure::IpVersion;
+use rumormill_harness::{Action, Look, Pace};
+use rumormill_metrics::IpVersion;
+use rumormill_net::NetworkConfig;
 use rumormill_node::{Config, Peers, StateTransfer};
 use rumormill_protocol::Command;
 

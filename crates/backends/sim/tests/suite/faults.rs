@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_lab::{Action, Cluster, Impairment, Pace, Stamped};
+use rumormill_harness::{Action, Cluster, Impairment, Pace, Stamped};
 use rumormill_protocol::{Command, Event, NodeId, NodeSet, Status};
 
 use crate::stage::{Fidelity, Plan, act, live};

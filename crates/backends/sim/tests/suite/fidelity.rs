@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use rand::RngExt;
-use rumormill_lab::{Action, Cluster};
-use rumormill_link::NetworkConfig;
-use rumormill_measure::{IpVersion, Ledger};
+use rumormill_harness::{Action, Cluster};
+use rumormill_metrics::{IpVersion, Ledger};
+use rumormill_net::NetworkConfig;
 use rumormill_node::{Config, Peers, StateTransfer};
 use rumormill_protocol::{Command, Event, Time, generator};
 

@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_lab::{Action, Cluster};
-use rumormill_link::{LinkConfig, NetworkConfig, make_nodes};
-use rumormill_measure::{IpVersion, Ledger, wire_bytes_by_cause};
+use rumormill_harness::{Action, Cluster};
+use rumormill_metrics::{IpVersion, Ledger, wire_bytes_by_cause};
 use rumormill_models::{Memberlist, MemberlistConfig, MemberlistSettings};
+use rumormill_net::{LinkConfig, NetworkConfig, make_nodes};
 use rumormill_protocol::{Cause, Command, Event, NodeId, Status, WarmBoot};
 use rumormill_sim::{Template, Threads, address, cluster};
 

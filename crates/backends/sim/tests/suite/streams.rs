@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_lab::{Action, Cluster};
-use rumormill_link::{Access, Impairment, LinkConfig, NetworkConfig, make_nodes};
-use rumormill_measure::{IpVersion, Ledger, wire_bytes_by_cause};
+use rumormill_harness::{Action, Cluster};
+use rumormill_metrics::{IpVersion, Ledger, wire_bytes_by_cause};
 use rumormill_models::{Gossipsub, GossipsubConfig, GossipsubSettings};
+use rumormill_net::{Access, Impairment, LinkConfig, NetworkConfig, make_nodes};
 use rumormill_protocol::{Cause, Command, Event, NodeId, Topics, WarmBoot};
 use rumormill_sim::{Template, Threads, address, cluster};
 

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use rand::{RngExt, seq::SliceRandom};
-use rumormill_lab::{Action, Cluster};
-use rumormill_link::{Path, Zones};
+use rumormill_harness::{Action, Cluster};
+use rumormill_net::{Path, Zones};
 use rumormill_node::{Config, NodeSettings};
 use rumormill_protocol::{Command, Dot, Event, NodeId, generator};
 

@@ -8,7 +8,7 @@ use quinn_proto::{
     },
     transport_parameters::TransportParameters,
 };
-use rumormill_link::{node_named, server_name};
+use rumormill_net::{node_named, server_name};
 use rumormill_protocol::NodeId;
 
 use super::{flight::Flight, keys::Secret};

@@ -3,7 +3,7 @@ use std::{
     fs, thread,
 };
 
-use rumormill_measure::Environment;
+use rumormill_metrics::Environment;
 
 use super::{descriptor_limit, proc};
 

@@ -1,6 +1,6 @@
 use std::{fs, thread, time::Duration};
 
-use rumormill_measure::LoadReport;
+use rumormill_metrics::LoadReport;
 use web_time::Instant;
 
 use super::{

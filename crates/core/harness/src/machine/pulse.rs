@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_measure::LongestStall;
+use rumormill_metrics::LongestStall;
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
 

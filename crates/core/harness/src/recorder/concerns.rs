@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_measure::{Concern, ConcernKind};
+use rumormill_metrics::{Concern, ConcernKind};
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
 /// Maximum number of concerns in a result.

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_measure::Conflicts as Report;
+use rumormill_metrics::Conflicts as Report;
 use rumormill_protocol::{Dot, Key, NodeId, Time};
 
 use super::{bits::Bits, lives::Lives};

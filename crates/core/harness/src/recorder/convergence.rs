@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_measure::{Awaited, Convergence, Histograms, Metric, time_errors};
+use rumormill_metrics::{Awaited, Convergence, Histograms, Metric, time_errors};
 use rumormill_protocol::Time;
 
 use super::{

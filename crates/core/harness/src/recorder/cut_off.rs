@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_measure::Awaited;
+use rumormill_metrics::Awaited;
 use rumormill_protocol::{NodeId, Time};
 
 /// The nodes that a partition separates from most primaries. A cut-off primary accepts writes until it notices the partition. If another node

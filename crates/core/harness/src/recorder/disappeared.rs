@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_measure::{Concern, ConcernKind};
+use rumormill_metrics::{Concern, ConcernKind};
 use rumormill_protocol::{Dot, NodeId, Time};
 
 use super::concerns::since;

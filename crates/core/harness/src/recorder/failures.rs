@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_measure::{Awaited, Detection, FEW_FAILURES, FailureTimes, Histograms, Metric, time_errors};
+use rumormill_metrics::{Awaited, Detection, FEW_FAILURES, FailureTimes, Histograms, Metric, time_errors};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{ZoneTimes, Zones, micros};

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_measure::{ConcernKind, Detection, FalseDeathSpan};
+use rumormill_metrics::{ConcernKind, Detection, FalseDeathSpan};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{Zones, faults::Faults, micros};

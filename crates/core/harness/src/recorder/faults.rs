@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, time::Duration};
 
-use rumormill_measure::FaultReport;
+use rumormill_metrics::FaultReport;
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
 use super::{lives::Lives, micros, turnover::Turnover};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Concern, Conflicts, Consensus, Convergence, Detection, Election, FaultReport, Histograms, Membership,
     Shards, Staleness, StallEffect, Turnover,
 };

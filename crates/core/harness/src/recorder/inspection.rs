@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use rumormill_measure::ConcernKind;
+use rumormill_metrics::ConcernKind;
 use rumormill_protocol::{NodeId, Status, Time};
 
 use super::{Recorder, truth};

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_measure::LastTimes;
+use rumormill_metrics::LastTimes;
 
 use crate::TransitTimes;
 

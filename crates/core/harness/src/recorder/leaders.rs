@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_measure::{Election, Histogram};
+use rumormill_metrics::{Election, Histogram};
 use rumormill_protocol::{NodeId, Time};
 
 use super::micros;

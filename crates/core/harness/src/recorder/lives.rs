@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_measure::Awaited;
+use rumormill_metrics::Awaited;
 use rumormill_protocol::{NodeId, Time};
 
 use super::{

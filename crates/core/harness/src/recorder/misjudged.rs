@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_measure::{DeathsInReach, Detection};
+use rumormill_metrics::{DeathsInReach, Detection};
 use rumormill_protocol::{NodeId, Time};
 
 use super::micros;

@@ -1,6 +1,6 @@
 use std::{ops::Range, time::Duration};
 
-use rumormill_measure::WritesAt;
+use rumormill_metrics::WritesAt;
 use rumormill_protocol::Time;
 
 use super::micros;

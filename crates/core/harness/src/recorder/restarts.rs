@@ -1,6 +1,6 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use rumormill_measure::{Awaited, Concern, ConcernKind, Turnover};
+use rumormill_metrics::{Awaited, Concern, ConcernKind, Turnover};
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
 use super::concerns::since;

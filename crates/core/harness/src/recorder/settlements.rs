@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_measure::{Awaited, Consensus, OpenReason, OpenSlots};
+use rumormill_metrics::{Awaited, Consensus, OpenReason, OpenSlots};
 use rumormill_protocol::{NodeId, Time};
 
 /// Tracks proposals until all nodes have settled on a value. Stores one entry for each pair of a slot and a

@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_measure::{Awaited, Shards as Report, UnservedAt};
+use rumormill_metrics::{Awaited, Shards as Report, UnservedAt};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{cut_off::CutOff, micros};

@@ -1,6 +1,6 @@
 use std::{ops::Range, time::Duration};
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Staleness,
     statistics::{BATCHES, error_of_sum},
 };

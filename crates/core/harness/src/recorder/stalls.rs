@@ -1,4 +1,4 @@
-use rumormill_measure::{Histogram, StallEffect};
+use rumormill_metrics::{Histogram, StallEffect};
 use rumormill_protocol::Time;
 
 use crate::{Stall, machine::time_without};

@@ -8,7 +8,7 @@ mod writes;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_measure::{Convergence, Detection, Histograms};
+use rumormill_metrics::{Convergence, Detection, Histograms};
 use rumormill_protocol::{Dot, Refusal, Status};
 use rumormill_scenario::FaultSettings;
 

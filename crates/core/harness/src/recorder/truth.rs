@@ -1,4 +1,4 @@
-use rumormill_measure::Membership;
+use rumormill_metrics::Membership;
 use rumormill_protocol::{NodeId, Status};
 
 use super::lives::Lives;

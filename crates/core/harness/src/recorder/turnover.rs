@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_measure::{Awaited, Turnover as TurnoverReport};
+use rumormill_metrics::{Awaited, Turnover as TurnoverReport};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{lives::Lives, pending::Pending};

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, ops::Range};
 
-use rumormill_measure::{Concern, ConcernKind, Convergence, Histograms, Staleness};
+use rumormill_metrics::{Concern, ConcernKind, Convergence, Histograms, Staleness};
 use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, TopicSet, Topics};
 
 use super::{

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_measure::{Awaited, ZoneConvergence, ZoneDetection};
+use rumormill_metrics::{Awaited, ZoneConvergence, ZoneDetection};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::Scenario;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_measure::{
+use rumormill_metrics::{
     Concern, ConcernKind, Conditions, Detection, FaultReport, Fleet, Histograms, Leaderless, Learning,
     Metric, RealTime, Recording, Split, Turnover, Variant, alarm_errors, judge,
 };

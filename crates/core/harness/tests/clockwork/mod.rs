@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_lab::{
+use rumormill_harness::{
     Action, Census, Cluster, ClusterError, Equipment, Impairment, Inspection, NodeCensus, Stall, Stamped,
 };
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Sizes, Status, Time};

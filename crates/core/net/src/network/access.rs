@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_measure::IpVersion;
+use rumormill_metrics::IpVersion;
 use rumormill_protocol::{NodeId, Time};
 
 use super::NetworkConfig;

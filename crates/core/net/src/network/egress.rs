@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
 use rumormill_protocol::{NodeId, Time};
 
 use super::{Carrier, Impairment, NetworkConfig, Uplink};

@@ -1,6 +1,6 @@
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_measure::IpVersion;
+use rumormill_metrics::IpVersion;
 use rumormill_protocol::Time;
 
 use super::access::{longest_queue, takes};

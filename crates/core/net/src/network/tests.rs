@@ -1,6 +1,6 @@
 use std::{sync::Arc, time::Duration};
 
-use rumormill_measure::{IpVersion, Ledger};
+use rumormill_metrics::{IpVersion, Ledger};
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
 use super::{Carrier, Egress, Impairment, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};

@@ -1,7 +1,7 @@
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use rand::RngExt;
-use rumormill_measure::Ledger;
+use rumormill_metrics::Ledger;
 use rumormill_protocol::{NodeId, NodeSet, Random, Time, generator};
 use serde::{Deserialize, Serialize};
 

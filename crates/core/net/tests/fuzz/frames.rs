@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use rumormill_link::{FrameReader, Oversized, frame};
+use rumormill_net::{FrameReader, Oversized, frame};
 use rumormill_protocol::MAX_MESSAGE_BYTES;
 
 /// A stream gives the same messages or the same error for any size of chunks. Encoding the messages gives the

@@ -5,8 +5,8 @@ mod world;
 
 use std::time::Duration;
 
-use rumormill_link::{LinkConfig, NodeGeneration};
-use rumormill_measure::IpVersion;
+use rumormill_metrics::IpVersion;
+use rumormill_net::{LinkConfig, NodeGeneration};
 use rumormill_protocol::{Cause, Channel, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output};
 use world::{IDLE, Note, World, at, connect, send};
 

@@ -1,6 +1,6 @@
 //! Which of two versions of a library is better.
 
-use rumormill_measure::{Answer, Counted, RunResult, growths};
+use rumormill_metrics::{Answer, Counted, RunResult, growths};
 use rumormill_scenario::LIBRARY;
 
 use crate::{text::list, versions::labels};

@@ -1,6 +1,6 @@
 //! Live nodes that were declared dead, and how many nodes believed it.
 
-use rumormill_measure::{DeathsInReach, FaultKind, FaultReport, Variant, units};
+use rumormill_metrics::{DeathsInReach, FaultKind, FaultReport, Variant, units};
 
 use super::{Answer, Bar, Shown, bar, informative, range};
 

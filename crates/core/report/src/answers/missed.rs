@@ -1,6 +1,6 @@
 //! Sentences about events that never happened. Each returns `None` if all events happened.
 
-use rumormill_measure::{Consensus, FaultKind, OpenReason, Variant, units};
+use rumormill_metrics::{Consensus, FaultKind, OpenReason, Variant, units};
 
 /// Writes that did not reach all nodes.
 pub(super) fn writes(variant: &Variant) -> Option<String> {

@@ -1,6 +1,6 @@
 //! The questions about times, with the figures that answer them.
 
-use rumormill_measure::{Measured, Variant};
+use rumormill_metrics::{Measured, Variant};
 
 use super::{measured, missed, text};
 

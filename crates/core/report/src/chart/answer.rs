@@ -1,6 +1,6 @@
 //! The pictures beside the main figures of a run. Each value has its label, so they need no axes and no legends.
 
-use rumormill_measure::{RunResult, Span, Variant, units};
+use rumormill_metrics::{RunResult, Span, Variant, units};
 
 use super::{
     colour,

@@ -1,6 +1,6 @@
 //! One page about an incident, with the results of two settings.
 
-use rumormill_measure::{RunResult, units};
+use rumormill_metrics::{RunResult, units};
 
 use super::{
     answer::{WIDTH, bars},

@@ -1,4 +1,4 @@
-use rumormill_measure::{Variant, causes, units};
+use rumormill_metrics::{Variant, causes, units};
 
 use super::{
     Chart, VARIANTS_MAX, WIDTH,

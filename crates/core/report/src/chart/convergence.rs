@@ -1,4 +1,4 @@
-use rumormill_measure::Variant;
+use rumormill_metrics::Variant;
 
 use super::{
     Chart, colour, drawn,

@@ -1,6 +1,6 @@
 //! The large chart of one of the three histograms. Each variant has a row, and all rows have the same axis.
 
-use rumormill_measure::{Figure, Histogram, Unit, Variant, units};
+use rumormill_metrics::{Figure, Histogram, Unit, Variant, units};
 
 use super::{
     Chart, VARIANTS_MAX, colour,

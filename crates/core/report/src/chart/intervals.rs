@@ -1,7 +1,7 @@
 //! Bars for a matrix over settings that are not numbers, such as push and pull. Each bar is the mean of a figure with its 95 % confidence
 //! interval.
 
-use rumormill_measure::{Figure, statistics::Interval};
+use rumormill_metrics::{Figure, statistics::Interval};
 
 use super::{
     Chart, VARIANTS_MAX,

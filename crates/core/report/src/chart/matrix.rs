@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use rumormill_measure::{Figure, Unit, statistics::Interval};
+use rumormill_metrics::{Figure, Unit, statistics::Interval};
 
 use super::{
     Chart, TICKS, VARIANTS_MAX, colour,

@@ -1,4 +1,4 @@
-use rumormill_measure::{Figure, Metric, Variant, units};
+use rumormill_metrics::{Figure, Metric, Variant, units};
 
 use super::{
     Chart, POINTS_MAX, colour, drawn,

@@ -1,6 +1,6 @@
 //! Pictures as files, for slides and papers.
 
-use rumormill_measure::{Basis, Figure, Level, RunResult, Status};
+use rumormill_metrics::{Basis, Figure, Level, RunResult, Status};
 
 use super::{
     BOUND, Chart, Lines, WIDTH as CHART, answer, distribution, interval_bars,

@@ -1,4 +1,4 @@
-use rumormill_measure::{Epidemic, Milestone, Variant};
+use rumormill_metrics::{Epidemic, Milestone, Variant};
 
 use super::{
     Chart, colour, drawn,

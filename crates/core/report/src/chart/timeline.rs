@@ -1,4 +1,4 @@
-use rumormill_measure::{FaultReport, Span, Variant, causes};
+use rumormill_metrics::{FaultReport, Span, Variant, causes};
 
 use super::{
     Chart, Drawn, POINTS_MAX, VARIANTS_MAX,

@@ -1,4 +1,4 @@
-use rumormill_measure::units;
+use rumormill_metrics::units;
 
 use super::{
     Chart,

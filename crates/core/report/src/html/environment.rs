@@ -1,4 +1,4 @@
-use rumormill_measure::{RunResult, units};
+use rumormill_metrics::{RunResult, units};
 
 use crate::chart::escape;
 

@@ -1,6 +1,6 @@
 //! `index.html`: all cells of a matrix, with links to the reports of their runs.
 
-use rumormill_measure::{Figure, Level, Status, statistics::Interval, units};
+use rumormill_metrics::{Figure, Level, Status, statistics::Interval, units};
 
 use super::{figure, head, legend, page, section_of, verdict::stated};
 use crate::{

@@ -1,4 +1,4 @@
-use rumormill_measure::{Figure, Section, Variant};
+use rumormill_metrics::{Figure, Section, Variant};
 
 use crate::{
     chart::escape,

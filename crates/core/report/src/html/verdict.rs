@@ -1,4 +1,4 @@
-use rumormill_measure::{RunResult, Status};
+use rumormill_metrics::{RunResult, Status};
 
 use crate::{chart::escape, notes::said_once};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_measure::FaultKind;
+use rumormill_metrics::FaultKind;
 use rumormill_protocol::{Range, choices, settings};
 
 use Need::{Optional, Required};

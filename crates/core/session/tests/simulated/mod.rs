@@ -1,6 +1,6 @@
 //! Runs a scenario in virtual time.
 
-use rumormill_measure::RunResult;
+use rumormill_metrics::RunResult;
 use rumormill_scenario::Draft;
 use rumormill_session::{Experiment, Registry, Silent};
 

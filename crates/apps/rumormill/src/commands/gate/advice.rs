@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_measure::{Answer, ConcernKind, Growth, RunResult, Unit};
+use rumormill_metrics::{Answer, ConcernKind, Growth, RunResult, Unit};
 
 use super::{Gate, Version, copy::is_recipe, directory};
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use rumormill_hunt::{regressions, trials};
-use rumormill_measure::Variant;
+use rumormill_metrics::Variant;
 use rumormill_session::Failure;
 
 use super::{Gate, Version, directory, running::wait};

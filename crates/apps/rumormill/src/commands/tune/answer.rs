@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rumormill_measure::units;
+use rumormill_metrics::units;
 use rumormill_protocol::Product;
 use rumormill_report::{Change, Role, Tried, paragraph};
 

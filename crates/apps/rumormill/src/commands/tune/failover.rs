@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_measure::{RunResult, statistics::median, units};
+use rumormill_metrics::{RunResult, statistics::median, units};
 use rumormill_models::ValkeySettings;
 use rumormill_report::{Change, Per, Role, Tradeoff, Tried, paragraph};
 use rumormill_scenario::Draft;

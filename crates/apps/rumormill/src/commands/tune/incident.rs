@@ -5,7 +5,7 @@ mod answer;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_measure::RunResult;
+use rumormill_metrics::RunResult;
 use rumormill_models::MemberlistSettings;
 use rumormill_protocol::{Product, SettingValue};
 use rumormill_report::{Outcome, Per, Role, Tradeoff, Tried, before_after, deaths};

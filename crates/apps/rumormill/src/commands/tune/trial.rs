@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_measure::{Histogram, Metric};
+use rumormill_metrics::{Histogram, Metric};
 use rumormill_scenario::{Draft, Fault, FaultKind, FaultSettings, Scenario, Victims};
 use rumormill_session::{self as session, Failure, Registry, Sim, Variant, simulate_all};
 

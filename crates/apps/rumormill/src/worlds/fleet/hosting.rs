@@ -1,9 +1,9 @@
 use std::net::{IpAddr, SocketAddr};
 
 use rumormill_fleet::{Hosting, Launch, Setup};
-use rumormill_lab::{Cluster, raise_descriptor_limit};
+use rumormill_harness::{Cluster, raise_descriptor_limit};
+use rumormill_local::{BoundSockets, LocalCluster, Share};
 use rumormill_protocol::NodeId;
-use rumormill_quic::{BoundSockets, LocalCluster, Share};
 use rumormill_scenario::{Protocols, Scenario};
 use rumormill_session::Registry;
 

@@ -1,10 +1,10 @@
 //! Checks whether this machine can run a cluster of real nodes. Used by `doctor` and before each run.
 
 use humantime::format_duration;
-use rumormill_lab::Resources;
-use rumormill_measure::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, IpVersion, units};
+use rumormill_harness::Resources;
+use rumormill_local::{BUFFER_BYTES, addresses};
+use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, IpVersion, units};
 use rumormill_node::StateMode;
-use rumormill_quic::{BUFFER_BYTES, addresses};
 use rumormill_scenario::{RUMORMILL, Scenario};
 use rumormill_session::{Failure, MEMORY_SHARE, how_many, own};
 use serde::Serialize;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_measure::{Reduction, units};
+use rumormill_metrics::{Reduction, units};
 use rumormill_node::StateMode;
 use rumormill_scenario::Scenario;
 use rumormill_session::own;

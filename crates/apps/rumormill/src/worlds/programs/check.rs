@@ -1,6 +1,6 @@
 //! Tries a recipe, and prints what it found.
 
-use rumormill_lab::ClusterError;
+use rumormill_harness::ClusterError;
 use rumormill_programs::{Checked, Finding, Recipe};
 use rumormill_session::Failure;
 

@@ -6,9 +6,9 @@ use std::{
 };
 
 use rumormill_crypto::null;
-use rumormill_lab::{Action, Cluster, NodeCensus, Stamped};
-use rumormill_link::{LinkConfig, NetworkConfig, Path, QuicTemplate, Zones, make_nodes, transport};
-use rumormill_measure::IpVersion;
+use rumormill_harness::{Action, Cluster, NodeCensus, Stamped};
+use rumormill_metrics::IpVersion;
+use rumormill_net::{LinkConfig, NetworkConfig, Path, QuicTemplate, Zones, make_nodes, transport};
 use rumormill_node::{Config, Node, Pool};
 use rumormill_protocol::{Command, NodeId, WarmBoot};
 use rumormill_sim::{Template, Threads, address, cluster, quic_cluster};

@@ -1,7 +1,7 @@
 use super::*;
 
 /// A and B did not see each other, C saw both, and D saw no other write.
-fn shared_writes(reports: &[(Dot, Dot)]) -> rumormill_measure::Conflicts {
+fn shared_writes(reports: &[(Dot, Dot)]) -> rumormill_metrics::Conflicts {
     let [a, b, c, d] = [dot(0, 1), dot(1, 1), dot(1, 2), dot(2, 1)];
     let mut recorder = recorder(&[]);
     recorder.conflicts = Some(Conflicts::new(3));

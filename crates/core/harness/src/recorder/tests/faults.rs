@@ -1,4 +1,4 @@
-use rumormill_measure::DeathsInReach;
+use rumormill_metrics::DeathsInReach;
 
 use super::*;
 

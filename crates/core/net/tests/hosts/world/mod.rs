@@ -12,7 +12,7 @@ use bytes::BytesMut;
 pub(crate) use puppet::{Heard, Note, Puppet, Strings};
 use quinn_proto::EndpointConfig;
 use rumormill_crypto::{null, real::Authority};
-use rumormill_link::{
+use rumormill_net::{
     Credentials, Generation, Identify, LinkConfig, NodeGeneration, QuicNode, QuicTemplate, make_nodes,
     transport,
 };
@@ -225,7 +225,7 @@ impl World {
     fn launch(&mut self, node: usize) {
         while let Some(transmit) = self.hosts[node].poll_transmit(self.now, &mut self.buffer) {
             assert_eq!(transmit.size, self.buffer.len());
-            assert!(transmit.size <= usize::from(rumormill_link::MAX_PACKET_BYTES));
+            assert!(transmit.size <= usize::from(rumormill_net::MAX_PACKET_BYTES));
             let number = self.packets.len();
             self.packets.push((self.now, node, transmit.destination, transmit.size));
             let to = usize::from(transmit.destination.port()).wrapping_sub(1_000);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_measure::{RunResult, units};
+use rumormill_metrics::{RunResult, units};
 use rumormill_protocol::Product;
 use rumormill_report::{Change, Outcome, before_after, deaths, paragraph};
 
