@@ -60,6 +60,14 @@ impl World for Sim {
         }
     }
 
+    fn memory_needed(&self, variant: &Variant, _: &Registry) -> f64 {
+        self.memory_bytes(&variant.scenario, variant.protocol)
+    }
+
+    fn threads_alone(&self, scenario: &Scenario) -> usize {
+        threads(scenario.plan.nodes)
+    }
+
     fn check(&self, scenario: &Scenario, protocol: &str) -> Result<(), Failure> {
         // An epidemic has limits of its own.
         if self.force || scenario.epidemic.is_some() {

@@ -29,6 +29,17 @@ pub trait World: fmt::Display + Send + Sync {
         None
     }
 
+    /// The estimated memory of a variant's cluster in this process, in bytes. It limits how many variants run at the same time. Only
+    /// needed if [`on_one_thread`](Self::on_one_thread) returns a value.
+    fn memory_needed(&self, _variant: &Variant, _registry: &Registry) -> f64 {
+        0.0
+    }
+
+    /// The number of threads with which a scenario runs fastest, if it has all cores.
+    fn threads_alone(&self, _scenario: &Scenario) -> usize {
+        1
+    }
+
     /// Checks that a scenario can run here, before anything starts.
     ///
     /// # Errors

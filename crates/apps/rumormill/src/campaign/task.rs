@@ -6,7 +6,7 @@ use humantime::format_duration;
 use rumormill_harness::Progress;
 use rumormill_metrics::RunResult;
 use rumormill_report::Record;
-use rumormill_session::{Experiment, Failure, Observer, Sim, Variant, room_for, threads};
+use rumormill_session::{Experiment, Failure, Observer, room_for};
 
 use super::Campaign;
 use crate::{
@@ -97,9 +97,9 @@ impl Campaign<'_> {
         }
         let variants_at_once = variants.len();
         let (mut threads_alone, mut memory_bytes) = (1, 1.0f64);
-        for Variant { scenario, protocol, .. } in variants {
-            threads_alone = threads_alone.max(threads(scenario.plan.nodes));
-            memory_bytes = memory_bytes.max(Sim::of(&scenario.run).memory_bytes(scenario, protocol));
+        for variant in variants {
+            threads_alone = threads_alone.max(variant.world.threads_alone(&variant.scenario));
+            memory_bytes = memory_bytes.max(variant.world.memory_needed(variant, self.registry));
         }
         let jobs = variants_at_once.min(room_for(memory_bytes));
         // A few large variants are faster one after the other, each with all cores.
