@@ -21,7 +21,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 WORLD = re.compile(r"\bWorldKind::(Sim|Local|Fleet|Programs)\b")
 # The names of worlds in results, the simulator, and the list of all worlds.
-OF_WORLDS = ["core/metrics/src/result/world.rs", "core/session/src/sim.rs", "apps/rumormill/src/worlds"]
+OF_WORLDS = ["core/scenario/src/world.rs", "core/session/src/sim.rs", "apps/rumormill/src/worlds"]
 # Crates that another crate must not depend on, directly or through others.
 FORBIDDEN = {
     "rumormill-scenario": ["rumormill-node", "rumormill-models"],

@@ -1,8 +1,7 @@
 //! The faults of a story.
 
-use rumormill_metrics::FaultWords;
 use rumormill_protocol::NodeId;
-use rumormill_scenario::{FaultKind, PlannedFault};
+use rumormill_scenario::{FaultKind, FaultWords, PlannedFault};
 
 use crate::{
     proof::Cause,

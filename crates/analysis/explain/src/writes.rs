@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use rumormill_harness::{Stamped, Transfer, TransitTimes};
-use rumormill_metrics::{Concern, units};
-use rumormill_protocol::{Dot, Event, NodeId, Time};
+use rumormill_metrics::Concern;
+use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 
 use crate::{
     members,

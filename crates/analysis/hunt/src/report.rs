@@ -1,7 +1,6 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use rumormill_metrics::units;
-use rumormill_report::{list, paragraph};
+use rumormill_protocol::{text::list, text::paragraph, units};
 use rumormill_scenario::Scenario;
 use rumormill_session::Failure;
 

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_metrics::units;
-use rumormill_report::list;
+use rumormill_protocol::{text::list, units};
 use rumormill_scenario::{Direction, Fault, FaultKind};
 use rumormill_session::SpecialNodes;
 

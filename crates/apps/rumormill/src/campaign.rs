@@ -6,8 +6,8 @@ mod task;
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use rumormill_metrics::{Figure, Limit, RunResult, Status};
-use rumormill_report::{Entry, Index, PAGE, Record, possible_names};
+use rumormill_metrics::{Figure, Limit, Record, RunResult, Status};
+use rumormill_report::{Entry, Index, PAGE, possible_names};
 use rumormill_scenario::{Scenario, Series};
 use rumormill_session::{Experiment, Failure, Observer, Registry, Variant};
 

@@ -7,8 +7,7 @@ use std::{
 };
 
 use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_metrics::RunResult;
-use rumormill_report::Record;
+use rumormill_metrics::{Record, RunResult};
 use rumormill_session::{Experiment, Failure, Measured, Observer, Registry, pool};
 
 use crate::monitor::Monitor;

@@ -10,8 +10,7 @@ pub(crate) mod programs;
 
 use std::sync::Arc;
 
-use rumormill_metrics::WorldKind as Name;
-use rumormill_scenario::{Crypto, Fidelity, Scenario};
+use rumormill_scenario::{Crypto, Fidelity, Scenario, WorldKind as Name};
 use rumormill_session::{Failure, Registry, Sim, Variant, World};
 
 use crate::options::Common;

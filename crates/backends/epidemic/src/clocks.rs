@@ -1,7 +1,8 @@
 use rand::Rng;
 use rumormill_protocol::Random;
+use rumormill_scenario::Clock;
 
-use crate::{Clock, population::Population, targets::below};
+use crate::{population::Population, targets::below};
 
 /// Lets nodes call each other until the epidemic has ended.
 pub(crate) fn run(clock: Clock, population: &mut Population<'_>, random: &mut Random) {

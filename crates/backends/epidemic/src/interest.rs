@@ -1,6 +1,7 @@
 use rumormill_protocol::Random;
+use rumormill_scenario::Stop;
 
-use crate::{Stop, bits::BitSet, targets::below};
+use crate::{bits::BitSet, targets::below};
 
 /// The state for nodes that can stop spreading the rumor.
 pub(crate) struct Interest {

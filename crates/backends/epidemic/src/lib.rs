@@ -14,5 +14,5 @@ mod targets;
 mod theory;
 
 pub use course::{Course, MILESTONES_PERCENT};
-pub use settings::{Clock, Epidemic, NODES_MAX, Spread, Stop};
+pub use settings::Epidemic;
 pub use theory::Theory;

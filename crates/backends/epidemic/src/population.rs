@@ -1,7 +1,8 @@
 use rumormill_protocol::Random;
+use rumormill_scenario::Spread;
 
 use crate::{
-    Course, Epidemic, Spread,
+    Course, Epidemic,
     bits::BitSet,
     course::Arrivals,
     interest::Interest,

@@ -1,9 +1,7 @@
-use rumormill_protocol::{Purpose, choices, generator, mix, stream};
+use rumormill_protocol::{Purpose, generator, mix, stream};
+use rumormill_scenario::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
 
 use crate::{Course, clocks, population::Population};
-
-/// Maximum number of nodes.
-pub const NODES_MAX: u32 = 10_000_000;
 
 /// A rumor that one random node knows, and the rules for spreading it.
 ///
@@ -33,53 +31,13 @@ pub struct Epidemic {
     pub k: u32,
 }
 
-choices! {
-    /// Direction in which a rumor spreads.
-    pub enum Spread {
-        /// From the caller to the called node.
-        Push = "push",
-        /// From the called node to the caller.
-        Pull = "pull",
-        /// In both directions.
-        PushPull = "push-pull",
-    }
-}
-
-choices! {
-    /// When nodes call others. Times are in rounds, which are the periods of a node's clock.
-    pub enum Clock {
-        /// All nodes call at the same time. A node that learns the rumor spreads it from the next round on.
-        Rounds = "rounds",
-        /// Each node calls at the events of its own Poisson process, once per period on average.
-        Poisson = "poisson",
-        /// Each node calls once per period, at a random phase, as a timer does.
-        Periodic = "periodic",
-    }
-}
-
-choices! {
-    /// When a node stops spreading the rumor. These are the variants of rumor mongering (Demers et al. 1987,
-    /// section 1.4).
-    ///
-    /// A cycle is one round, or the time between two ticks of a node's own clock. At its end, the node checks
-    /// the copies that it sent. A copy is useful if the receiver did not know the rumor at the beginning of
-    /// the round. If nodes have own clocks, the time of sending counts instead. Cycles without any copy count
-    /// only for the blind rules.
-    pub enum Stop {
-        /// Never. The epidemic ends when all nodes know the rumor.
-        Never = "never",
-        /// After k cycles without a useful copy. A useful cycle resets the count.
-        FeedbackCounter = "feedback-counter",
-        /// With probability 1/k after each cycle without a useful copy.
-        FeedbackCoin = "feedback-coin",
-        /// After k cycles.
-        BlindCounter = "blind-counter",
-        /// With probability 1/k after each cycle.
-        BlindCoin = "blind-coin",
-    }
-}
-
 impl Epidemic {
+    /// The epidemic of a scenario with this number of nodes.
+    pub const fn new(settings: &EpidemicSettings, nodes: u32) -> Self {
+        let EpidemicSettings { spread, fanout, clock, stop, k, .. } = *settings;
+        Self { nodes, spread, fanout, clock, stop, k }
+    }
+
     /// Runs one repetition. The result depends only on the seed of the run and the number. Repetitions are
     /// independent of each other.
     ///
@@ -111,17 +69,5 @@ impl Epidemic {
         let mut population = Population::new(self, &mut random, is_interrupted);
         clocks::run(self.clock, &mut population, &mut random);
         population.into_course()
-    }
-}
-
-impl Stop {
-    /// Whether the rule depends on the usefulness of sent copies.
-    pub const fn is_feedback(self) -> bool {
-        matches!(self, Self::FeedbackCounter | Self::FeedbackCoin)
-    }
-
-    /// Whether the rule counts cycles. Otherwise it is random.
-    pub const fn is_counter(self) -> bool {
-        matches!(self, Self::FeedbackCounter | Self::BlindCounter)
     }
 }

@@ -1,4 +1,6 @@
-use crate::{Clock, Epidemic, MILESTONES_PERCENT, Spread, Stop, course::share};
+use rumormill_scenario::{Clock, Spread, Stop};
+
+use crate::{Epidemic, MILESTONES_PERCENT, course::share};
 
 /// The values that the literature predicts for an epidemic, if there are any.
 #[derive(Clone, Debug, Default, PartialEq)]

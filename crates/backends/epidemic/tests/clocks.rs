@@ -3,8 +3,9 @@
 use std::{cmp::Reverse, collections::BinaryHeap};
 
 use rand::{Rng, SeedableRng};
-use rumormill_epidemic::{Clock, Course, Epidemic, Spread, Stop};
+use rumormill_epidemic::{Course, Epidemic};
 use rumormill_protocol::Random;
+use rumormill_scenario::{Clock, Spread, Stop};
 
 fn courses(epidemic: Epidemic, repetitions: u64) -> Vec<Course> {
     (0..repetitions).map(|number| epidemic.repetition(5, number)).collect()

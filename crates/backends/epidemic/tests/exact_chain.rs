@@ -2,7 +2,8 @@
 //! of nodes that know the rumor is a Markov chain. Its transition probabilities come from hypergeometric and
 //! binomial distributions.
 
-use rumormill_epidemic::{Clock, Epidemic, Spread, Stop};
+use rumormill_epidemic::Epidemic;
+use rumormill_scenario::{Clock, Spread, Stop};
 
 #[test]
 fn push_at_1_000_nodes() {

@@ -1,7 +1,8 @@
 //! Compares the simulation with the tables of Demers et al., "Epidemic Algorithms for Replicated Database
 //! Maintenance" (PODC 1987). They use 1,000 nodes and a fanout of 1, without a connection limit.
 
-use rumormill_epidemic::{Clock, Course, Epidemic, Spread, Stop};
+use rumormill_epidemic::{Course, Epidemic};
+use rumormill_scenario::{Clock, Spread, Stop};
 
 const NODES: u32 = 1_000;
 

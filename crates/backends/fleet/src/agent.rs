@@ -6,7 +6,6 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use rumormill_crypto::real::Authority;
 use rumormill_harness::Cluster;
 use rumormill_scenario::{Protocols, Scenario};
 use thiserror::Error;
@@ -20,6 +19,7 @@ use crate::{
 mod address;
 mod share;
 
+use rumormill_net::tls::real::Authority;
 use share::AgentServer;
 
 /// Interval at which an agent checks its connection.

@@ -8,8 +8,8 @@ use std::{
 use rumormill_harness::{
     Action, Census, Cluster, ClusterError, Equipment, Inspection, Interrupted, Pulse, Stamped,
 };
-use rumormill_metrics::{ClockOffset, Fleet, IpVersion, LoadReport};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_metrics::{ClockOffset, Fleet, LoadReport};
+use rumormill_protocol::{IpVersion, NodeId, Time};
 
 use crate::{
     SILENCE_MAX,

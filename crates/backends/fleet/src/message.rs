@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use rumormill_crypto::real::Seal;
 use rumormill_harness::Equipment;
-use rumormill_metrics::{IpVersion, LoadReport};
-use rumormill_protocol::NodeId;
+use rumormill_metrics::LoadReport;
+use rumormill_net::tls::real::Seal;
+use rumormill_protocol::{IpVersion, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::{

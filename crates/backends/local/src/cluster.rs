@@ -10,11 +10,13 @@ use std::{
 };
 
 use quinn_proto::EndpointConfig;
-use rumormill_crypto::real::{Authority, CRYPTO_PROVIDER, identify};
 use rumormill_harness::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
-use rumormill_metrics::IpVersion;
-use rumormill_net::{Credentials, QuicTemplate, transport};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_net::{
+    Credentials, QuicTemplate,
+    tls::real::{Authority, CRYPTO_PROVIDER, identify},
+    transport,
+};
+use rumormill_protocol::{IpVersion, NodeId, Time};
 use tokio::sync::mpsc;
 
 use crate::{

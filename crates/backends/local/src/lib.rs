@@ -1,7 +1,7 @@
 //! Runs a cluster of real QUIC nodes in this process.
 //!
 //! Read [`LocalCluster`] first. This crate has the sockets, clocks and threads. `rumormill-net` manages the
-//! connections of a node, and `rumormill-crypto` creates the certificates.
+//! connections of a node, and creates the certificates.
 
 mod bound_sockets;
 mod cluster;

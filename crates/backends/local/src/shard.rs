@@ -7,9 +7,9 @@ use std::{
 };
 
 use rumormill_harness::{Action, Inspection, NodeCensus, Pulse, Stall, Stamped};
-use rumormill_metrics::{Histogram, IpVersion};
+use rumormill_metrics::Histogram;
 use rumormill_net::{NetworkConfig, QuicTemplate};
-use rumormill_protocol::{NodeId, Purpose, Time, stream};
+use rumormill_protocol::{IpVersion, NodeId, Purpose, Time, stream};
 use tokio::{
     net::UdpSocket,
     runtime::Builder,

@@ -3,7 +3,7 @@ use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
 };
 
-use rumormill_metrics::IpVersion;
+use rumormill_protocol::IpVersion;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
 /// Requested kernel buffer per direction, in bytes. The usual 200 KiB would be too small for a burst of full

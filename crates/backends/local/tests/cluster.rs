@@ -11,12 +11,10 @@ use std::{
 };
 
 use chatter::{BUSY, Diary, FRIENDS, Greeting, Heard};
-use rumormill_crypto::real::Authority;
 use rumormill_harness::{Action, Census, Cluster, ClusterError};
 use rumormill_local::LocalCluster;
-use rumormill_metrics::IpVersion;
-use rumormill_net::{frame, server_name};
-use rumormill_protocol::{Cause, Command, Event, LinkEvent, NodeId, Status, Time};
+use rumormill_net::{frame, server_name, tls::real::Authority};
+use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
 use stage::{census, command_all, is_greeting, launch, run_until, warm};
 
 #[test]

@@ -8,9 +8,8 @@ use std::{net::UdpSocket, sync::Arc, time::Duration};
 use chatter::{Diary, FRIENDS, Greeting, Heard};
 use rumormill_harness::{Action, Cluster, Impairment, Pace};
 use rumormill_local::LocalCluster;
-use rumormill_metrics::{IpVersion, Ledger};
-use rumormill_net::NetworkConfig;
-use rumormill_protocol::{Command, LinkEvent, NodeId, WarmBoot};
+use rumormill_net::{Ledger, NetworkConfig};
+use rumormill_protocol::{Command, IpVersion, LinkEvent, NodeId, WarmBoot};
 use stage::{census, command_all, is_greeting, launch, launch_on, run_until, warm};
 
 const ZERO: NodeId = NodeId(0);

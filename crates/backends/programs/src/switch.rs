@@ -21,8 +21,7 @@ use nix::sys::{
     timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags},
 };
 use rumormill_harness::Impairment;
-use rumormill_metrics::Ledger;
-use rumormill_net::{Carrier, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
+use rumormill_net::{Carrier, Ledger, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
 use rumormill_protocol::{NodeId, Purpose, Time, stream};
 use tun_rs::SyncDevice;
 

@@ -8,9 +8,8 @@ use std::{
 use rumormill_harness::{
     Action, Census, Cluster, ClusterError, Equipment, Inspection, Look, Stamped, Transfer,
 };
-use rumormill_metrics::{IpVersion, Ledger};
-use rumormill_net::{NetworkConfig, QuicNode, QuicTemplate};
-use rumormill_protocol::{Conductor, NodeId, NodeSet, Time, Transport};
+use rumormill_net::{Ledger, NetworkConfig, QuicNode, QuicTemplate};
+use rumormill_protocol::{Conductor, IpVersion, NodeId, NodeSet, Time, Transport};
 use web_time::Instant;
 
 use crate::{
@@ -172,7 +171,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let unreported = self.conductor.iter().flat_map(|conductor| conductor.unreported());
         Equipment {
             uses_one_thread: self.shards.len() == 1,
-            unreported: unreported.map(str::to_owned).collect(),
+            unreported: unreported.collect(),
             reports_losses: self.conductor.as_ref().is_some_and(|conductor| conductor.reports_losses()),
             ..Equipment::default()
         }

@@ -7,9 +7,8 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_metrics::Ledger;
 use rumormill_net::{
-    AnyNode, CloseReason, Directory, Generation, LinkAction, Links, Message, NodeGeneration,
+    AnyNode, CloseReason, Directory, Generation, Ledger, LinkAction, Links, Message, NodeGeneration,
 };
 use rumormill_protocol::{Cause, Channel, Command, Event, LinkEvent, NodeId, Output, Sizes, Time, View};
 

@@ -1,4 +1,4 @@
-use rumormill_metrics::IpVersion;
+use rumormill_protocol::IpVersion;
 
 /// The longest UDP payload of a packet of 1,500 bytes with IPv6, and the data of a fragment, which is a multiple of 8 (RFC 8200).
 const V6_BYTES: usize = 1_452;

@@ -1,8 +1,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_harness::{Delivery, TransitTimes};
-use rumormill_metrics::Ledger;
-use rumormill_net::{Action, Downlink, Lifecycle, NetworkConfig, NodeCensus, Uplink};
+use rumormill_net::{Action, Downlink, Ledger, Lifecycle, NetworkConfig, NodeCensus, Uplink};
 use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
 
 use crate::{

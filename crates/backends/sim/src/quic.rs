@@ -4,9 +4,8 @@ use std::net::SocketAddr;
 
 use bytes::BytesMut;
 use rumormill_harness::TransitTimes;
-use rumormill_metrics::IpVersion;
 use rumormill_net::QuicNode;
-use rumormill_protocol::{Event, NodeId, Time};
+use rumormill_protocol::{Event, IpVersion, NodeId, Time};
 
 use crate::{
     cluster::{address, node_at},

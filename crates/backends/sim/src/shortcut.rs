@@ -5,8 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use rumormill_metrics::Ledger;
-use rumormill_net::NetworkConfig;
+use rumormill_net::{Ledger, NetworkConfig};
 use rumormill_protocol::NodeId;
 
 /// Counts packets as received when they are sent. All nodes share it. Sums do not depend on the order of the threads.

@@ -8,8 +8,7 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_metrics::Ledger;
-use rumormill_net::{AnyNode, Carrier, Generation, Message, NetworkConfig, NodeGeneration};
+use rumormill_net::{AnyNode, Carrier, Generation, Ledger, Message, NetworkConfig, NodeGeneration};
 use rumormill_protocol::{
     Cause, Channel, Command, Conductor, Event, Later, LinkEvent, NodeId, Output, Sizes, Status, Time,
     Transport, View,

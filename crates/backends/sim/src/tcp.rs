@@ -4,8 +4,7 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::Ledger;
-use rumormill_net::Path;
+use rumormill_net::{Ledger, Path};
 use rumormill_protocol::NodeId;
 
 use crate::shortcut::Shortcut;

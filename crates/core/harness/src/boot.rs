@@ -1,10 +1,10 @@
 use std::{sync::Arc, time::Duration};
 
 use rand_distr::Poisson;
-use rumormill_metrics::{Boot as BootReport, Histogram, IpVersion, bytes_by_cause};
+use rumormill_metrics::{Boot as BootReport, Histogram, bytes_by_cause};
 use rumormill_protocol::{
-    Command, Contact, Dot, Entry, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time, WarmBoot, generator,
-    stream,
+    Command, Contact, Dot, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time, WarmBoot,
+    generator, stream,
 };
 
 use crate::{

@@ -1,7 +1,8 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_metrics::{Fleet, Histogram, IpVersion, Ledger, LoadReport};
-use rumormill_protocol::{Contact, Event, NodeId, NodeSet, Time};
+use rumormill_metrics::{Fleet, Histogram, LoadReport};
+use rumormill_net::Ledger;
+use rumormill_protocol::{Contact, Event, IpVersion, NodeId, NodeSet, Time, Unreported};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -255,8 +256,8 @@ pub struct Equipment {
     /// Whether the latency of a write starts when the first node has it, instead of at its scheduled time. True
     /// for programs: each write starts a command, and its start must not count.
     pub writes_count_from_origin: bool,
-    /// Figures that the nodes have not reported until now, and never will, as prefixes of their paths in a variant.
-    pub unreported: Vec<String>,
+    /// The things that the nodes have not reported until now, and never will.
+    pub unreported: Vec<Unreported>,
     /// Whether the nodes report writes that disappear.
     pub reports_losses: bool,
     /// The receive buffer that the operating system granted each socket, in bytes.

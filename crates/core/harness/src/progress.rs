@@ -1,10 +1,10 @@
 use std::{fmt, time::Duration};
 
 use rumormill_metrics::{
-    BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, IpVersion, LAG_SATURATED_US,
+    BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US,
     LAG_WARNING_US, LoadReport, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, Series,
 };
-use rumormill_protocol::{NodeId, NodeSet, Time};
+use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 use web_time::Instant;
 
 use crate::{Cluster, ClusterError, Look, NodeLook, machine::Gauge, stop::Stop};
@@ -351,7 +351,8 @@ impl<'a> Ticker<'a> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_metrics::Ledger;
+
+    use rumormill_net::Ledger;
 
     use super::*;
     use crate::{Census, NodeCensus};

@@ -32,8 +32,8 @@ mod zones;
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_metrics::{ConcernKind, Membership, OF_DEATHS, Opinion, Opinions};
-use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_shared};
+use rumormill_metrics::{ConcernKind, Membership, Opinion, Opinions};
+use rumormill_protocol::{Dot, Event, Key, NodeId, Time, Unreported, is_shared};
 use rumormill_scenario::{CountedNodes, FaultKind, PlannedFault, Scenario};
 
 use crate::{
@@ -507,7 +507,7 @@ impl Recorder {
 
 /// Whether nodes do not know which members are alive.
 pub(crate) fn has_partial_views(scenario: &Scenario, cluster: &dyn Cluster) -> bool {
-    let has_no_deaths = || cluster.equipment().unreported.iter().any(|path| path == OF_DEATHS[0]);
+    let has_no_deaths = || cluster.equipment().unreported.contains(&Unreported::Deaths);
     scenario.node.traits.has_partial_view || has_no_deaths()
 }
 

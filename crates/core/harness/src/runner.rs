@@ -2,7 +2,7 @@ mod result;
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
-use rumormill_metrics::{Boot, Ledger, LoadReport, Part, Recording, Variant, statistics::BATCHES};
+use rumormill_metrics::{Boot, LoadReport, Part, Recording, Variant, statistics::BATCHES};
 use rumormill_protocol::{Command, Event, NodeId, Time};
 
 use crate::{
@@ -18,6 +18,7 @@ use crate::{
     stop::Stop,
     tap::Tapped,
 };
+use rumormill_net::Ledger;
 use rumormill_scenario::{FaultKind, Scenario};
 
 /// Interval at which events are collected.

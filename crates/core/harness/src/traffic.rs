@@ -1,12 +1,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
-    Bandwidth, FaultReport, Fleet, Handshaking, IpVersion, Ledger, NodeTraffic, Part, ProbeTimeoutTooShort,
-    Transport, WritesAt, bandwidth_errors, error_of_count, mean, seed_differences, statistics::BATCHES,
-    wire_parts,
+    Bandwidth, FaultReport, Fleet, Handshaking, NodeTraffic, Part, ProbeTimeoutTooShort, Transport, WritesAt,
+    bandwidth_errors, error_of_count, mean, seed_differences, statistics::BATCHES, wire_parts,
 };
-use rumormill_net::connections_kept;
-use rumormill_protocol::{Cause, Meshes, NodeId, Time};
+use rumormill_net::{Ledger, connections_kept};
+use rumormill_protocol::{Cause, IpVersion, Meshes, NodeId, Time};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{

@@ -1,7 +1,11 @@
-use rumormill_protocol::Cause;
+use std::collections::BTreeMap;
 
-use super::*;
-use crate::Ledger;
+use rumormill_protocol::{Cause, IpVersion};
+
+use rumormill_net::Ledger;
+use serde::{Deserialize, Serialize};
+
+use crate::{Reduction, Spread, Summary};
 
 /// Bytes and packets **sent** in the measured phase. Each byte counts once, at its sender.
 ///

@@ -1,4 +1,8 @@
-use super::*;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Summary;
 
 /// The start of the cluster, before the measured phase.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

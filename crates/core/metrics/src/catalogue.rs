@@ -4,12 +4,12 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use rumormill_protocol::{Unit, units};
+
 use crate::{
-    Basis, Better, Detection, FailureTimes, FaultReport, Figure, Level, Rounds, Section, Summary, Unit,
-    Variant,
+    Basis, Better, Detection, FailureTimes, FaultReport, Figure, Level, Rounds, Section, Summary, Variant,
     figure::{Field, Measured, Number},
-    result::is_cause,
-    units,
+    is_cause,
 };
 
 /// Tables and comparisons leave out a cause below this share of the wire bytes of every variant.

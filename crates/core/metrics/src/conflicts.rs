@@ -1,4 +1,4 @@
-use super::*;
+use serde::{Deserialize, Serialize};
 
 /// Concurrent writes to shared keys, and whether nodes reported them as conflicts.
 ///

@@ -1,4 +1,6 @@
-use super::*;
+use serde::{Deserialize, Serialize};
+
+use crate::Summary;
 
 /// Whether nodes agreed on one of the proposed values in each slot. A slot is one numbered decision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,4 +1,8 @@
-use super::*;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Summary, ZoneConvergence};
 
 /// A part of the measured phase in which writes reached a smaller share of the live nodes is an outage.
 const RELIABLE: f64 = 0.999;

@@ -1,4 +1,8 @@
-use super::*;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Summary, ZoneDetection};
 
 /// How fast failures were detected, and how many false alarms there were. Times are in microseconds since the
 /// failure.

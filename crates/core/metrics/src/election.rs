@@ -1,4 +1,6 @@
-use super::*;
+use serde::{Deserialize, Serialize};
+
+use crate::Summary;
 
 /// Whether there was exactly one leader. A node leads from its own announcement until it steps down or
 /// crashes, except while it is paused. Times cover the measured phase and the cool-down.

@@ -1,6 +1,9 @@
 use serde::{Deserializer, Serializer};
 
-use super::*;
+use rumormill_scenario::WorldKind;
+use serde::{Deserialize, Serialize};
+
+use crate::{Variant, Verdict};
 
 /// Statistics over the repetitions of an epidemic, with the values that the literature predicts. Times are in
 /// rounds. A round is one period of a node's clock.

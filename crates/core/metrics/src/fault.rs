@@ -1,4 +1,7 @@
-use super::*;
+use rumormill_scenario::FaultKind;
+use serde::{Deserialize, Serialize};
+
+use crate::RecoveryAtLeast;
 
 /// A fault of the scenario, and how long its effects lasted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

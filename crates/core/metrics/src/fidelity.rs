@@ -1,9 +1,10 @@
 //! Compares the same scenario in several worlds, for example in the simulator and on real nodes.
 
+use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    FEW_FAILURES, Figure, Unit, Variant,
+    FEW_FAILURES, Figure, Variant,
     catalogue::{PACKETS, WIRE, sections},
 };
 

@@ -1,9 +1,10 @@
 use std::sync::Arc;
 
 use derive_more::Debug;
+use rumormill_protocol::Unit;
 
 use crate::{
-    Basis, Epidemic, Rounds, Unit, Variant, catalogue::BY_CAUSE, noise::DIFFERENCE_95, statistics::BATCHES,
+    Basis, Epidemic, Rounds, Variant, catalogue::BY_CAUSE, noise::DIFFERENCE_95, statistics::BATCHES,
 };
 
 /// A number that the variants of a result may have.

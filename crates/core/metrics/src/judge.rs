@@ -5,12 +5,12 @@ mod unfinished;
 
 use std::fmt;
 
-use rumormill_protocol::Refusal;
-
-use crate::{
-    Leaderless, OF_REPEATABLE_RUNS, OF_WRITES, Problem, QueueDepths, Split, Variant, Verdict,
+use rumormill_protocol::{
+    Refusal,
     units::{bytes, count, duration_us, percent},
 };
+
+use crate::{Leaderless, OF_REPEATABLE_RUNS, OF_WRITES, Problem, QueueDepths, Split, Variant, Verdict};
 
 pub use machine::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, LAG_SATURATED_US, LAG_WARNING_US,

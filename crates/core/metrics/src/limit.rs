@@ -1,6 +1,8 @@
 use std::fmt;
 
-use crate::{Figure, Measured, Unit, Variant, units};
+use rumormill_protocol::{Unit, units};
+
+use crate::{Figure, Measured, Variant};
 
 /// A limit for a figure, such as `detection.all_dead_us.p99 <= 15s`. With a second result, a limit can also
 /// bound the change, as in `bandwidth <= +10%`.

@@ -1,4 +1,4 @@
-use super::*;
+use serde::{Deserialize, Serialize};
 
 /// The load that the measured phase put on this process and its machine. Shares of CPU refer to all cores
 /// that this process may use, from 0 to 1.

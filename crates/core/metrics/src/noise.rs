@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::Cause;
+use rumormill_net::Ledger;
+use rumormill_protocol::{Cause, IpVersion};
 
 use crate::{
-    Histogram, IpVersion, Ledger,
+    Histogram,
     catalogue::{FALSE_DEATHS_OF_HEALTHY, FALSE_POSITIVES, FALSE_SUSPICIONS, PACKETS, TCP, WIRE, cause_path},
     regression::OF_WRITES,
     statistics::{Batch, error_of_sum, quantile_error, standard_error, without_writes},

@@ -1,44 +1,32 @@
 //! The schema of `result.json`. Read [`RunResult`] first, then [`Variant`].
 
-mod bandwidth;
-mod boot;
 mod concern;
-mod conflicts;
-mod consensus;
-mod convergence;
-mod detection;
-mod election;
 mod environment;
-mod epidemic;
-mod fault;
 mod fleet;
-mod load;
-mod membership;
-mod queues;
 mod reduction;
 mod replication;
-mod shards;
 mod spread;
 mod staleness;
 mod summary;
 mod transport;
-mod turnover;
 mod verdict;
-mod world;
 mod zones;
 
 use std::collections::BTreeMap;
 
+use rumormill_protocol::{IpVersion, Unreported};
+use rumormill_scenario::WorldKind;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::{
-    bandwidth::*, boot::*, concern::*, conflicts::*, consensus::*, convergence::*, detection::*, election::*,
-    environment::*, epidemic::*, fault::*, fleet::*, load::*, membership::*, queues::*, reduction::*,
-    replication::*, shards::*, spread::*, staleness::*, summary::*, transport::*, turnover::*, verdict::*,
-    world::*, zones::*,
+    concern::*, environment::*, fleet::*, reduction::*, replication::*, spread::*, staleness::*, summary::*,
+    transport::*, verdict::*, zones::*,
 };
-use crate::{Difference, FaultKind, IpVersion, figures, units};
+use crate::{
+    Bandwidth, Boot, Conflicts, Consensus, Convergence, Detection, Difference, Election, Epidemic,
+    FaultReport, LoadReport, Membership, QueueDepths, Shards, Turnover, figures,
+};
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
 pub const SCHEMA_VERSION: u32 = 1;
@@ -280,6 +268,19 @@ pub const OF_SUSPICIONS: &[&str] =
 /// The hashes of a run, as prefixes of their paths in a variant. They have no meaning if the same seed can give another run.
 pub const OF_REPEATABLE_RUNS: &[&str] = &["event_hash", "packet_hash"];
 
+/// The figures that depend on something that nodes do not report, as prefixes of their paths in a variant.
+pub const fn unreported_paths(unreported: Unreported) -> &'static [&'static str] {
+    match unreported {
+        Unreported::Writes => OF_WRITES,
+        Unreported::Deaths => OF_DEATHS,
+        Unreported::Suspicions => OF_SUSPICIONS,
+        Unreported::Hashes => OF_REPEATABLE_RUNS,
+        Unreported::MessageDetails => {
+            &["transport.messages_dropped", "bandwidth.control_messages_per_write", "checks_per_period"]
+        }
+    }
+}
+
 impl Variant {
     /// The mean number of bytes on the wire per node and second.
     pub const fn wire_rate(&self) -> f64 {
@@ -308,7 +309,7 @@ fn missing(variant: &Variant, json: &Value) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Figure;
+    use crate::{Figure, Layers, RecoveryAtLeast};
 
     fn result() -> RunResult {
         let variant = Variant {

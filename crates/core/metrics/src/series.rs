@@ -1,6 +1,9 @@
 use std::time::Duration;
 
-use crate::{IpVersion, Ledger, wire_bytes_by_cause};
+use rumormill_net::Ledger;
+use rumormill_protocol::IpVersion;
+
+use crate::wire_bytes_by_cause;
 
 /// The maximum number of samples in a series.
 pub const SAMPLES_MAX: usize = 1_024;

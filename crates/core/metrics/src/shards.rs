@@ -1,4 +1,6 @@
-use super::*;
+use serde::{Deserialize, Serialize};
+
+use crate::Summary;
 
 /// Whether each shard had a primary that served its slots, and whether any of them answered queries. A shard lacks a primary from its crash,
 /// pause or partition until a node serves it. Clients reach the nodes that a partition leaves together with most primaries. Times cover the

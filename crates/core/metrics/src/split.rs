@@ -1,8 +1,7 @@
 use std::fmt;
 
 use derive_more::Display;
-
-use crate::units;
+use rumormill_protocol::units;
 
 /// Explains why there was more than one leader, or why nodes acted on different values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 use quinn_proto::FrameStats;
-use rumormill_metrics::Ledger;
+
+use crate::Ledger;
 
 /// The class of a packet in the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,4 @@
-use rumormill_protocol::{Cause, Sizes};
-
-use crate::IpVersion;
+use rumormill_protocol::{Cause, IpVersion, Sizes, ZONES_MAX};
 
 const CAUSES: usize = Cause::ALL.len();
 
@@ -128,9 +126,6 @@ macro_rules! parts {
         ([messages, compressed], [$($single),+], wire_bytes_to_zones)
     }};
 }
-
-/// Maximum number of zones.
-pub const ZONES_MAX: usize = 64;
 
 impl Ledger {
     /// Counts a message that leaves in one step.

@@ -4,7 +4,8 @@
 //! Read [`QuicNode`] first. It combines a protocol and its QUIC endpoint in one state machine. It runs on
 //! sockets or in the simulator. [`Lifecycle`] lets it pause, crash and restart. [`Links`] is the connection
 //! policy. It decides when to dial, keep and close connections. [`Uplink`] models the network with latency,
-//! loss and faults. [`Egress`] holds the packets in flight.
+//! loss and faults. [`Egress`] holds the packets in flight. [`Ledger`] counts what a node sent, and
+//! [`tls`] authenticates the nodes.
 
 mod account;
 mod action;
@@ -13,6 +14,7 @@ mod clock;
 mod connection;
 mod directory;
 mod frame;
+mod ledger;
 mod lifecycle;
 mod links;
 mod name;
@@ -20,6 +22,7 @@ mod network;
 mod pace;
 mod quic_node;
 mod table;
+pub mod tls;
 mod transport;
 mod unsent;
 mod waiting;
@@ -28,6 +31,7 @@ pub use action::Action;
 pub use any_node::{AnyMessage, AnyNode, AnyProtocol, MakeNode, Message, make_nodes};
 pub use directory::{Directory, MAX_ADDRESSES};
 pub use frame::{FrameReader, Oversized, frame};
+pub use ledger::Ledger;
 pub use lifecycle::{Generation, Inspection, Lifecycle, NodeCensus, NodeGeneration, NodeLook, moved};
 pub use links::{BACKLOG_BYTES, CloseReason, LinkAction, LinkConfig, Links, connections_kept};
 pub use name::{node_named, server_name};

@@ -1,10 +1,9 @@
 use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 
-use rumormill_metrics::Ledger;
 use rumormill_protocol::{Command, Meshes, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeClock, Pace};
+use crate::{Ledger, NodeClock, Pace};
 
 /// One generation of a node: a protocol together with its transport. It does no I/O and reads no clock. Inputs
 /// are commands, timeouts and packets. Outputs are packets and events. Each world adds how packets get in, and

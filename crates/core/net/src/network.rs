@@ -2,8 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::{IpVersion, Ledger};
-use rumormill_protocol::{NodeId, NodeSet};
+use rumormill_protocol::{IpVersion, NodeId, NodeSet};
+
+use crate::Ledger;
 
 mod access;
 mod egress;

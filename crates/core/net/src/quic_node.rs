@@ -5,12 +5,11 @@ use quinn_proto::{
     ClientConfig, ConnectionHandle, DatagramEvent, EcnCodepoint, Endpoint, EndpointConfig, Incoming,
     ServerConfig, TransportConfig, crypto,
 };
-use rumormill_metrics::{IpVersion, Ledger};
-use rumormill_protocol::{Command, Event, NodeId, Purpose, Time, View};
+use rumormill_protocol::{Command, Event, IpVersion, NodeId, Purpose, Time, View};
 use web_time::Instant;
 
 use crate::{
-    AnyNode, Generation, MakeNode, NodeGeneration,
+    AnyNode, Generation, Ledger, MakeNode, NodeGeneration,
     account::{Class, ConnectionPhase, has_messages},
     clock::Epoch,
     connection::{Connection, Stage},

@@ -1,7 +1,7 @@
 //! Authentication of nodes in QUIC: keys, certificates and handshakes.
 //!
 //! [`real`] uses TLS 1.3 with a certificate for every node, like deployed nodes. [`null`] replaces it in the
-//! simulator. It produces packets of the same size without encryption. Both create [`Credentials`](rumormill_net::Credentials) and have a
+//! simulator. It produces packets of the same size without encryption. Both create [`Credentials`](crate::Credentials) and have a
 //! function that identifies the peer of a connection.
 
 pub mod null;

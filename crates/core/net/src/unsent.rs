@@ -1,9 +1,8 @@
 use std::collections::VecDeque;
 
-use rumormill_metrics::Ledger;
 use rumormill_protocol::Cause;
 
-use crate::transport::DATAGRAM_BUFFER_BYTES;
+use crate::{Ledger, transport::DATAGRAM_BUFFER_BYTES};
 
 /// Size of a packet without frames: flags, connection ID, packet number and authentication tag.
 const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;

@@ -7,8 +7,7 @@ use quinn_proto::{
     crypto::{Keys, Session},
     transport_parameters::TransportParameters,
 };
-use rumormill_crypto::{null, real::Authority};
-use rumormill_net::{Credentials, server_name};
+use rumormill_net::{Credentials, server_name, tls::null, tls::real::Authority};
 use rumormill_protocol::NodeId;
 
 /// QUIC version 1.

@@ -2,8 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::Ledger;
-use rumormill_net::{Carrier, NetworkConfig, Path, Uplink, Zones};
+use rumormill_net::{Carrier, Ledger, NetworkConfig, Path, Uplink, Zones};
 use rumormill_protocol::{NodeId, Time};
 
 const LATENCY: Duration = Duration::from_millis(20);

@@ -7,6 +7,9 @@ use crate::DecodeError;
 /// Length of a node's identity on the wire.
 pub const WIRE_ID_BYTES: usize = 16;
 
+/// Maximum number of zones.
+pub const ZONES_MAX: usize = 64;
+
 /// A node, identified by its number in this run.
 ///
 /// The number saves memory inside a process. Deployed systems identify members by random 16-byte IDs. So

@@ -8,16 +8,22 @@ mod command;
 mod configs;
 mod event;
 mod id;
+mod ip;
 mod later;
 mod node_set;
 mod output;
+mod printable;
 mod product;
 mod protocol;
 mod random;
 mod serde_message;
 mod settings;
+pub mod text;
 mod time;
 mod topics;
+mod unit;
+pub mod units;
+mod unreported;
 mod view;
 mod wire;
 
@@ -28,10 +34,12 @@ pub use command::{
 };
 pub use configs::Configs;
 pub use event::{Dot, Event, Refusal};
-pub use id::{NodeId, WIRE_ID_BYTES, mix, rank};
+pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
+pub use ip::IpVersion;
 pub use later::Later;
 pub use node_set::NodeSet;
 pub use output::{Channel, LinkEvent, Output, Transport};
+pub use printable::{is_hidden, printable, printable_lines};
 pub use product::{FileFormat, Notation, Product, ProductKey};
 pub use protocol::{Conductor, Protocol, Start, StreamLimits};
 /// Methods that draw numbers from [`Random`].
@@ -44,6 +52,8 @@ pub use settings::{
 };
 pub use time::Time;
 pub use topics::{TopicSet, Topics};
+pub use unit::Unit;
+pub use unreported::Unreported;
 pub use view::{Meshes, Queues, Status, View};
 pub use wire::{
     DecodeError, Length, MAX_MESSAGE_BYTES, Reader, Sink, Sizes, Wire, length, put_address, put_bytes,

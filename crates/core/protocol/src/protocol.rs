@@ -1,6 +1,6 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use crate::{Command, LinkEvent, NodeId, Output, Time, Transport, View, Wire};
+use crate::{Command, LinkEvent, NodeId, Output, Time, Transport, Unreported, View, Wire};
 
 /// A gossip protocol as a state machine without I/O, clock or global randomness.
 ///
@@ -96,8 +96,8 @@ pub trait Conductor: Send + Sync {
     /// Why the nodes cannot continue, as a sentence. `None` while they can.
     fn failure(&self) -> Option<String>;
 
-    /// Figures that the nodes do not report, as prefixes of their paths in a result.
-    fn unreported(&self) -> Vec<&'static str>;
+    /// The things that the nodes do not report.
+    fn unreported(&self) -> Vec<Unreported>;
 
     /// Whether the nodes report writes that disappear ([`Event::Lost`](crate::Event::Lost)).
     fn reports_losses(&self) -> bool;

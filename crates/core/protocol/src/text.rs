@@ -1,12 +1,12 @@
 //! Formats plain text.
 
-use rumormill_metrics::printable;
+use crate::printable;
 
 /// Maximum line length of a report.
-pub(crate) const WIDTH: usize = 100;
+pub const WIDTH: usize = 100;
 
 /// The width of a text in columns. All characters in reports are one column wide.
-pub(crate) fn width(text: &str) -> usize {
+pub fn width(text: &str) -> usize {
     text.chars().count()
 }
 

@@ -7,25 +7,24 @@ mod false_deaths;
 mod missed;
 mod questions;
 
-use rumormill_metrics::{
-    Basis, ConcernKind, FaultKind, Figure, Measured, RunResult, Status, Unit, Variant, units,
-};
+use rumormill_metrics::{Basis, ConcernKind, Figure, Measured, Record, RunResult, Status, Variant};
 
 use crate::{
-    Index, Record,
+    Index,
     figures::{LONGER, SLOW_WRITES, busiest, has_slow_writes, plus_minus},
     matrix::{Row, cells},
     outcome::deaths as mean_deaths,
     purposes::purposes,
     story::duration,
     strategies,
-    text::list,
 };
 pub use better::{better, has_two_libraries};
 pub(crate) use false_deaths::false_deaths;
 use questions::{
     DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, RESIDUE, RUMOR, SHORT_PARTITION, START, Times, WRITES,
 };
+use rumormill_protocol::{Unit, text::list, units};
+use rumormill_scenario::FaultKind;
 
 const BANDWIDTH: &str = "Bandwidth";
 const DEATHS_IN_REACH: &str = "detection.deaths_in_reach.nodes";

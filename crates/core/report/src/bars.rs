@@ -1,6 +1,5 @@
-use rumormill_metrics::{Basis, Variant, units};
-
-use crate::text::width;
+use rumormill_metrics::{Basis, Variant};
+use rumormill_protocol::{text::width, units};
 
 /// Length of a full bar, in columns.
 const FULL: usize = 50;

@@ -1,8 +1,10 @@
 //! Tells in words what happened in an incident, which settings prevent it, and what they cost.
 
-use rumormill_metrics::{FaultKind, RunResult, Variant, units};
+use rumormill_metrics::{RunResult, Variant};
+use rumormill_protocol::{text::list, units};
+use rumormill_scenario::FaultKind;
 
-use crate::{Outcome, answers::false_deaths, story::faults, text::list};
+use crate::{Outcome, answers::false_deaths, story::faults};
 
 /// The difference between the settings of two results.
 #[derive(Clone, Debug, Default)]

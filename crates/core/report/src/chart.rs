@@ -23,7 +23,7 @@ mod timeline;
 mod titles;
 mod tradeoff;
 
-use rumormill_metrics::Variant;
+use rumormill_metrics::{Record, Variant};
 
 pub(crate) use answer::answer;
 pub use before_after::before_after_picture;
@@ -41,8 +41,6 @@ pub(crate) use scale::Scale;
 pub(crate) use svg::{Svg, escape};
 pub(crate) use timeline::{causes_over_time, timelines};
 pub(crate) use tradeoff::tradeoff;
-
-use crate::Record;
 
 /// The maximum number of variants in a chart, which is the number of colours.
 pub(crate) const VARIANTS_MAX: usize = 8;

@@ -1,10 +1,14 @@
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Environment, Figure, IpVersion, RunResult, Variant, printable, units};
+use rumormill_metrics::{Environment, Figure, Record, RunResult, Variant};
+use rumormill_protocol::{
+    IpVersion, printable,
+    text::{WIDTH, paragraph, width},
+    units,
+};
 use rumormill_scenario::LIBRARY;
 
 use crate::{
-    Record,
     answers::in_words,
     bars::bars,
     differences::differences,
@@ -14,7 +18,6 @@ use crate::{
     notes::notes,
     strategies::{explanations, warm_ups},
     table::Table,
-    text::{WIDTH, paragraph, width},
     zones,
 };
 

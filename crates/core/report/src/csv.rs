@@ -1,6 +1,6 @@
 //! Comma-separated values (RFC 4180), as far as our tables use them.
 
-use rumormill_metrics::printable_lines;
+use rumormill_protocol::printable_lines;
 
 /// The largest number that a table may contain, in seconds or bytes per second. No cluster sends a petabyte per second.
 pub(crate) const LARGEST: f64 = 1e15;

@@ -2,9 +2,9 @@
 //! write, over the time since the write. It covers all writes of the measured phase. Each variant has
 //! [`POINTS`] points.
 
-use rumormill_metrics::{Metric, RunResult, Variant};
+use rumormill_metrics::{Metric, Record, RunResult, Variant};
 
-use crate::{Record, csv::field};
+use crate::csv::field;
 
 /// Number of points in a curve. Their times form a geometric series.
 const POINTS: usize = 160;

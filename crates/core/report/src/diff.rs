@@ -1,8 +1,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Better, Diff, Figure, Finding, Level, Method, Row, Unit, printable, units};
+use rumormill_metrics::{Better, Diff, Figure, Finding, Level, Method, Row};
+use rumormill_protocol::{Unit, printable, text::paragraph, units};
 
-use crate::{figures::LONGER, markdown, table::Table, text::paragraph};
+use crate::{figures::LONGER, markdown, table::Table};
 
 /// Formats the comparison of two results for the terminal. If the user set limits, they decide, and `broken` explains those
 /// that are not kept.

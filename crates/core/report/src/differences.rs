@@ -1,6 +1,7 @@
-use rumormill_metrics::{Difference, FEW_FAILURES, Figure, RunResult, sections, units};
+use rumormill_metrics::{Difference, FEW_FAILURES, Figure, RunResult, sections};
+use rumormill_protocol::{text::paragraph, units};
 
-use crate::{figures::MARK, table::Table, text::paragraph};
+use crate::{figures::MARK, table::Table};
 
 /// The differences between each variant and the reference, which is the final variant, and whether they are within the allowed limits.
 pub(crate) fn differences(result: &RunResult) -> String {

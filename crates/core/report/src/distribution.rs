@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
-use rumormill_metrics::{Figure, Histogram, Metric, Unit, Variant};
+use rumormill_metrics::{Figure, Histogram, Metric, Record, Variant};
+use rumormill_protocol::Unit;
 
-use crate::{Record, chart::Scale, figures::shown};
+use crate::{chart::Scale, figures::shown};
 
 /// From this ratio of the largest to the smallest value on, bins have a logarithmic scale.
 const FAR_APART: f64 = 20.0;

@@ -1,6 +1,7 @@
-use rumormill_metrics::{Epidemic, RunResult, Status, units, units::precise};
+use rumormill_metrics::{Epidemic, RunResult, Status};
+use rumormill_protocol::{text::paragraph, units, units::precise};
 
-use crate::{csv::field, figures::MARK, table::Table, text::paragraph};
+use crate::{csv::field, figures::MARK, table::Table};
 
 /// Shown if there is no value.
 const NOTHING: &str = "–";

@@ -3,9 +3,9 @@
 //! `time_s` counts from the start of the measured phase. From then on, `node` believes that the node `about` is `alive`, `suspect`, `dead`
 //! or `left`. If a variant has too many changes, its last line has the number of those that were left out.
 
-use rumormill_metrics::{Opinion, RunResult};
+use rumormill_metrics::{Opinion, Record, RunResult};
 
-use crate::{Record, csv::field};
+use crate::csv::field;
 
 const HEAD: &str = "variant,time_s,node,believes,about\n";
 

@@ -1,8 +1,7 @@
-use rumormill_metrics::{Histogram, Metric, RunResult, Summary};
+use rumormill_metrics::{Histogram, Metric, Record, RunResult, Summary};
 
 use crate::{
-    Record, curve, epidemic, events, files::stems, hgrm, hlog, html, markdown, nodes, over_time, prometheus,
-    series,
+    curve, epidemic, events, files::stems, hgrm, hlog, html, markdown, nodes, over_time, prometheus, series,
 };
 
 /// A file beside `result.json`.

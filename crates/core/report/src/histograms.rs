@@ -1,13 +1,13 @@
 //! The three histograms of a single variant, as text for the terminal.
 
-use rumormill_metrics::{Histogram, Unit, Variant, units};
+use rumormill_metrics::{Histogram, Record, Variant};
+use rumormill_protocol::{Unit, text::width, units};
 
 use crate::{
-    Distribution, Record,
+    Distribution,
     bars::bar,
     chart::Scale,
     distribution::{bins, log_scale, range},
-    text::width,
 };
 
 /// Number of lines of a histogram.

@@ -11,7 +11,8 @@ use hdrhistogram::serialization::{
     Deserializer, V2DeflateSerializer,
     interval_log::{IntervalLogIterator, IntervalLogWriterBuilder, LogEntry, Tag},
 };
-use rumormill_metrics::{Histogram, Histograms, Metric, Variant, is_hidden};
+use rumormill_metrics::{Histogram, Histograms, Metric, Variant};
+use rumormill_protocol::is_hidden;
 
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
 const ENCODED_MAX: usize = 1 << 20;

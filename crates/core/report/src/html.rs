@@ -9,12 +9,12 @@ mod matrix;
 mod tables;
 mod verdict;
 
-use rumormill_metrics::{Metric, RunResult, Variant};
+use rumormill_metrics::{Metric, Record, RunResult, Variant};
 
 pub(crate) use matrix::write as matrix;
 
 use crate::{
-    Distribution, Record,
+    Distribution,
     answers::{answers, strong_colour, without_worst, worst},
     chart,
     chart::{Chart, escape},

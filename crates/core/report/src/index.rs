@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Figure, Level, RunResult, Status, Unit, Variant, figures};
+use rumormill_metrics::{Figure, Level, RunResult, Status, Variant, figures};
+use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
 

@@ -3,6 +3,7 @@
 use std::cmp::{Ordering, Reverse};
 
 use rumormill_metrics::{Better, Figure};
+use rumormill_protocol::text::paragraph;
 use serde::Deserialize;
 
 use crate::{
@@ -11,7 +12,6 @@ use crate::{
     markdown::{escape, line},
     matrix::{Row, cells},
     table::Table,
-    text::paragraph,
 };
 
 /// The key of a cell that names the library.

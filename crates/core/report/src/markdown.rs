@@ -1,6 +1,7 @@
 //! `result.md`: a result as a Markdown table for a pull request comment.
 
-use rumormill_metrics::{Figure, RunResult, Variant, is_hidden};
+use rumormill_metrics::{Figure, RunResult, Variant};
+use rumormill_protocol::is_hidden;
 
 use crate::{
     answers::in_words,

@@ -1,9 +1,10 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
-    Figure, Level, Status, Unit,
+    Figure, Level, Status,
     statistics::{Interval, median},
 };
+use rumormill_protocol::{Unit, text::paragraph};
 
 use crate::{
     Entry, Index, Outline,
@@ -11,7 +12,6 @@ use crate::{
     chart::escape,
     figures::{LONGER, MARK},
     table::Table,
-    text::paragraph,
 };
 
 /// A figure differs widely if its largest value is this many times the smallest one.

@@ -2,12 +2,9 @@
 //!
 //! Bytes include UDP and IP headers. `zone` is empty without zones. `up_s` is the time for which the node was up.
 
-use rumormill_metrics::{NodeTraffic, RunResult};
+use rumormill_metrics::{NodeTraffic, Record, RunResult};
 
-use crate::{
-    Record,
-    csv::{field, number},
-};
+use crate::csv::{field, number};
 
 const HEAD: &str = "variant,node,zone,up_s,sent_bytes,received_bytes\n";
 

@@ -1,11 +1,13 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use rumormill_metrics::{FaultKind, LastTimes, Membership, RunResult, Variant, units};
-
-use crate::{
-    Detail,
+use rumormill_metrics::{LastTimes, Membership, RunResult, Variant};
+use rumormill_protocol::{
     text::{list, paragraph},
+    units,
 };
+use rumormill_scenario::FaultKind;
+
+use crate::Detail;
 
 /// The verdict with its reasons and warnings, and errors in the member lists at the end. The full text also
 /// compares the bytes with the kernel's counters.

@@ -3,8 +3,8 @@
 use rumormill_metrics::{
     RunResult,
     statistics::{Interval, median},
-    units,
 };
+use rumormill_protocol::units;
 
 /// The figures of all runs of an incident with the same settings.
 #[derive(Clone, Debug, Default)]

@@ -1,7 +1,8 @@
 //! Prometheus text exposition format, version 0.0.4. It is used for `metrics.prom` and for the live metrics
 //! of a run.
 
-use rumormill_metrics::{RunResult, Status, cause_path, printable_lines, sections};
+use rumormill_metrics::{RunResult, Status, cause_path, sections};
+use rumormill_protocol::printable_lines;
 
 /// Samples grouped by metric. Each metric has its help text and type once, before all its samples.
 #[derive(Debug, Default)]

@@ -2,7 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Figure, Unit, units};
+use rumormill_metrics::Figure;
+use rumormill_protocol::{
+    Unit,
+    text::{list, paragraph},
+    units,
+};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -11,7 +16,6 @@ use crate::{
     markdown::{escape, line},
     matrix::{Estimate, Row, cells, last},
     table::Table,
-    text::{list, paragraph},
 };
 
 /// A measured value can differ from the published one by this share, if the file names no other.

@@ -1,4 +1,5 @@
-use rumormill_metrics::{Variant, units};
+use rumormill_metrics::Variant;
+use rumormill_protocol::units;
 
 use crate::answers::{Bar, bar};
 

@@ -8,12 +8,9 @@
 
 use std::{collections::BTreeSet, str::FromStr};
 
-use rumormill_metrics::{FaultReport, RunResult, Span};
+use rumormill_metrics::{FaultReport, Record, RunResult, Span};
 
-use crate::{
-    Record,
-    csv::{LARGEST, field, number, rows},
-};
+use crate::csv::{LARGEST, field, number, rows};
 
 const HEAD: &str =
     "variant,time_s,run_s,wall_s,phase,live_nodes,known_pairs,links,lag_p99_us,faults,wire_bytes_per_s";
@@ -124,9 +121,15 @@ pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Re
             known_pairs: row.whole("known_pairs")?,
             lag_p99_us: row.whole("lag_p99_us")?,
         };
-        if let Some(record) = Record::of(row.text("variant")?, result, records) {
+        if let Some(record) = record_of(row.text("variant")?, result, records) {
             record.spans.push(span);
         }
     }
     Ok(())
+}
+
+/// The record of the variant with this name. The name can also have the apostrophe that [`field`] adds.
+fn record_of<'a>(name: &str, result: &RunResult, records: &'a mut [Record]) -> Option<&'a mut Record> {
+    let mut names = result.variants.iter().map(|variant| &variant.name);
+    records.get_mut(names.position(|other| other == name || field(other) == field(name))?)
 }

@@ -1,6 +1,8 @@
 //! Tells in plain words what happened in a run.
 
-use rumormill_metrics::{FaultKind, FaultReport, RunResult, Variant, units};
+use rumormill_metrics::{FaultReport, RunResult, Variant};
+use rumormill_protocol::units;
+use rumormill_scenario::FaultKind;
 
 use crate::chart::time;
 

@@ -1,8 +1,9 @@
 //! The answer of a comparison of full state with deltas.
 
-use rumormill_metrics::{Basis, Figure, Replication, RunResult, Strategy, Variant, units};
+use rumormill_metrics::{Basis, Figure, Replication, RunResult, Strategy, Variant};
+use rumormill_protocol::{text::list, units};
 
-use crate::{chart::time, figures::shown, text::list};
+use crate::{chart::time, figures::shown};
 
 /// Two bandwidths count as the same if they differ by less than this share, even if the run shows less noise. Seeds differ by as much.
 const BANDWIDTH_NOISE_SHARE: f64 = 0.05;

@@ -1,11 +1,10 @@
 use comfy_table::{CellAlignment, ContentArrangement, presets};
-
-use rumormill_metrics::printable;
-
-use crate::{
-    markdown::{self, escape},
+use rumormill_protocol::{
+    printable,
     text::{WIDTH, width},
 };
+
+use crate::markdown::{self, escape};
 
 /// Spaces between two columns.
 const GAP: usize = 2;

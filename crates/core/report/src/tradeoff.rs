@@ -1,6 +1,6 @@
 //! The page of the command `tune`: the recommended settings, and what other settings cost.
 
-use rumormill_metrics::units;
+use rumormill_protocol::units;
 
 use crate::{
     chart::{escape, tradeoff},

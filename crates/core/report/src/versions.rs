@@ -1,14 +1,13 @@
 //! The comparison of two versions of a program, for the terminal and for a comment on a pull request.
 
-use rumormill_metrics::{Answer, Growth, Measured, Unit, units};
-
-use crate::{
-    chart::growths_picture,
-    figures::LONGER,
-    markdown,
-    table::Table,
+use rumormill_metrics::{Answer, Growth, Measured};
+use rumormill_protocol::{
+    Unit,
     text::{list, paragraph},
+    units,
 };
+
+use crate::{chart::growths_picture, figures::LONGER, markdown, table::Table};
 
 const COLUMNS: [&str; 6] = ["old", "new", "change", "chance", "limit", "answer"];
 

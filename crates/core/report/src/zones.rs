@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{RunResult, Unit, Variant};
+use rumormill_metrics::{RunResult, Variant};
+use rumormill_protocol::Unit;
 
 use crate::{chart::escape, table::Table};
 

@@ -1,10 +1,11 @@
 //! The answers at the top of `report.html` and in pictures, for hand-made results.
 
 use rumormill_metrics::{
-    DeathsInReach, Environment, FaultKind, FaultReport, METHOD_VERSION, RunResult, SCHEMA_VERSION, Spread,
-    Summary, Variant, Verdict, WorldKind,
+    DeathsInReach, Environment, FaultReport, METHOD_VERSION, Record, RunResult, SCHEMA_VERSION, Spread,
+    Summary, Variant, Verdict,
 };
-use rumormill_report::{Detail, PAGE, Record, comparison, exports, picture};
+use rumormill_report::{Detail, PAGE, comparison, exports, picture};
+use rumormill_scenario::{FaultKind, WorldKind};
 
 /// A cluster of 900 nodes with a partition. Live nodes were declared dead six times.
 fn cut_off() -> Variant {

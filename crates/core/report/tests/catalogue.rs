@@ -3,10 +3,11 @@
 
 use rumormill_metrics::{
     Cell, Compared, Conflicts, Consensus, DeathsInReach, Election, Environment, Epidemic, Figure, LastTimes,
-    Level, METHOD_VERSION, QueueDepths, Reduction, RunResult, SCHEMA_VERSION, Shards, Staleness, Variant,
-    Verdict, WorldKind, cause_path, diff, figures,
+    Level, METHOD_VERSION, QueueDepths, Record, Reduction, RunResult, SCHEMA_VERSION, Shards, Staleness,
+    Variant, Verdict, cause_path, diff, figures,
 };
-use rumormill_report::{Detail, Entry, Index, Record, comparison, exports};
+use rumormill_report::{Detail, Entry, Index, comparison, exports};
+use rumormill_scenario::WorldKind;
 
 /// A variant in which all these figures have a value. Figures that `diff` compares get a value that depends
 /// on the seed. Panics if `result.json` lacks the block of a figure.

@@ -3,11 +3,11 @@
 use expect_test::{expect, expect_file};
 use rumormill_metrics::{
     Agent, Bandwidth, Boot, Conflicts, Convergence, Detection, Difference, Environment, FailureTimes,
-    FalseDeathSpan, FaultKind, FaultReport, Fleet, Layers, LoadReport, METHOD_VERSION, Membership, Problem,
-    Reduction, Replication, RunResult, SCHEMA_VERSION, Spread, Staleness, Status, Strategy, Summary, Variant,
-    Verdict, WorldKind,
+    FalseDeathSpan, FaultReport, Fleet, Layers, LoadReport, METHOD_VERSION, Membership, Problem, Reduction,
+    Replication, RunResult, SCHEMA_VERSION, Spread, Staleness, Status, Strategy, Summary, Variant, Verdict,
 };
 use rumormill_report::{Detail, Entry, Index, better, matrix};
+use rumormill_scenario::{FaultKind, WorldKind};
 
 fn summary(count: u64, us: u64) -> Summary {
     Summary {

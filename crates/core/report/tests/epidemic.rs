@@ -2,9 +2,10 @@
 
 use rumormill_metrics::{
     Environment, Epidemic, EpidemicTheory, METHOD_VERSION, Rounds, RunResult, SCHEMA_VERSION, StandardErrors,
-    Variant, Verdict, WorldKind,
+    Variant, Verdict,
 };
 use rumormill_report::{Detail, comparison};
+use rumormill_scenario::WorldKind;
 
 fn result(epidemic: Epidemic) -> RunResult {
     let variant = Variant::of_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);

@@ -3,13 +3,14 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
-    Awaited, Environment, Epidemic, FaultKind, FaultReport, Histogram, Histograms, METHOD_VERSION, Metric,
-    Opinions, Problem, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict, WorldKind,
+    Awaited, Environment, Epidemic, FaultReport, Histogram, Histograms, METHOD_VERSION, Metric, Opinions,
+    Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict,
 };
 use rumormill_report::{
-    Detail, Entry, Export, Index, Record, comparison, export_names, exports, is_export, kept, matrix,
-    matrix_picture, picture, possible_names,
+    Detail, Entry, Export, Index, comparison, export_names, exports, is_export, kept, matrix, matrix_picture,
+    picture, possible_names,
 };
+use rumormill_scenario::{FaultKind, WorldKind};
 use serde_json::Value;
 
 /// A name that tries to break out of HTML, tables and file names.

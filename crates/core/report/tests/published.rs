@@ -1,7 +1,8 @@
 //! Checks that the documents quote the kept results correctly. If a table differs, the test prints the right
 //! one.
 
-use rumormill_metrics::{RunResult, Summary, Variant, units};
+use rumormill_metrics::{RunResult, Summary, Variant};
+use rumormill_protocol::units;
 use rumormill_report::{Detail, comparison};
 
 const README: &str = include_str!("../../../../README.md");

@@ -1,7 +1,6 @@
 //! The scenario of an epidemic. It describes no cluster, so most other keys do not apply.
 
-use rumormill_epidemic::{Clock, Epidemic, NODES_MAX, Spread, Stop};
-use rumormill_protocol::{Declared, Range, settings};
+use rumormill_protocol::{Declared, Range, choices, settings};
 use toml::{Table, Value};
 
 use crate::ScenarioError;
@@ -9,13 +8,16 @@ use crate::ScenarioError;
 /// The key that turns a scenario into an epidemic.
 pub(crate) const MARK: &str = "spread";
 
+/// Maximum number of nodes of an epidemic.
+pub const NODES_MAX: u32 = 10_000_000;
+
 /// The maximum number of calls per round. More calls would take minutes.
 const CALLS_MAX: u64 = 1_000_000_000;
 
 const MILLION: Range = Range::whole(1, 1_000_000);
 
 settings! {
-    /// The keys of an epidemic. See [`Epidemic`] for details.
+    /// The keys of an epidemic.
     pub struct EpidemicSettings {
         /// Direction in which the rumor spreads.
         spread: Spread = Spread::Push, Spread::RANGE;
@@ -32,11 +34,63 @@ settings! {
     }
 }
 
-impl EpidemicSettings {
-    /// The epidemic with this number of nodes.
-    pub const fn among(&self, nodes: u32) -> Epidemic {
-        let Self { spread, fanout, clock, stop, k, .. } = *self;
-        Epidemic { nodes, spread, fanout, clock, stop, k }
+choices! {
+    /// Direction in which a rumor spreads.
+    pub enum Spread {
+        /// From the caller to the called node.
+        Push = "push",
+        /// From the called node to the caller.
+        Pull = "pull",
+        /// In both directions.
+        PushPull = "push-pull",
+    }
+}
+
+choices! {
+    /// When nodes call others. Times are in rounds, which are the periods of a node's clock.
+    pub enum Clock {
+        /// All nodes call at the same time. A node that learns the rumor spreads it from the next round on.
+        Rounds = "rounds",
+        /// Each node calls at the events of its own Poisson process, once per period on average.
+        Poisson = "poisson",
+        /// Each node calls once per period, at a random phase, as a timer does.
+        Periodic = "periodic",
+    }
+}
+
+choices! {
+    /// When a node stops spreading the rumor. These are the variants of rumor mongering (Demers et al. 1987,
+    /// section 1.4).
+    ///
+    /// A cycle is one round, or the time between two ticks of a node's own clock. At its end, the node checks
+    /// the copies that it sent. A copy is useful if the receiver did not know the rumor at the beginning of
+    /// the round. If nodes have own clocks, the time of sending counts instead. Cycles without any copy count
+    /// only for the blind rules.
+    pub enum Stop {
+        /// Never. The epidemic ends when all nodes know the rumor.
+        Never = "never",
+        /// After k cycles without a useful copy. A useful cycle resets the count.
+        FeedbackCounter = "feedback-counter",
+        /// With probability 1/k after each cycle without a useful copy.
+        FeedbackCoin = "feedback-coin",
+        /// After k cycles.
+        BlindCounter = "blind-counter",
+        /// With probability 1/k after each cycle.
+        BlindCoin = "blind-coin",
+    }
+}
+
+impl Stop {
+    /// Whether the rule depends on the usefulness of sent copies.
+    #[inline]
+    pub const fn is_feedback(self) -> bool {
+        matches!(self, Self::FeedbackCounter | Self::FeedbackCoin)
+    }
+
+    /// Whether the rule counts cycles. Otherwise it is random.
+    #[inline]
+    pub const fn is_counter(self) -> bool {
+        matches!(self, Self::FeedbackCounter | Self::BlindCounter)
     }
 }
 
@@ -140,15 +194,15 @@ mod tests {
         let mut draft = testing::draft();
         draft.overlay("spread = \"pull\"\n[cluster]\nnodes = 50").expect("known keys");
         let scenario = draft.finish().expect("a valid epidemic");
-        let expected = Epidemic {
-            nodes: 50,
+        let expected = EpidemicSettings {
+            repetitions: 100,
             spread: Spread::Pull,
             fanout: 1,
             clock: Clock::Rounds,
             stop: Stop::Never,
             k: 1,
         };
-        assert_eq!(scenario.epidemic.map(|epidemic| epidemic.among(50)), Some(expected));
+        assert_eq!((scenario.epidemic, scenario.cluster.nodes), (Some(expected), 50));
     }
 
     #[test]

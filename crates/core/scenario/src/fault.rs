@@ -1,7 +1,9 @@
 //! `[[fault]]`: what goes wrong during a run. [`FaultKind`] has the kinds with their properties.
 
 mod keys;
+mod kind;
 mod kinds;
+mod words;
 
 use std::time::Duration;
 
@@ -9,13 +11,13 @@ use humantime::{format_duration, parse_duration};
 use rumormill_protocol::{Declared, NodeId};
 use toml::{Table, Value};
 
+pub use self::{kind::FaultKind, words::FaultWords};
 use crate::{ScenarioError, Victims, settings::read, values};
 
 use kinds::{Need, keys_of};
 
 pub(crate) use keys::{FaultKey, Takes, key, keys, kinds_with};
 pub use kinds::{Direction, FaultSettings, RestartAddress, Timing};
-pub use rumormill_metrics::FaultKind;
 
 /// One `[[fault]]` of a scenario.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::ZONES_MAX;
-use rumormill_protocol::Declared;
+use rumormill_protocol::{Declared, ZONES_MAX};
 use toml::{Table, Value};
 
 use crate::{

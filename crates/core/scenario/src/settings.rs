@@ -1,15 +1,13 @@
 use std::time::Duration;
 
-use rumormill_epidemic::NODES_MAX;
-use rumormill_metrics::{IpVersion, WorldKind};
 use rumormill_protocol::{
-    Declared, MAX_VALUE_BYTES, NodeId, NodeSet, Range, SettingValue, Topics, choices, settings,
+    Declared, IpVersion, MAX_VALUE_BYTES, NodeId, NodeSet, Range, SettingValue, Topics, choices, settings,
 };
 use toml::{Table, Value};
 
 use crate::{
-    Between, EpidemicSettings, Fault, FixedWrites, Group, LIBRARY, Move, Plan, ProtocolSettings, Protocols,
-    Rate, ScenarioError, Zone, group,
+    Between, EpidemicSettings, Fault, FixedWrites, Group, LIBRARY, Move, NODES_MAX, Plan, ProtocolSettings,
+    Protocols, Rate, ScenarioError, WorldKind, Zone, group,
     seeds::{self, SEEDS_MAX},
     trace, values, writes,
 };

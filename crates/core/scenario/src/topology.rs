@@ -1,6 +1,6 @@
 //! `topology`: built-in regions with the network between them.
 
-use rumormill_metrics::Unit;
+use rumormill_protocol::Unit;
 use toml::{Table, Value};
 
 use crate::{Between, Scenario, ScenarioError, Zone, regions, table::TextFile};

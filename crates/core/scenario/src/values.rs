@@ -3,8 +3,7 @@
 use std::{collections::BTreeSet, sync::Mutex};
 
 use humantime::{format_duration, parse_duration};
-use rumormill_metrics::units;
-use rumormill_protocol::{Range, SettingValue};
+use rumormill_protocol::{Range, SettingValue, units};
 use toml::Value;
 
 use crate::Rate;

@@ -1,9 +1,10 @@
 use derive_more::Display;
+use rumormill_protocol::{Range, SettingType, SettingValue, SettingValue::Name};
 use serde::{Deserialize, Serialize};
 
 /// A world in which nodes can run.
 #[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "snake_case")]
 pub enum WorldKind {
@@ -27,5 +28,36 @@ impl WorldKind {
     /// Whether the nodes use the TCP of the host.
     pub const fn has_host_tcp(self) -> bool {
         matches!(self, Self::Programs)
+    }
+}
+
+impl WorldKind {
+    /// The names that a setting accepts.
+    pub const RANGE: Range = Range::OneOf(&[
+        ("local", "Real nodes on this machine."),
+        ("sim", "Virtual time."),
+        ("fleet", "Real nodes on many hosts."),
+        ("programs", "Unmodified programs on this machine."),
+    ]);
+}
+
+impl SettingType for WorldKind {
+    fn to_value(self) -> SettingValue {
+        Name(match self {
+            Self::Local => "local",
+            Self::Sim => "sim",
+            Self::Fleet => "fleet",
+            Self::Programs => "programs",
+        })
+    }
+
+    fn from_value(value: SettingValue) -> Option<Self> {
+        match value {
+            Name("local") => Some(Self::Local),
+            Name("sim") => Some(Self::Sim),
+            Name("fleet") => Some(Self::Fleet),
+            Name("programs") => Some(Self::Programs),
+            _ => None,
+        }
     }
 }

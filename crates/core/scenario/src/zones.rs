@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use humantime::parse_duration;
-use rumormill_metrics::ZONES_MAX;
-use rumormill_protocol::{Declared, NodeId};
+use rumormill_protocol::{Declared, NodeId, ZONES_MAX};
 use toml::{Table, Value};
 
 use crate::{NetworkSettings, Protocols, Scenario, ScenarioError, Victims, keys, values};

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use rumormill_epidemic::{Course, Spread, Stop};
+use rumormill_epidemic::Course;
 use rumormill_metrics::{Epidemic, EpidemicTheory, Problem, Rounds, StandardErrors, Variant, mean};
-use rumormill_scenario::{EpidemicSettings, Scenario};
+use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop};
 use web_time::Instant;
 
 use crate::{Observer, pool, sim::cores};
@@ -36,7 +36,11 @@ fn courses(settings: &EpidemicSettings, nodes: u32, seed: u64, observer: &mut dy
     let (begun, mut look, interrupted) = (Instant::now(), Instant::now(), observer.interruption());
     let repeat = |number: usize, tell: &dyn Fn((usize, Course))| {
         if !interrupted() {
-            let course = settings.among(nodes).repetition_unless(seed, number as u64, &*interrupted);
+            let course = rumormill_epidemic::Epidemic::new(settings, nodes).repetition_unless(
+                seed,
+                number as u64,
+                &*interrupted,
+            );
             course.into_iter().for_each(|course| tell((number, course)));
         }
     };
@@ -114,7 +118,7 @@ fn known_by_round(nodes: u32, courses: &[Course]) -> Vec<f64> {
 }
 
 fn theory(settings: &EpidemicSettings, nodes: u32) -> EpidemicTheory {
-    let theory = settings.among(nodes).theory();
+    let theory = rumormill_epidemic::Epidemic::new(settings, nodes).theory();
     let [rounds_to_50, rounds_to_90, rounds_to_99, rounds_to_100] = theory.reached;
     EpidemicTheory {
         rounds_to_50,

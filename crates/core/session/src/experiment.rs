@@ -4,7 +4,7 @@ use humantime::format_duration;
 use rumormill_harness::Tap;
 use rumormill_metrics::{Problem, Reduction, Replication};
 use rumormill_node::NodeSettings;
-use rumormill_report::list;
+use rumormill_protocol::text::list;
 use rumormill_scenario::{Fidelity, RUMORMILL, Scenario, without_effect};
 
 use crate::{Failure, Registry, Sim, World, epidemic};

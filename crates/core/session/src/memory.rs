@@ -1,7 +1,7 @@
 //! Estimates the memory of a simulated cluster. docs/METHOD.md lists the constants.
 
 use rumormill_harness::Resources;
-use rumormill_metrics::units;
+use rumormill_protocol::units;
 use rumormill_scenario::{Boot, Fidelity, Scenario};
 
 use crate::{Sim, connections_kept, cores, how_many};

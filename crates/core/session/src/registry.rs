@@ -1,7 +1,6 @@
 use std::{marker::PhantomData, sync::Arc};
 
 use rumormill_harness::{Cluster, ClusterError};
-use rumormill_metrics::WorldKind;
 use rumormill_models::{
     AllToAll, Central, Chitchat, ChitchatConfig, Foca, FocaSettings, Gossipsub, GossipsubSettings,
     Memberlist, MemberlistSettings, Timing, Valkey, ValkeySettings,
@@ -9,7 +8,9 @@ use rumormill_models::{
 use rumormill_net::{LinkConfig, MakeNode, make_nodes};
 use rumormill_node::{Node, NodeSettings};
 use rumormill_protocol::{Configs, NodeId, Protocol, Settings, Transport};
-use rumormill_scenario::{Draft, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario};
+use rumormill_scenario::{
+    Draft, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario, WorldKind,
+};
 
 use crate::{Failure, Sim, settings};
 

@@ -3,10 +3,10 @@
 use humantime::format_duration;
 use rumormill_harness::{Equipment, busy_share, environment, run_variant};
 use rumormill_metrics::{
-    self as measure, Environment, METHOD_VERSION, Problem, RunResult, SCHEMA_VERSION, Verdict, differences,
-    units,
+    self as measure, Environment, METHOD_VERSION, Problem, Record, RunResult, SCHEMA_VERSION, Verdict,
+    differences,
 };
-use rumormill_report::Record;
+use rumormill_protocol::units;
 use rumormill_scenario::changed;
 
 use crate::{Experiment, Failure, Launched, Observer, Registry, Variant, epidemic};
@@ -189,7 +189,7 @@ fn add_equipment(environment: &mut Environment, equipment: Equipment) {
 mod tests {
     use std::{fmt, sync::Arc};
 
-    use rumormill_metrics::WorldKind as Name;
+    use rumormill_scenario::WorldKind as Name;
 
     use super::*;
     use crate::{Silent, Sim, World};

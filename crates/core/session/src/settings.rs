@@ -2,15 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::{IpVersion, WorldKind};
 use rumormill_models::{
     CentralConfig, Chitchat, ChitchatConfig, FocaConfig, GossipsubConfig, MemberlistConfig,
     MemberlistSettings, Shards, Timing, ValkeyConfig, ValkeySettings, ZoneRoles, ZoneRouting,
 };
 use rumormill_net::{LinkConfig, connections_kept};
 use rumormill_node::{Config, NodeSettings, Peers};
-use rumormill_protocol::{MAX_MESSAGE_BYTES, NodeId};
-use rumormill_scenario::Scenario;
+use rumormill_protocol::{IpVersion, MAX_MESSAGE_BYTES, NodeId};
+use rumormill_scenario::{Scenario, WorldKind};
 
 /// How long a node keeps an idle connection. Without writes, two nodes exchange messages only when one of
 /// them probes the other.

@@ -2,16 +2,15 @@
 
 use std::{fmt, net::SocketAddr, sync::Arc, thread, time::Duration};
 
-use rumormill_crypto::null;
-#[cfg(not(target_family = "wasm"))]
-use rumormill_crypto::real::{self, Authority};
 use rumormill_harness::{Cluster, ClusterError, Resources};
-use rumormill_metrics::{self as measure, IpVersion};
+#[cfg(not(target_family = "wasm"))]
+use rumormill_net::tls::real::{self, Authority};
 use rumormill_net::{
-    Access, Credentials, Identify, LinkConfig, MakeNode, NetworkConfig, Path, QuicTemplate, Zones, transport,
+    Access, Credentials, Identify, LinkConfig, MakeNode, NetworkConfig, Path, QuicTemplate, Zones, tls::null,
+    transport,
 };
-use rumormill_protocol::{NodeId, Transport};
-use rumormill_scenario::{Crypto, Fidelity, NetworkSettings, RunSettings, Scenario};
+use rumormill_protocol::{IpVersion, NodeId, Transport};
+use rumormill_scenario::{Crypto, Fidelity, NetworkSettings, RunSettings, Scenario, WorldKind};
 use rumormill_sim::{Template, Threads, cluster, quic_cluster};
 use web_time::Instant;
 
@@ -45,8 +44,8 @@ impl fmt::Display for Sim {
 }
 
 impl World for Sim {
-    fn name(&self) -> measure::WorldKind {
-        measure::WorldKind::Sim
+    fn name(&self) -> WorldKind {
+        WorldKind::Sim
     }
 
     fn fidelity(&self) -> Option<Fidelity> {

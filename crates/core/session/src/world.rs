@@ -2,7 +2,7 @@ use std::{fmt, sync::Arc};
 
 use rumormill_harness::Cluster;
 use rumormill_metrics::{self as measure, Reduction};
-use rumormill_scenario::{Fidelity, Scenario};
+use rumormill_scenario::{Fidelity, Scenario, WorldKind};
 
 use crate::{Failure, Observer, Registry, Variant};
 
@@ -10,7 +10,7 @@ use crate::{Failure, Observer, Registry, Variant};
 /// select the world, without options that do not affect results.
 pub trait World: fmt::Display + Send + Sync {
     /// The name of the world in a result.
-    fn name(&self) -> measure::WorldKind;
+    fn name(&self) -> WorldKind;
 
     /// The unit of simulation. `None` if the nodes are real.
     fn fidelity(&self) -> Option<Fidelity> {

@@ -3,8 +3,7 @@
 use std::{str::SplitAsciiWhitespace, sync::Arc};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use rumormill_metrics::{OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES};
-use rumormill_protocol::{Cause, NodeId, Time};
+use rumormill_protocol::{Cause, NodeId, Time, Unreported};
 
 /// Something that a node of the library does.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,8 +42,8 @@ pub(crate) enum Opinion {
 pub(crate) enum Line {
     /// The end of an answer.
     At(Time),
-    /// The nodes never report these figures.
-    Lacks(&'static [&'static str]),
+    /// The nodes never report this.
+    Lacks(Unreported),
     /// The nodes report writes that disappear.
     ReportsLosses,
     /// The process can run the next cluster too.
@@ -66,14 +65,14 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<Line> {
         return (words.next()? == "lost").then_some(Line::ReportsLosses);
     }
     if kind == "lacks" {
-        let figures = match words.next()? {
-            "suspected" => OF_SUSPICIONS,
-            "dead" => OF_DEATHS,
-            "received" => OF_WRITES,
-            "repeatability" => OF_REPEATABLE_RUNS,
+        let unreported = match words.next()? {
+            "suspected" => Unreported::Suspicions,
+            "dead" => Unreported::Deaths,
+            "received" => Unreported::Writes,
+            "repeatability" => Unreported::Hashes,
             _ => return None,
         };
-        return Some(Line::Lacks(figures));
+        return Some(Line::Lacks(unreported));
     }
     let me = node(&mut words, nodes)?;
     let other = node(&mut words, nodes)?;
@@ -130,7 +129,7 @@ mod tests {
         let said = Said::Believes { member: NodeId(2), opinion: Opinion::Alive(1) };
         assert_eq!(read("alive 3 2 1", 20), Some(Line::Node(NodeId(3), said)));
         assert_eq!(read("at 120344000", 20), Some(Line::At(Time(120_344_000))));
-        assert_eq!(read("lacks suspected", 20), Some(Line::Lacks(OF_SUSPICIONS)));
+        assert_eq!(read("lacks suspected", 20), Some(Line::Lacks(Unreported::Suspicions)));
     }
 
     #[test]

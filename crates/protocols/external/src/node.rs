@@ -7,10 +7,9 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_harness::Interrupted;
-use rumormill_metrics::OF_WRITES;
 use rumormill_protocol::{
     Channel, Command, Conductor, DecodeError, Dot, Event, LinkEvent, NodeId, Output, Protocol, Refusal,
-    Sizes, Start, Status, Time, Transport, View, Wire,
+    Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
 };
 
 use crate::{
@@ -74,7 +73,7 @@ impl Conductor for LibraryConfig {
         self.process().failure.clone()
     }
 
-    fn unreported(&self) -> Vec<&'static str> {
+    fn unreported(&self) -> Vec<Unreported> {
         self.process().declared.unreported.clone()
     }
 
@@ -142,7 +141,7 @@ impl Protocol for LibraryNode {
                 process.tell(format_args!("start {} {generation} {seed} join{seeds}", me.0));
             }
             Command::Leave => process.tell(format_args!("leave {}", me.0)),
-            Command::Put { number, .. } if process.declared.unreported.contains(&OF_WRITES[0]) => {
+            Command::Put { number, .. } if process.declared.unreported.contains(&Unreported::Writes) => {
                 self.events.push_back(Event::Refused { number, refusal: Refusal::Unsupported });
             }
             Command::Put { number, key, value } => {

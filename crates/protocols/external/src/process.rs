@@ -8,7 +8,7 @@ use std::{
 };
 
 use rumormill_harness::Interrupted;
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, Time, Unreported};
 
 use crate::{
     child::{ChildProcess, SHOWN_MAX, Stopped},
@@ -22,15 +22,11 @@ const VERSION: u32 = 1;
 const REPEATS_MAX: usize = 10_000;
 const REPEATS_OF_NODE: usize = 100;
 
-/// Figures that no library reports: its queues, and the meaning of its messages.
-const UNKNOWN: [&str; 3] =
-    ["transport.messages_dropped", "bandwidth.control_messages_per_write", "checks_per_period"];
-
 /// The declarations of a library before its first answer.
 #[derive(Clone)]
 pub(crate) struct Declared {
-    /// Figures that the nodes never report, as prefixes of their paths in a result.
-    pub(crate) unreported: Vec<&'static str>,
+    /// The things that the nodes never report.
+    pub(crate) unreported: Vec<Unreported>,
     /// Whether the nodes report writes that disappear.
     pub(crate) reports_losses: bool,
     /// Whether the process can run the next cluster too.
@@ -68,8 +64,14 @@ impl Process {
         settings: &[(String, String)],
         interrupted: Interrupted,
     ) -> Self {
-        let (mut declared, mut failure) =
-            (Declared { unreported: UNKNOWN.to_vec(), reports_losses: false, is_reusable: false }, None);
+        let (mut declared, mut failure) = (
+            Declared {
+                unreported: vec![Unreported::MessageDetails],
+                reports_losses: false,
+                is_reusable: false,
+            },
+            None,
+        );
         let used = idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let child = match used {
             Some((child, known)) => {
@@ -125,7 +127,7 @@ impl Process {
                 Err(why) => return self.fail(&why.to_string()),
             };
             match read(&line, self.nodes) {
-                Some(Line::Lacks(figures)) => self.declared.unreported.extend(figures),
+                Some(Line::Lacks(unreported)) => self.declared.unreported.push(unreported),
                 Some(Line::ReportsLosses) => self.declared.reports_losses = true,
                 Some(Line::Reusable) => self.declared.is_reusable = true,
                 Some(Line::Node(me, said)) => {

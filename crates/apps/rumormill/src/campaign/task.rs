@@ -4,8 +4,7 @@ use std::time::{Duration, Instant};
 
 use humantime::format_duration;
 use rumormill_harness::Progress;
-use rumormill_metrics::RunResult;
-use rumormill_report::Record;
+use rumormill_metrics::{Record, RunResult};
 use rumormill_session::{Experiment, Failure, Observer, room_for};
 
 use super::Campaign;

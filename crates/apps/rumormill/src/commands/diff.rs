@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rumormill_metrics::{
-    Cell, Compared, Counted, Figure, Limit, Measured, RunResult, Unit, Variant, diff, printable,
+    Cell, Compared, Counted, Figure, Limit, Measured, RunResult, Variant, diff,
     statistics::{Interval, median},
 };
+use rumormill_protocol::{Unit, printable};
 use rumormill_report::Index;
 use rumormill_scenario::{Protocols, differences};
 use rumormill_session::{Failure, Registry};

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use clap::{ArgAction, Args, value_parser};
 use rumormill_harness::Resources;
-use rumormill_metrics::units;
+use rumormill_protocol::units;
 use rumormill_scenario::MatrixCell;
 use rumormill_session::{Failure, Registry, World};
 use serde_json::json;

@@ -3,8 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rumormill_hunt::{Hunt, Promise, kinds};
-use rumormill_metrics::units;
-use rumormill_report::list;
+use rumormill_protocol::{text::list, units};
 use rumormill_scenario::{FOUND, LIBRARY};
 use rumormill_session::{Failure, Observer, Registry};
 use serde::{Deserialize, Serialize};

@@ -5,8 +5,8 @@ use std::{path::PathBuf, time::Duration};
 use clap::Args;
 use rumormill_hunt::{Find, Hunt, News, Promise, kinds};
 use rumormill_metrics::RunResult;
-use rumormill_protocol::Product;
-use rumormill_report::{paragraph, worst};
+use rumormill_protocol::{Product, text::paragraph};
+use rumormill_report::worst;
 use rumormill_scenario::{Draft, FaultKind, LIBRARY};
 use rumormill_session::{Experiment, Failure, Observer, Registry};
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use rumormill_metrics::{Figure, all_sections, figures};
-use rumormill_report::paragraph;
+use rumormill_protocol::text::paragraph;
 use rumormill_scenario::{Key, Protocols, keys, search};
 use rumormill_session::Failure;
 use serde_json::{Value, json};

@@ -1,6 +1,7 @@
 //! `rumormill reproduce league`: the same scenarios with several libraries.
 
-use rumormill_report::{Index, LIBRARY, NODES, Question, Ranking, list};
+use rumormill_protocol::text::list;
+use rumormill_report::{Index, LIBRARY, NODES, Question, Ranking};
 use rumormill_scenario::{LEAGUE, LIBRARIES, MatrixCell, REAL_NODES, Scenario, Series};
 use rumormill_session::{Experiment, Failure, Registry};
 use serde::Deserialize;

@@ -4,8 +4,9 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use rumormill_metrics::{
-    Concern, ConcernKind, OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES, Variant, units,
+    Concern, ConcernKind, OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES, Variant,
 };
+use rumormill_protocol::units;
 use rumormill_scenario::LIBRARY;
 use rumormill_session::{Experiment, Failure, Registry};
 

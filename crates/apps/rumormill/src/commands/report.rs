@@ -8,7 +8,8 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_metrics::{RunResult, printable};
+use rumormill_metrics::RunResult;
+use rumormill_protocol::printable;
 use rumormill_report::{
     Distribution, Entry, Index, Kept, before_after_picture, distribution_picture, kept, matrix_picture,
     picture,

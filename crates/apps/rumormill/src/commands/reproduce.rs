@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rumormill_metrics::stem;
-use rumormill_report::{Agreement, Index, Paper, Reproduction, agreeing, papers_page, paragraph};
+use rumormill_protocol::text::paragraph;
+use rumormill_report::{Agreement, Index, Paper, Reproduction, agreeing, papers_page};
 use rumormill_scenario::PAPERS;
 use rumormill_session::{Experiment, Failure, Registry};
 use serde::Deserialize;

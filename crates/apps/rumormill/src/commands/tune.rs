@@ -14,7 +14,6 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_metrics::units;
 use rumormill_report::{Change, PAGE, Per, Tradeoff, tradeoff_page};
 use rumormill_scenario::Draft;
 use rumormill_session::{Failure, Registry};
@@ -30,6 +29,7 @@ use crate::{
 use answer::Answer;
 use choice::Choice;
 use formula::Formula;
+use rumormill_protocol::units;
 use search::Search;
 use trial::{Laboratory, Work};
 

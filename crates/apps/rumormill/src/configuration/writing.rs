@@ -1,7 +1,7 @@
 //! Writes the lines with which users of a product make a change.
 
-use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue};
-use rumormill_report::{Change, paragraph};
+use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue, text::paragraph};
+use rumormill_report::Change;
 use rumormill_scenario::{ProtocolSettings, Protocols, Scenario};
 use rumormill_session::Failure;
 use serde_json::{Map, Value as Json};

@@ -1,7 +1,6 @@
 //! Saves the files of a result.
 
-use rumormill_metrics::RunResult;
-use rumormill_report::Record;
+use rumormill_metrics::{Record, RunResult};
 use rumormill_session::Failure;
 
 use super::{

@@ -3,7 +3,7 @@
 
 use std::io::{self, ErrorKind, Write};
 
-use rumormill_metrics::{printable, printable_lines};
+use rumormill_protocol::{printable, printable_lines};
 use rumormill_session::Failure;
 
 use crate::files::failed;

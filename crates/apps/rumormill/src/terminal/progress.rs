@@ -7,7 +7,7 @@ use std::{
 use humantime::format_duration;
 use indicatif::{ProgressBar, ProgressStyle};
 use rumormill_harness::{Light, Phase, Snapshot, Strain};
-use rumormill_metrics::{printable, printable_lines, units};
+use rumormill_protocol::{printable, printable_lines, units};
 
 /// The shortest time between two lines of progress if standard error is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(5);

@@ -5,8 +5,7 @@ use std::{env, fmt, time::Duration};
 use rumormill_fleet::{FleetCluster, FleetSpec, Launcher, OnLoss};
 use rumormill_harness::raise_descriptor_limit;
 use rumormill_local::threads;
-use rumormill_metrics as measure;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Scenario, WorldKind};
 use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, cores};
 
 use super::local::check_processes;
@@ -100,8 +99,8 @@ impl fmt::Display for Fleet {
 }
 
 impl World for Fleet {
-    fn name(&self) -> measure::WorldKind {
-        measure::WorldKind::Fleet
+    fn name(&self) -> WorldKind {
+        WorldKind::Fleet
     }
 
     fn has_own_options(&self) -> bool {

@@ -8,8 +8,8 @@ use std::fmt;
 
 use rumormill_harness::{ClusterError, Resources, raise_descriptor_limit};
 use rumormill_local::{LocalCluster, LocalSpec};
-use rumormill_metrics::{self as measure, Reduction};
-use rumormill_scenario::Scenario;
+use rumormill_metrics::Reduction;
+use rumormill_scenario::{Scenario, WorldKind};
 use rumormill_session::{
     Failure, Launched, Observer, Registry, Variant, World, cores, idle_timeout, network,
 };
@@ -55,8 +55,8 @@ impl fmt::Display for Local {
 }
 
 impl World for Local {
-    fn name(&self) -> measure::WorldKind {
-        measure::WorldKind::Local
+    fn name(&self) -> WorldKind {
+        WorldKind::Local
     }
 
     fn has_own_options(&self) -> bool {
@@ -97,7 +97,7 @@ pub(crate) fn spec(
     registry: &Registry,
     nodes: usize,
 ) -> Result<LocalSpec, ClusterError> {
-    let (make, links) = registry.real_nodes(protocol, scenario, measure::WorldKind::Local)?;
+    let (make, links) = registry.real_nodes(protocol, scenario, WorldKind::Local)?;
     let mut spec = LocalSpec::new(nodes, scenario.run.seed, make);
     spec.network = network(scenario);
     spec.idle_timeout = idle_timeout(&links);

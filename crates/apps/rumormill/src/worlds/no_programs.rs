@@ -1,7 +1,6 @@
 //! Refuses programs as nodes in a build without the crate `rumormill-programs`, for example on macOS.
 
-use rumormill_metrics::WorldKind;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Scenario, WorldKind};
 use rumormill_session::{Failure, Variant};
 
 use crate::options::Common;

@@ -6,9 +6,10 @@ mod check;
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{Resources, raise_descriptor_limit};
-use rumormill_metrics::{self as measure, IpVersion, Problem, Status};
+use rumormill_metrics::{self as measure, Problem, Status};
 use rumormill_programs::{BOOT_MAX, Error, NODES_MAX, Recipe, Spec};
-use rumormill_scenario::{Boot, Fault, FaultKind, Scenario};
+use rumormill_protocol::IpVersion;
+use rumormill_scenario::{Boot, Fault, FaultKind, Scenario, WorldKind};
 use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, network};
 
 use crate::{files::logs::NEW_LOGS, options::Common};
@@ -44,8 +45,8 @@ impl fmt::Display for Programs {
 }
 
 impl World for Programs {
-    fn name(&self) -> measure::WorldKind {
-        measure::WorldKind::Programs
+    fn name(&self) -> WorldKind {
+        WorldKind::Programs
     }
 
     fn check(&self, scenario: &Scenario, _: &str) -> Result<(), Failure> {
@@ -171,7 +172,7 @@ pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
 
 /// Sets the options of a run with programs as nodes.
 pub(crate) fn set_options(common: &mut Common) {
-    common.on = Some(measure::WorldKind::Programs.to_string());
+    common.on = Some(WorldKind::Programs.to_string());
     // A program joins through one seed node, unless the user sets others.
     common.set.splice(0..0, ["cluster.boot=join", "cluster.seeds=1"].map(str::to_owned));
 }
@@ -191,7 +192,7 @@ pub(crate) fn variant(scenario: &Scenario) -> Result<Variant, Failure> {
     let (name, recipe) = Recipe::load(&scenario.protocol).map_err(Failure::BadInput)?;
     refuse(&name, &recipe, scenario)?;
     let mut scenario = scenario.clone();
-    scenario.run.on = measure::WorldKind::Programs;
+    scenario.run.on = WorldKind::Programs;
     let unsupported = fit(&mut scenario, &recipe);
     // The warm-up lasts until the traffic is steady.
     if let Some(steady_after) = &recipe.steady_after {

@@ -3,7 +3,7 @@ use std::{
     net::{IpAddr, SocketAddr, UdpSocket},
 };
 
-use rumormill_metrics::IpVersion;
+use rumormill_protocol::IpVersion;
 
 /// Variables with the address of the host that started this agent. Slurm also passes on the variables of the user's session, so
 /// its own comes first.

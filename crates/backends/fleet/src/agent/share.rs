@@ -1,9 +1,8 @@
 use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
-use rumormill_crypto::real::{Authority, Seal};
 use rumormill_harness::{Action, Cluster, Load, Stamped, contacts, warm_boot};
-use rumormill_metrics::IpVersion;
-use rumormill_protocol::{NodeId, Time, WarmBoot};
+use rumormill_net::tls::real::{Authority, Seal};
+use rumormill_protocol::{IpVersion, NodeId, Time, WarmBoot};
 use rumormill_scenario::{Draft, Scenario};
 
 use super::{AgentClock, Hosting, Launch, address::own_address};

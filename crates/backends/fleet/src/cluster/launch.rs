@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_crypto::real;
 use rumormill_harness::{ClusterError, Equipment, Pulse};
+use rumormill_net::tls::real;
 use rumormill_protocol::Time;
 
 use super::{

@@ -1,5 +1,6 @@
 use rumormill_harness::{Census, Interface, NodeCensus, NodeLook, Stall};
-use rumormill_metrics::{Histogram, Ledger};
+use rumormill_metrics::Histogram;
+use rumormill_net::Ledger;
 use serde::{Deserialize, Serialize};
 
 /// The counters of an agent's nodes, as differences from the previous census.

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use quinn::crypto::{ClientConfig, rustls::QuicClientConfig};
 use rcgen::{CertificateParams, KeyPair};
-use rumormill_crypto::real::ALPN;
-use rumormill_net::server_name;
+use rumormill_net::{server_name, tls::real::ALPN};
 use rumormill_protocol::NodeId;
 use rustls::{
     DigitallySignedStruct, Error, SignatureScheme,

@@ -1,8 +1,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::TransitTimes;
-use rumormill_metrics::Ledger;
-use rumormill_net::{CloseReason, Generation, LinkConfig, MakeNode, Message, NetworkConfig};
+use rumormill_net::{CloseReason, Generation, Ledger, LinkConfig, MakeNode, Message, NetworkConfig};
 use rumormill_protocol::{Event, Later, NodeId, Time};
 
 use super::{

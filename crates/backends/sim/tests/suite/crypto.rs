@@ -6,12 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_crypto::{
-    null,
-    real::{self, Authority},
-};
 use rumormill_harness::{Action, Census, Cluster};
-use rumormill_net::{LinkConfig, NetworkConfig, QuicTemplate, make_nodes, transport};
+use rumormill_net::{
+    LinkConfig, NetworkConfig, QuicTemplate, make_nodes,
+    tls::null,
+    tls::real::{self, Authority},
+    transport,
+};
 use rumormill_node::Node;
 use rumormill_protocol::{Command, Key, NodeId, WarmBoot};
 use rumormill_sim::{Threads, address, quic_cluster};

@@ -4,10 +4,9 @@
 use std::time::Duration;
 
 use rumormill_harness::{Action, Look, Pace};
-use rumormill_metrics::IpVersion;
 use rumormill_net::NetworkConfig;
 use rumormill_node::{Config, Peers, StateTransfer};
-use rumormill_protocol::Command;
+use rumormill_protocol::{Command, IpVersion};
 
 use crate::stage::{Fidelity, Plan, act, bytes_to_all_zones_are_all_bytes, event_hash, live, zones};
 

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use rand::RngExt;
 use rumormill_harness::{Action, Cluster};
-use rumormill_metrics::{IpVersion, Ledger};
-use rumormill_net::NetworkConfig;
+use rumormill_net::{Ledger, NetworkConfig};
 use rumormill_node::{Config, Peers, StateTransfer};
-use rumormill_protocol::{Command, Event, Time, generator};
+use rumormill_protocol::{Command, Event, IpVersion, Time, generator};
 
 use crate::stage::{Fidelity, Plan, act, live};
 

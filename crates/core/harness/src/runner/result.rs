@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
     Concern, ConcernKind, Conditions, Detection, FaultReport, Fleet, Histograms, Leaderless, Learning,
-    Metric, RealTime, Recording, Split, Turnover, Variant, alarm_errors, judge,
+    Metric, RealTime, Recording, Split, Turnover, Variant, alarm_errors, judge, unreported_paths,
 };
 use rumormill_protocol::{Cause, NodeId, Time};
 use rumormill_scenario::{FaultKind, PlannedFault, Scenario};
@@ -110,7 +110,8 @@ impl Run<'_> {
             // the error.
             errors.retain(|path, _| !path.starts_with("convergence."));
         }
-        let mut unsupported = self.cluster.equipment().unreported;
+        let unreported = self.cluster.equipment().unreported.into_iter().flat_map(unreported_paths);
+        let mut unsupported: Vec<_> = unreported.map(|path| (*path).to_owned()).collect();
         if has_partial_views {
             unsupported.extend(OF_FULL_VIEWS.map(str::to_owned));
         }

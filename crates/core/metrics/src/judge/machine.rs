@@ -2,11 +2,10 @@
 
 use std::fmt;
 
+use rumormill_protocol::units::{bytes, count, duration_us, percent};
+
 use super::{LongestStall, RealTime, StallEffect};
-use crate::{
-    LoadReport, Problem, Variant, Verdict,
-    units::{bytes, count, duration_us, percent},
-};
+use crate::{LoadReport, Problem, Variant, Verdict};
 
 /// Scheduler lag (p99, in µs) above which a run on real nodes is saturated.
 pub const LAG_SATURATED_US: u64 = 100_000;

@@ -1,7 +1,9 @@
 //! Events that had not reached all nodes when the run ended.
 
+use rumormill_protocol::units::count;
+
 use super::Conditions;
-use crate::{Consensus, OpenReason, Problem, Summary, Variant, Verdict, units::count};
+use crate::{Consensus, OpenReason, Problem, Summary, Variant, Verdict};
 
 pub(super) fn judge(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
     let Variant { turnover, election, consensus, .. } = of;

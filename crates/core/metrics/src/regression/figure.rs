@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use rumormill_protocol::Unit;
+use rumormill_scenario::WorldKind;
+
 use crate::{
-    FEW_FAILURES, Figure, RunResult, Unit, Variant, WorldKind,
+    FEW_FAILURES, Figure, RunResult, Variant,
     catalogue::{WIRE, cause_path},
     statistics::{BATCHES, error_of_sum, median, total_without},
 };

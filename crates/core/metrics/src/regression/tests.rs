@@ -1,9 +1,10 @@
 use std::time::Duration;
 
+use rumormill_scenario::WorldKind;
+
 use super::*;
 use crate::{
     Awaited, Environment, FaultReport, METHOD_VERSION, SCHEMA_VERSION, Staleness, Status, Summary, Verdict,
-    WorldKind,
     catalogue::{PACKETS, cause_path},
 };
 

@@ -3,11 +3,13 @@
 //! The test of each figure is that of [`diff`](super::diff). Each look at the runs has its own share of the false-alarm rate, so the
 //! caller can stop after any run.
 
+use rumormill_protocol::Unit;
+
 use super::{
     FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, ONCE, Row, Rules, Samples, Test, independent, rows,
     same_course,
 };
-use crate::{Figure, LAG_SATURATED_US, Limit, Measured, RunResult, Status, Unit, Variant};
+use crate::{Figure, LAG_SATURATED_US, Limit, Measured, RunResult, Status, Variant};
 
 /// A time does not count if the nodes woke up late (p99) by more than this share of it.
 const LAG_SHARE_MAX: f64 = 0.05;

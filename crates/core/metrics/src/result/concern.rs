@@ -1,6 +1,7 @@
 use std::fmt;
 
-use super::*;
+use rumormill_protocol::units;
+use serde::{Deserialize, Serialize};
 
 /// Something that went wrong in a run, and the first nodes that it concerns.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

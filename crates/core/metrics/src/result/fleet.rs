@@ -1,4 +1,4 @@
-use super::*;
+use serde::{Deserialize, Serialize};
 
 /// The agents that ran a cluster's nodes, and how well their clocks agree. An agent is a process, usually one
 /// per host.

@@ -1,8 +1,7 @@
-use super::*;
-use crate::{
-    Problem,
-    units::{bytes_per_second, duration_us},
-};
+use rumormill_protocol::units::{bytes_per_second, duration_us};
+use serde::{Deserialize, Serialize};
+
+use crate::Problem;
 
 /// How much less often nodes exchanged state than the scenario asks. Rates are estimates for the whole cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

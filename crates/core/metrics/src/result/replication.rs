@@ -2,7 +2,7 @@ use std::str::FromStr;
 
 use derive_more::Display;
 
-use super::*;
+use serde::{Deserialize, Serialize};
 
 /// How a variant of `rumormill compare` shares its state, and the size of that state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-use super::*;
+use serde::{Deserialize, Serialize};
 
 /// The distribution of a figure over nodes. All values are 0 without nodes.
 ///

@@ -1,4 +1,4 @@
-use super::*;
+use serde::{Deserialize, Serialize};
 
 /// How stale the data is that nodes hold. A read is a random moment of the measured phase, a random node, and
 /// another random node whose writes it reads.

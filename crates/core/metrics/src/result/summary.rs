@@ -1,4 +1,5 @@
-use super::*;
+use serde::{Deserialize, Serialize};
+
 use crate::Histogram;
 
 /// The percentiles of a histogram. Times are in whole microseconds, and their keys end in `_us`. All values are 0 if there are no samples.

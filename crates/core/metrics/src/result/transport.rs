@@ -1,5 +1,5 @@
-use super::*;
-use crate::Ledger;
+use rumormill_net::Ledger;
+use serde::{Deserialize, Serialize};
 
 /// Connections and packets of the whole cluster in the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

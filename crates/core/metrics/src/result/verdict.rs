@@ -1,7 +1,8 @@
 use derive_more::Display;
 
-use super::*;
-use crate::Problem;
+use serde::{Deserialize, Serialize};
+
+use crate::{Problem, Variant};
 
 /// Whether figures can be trusted, and why not. A result that is not valid passes no check and cannot be a
 /// baseline.

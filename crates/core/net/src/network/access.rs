@@ -1,7 +1,6 @@
 use std::time::Duration;
 
-use rumormill_metrics::IpVersion;
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{IpVersion, NodeId, Time};
 
 use super::NetworkConfig;
 

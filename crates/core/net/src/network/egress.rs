@@ -1,9 +1,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_metrics::Ledger;
 use rumormill_protocol::{NodeId, Time};
 
 use super::{Carrier, Impairment, NetworkConfig, Uplink};
+use crate::Ledger;
 
 /// Maximum number of packets in flight per sender, including duplicates. They take up to 20 MB. Further
 /// packets are lost.

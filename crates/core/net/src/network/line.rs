@@ -1,7 +1,6 @@
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_metrics::IpVersion;
-use rumormill_protocol::Time;
+use rumormill_protocol::{IpVersion, Time};
 
 use super::access::{longest_queue, takes};
 

@@ -1,9 +1,9 @@
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::{IpVersion, Ledger};
-use rumormill_protocol::{NodeId, NodeSet, Time};
+use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 
 use super::{Carrier, Egress, Impairment, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
+use crate::Ledger;
 
 const PEER: Option<NodeId> = Some(NodeId(1));
 

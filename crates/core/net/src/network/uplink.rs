@@ -1,7 +1,6 @@
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use rand::RngExt;
-use rumormill_metrics::Ledger;
 use rumormill_protocol::{NodeId, NodeSet, Random, Time, generator};
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +10,7 @@ use super::{
     line::RateLimit,
     loss::{Bursts, chance},
 };
+use crate::Ledger;
 
 /// Minimum additional delay of a packet that later packets can overtake.
 const HOLD_BACK_MIN: Duration = Duration::from_millis(1);

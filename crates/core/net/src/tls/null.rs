@@ -1,4 +1,4 @@
-//! Replaces [`real`](crate::real) in virtual time. Handshakes and packets have exactly the same sizes, but
+//! Replaces [`real`](super::real) in virtual time. Handshakes and packets have exactly the same sizes, but
 //! need much less CPU time and memory. Nothing is encrypted.
 //!
 //! QUIC's behaviour depends on the sizes of TLS messages and not on their content. So a handshake message
@@ -6,7 +6,7 @@
 //! Packets are not encrypted. Their tag is a checksum, so packets with a wrong key or changed content are
 //! still detected. Nothing is random, so equal inputs give equal bytes.
 //!
-//! There is no session resumption and no retry, as in [`real`](crate::real).
+//! There is no session resumption and no retry, as in [`real`](super::real).
 
 mod flight;
 mod keys;
@@ -15,8 +15,8 @@ mod tokens;
 
 use std::sync::Arc;
 
+use crate::Credentials;
 use quinn_proto::{EndpointConfig, ServerConfig};
-use rumormill_net::Credentials;
 use rumormill_protocol::NodeId;
 
 use session::Identity;

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use crate::{Credentials, node_named, server_name};
 use ::ring::{hkdf, hmac};
 use quinn_proto::{
     EndpointConfig, ServerConfig,
@@ -12,7 +13,6 @@ use rcgen::{
     BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     PKCS_ED25519, SerialNumber,
 };
-use rumormill_net::{Credentials, node_named, server_name};
 use rumormill_protocol::{NodeId, WIRE_ID_BYTES};
 use rustls::{
     ClientConfig, RootCertStore,

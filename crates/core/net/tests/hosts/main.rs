@@ -5,9 +5,8 @@ mod world;
 
 use std::time::Duration;
 
-use rumormill_metrics::IpVersion;
 use rumormill_net::{LinkConfig, NodeGeneration};
-use rumormill_protocol::{Cause, Channel, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output};
+use rumormill_protocol::{Cause, Channel, IpVersion, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output};
 use world::{IDLE, Note, World, at, connect, send};
 
 /// Two hosts that have dialled each other at the same time. All packets have been delivered.

@@ -2,8 +2,7 @@
 
 use std::net::SocketAddr;
 
-use rumormill_metrics::Ledger;
-use rumormill_net::LinkConfig;
+use rumormill_net::{Ledger, LinkConfig};
 use rumormill_protocol::{Channel, LinkEvent, NodeId, Output, Time};
 
 use crate::world::{Crypto, Heard, Strings, World, address, connect, send};

@@ -1,9 +1,10 @@
 //! Which of two versions of a library is better.
 
 use rumormill_metrics::{Answer, Counted, RunResult, growths};
+use rumormill_protocol::text::list;
 use rumormill_scenario::LIBRARY;
 
-use crate::{text::list, versions::labels};
+use crate::versions::labels;
 
 /// The smallest improvement that is named although chance could explain it, as a share of the old value.
 const LARGE: f64 = 0.5;

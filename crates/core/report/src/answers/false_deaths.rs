@@ -1,6 +1,8 @@
 //! Live nodes that were declared dead, and how many nodes believed it.
 
-use rumormill_metrics::{DeathsInReach, FaultKind, FaultReport, Variant, units};
+use rumormill_metrics::{DeathsInReach, FaultReport, Variant};
+use rumormill_protocol::units;
+use rumormill_scenario::FaultKind;
 
 use super::{Answer, Bar, Shown, bar, informative, range};
 

@@ -1,6 +1,8 @@
 //! Sentences about events that never happened. Each returns `None` if all events happened.
 
-use rumormill_metrics::{Consensus, FaultKind, OpenReason, Variant, units};
+use rumormill_metrics::{Consensus, OpenReason, Variant};
+use rumormill_protocol::units;
+use rumormill_scenario::FaultKind;
 
 /// Writes that did not reach all nodes.
 pub(super) fn writes(variant: &Variant) -> Option<String> {

@@ -1,6 +1,7 @@
 //! The pictures beside the main figures of a run. Each value has its label, so they need no axes and no legends.
 
-use rumormill_metrics::{RunResult, Span, Variant, units};
+use rumormill_metrics::{Record, RunResult, Span, Variant};
+use rumormill_protocol::units;
 
 use super::{
     colour,
@@ -10,7 +11,6 @@ use super::{
     timeline::thinned,
 };
 use crate::{
-    Record,
     answers::{Answer, Bar, Shown},
     story::duration,
 };

@@ -1,6 +1,7 @@
 //! One page about an incident, with the results of two settings.
 
-use rumormill_metrics::{RunResult, units};
+use rumormill_metrics::RunResult;
+use rumormill_protocol::units;
 
 use super::{
     answer::{WIDTH, bars},

@@ -1,4 +1,5 @@
-use rumormill_metrics::{Variant, causes, units};
+use rumormill_metrics::{Variant, causes};
+use rumormill_protocol::units;
 
 use super::{
     Chart, VARIANTS_MAX, WIDTH,

@@ -1,4 +1,4 @@
-use rumormill_metrics::Variant;
+use rumormill_metrics::{Record, Variant};
 
 use super::{
     Chart, colour, drawn,
@@ -6,7 +6,7 @@ use super::{
     legend,
     scale::Scale,
 };
-use crate::{Record, curve::curve};
+use crate::curve::curve;
 
 /// The axis begins at the time when the first variant reached this share.
 const FIRST_SHARE: f64 = 0.005;

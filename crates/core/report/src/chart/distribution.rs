@@ -1,6 +1,7 @@
 //! The large chart of one of the three histograms. Each variant has a row, and all rows have the same axis.
 
-use rumormill_metrics::{Figure, Histogram, Unit, Variant, units};
+use rumormill_metrics::{Figure, Histogram, Record, Variant};
+use rumormill_protocol::{Unit, units};
 
 use super::{
     Chart, VARIANTS_MAX, colour,
@@ -10,7 +11,7 @@ use super::{
     svg::{Anchor, Svg, text_width},
 };
 use crate::{
-    Distribution, Record,
+    Distribution,
     distribution::{bins, log_scale, range},
     figures::shown,
 };

@@ -1,4 +1,4 @@
-use rumormill_metrics::units;
+use rumormill_protocol::units;
 
 use super::{
     HEIGHT, TICKS, WIDTH,

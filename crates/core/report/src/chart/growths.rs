@@ -1,6 +1,7 @@
 //! The picture of a comparison of two versions: the change of each figure, and the range that chance can explain.
 
-use rumormill_metrics::{Answer, Growth, units};
+use rumormill_metrics::{Answer, Growth};
+use rumormill_protocol::units;
 
 use super::{
     plain::{FONTS, plain},

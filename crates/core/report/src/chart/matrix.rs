@@ -3,7 +3,8 @@
 
 use std::cmp::Reverse;
 
-use rumormill_metrics::{Figure, Unit, statistics::Interval};
+use rumormill_metrics::{Figure, statistics::Interval};
+use rumormill_protocol::Unit;
 
 use super::{
     Chart, TICKS, VARIANTS_MAX, colour,

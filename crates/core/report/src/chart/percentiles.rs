@@ -1,4 +1,5 @@
-use rumormill_metrics::{Figure, Metric, Variant, units};
+use rumormill_metrics::{Figure, Metric, Record, Variant};
+use rumormill_protocol::units;
 
 use super::{
     Chart, POINTS_MAX, colour, drawn,
@@ -6,7 +7,6 @@ use super::{
     legend,
     scale::Scale,
 };
-use crate::Record;
 
 /// The maximum number of nines on an axis, as in 99.9999 %.
 const NINES_MAX: f64 = 6.0;

@@ -1,6 +1,6 @@
 //! Pictures as files, for slides and papers.
 
-use rumormill_metrics::{Basis, Figure, Level, RunResult, Status};
+use rumormill_metrics::{Basis, Figure, Level, Record, RunResult, Status};
 
 use super::{
     BOUND, Chart, Lines, WIDTH as CHART, answer, distribution, interval_bars,
@@ -9,7 +9,7 @@ use super::{
     svg::{Anchor, Svg, text_width},
 };
 use crate::{
-    Distribution, Index, Record,
+    Distribution, Index,
     answers::{Answer, answers, in_words, of_index, strong_colour},
     comparison::facts,
     matrix::cells,

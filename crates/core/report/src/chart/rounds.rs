@@ -1,4 +1,4 @@
-use rumormill_metrics::{Epidemic, Milestone, Variant};
+use rumormill_metrics::{Epidemic, Milestone, Record, Variant};
 
 use super::{
     Chart, colour, drawn,
@@ -6,7 +6,6 @@ use super::{
     legend,
     scale::Scale,
 };
-use crate::Record;
 
 /// For an epidemic: the share of nodes that knew the rumor after each round, with the theoretical values.
 pub(crate) fn rounds(variants: &[Variant], records: &[Record]) -> Option<Chart> {

@@ -1,6 +1,6 @@
 use std::fmt::Write;
 
-use rumormill_metrics::is_hidden;
+use rumormill_protocol::is_hidden;
 
 use super::colour;
 

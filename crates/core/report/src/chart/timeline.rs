@@ -1,4 +1,4 @@
-use rumormill_metrics::{FaultReport, Span, Variant, causes};
+use rumormill_metrics::{FaultReport, Record, Span, Variant, causes};
 
 use super::{
     Chart, Drawn, POINTS_MAX, VARIANTS_MAX,
@@ -9,7 +9,6 @@ use super::{
     scale::Scale,
     svg::{Anchor, text_width},
 };
-use crate::Record;
 
 /// The maximum number of marked faults.
 const MARKS_MAX: usize = 200;

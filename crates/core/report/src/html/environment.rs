@@ -1,4 +1,5 @@
-use rumormill_metrics::{RunResult, units};
+use rumormill_metrics::RunResult;
+use rumormill_protocol::units;
 
 use crate::chart::escape;
 

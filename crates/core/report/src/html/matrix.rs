@@ -1,6 +1,7 @@
 //! `index.html`: all cells of a matrix, with links to the reports of their runs.
 
-use rumormill_metrics::{Figure, Level, Status, statistics::Interval, units};
+use rumormill_metrics::{Figure, Level, Status, statistics::Interval};
+use rumormill_protocol::units;
 
 use super::{figure, head, legend, page, section_of, verdict::stated};
 use crate::{

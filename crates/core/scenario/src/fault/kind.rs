@@ -73,6 +73,7 @@ enum Target {
 }
 
 impl FaultKind {
+    #[inline]
     const fn target(self) -> Target {
         match self {
             Self::Crash | Self::Leave | Self::Restart => Target::Life,
@@ -86,31 +87,37 @@ impl FaultKind {
 
     /// Whether the fault stops its nodes. A node can be stopped at most once in a run, except by a recurring
     /// fault.
+    #[inline]
     pub const fn ends_life(self) -> bool {
         matches!(self.target(), Target::Life)
     }
 
     /// Whether the fault holds up its nodes. It has no effect on a node that is down.
+    #[inline]
     pub const fn holds_up(self) -> bool {
         matches!(self.target(), Target::Activity)
     }
 
     /// Whether the fault concerns packets between two groups of nodes.
+    #[inline]
     pub const fn concerns_links(self) -> bool {
         matches!(self.target(), Target::Links)
     }
 
     /// Whether the fault concerns the clocks of the nodes.
+    #[inline]
     pub const fn concerns_clocks(self) -> bool {
         matches!(self.target(), Target::Clocks)
     }
 
     /// Whether the fault drops all packets between two groups of nodes.
+    #[inline]
     pub const fn cuts_off(self) -> bool {
         matches!(self, Self::Partition | Self::Rekey)
     }
 
     /// Whether the fault can divide the cluster into groups that do not reach each other.
+    #[inline]
     pub const fn divides(self) -> bool {
         self.cuts_off() || matches!(self, Self::Loss | Self::Filter)
     }

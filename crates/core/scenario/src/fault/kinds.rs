@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::FaultKind;
 use rumormill_protocol::{Range, choices, settings};
+
+use crate::FaultKind;
 
 use Need::{Optional, Required};
 

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use crate::world::{World, put};
-use rumormill_epidemic::{Clock, Epidemic, Spread, Stop};
+use rumormill_epidemic::Epidemic;
 use rumormill_node::{Config, Dissemination, Peers};
 use rumormill_protocol::{Event, NodeId};
+use rumormill_scenario::{Clock, Spread, Stop};
 
 const NODES: u32 = 150;
 const WRITES: u32 = 16;

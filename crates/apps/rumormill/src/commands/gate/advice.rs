@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use rumormill_metrics::{Answer, ConcernKind, Growth, RunResult, Unit};
+use rumormill_metrics::{Answer, ConcernKind, Growth, RunResult};
+use rumormill_protocol::Unit;
 
 use super::{Gate, Version, copy::is_recipe, directory};
 

@@ -2,9 +2,8 @@
 
 use std::fmt;
 
-use rumormill_metrics::units;
-use rumormill_protocol::Product;
-use rumormill_report::{Change, Role, Tried, paragraph};
+use rumormill_protocol::{Product, text::paragraph, units};
+use rumormill_report::{Change, Role, Tried};
 
 use super::{
     Limits,

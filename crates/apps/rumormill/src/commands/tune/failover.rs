@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::{RunResult, statistics::median, units};
+use rumormill_metrics::{RunResult, statistics::median};
 use rumormill_models::ValkeySettings;
-use rumormill_report::{Change, Per, Role, Tradeoff, Tried, paragraph};
+use rumormill_protocol::{text::paragraph, units};
+use rumormill_report::{Change, Per, Role, Tradeoff, Tried};
 use rumormill_scenario::Draft;
 use rumormill_session::{Experiment, Failure, Observer, Registry};
 

@@ -1,6 +1,6 @@
 //! The search: formulas choose settings, and simulated runs confirm them.
 
-use rumormill_metrics::units;
+use rumormill_protocol::units;
 use rumormill_session::{Failure, Observer};
 
 use super::{

@@ -3,8 +3,9 @@
 use humantime::format_duration;
 use rumormill_harness::Resources;
 use rumormill_local::{BUFFER_BYTES, addresses};
-use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, IpVersion, units};
+use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE};
 use rumormill_node::StateMode;
+use rumormill_protocol::{IpVersion, units};
 use rumormill_scenario::{RUMORMILL, Scenario};
 use rumormill_session::{Failure, MEMORY_SHARE, how_many, own};
 use serde::Serialize;

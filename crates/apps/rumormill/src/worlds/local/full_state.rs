@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_metrics::{Reduction, units};
+use rumormill_metrics::Reduction;
 use rumormill_node::StateMode;
+use rumormill_protocol::units;
 use rumormill_scenario::Scenario;
 use rumormill_session::own;
 

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_metrics::units;
 use rumormill_node::{DisseminationMode, Peers, StateMode};
+use rumormill_protocol::units;
 use rumormill_scenario::{Boot, RUMORMILL, Scenario};
 use rumormill_session::{END_BYTES, JOINED_BYTES, connections_kept, own};
 

@@ -1,8 +1,9 @@
 //! How many nodes of a program fit on this machine.
 
 use rumormill_harness::{Resources, raise_descriptor_limit};
-use rumormill_metrics::{BUSY_WARNING_SHARE, units};
+use rumormill_metrics::BUSY_WARNING_SHARE;
 use rumormill_programs::{DESCRIPTORS_PER_NODE, Footprint, NODES_MAX, Recipe};
+use rumormill_protocol::units;
 use rumormill_scenario::Scenario;
 use rumormill_session::{Failure, MEMORY_SHARE, how_many};
 use serde::Serialize;

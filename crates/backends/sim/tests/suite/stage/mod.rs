@@ -5,12 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_crypto::null;
 use rumormill_harness::{Action, Cluster, NodeCensus, Stamped};
-use rumormill_metrics::IpVersion;
-use rumormill_net::{LinkConfig, NetworkConfig, Path, QuicTemplate, Zones, make_nodes, transport};
+use rumormill_net::{LinkConfig, NetworkConfig, Path, QuicTemplate, Zones, make_nodes, tls::null, transport};
 use rumormill_node::{Config, Node, Pool};
-use rumormill_protocol::{Command, NodeId, WarmBoot};
+use rumormill_protocol::{Command, IpVersion, NodeId, WarmBoot};
 use rumormill_sim::{Template, Threads, address, cluster, quic_cluster};
 
 /// The level of detail of the simulation.

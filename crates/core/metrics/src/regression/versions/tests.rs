@@ -1,8 +1,9 @@
 use rand::RngExt;
 use rumormill_protocol::{Random, generator};
+use rumormill_scenario::WorldKind;
 
 use super::*;
-use crate::{Environment, METHOD_VERSION, RecoveryAtLeast, SCHEMA_VERSION, Summary, Verdict, WorldKind};
+use crate::{Environment, METHOD_VERSION, RecoveryAtLeast, SCHEMA_VERSION, Summary, Verdict};
 
 /// The relative standard deviations of bytes and of detection times between two runs of one program.
 const WIRE_NOISE: f64 = 0.01;

@@ -1,5 +1,6 @@
 use std::{any::Any, io::Cursor, sync::Arc};
 
+use crate::{node_named, server_name};
 use quinn_proto::{
     ConnectError, ConnectionId, Side, TransportError, TransportErrorCode,
     crypto::{
@@ -8,7 +9,6 @@ use quinn_proto::{
     },
     transport_parameters::TransportParameters,
 };
-use rumormill_net::{node_named, server_name};
 use rumormill_protocol::NodeId;
 
 use super::{flight::Flight, keys::Secret};

@@ -11,10 +11,9 @@ use std::{
 use bytes::BytesMut;
 pub(crate) use puppet::{Heard, Note, Puppet, Strings};
 use quinn_proto::EndpointConfig;
-use rumormill_crypto::{null, real::Authority};
 use rumormill_net::{
     Credentials, Generation, Identify, LinkConfig, NodeGeneration, QuicNode, QuicTemplate, make_nodes,
-    transport,
+    tls::null, tls::real::Authority, transport,
 };
 use rumormill_protocol::{Cause, Channel, Command, Configs, Contact, LinkEvent, NodeId, Output, Time, mix};
 
@@ -34,7 +33,7 @@ impl Crypto {
         let authority = Authority::seeded(1).expect("the cryptography works");
         let endpoint = authority.endpoint_config();
         let credentials = move |node| authority.credentials(node).expect("the cryptography works");
-        Self { credentials: Box::new(credentials), endpoint, identify: rumormill_crypto::real::identify }
+        Self { credentials: Box::new(credentials), endpoint, identify: rumormill_net::tls::real::identify }
     }
 
     /// The stand-in for TLS.

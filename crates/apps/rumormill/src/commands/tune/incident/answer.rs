@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use rumormill_metrics::{RunResult, units};
-use rumormill_protocol::Product;
-use rumormill_report::{Change, Outcome, before_after, deaths, paragraph};
+use rumormill_metrics::RunResult;
+use rumormill_protocol::{Product, text::paragraph, units};
+use rumormill_report::{Change, Outcome, before_after, deaths};
 
 use super::{Limits, NOW, PROPOSED};
 use crate::configuration::nothing_in;
