@@ -5,10 +5,14 @@ use std::path::Path;
 use rumormill_metrics::{Answer, ConcernKind, Growth, RunResult};
 use rumormill_protocol::Unit;
 
-use super::{Gate, Version, copy::is_recipe, directory};
+use crate::{
+    Gate,
+    copy::is_recipe,
+    version::{Version, directory},
+};
 
 /// The command for the results in `home`: it shows the messages that grew, or the first wrong event.
-pub(super) fn command(asked: &Gate, found: &[Growth], old: &Version, new: &Version, home: &Path) -> String {
+pub(crate) fn command(asked: &Gate, found: &[Growth], old: &Version, new: &Version, home: &Path) -> String {
     let program = asked.programs.last().filter(|program| !is_recipe(program));
     let program = program.map_or_else(|| "rumormill".to_owned(), |program| program.display().to_string());
     let mut worse = found.iter().filter(|growth| growth.answer == Answer::Worse);

@@ -7,9 +7,9 @@ use std::{
 };
 
 use rumormill_session::Failure;
+use rumormill_sweep::files::failed;
 
-use super::copy::is_recipe;
-use crate::files::failed;
+use crate::copy::is_recipe;
 
 /// The end of the name of the directory with the old version. It lies beside the repository, so that relative paths such as
 /// `../library` still work.
@@ -20,7 +20,7 @@ const BUILT: &str = ".git/rumormill-built";
 
 /// Builds the working tree and the commit `base`. Returns the program in the commit. It stays there, so the next call only
 /// builds what has changed.
-pub(super) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf, Failure> {
+pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf, Failure> {
     let commit = git(&["rev-parse", "--verify", "--quiet", &format!("{base}^{{commit}}")]).map_err(|_| {
         let problem =
             "is no commit of the repository in this directory. In CI, fetch the whole history first";

@@ -9,53 +9,49 @@ use std::{
 };
 
 use rumormill_session::Failure;
+use rumormill_sweep::files::{self, unusable};
 use tempfile::TempDir;
 
-use crate::files::{self, unusable};
-
 /// The copies. They are removed at the end.
-pub(super) struct Copies {
+pub(crate) struct Copies {
     directory: TempDir,
     /// The directory of the results.
     results: PathBuf,
 }
 
 /// Whether a program is a recipe, and not an executable.
-pub(super) fn is_recipe(program: &Path) -> bool {
+pub(crate) fn is_recipe(program: &Path) -> bool {
     program.extension().is_some_and(|extension| extension == "toml")
 }
 
 impl Copies {
     /// Creates an empty directory for copies below that of the results.
-    pub(super) fn new(results: &Path) -> Result<Self, Failure> {
+    pub(crate) fn new(results: &Path) -> Result<Self, Failure> {
         let results = results.canonicalize().map_err(|error| failed(results, &error))?;
         let directory =
             TempDir::with_prefix_in("programs-", &results).map_err(|error| failed(&results, &error))?;
         Ok(Self { directory, results })
     }
 
-    /// Writes a program for each of two directories. It has the command line of rumormill, and its nodes are the library in this directory.
-    pub(super) fn starters(&self, library: &str, directories: [&Path; 2]) -> Result<[PathBuf; 2], Failure> {
+    /// Writes a program of this name, and returns its path. It has the command line of rumormill, and its nodes are the library in this
+    /// directory.
+    pub(crate) fn starter(&self, name: &str, library: &str, directory: &Path) -> Result<PathBuf, Failure> {
         let own = env::current_exe().map_err(|error| failed(Path::new("rumormill"), &error))?;
         let own = quoted(&own.to_string_lossy());
-        let mut starters = [PathBuf::new(), PathBuf::new()];
-        for (number, (directory, starter)) in directories.into_iter().zip(&mut starters).enumerate() {
-            let directory = directory.canonicalize().map_err(|error| failed(directory, &error))?;
-            let inside = format!("cd {} && exec {library}", quoted(&directory.to_string_lossy()));
-            let command = quoted(&format!("sh -c {}", quoted(&inside)));
-            let script = format!(
-                "#!/bin/sh\n[ \"$1\" != run ] || set -- \"$@\" --library {command}\nexec {own} \"$@\"\n"
-            );
-            *starter = self.directory.path().join(format!("library-{number}"));
-            fs::write(&*starter, script).map_err(|error| failed(starter, &error))?;
-            fs::set_permissions(&*starter, fs::Permissions::from_mode(0o755))
-                .map_err(|error| failed(starter, &error))?;
-        }
-        Ok(starters)
+        let directory = directory.canonicalize().map_err(|error| failed(directory, &error))?;
+        let inside = format!("cd {} && exec {library}", quoted(&directory.to_string_lossy()));
+        let command = quoted(&format!("sh -c {}", quoted(&inside)));
+        let script =
+            format!("#!/bin/sh\n[ \"$1\" != run ] || set -- \"$@\" --library {command}\nexec {own} \"$@\"\n");
+        let starter = self.directory.path().join(name);
+        fs::write(&starter, script).map_err(|error| failed(&starter, &error))?;
+        fs::set_permissions(&starter, fs::Permissions::from_mode(0o755))
+            .map_err(|error| failed(&starter, &error))?;
+        Ok(starter)
     }
 
     /// Copies an executable, or a recipe with the files beside it. Returns the path of the copy.
-    pub(super) fn add(&self, version: &str, program: &Path) -> Result<PathBuf, Failure> {
+    pub(crate) fn add(&self, version: &str, program: &Path) -> Result<PathBuf, Failure> {
         let bad = |error| unusable(&program.display().to_string(), &error);
         let program = program.canonicalize().map_err(bad)?;
         let (Some(here), Some(name)) = (program.parent(), program.file_name()) else {

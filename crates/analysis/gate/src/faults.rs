@@ -10,37 +10,39 @@ use std::{
 use rumormill_hunt::{regressions, trials};
 use rumormill_metrics::Variant;
 use rumormill_session::Failure;
+use rumormill_sweep::files::{
+    NewDirectory, RunDirectory, failed,
+    result::{self, RESULT, SCENARIO},
+};
 
-use super::{Gate, Version, directory, running::wait};
 use crate::{
-    files::{
-        NewDirectory, RunDirectory, failed,
-        result::{self, RESULT, SCENARIO},
-    },
-    standard_registry,
-    terminal::interruption,
+    Gate,
+    running::wait,
+    version::{Version, directory},
 };
 
 /// The number of runs with each fault and version.
 const RUNS: usize = 10;
 
 /// The promises that the new version breaks more often.
-pub(super) struct Compared {
+pub(crate) struct Compared {
     /// An explanation of each.
-    pub(super) worse: Vec<String>,
-    /// The number of faults that were tested, and that of all.
-    pub(super) tested: [usize; 2],
+    pub(crate) worse: Vec<String>,
+    /// The number of faults that were tested.
+    pub(crate) tested: usize,
+    /// The number of all faults.
+    pub(crate) all: usize,
 }
 
 /// Tests both versions with one fault after the other, until the time is over. Writes scenarios that show what is worse.
-pub(super) fn compare(
+pub(crate) fn compare(
     asked: &Gate,
     old: &Version,
     new: &Version,
     home: &NewDirectory,
     until: Instant,
 ) -> Result<Compared, Failure> {
-    let mut conditions = standard_registry().draft();
+    let mut conditions = asked.built_in.draft();
     conditions.set("name=fault")?;
     conditions.set("on=sim")?;
     let scratch = tempfile::tempdir().map_err(|error| failed("cannot make a temporary directory", &error))?;
@@ -62,15 +64,15 @@ pub(super) fn compare(
         }
         let mut ended = Vec::new();
         for (version, mut run, place) in runs {
-            ended.push((version, wait(&mut run, version.name, Some(until))?, place));
+            ended.push((version, wait(&mut run, version.name, Some(until), &asked.interrupted)?, place));
         }
-        interruption::check()?;
+        asked.check_interruption()?;
         if Instant::now() >= until {
             break;
         }
         let mut finished = Vec::new();
         for (version, status, place) in ended {
-            let results = results(&place).ok_or_else(|| version.does_not_run(status, &scratch));
+            let results = results(&place).ok_or_else(|| version.does_not_run(asked, status, &scratch));
             finished.push(results?);
         }
         let [of_old, of_new] = finished.try_into().expect("two versions ran");
@@ -97,7 +99,7 @@ pub(super) fn compare(
         let shown = home.path().join(name);
         worse.push(format!("{} See why: {program} explain {}", found.sentence, shown.display()));
     }
-    Ok(Compared { worse, tested: [tried.len(), all] })
+    Ok(Compared { worse, tested: tried.len(), all })
 }
 
 fn start(asked: &Gate, version: &Version, file: &Path, place: &Path) -> Result<Child, Failure> {

@@ -3,44 +3,53 @@
 use std::{path::Path, process::Command};
 
 use rumormill_session::Failure;
+use rumormill_sweep::files::read_text;
 use serde_json::Value;
 
-use super::{Gate, copy::is_recipe};
-use crate::{files::read_text, standard_registry};
+use crate::{Gate, Programs, copy::is_recipe};
 
-/// The protocol that both versions run. `None` for a recipe, because its program has only one.
-pub(super) fn choose(asked: &Gate, program: &Path) -> Result<Option<String>, Failure> {
-    if is_recipe(program) {
-        return match &asked.protocol {
-            Some(_) => {
-                Err(Failure::BadInput("--protocol: a recipe has no protocols to choose from".to_owned()))
-            }
-            None => Ok(None),
-        };
-    }
-    if let Some(chosen) = asked.protocol.clone().or_else(|| of_settings(&asked.set)) {
-        return Ok(Some(chosen));
-    }
-    if let Some(file) = &asked.scenario {
-        let text = read_text(file).map_err(Failure::BadInput)?;
-        let table = text.parse::<toml::Table>().ok();
-        if let Some(toml::Value::String(chosen)) = table.and_then(|mut table| table.remove("protocol")) {
+impl Gate {
+    /// The protocol that both versions run. `None` for a recipe or a library, because these have only one.
+    ///
+    /// # Errors
+    /// If the options name no protocol, and the new version does not add exactly one.
+    pub fn choose_protocol(&self, programs: &Programs) -> Result<Option<String>, Failure> {
+        if self.library.is_some() {
+            return Ok(None);
+        }
+        let program = &programs.new;
+        if is_recipe(program) {
+            return match &self.protocol {
+                Some(_) => {
+                    Err(Failure::BadInput("--protocol: a recipe has no protocols to choose from".to_owned()))
+                }
+                None => Ok(None),
+            };
+        }
+        if let Some(chosen) = self.protocol.clone().or_else(|| of_settings(&self.set)) {
             return Ok(Some(chosen));
         }
-    }
-    let mut own = names(program)?;
-    own.retain(|name| standard_registry().names().all(|standard| standard != name));
-    let program = program.display();
-    match &own[..] {
-        [only] => Ok(Some(only.clone())),
-        [] => Err(Failure::BadInput(format!(
-            "{program} adds no protocol of its own: choose one, such as --protocol memberlist"
-        ))),
-        several => {
-            let several = several.join(", ");
-            Err(Failure::BadInput(format!(
-                "{program} has the protocols {several}: choose one with --protocol"
-            )))
+        if let Some(file) = &self.scenario {
+            let text = read_text(file).map_err(Failure::BadInput)?;
+            let table = text.parse::<toml::Table>().ok();
+            if let Some(toml::Value::String(chosen)) = table.and_then(|mut table| table.remove("protocol")) {
+                return Ok(Some(chosen));
+            }
+        }
+        let mut own = names(program)?;
+        own.retain(|name| self.built_in.names().all(|standard| standard != name));
+        let program = program.display();
+        match &own[..] {
+            [only] => Ok(Some(only.clone())),
+            [] => Err(Failure::BadInput(format!(
+                "{program} adds no protocol of its own: choose one, such as --protocol memberlist"
+            ))),
+            several => {
+                let several = several.join(", ");
+                Err(Failure::BadInput(format!(
+                    "{program} has the protocols {several}: choose one with --protocol"
+                )))
+            }
         }
     }
 }

@@ -6,23 +6,27 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rumormill_harness::Interrupted;
 use rumormill_session::Failure;
 use rustix::process::{Pid, Signal, kill_process};
-
-use crate::terminal::interruption;
 
 /// How often a waiting command checks whether a run has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// Waits for the end of a run. Ends it early at the time `until`, or if the user interrupts the command.
-pub(super) fn wait(run: &mut Child, version: &str, until: Option<Instant>) -> Result<ExitStatus, Failure> {
+pub(crate) fn wait(
+    run: &mut Child,
+    version: &str,
+    until: Option<Instant>,
+    interrupted: &Interrupted,
+) -> Result<ExitStatus, Failure> {
     let failed = |error| Failure::Undone(format!("cannot wait for the {version} version: {error}"));
     let mut is_told = false;
     loop {
         if let Some(status) = run.try_wait().map_err(failed)? {
             return Ok(status);
         }
-        let is_over = until.is_some_and(|until| Instant::now() >= until) || interruption::is_asked();
+        let is_over = until.is_some_and(|until| Instant::now() >= until) || interrupted();
         if is_over && !is_told {
             // It can have ended in the meantime.
             let _ = kill_process(Pid::from_child(run), Signal::TERM);

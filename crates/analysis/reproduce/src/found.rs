@@ -1,24 +1,20 @@
-//! `rumormill reproduce found`: the smallest fault that breaks each library, with its own code and with the simulated protocol.
+//! Finds the smallest fault that breaks each library, with its own code and with the simulated protocol.
 
 use std::{path::Path, time::Duration};
 
 use rumormill_hunt::{Hunt, Promise, kinds};
 use rumormill_protocol::{text::list, units};
 use rumormill_scenario::{FOUND, LIBRARY};
-use rumormill_session::{Failure, Observer, Registry};
+use rumormill_session::{Failure, Registry};
+use rumormill_sweep::SweepProgress;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use toml::Table;
 
-use super::reproduce::Reproduce;
-use crate::{
-    exit_code::DONE,
-    monitor::Monitor,
-    terminal::{interruption, output},
-};
+use crate::Store;
 
 /// The name of this table among the published results.
-pub(super) const NAME: &str = "found";
+pub const NAME: &str = "found";
 
 const TITLE: &str = "Which one survives short faults?";
 
@@ -86,8 +82,24 @@ struct Weakness {
     runs: usize,
 }
 
-/// Searches for the smallest fault of these libraries, or of all, and returns the exit code.
-pub(super) fn carry_out(names: &[String], asked: &Reproduce, registry: &Registry) -> Result<u8, Failure> {
+/// A library with its smallest fault.
+pub struct Finding {
+    library: Library,
+    answer: Answer,
+}
+
+/// Searches for the smallest fault of these libraries. Without names, it takes all that can run here. `each` receives each finding as soon as it
+/// exists.
+///
+/// # Errors
+/// If a named library is unknown or cannot run, the store cannot be used, a search or `each` fails, or the user interrupts the search.
+pub fn search(
+    names: &[String],
+    store: &Store,
+    registry: &Registry,
+    progress: &mut dyn SweepProgress,
+    mut each: impl FnMut(&Finding) -> Result<(), Failure>,
+) -> Result<Vec<Finding>, Failure> {
     let all = libraries()?;
     let known: Vec<_> = all.iter().map(|library| library.name.clone()).collect();
     if let Some(unknown) = names.iter().find(|name| !known.contains(name)) {
@@ -97,21 +109,20 @@ pub(super) fn carry_out(names: &[String], asked: &Reproduce, registry: &Registry
     for library in all {
         match library.missing(registry) {
             _ if !names.is_empty() && !names.contains(&library.name) => {}
-            Some(problem) if asked.kept.is_none() && !names.is_empty() => {
+            Some(problem) if store.kept.is_none() && !names.is_empty() => {
                 return Err(Failure::BadInput(problem));
             }
-            Some(problem) if asked.kept.is_none() => output::complain(&format!("left out: {problem}")),
+            Some(problem) if store.kept.is_none() => progress.warn(&format!("left out: {problem}")),
             _ => chosen.push(library),
         }
     }
     let places: Vec<_> = chosen.iter().map(|library| format!("{NAME}/{}", library.name)).collect();
-    let mut monitor = Monitor::open(asked.quiet)?;
-    let mut answers = Vec::new();
-    for (library, directory) in chosen.into_iter().zip(asked.directories(&places)?) {
-        let answer = match library.kept(asked)? {
+    let mut findings = Vec::new();
+    for (library, directory) in chosen.into_iter().zip(store.directories(&places)?) {
+        let answer = match library.kept(store)? {
             Some(answer) => answer,
             None => {
-                let (answer, scenario) = library.search(registry, &mut monitor)?;
+                let (answer, scenario) = library.search(registry, progress)?;
                 if let Some(directory) = directory {
                     directory.write(ANSWER, format!("{:#}\n", json!(answer)).as_bytes())?;
                     if !scenario.is_empty() {
@@ -121,32 +132,30 @@ pub(super) fn carry_out(names: &[String], asked: &Reproduce, registry: &Registry
                 answer
             }
         };
-        if !asked.markdown {
-            output::print(&answer.text(&library))?;
-        }
-        answers.push((library, answer));
+        let finding = Finding { library, answer };
+        each(&finding)?;
+        findings.push(finding);
     }
-    if asked.markdown {
-        output::print(&section(&answers))?;
-    }
-    Ok(DONE)
+    Ok(findings)
 }
 
-/// The kept answers as a line for the best library and as a section of a Markdown page. Both are empty without --kept.
-pub(super) fn kept(asked: &Reproduce) -> Result<(String, String), Failure> {
-    let mut answers = Vec::new();
+/// The findings that the store has kept.
+pub(crate) fn kept(store: &Store) -> Result<Vec<Finding>, Failure> {
+    let mut findings = Vec::new();
     for library in libraries()? {
-        if let Some(answer) = library.kept(asked)? {
-            answers.push((library, answer));
+        if let Some(answer) = library.kept(store)? {
+            findings.push(Finding { library, answer });
         }
     }
-    if answers.is_empty() {
-        return Ok(Default::default());
-    }
-    let robust: Vec<_> = answers.iter().filter(|(_, answer)| answer.own.fault.is_none()).collect();
-    let best = if robust.is_empty() { answers.iter().take(1).collect() } else { robust };
-    let best: Vec<_> = best.iter().map(|(library, _)| library.name.as_str()).collect();
-    Ok((format!("| {TITLE} | {} |\n", best.join(", ")), format!("\n{}", section(&answers))))
+    Ok(findings)
+}
+
+/// A row of a Markdown table with the libraries that nothing breaks. If there are none, it names the first one.
+pub(crate) fn in_short(findings: &[Finding]) -> String {
+    let robust: Vec<_> = findings.iter().filter(|finding| finding.answer.own.fault.is_none()).collect();
+    let best = if robust.is_empty() { findings.iter().take(1).collect() } else { robust };
+    let best: Vec<_> = best.iter().map(|finding| finding.library.name.as_str()).collect();
+    format!("| {TITLE} | {} |\n", best.join(", "))
 }
 
 fn libraries() -> Result<Vec<Library>, Failure> {
@@ -166,26 +175,30 @@ impl Library {
         is_missing.then(|| format!("{name} needs {needs}: build it with {build}"))
     }
 
-    fn kept(&self, asked: &Reproduce) -> Result<Option<Answer>, Failure> {
-        let Some(home) = &asked.kept else { return Ok(None) };
+    fn kept(&self, store: &Store) -> Result<Option<Answer>, Failure> {
+        let Some(home) = &store.kept else { return Ok(None) };
         if !home.join(NAME).join(&self.name).exists() {
             return Ok(None);
         }
-        let text = asked.kept_text(&format!("{NAME}/{}/{ANSWER}", self.name))?.unwrap_or_default();
+        let text = store.kept_text(&format!("{NAME}/{}/{ANSWER}", self.name))?.unwrap_or_default();
         let problem = |error| Failure::BadInput(format!("{}: {ANSWER}: {error}", self.name));
         serde_json::from_str(&text).map(Some).map_err(problem)
     }
 
     /// Searches with the library's own code, and with the simulated protocol. Also returns the scenario of the own code's smallest fault.
-    fn search(&self, registry: &Registry, monitor: &mut Monitor) -> Result<(Answer, String), Failure> {
+    fn search(
+        &self,
+        registry: &Registry,
+        progress: &mut dyn SweepProgress,
+    ) -> Result<(Answer, String), Failure> {
         let Some(command) = &self.command else {
-            let (own, scenario) = self.hunt(registry, &self.protocol, BUDGET, monitor)?;
+            let (own, scenario) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
             return Ok((Answer { own, simulated: None }, scenario));
         };
         let mut with_library = registry.clone();
-        rumormill_external::add(&mut with_library, std::slice::from_ref(command), &interruption::flag());
-        let (own, scenario) = self.hunt(&with_library, LIBRARY, BUDGET_OF_OWN, monitor)?;
-        let (simulated, _) = self.hunt(registry, &self.protocol, BUDGET, monitor)?;
+        rumormill_external::add(&mut with_library, std::slice::from_ref(command), &progress.interruption());
+        let (own, scenario) = self.hunt(&with_library, LIBRARY, BUDGET_OF_OWN, progress)?;
+        let (simulated, _) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
         Ok((Answer { own, simulated: Some(simulated) }, scenario))
     }
 
@@ -194,7 +207,7 @@ impl Library {
         registry: &Registry,
         protocol: &str,
         budget: Duration,
-        monitor: &mut Monitor,
+        progress: &mut dyn SweepProgress,
     ) -> Result<(Weakness, String), Failure> {
         let mut conditions = registry.draft();
         conditions.set("on=sim")?;
@@ -203,7 +216,7 @@ impl Library {
             let node = Table::from_iter([("node".to_owned(), toml::Value::Table(self.node.clone()))]);
             conditions.overlay(&node.to_string())?;
         }
-        monitor.say(&format!("{}: {protocol}", self.name));
+        progress.say(&format!("{}: {protocol}", self.name));
         let hunt = Hunt {
             registry,
             conditions,
@@ -215,10 +228,10 @@ impl Library {
             promises: Promise::usual(),
             budget,
             goes_on: false,
-            interrupted: monitor.interruption(),
+            interrupted: progress.interruption(),
         };
         let report = hunt.run(&mut |_| {});
-        interruption::check()?;
+        progress.check_interruption()?;
         let report = report?;
         let smallest = report.finds.first();
         let durations = smallest.map_or(&[][..], |find| &find.durations);
@@ -231,10 +244,12 @@ impl Library {
     }
 }
 
-impl Answer {
-    fn text(&self, Library { name, protocol, reason, .. }: &Library) -> String {
-        let mut text = format!("{name}: {}\n", self.own.text());
-        if let Some(simulated) = &self.simulated {
+impl Finding {
+    /// The smallest faults as text for a terminal.
+    pub fn text(&self) -> String {
+        let Library { name, protocol, reason, .. } = &self.library;
+        let mut text = format!("{name}: {}\n", self.answer.own.text());
+        if let Some(simulated) = &self.answer.simulated {
             text += &format!("  simulated ({protocol}): {}\n", simulated.text());
             text += &reason.as_ref().map(|reason| format!("  {reason}\n")).unwrap_or_default();
         }
@@ -256,8 +271,8 @@ impl Weakness {
     }
 }
 
-/// The answers as a section of a Markdown page.
-fn section(answers: &[(Library, Answer)]) -> String {
+/// The findings as a section of a Markdown page.
+pub fn section(findings: &[Finding]) -> String {
     let mut text = format!(
         "## {TITLE}\n\n\
          `rumormill hunt` looked for the smallest fault that breaks a cluster of {NODES} nodes. Each library ran its own code in virtual \
@@ -266,19 +281,25 @@ fn section(answers: &[(Library, Answer)]) -> String {
          `rumormill reproduce found NAME` repeats a row, and tells how to build the library. `scenarios/league/found.toml` has all versions and settings.\n\n\
          | library | smallest fault with its own code | simulated |\n|---|---|---|\n"
     );
-    for (Library { name, link, version, nodes, .. }, Answer { own, simulated }) in answers {
+    for Finding { library, answer } in findings {
+        let Library { name, link, version, nodes, .. } = library;
+        let Answer { own, simulated } = answer;
         let simulated = simulated.as_ref().map_or_else(|| "the same code".to_owned(), Weakness::text);
         let size = nodes.map_or_else(String::new, |nodes| format!(", {nodes} nodes"));
         text += &format!("| [{name}]({link}) {version}{size} | {} | {simulated} |\n", own.text());
     }
-    let reasons: Vec<_> = answers
+    let reasons: Vec<_> = findings
         .iter()
-        .filter_map(|(library, _)| Some(format!("- **{}**: {}\n", library.name, library.reason.as_ref()?)))
+        .filter_map(|Finding { library, .. }| {
+            Some(format!("- **{}**: {}\n", library.name, library.reason.as_ref()?))
+        })
         .collect();
-    let limited: Vec<_> = answers.iter().filter(|(library, _)| !library.without.is_empty()).collect();
+    let limited: Vec<_> =
+        findings.iter().filter(|Finding { library, .. }| !library.without.is_empty()).collect();
     if !limited.is_empty() {
-        let limits =
-            limited.iter().map(|(library, _)| format!("{} ({})", library.name, list(&library.without)));
+        let limits = limited
+            .iter()
+            .map(|Finding { library, .. }| format!("{} ({})", library.name, list(&library.without)));
         text += &format!(
             "\nThe search left out kinds of faults that an adapter cannot play as in reality: {}.\n",
             limits.collect::<Vec<_>>().join(", ")

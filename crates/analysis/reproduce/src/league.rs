@@ -1,20 +1,21 @@
-//! `rumormill reproduce league`: the same scenarios with several libraries.
+//! Ranks several libraries in the same scenarios.
 
 use rumormill_protocol::text::list;
 use rumormill_report::{Index, LIBRARY, NODES, Question, Ranking};
 use rumormill_scenario::{LEAGUE, LIBRARIES, MatrixCell, REAL_NODES, Scenario, Series};
 use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_sweep::SweepProgress;
 use serde::Deserialize;
 use toml::Table;
 
-use super::{
-    found,
-    reproduce::{Reproduce, keep, scenario_file},
+use crate::{
+    Store, found,
+    scenario_file::{self, ScenarioFile},
+    store::keep,
 };
-use crate::{campaign::Campaign, exit_code::DONE, monitor::Monitor, options::Common, terminal::output};
 
 /// The name of the league table among the published results.
-pub(crate) const NAME: &str = "league";
+pub const NAME: &str = "league";
 
 /// The largest clusters of `--quick`. Larger ones run once, and all others several times.
 const NODES_QUICK: usize = 1_000;
@@ -74,32 +75,43 @@ struct Plan {
     left_out: Vec<String>,
 }
 
-/// Answers these questions, or all, and returns the exit code. A question can be a scenario file of the user.
-pub(crate) fn carry_out(questions: &[String], asked: &Reproduce, registry: &Registry) -> Result<u8, Failure> {
+/// Answers these questions, or all if there are none. A question can be a scenario file of the user. `quick` leaves out clusters of more
+/// than 1,000 nodes. `each` receives each ranking as soon as it exists.
+///
+/// # Errors
+/// If a question is unknown, the store cannot be used, a run or `each` fails, or the user interrupts the runs.
+pub fn rank(
+    questions: &[String],
+    quick: bool,
+    store: &Store,
+    registry: &Registry,
+    progress: &mut dyn SweepProgress,
+    mut each: impl FnMut(&Ranking) -> Result<(), Failure>,
+) -> Result<Vec<Ranking>, Failure> {
     let known = LEAGUE.map(|(name, _)| name.to_owned()).to_vec();
     let wanted = if questions.is_empty() { &known } else { questions };
     let mut chosen = Vec::new();
     for name in wanted {
         let unknown = || Failure::BadInput(format!("league has no question {name}: use {}", list(&known)));
-        chosen.push(scenario_file(name, &LEAGUE)?.ok_or_else(unknown)?);
+        chosen.push(scenario_file::find(name, &LEAGUE)?.ok_or_else(unknown)?);
     }
     let libraries = libraries()?;
-    let places: Vec<_> = chosen.iter().map(|(name, _)| format!("{NAME}/{name}")).collect();
-    let directories = asked.directories(&places)?;
-    let mut monitor = Monitor::open(asked.quiet)?;
-    let (mut sections, mut in_short) = (String::new(), String::new());
-    for (((name, text), place), directory) in chosen.into_iter().zip(&places).zip(directories) {
+    let places: Vec<_> = chosen.iter().map(|file| format!("{NAME}/{}", file.name)).collect();
+    let directories = store.directories(&places)?;
+    let mut rankings = Vec::new();
+    for ((ScenarioFile { name, text }, place), directory) in chosen.into_iter().zip(&places).zip(directories)
+    {
         let broken = |why: String| Failure::BadInput(format!("{name}: {why}"));
         let Head { question } = toml::from_str(&text).map_err(|error| broken(error.message().to_owned()))?;
         let source = format!("{text}\n{LIBRARIES}");
-        let kept_reasons = asked.kept_text(&format!("{place}/{LEFT_OUT}"))?;
-        let (index, left_out) = match (asked.kept(place, &source)?, kept_reasons) {
+        let kept_reasons = store.kept_text(&format!("{place}/{LEFT_OUT}"))?;
+        let (index, left_out) = match (store.kept(place, &source)?, kept_reasons) {
             (Some(index), Some(left_out)) => (index, left_out.lines().map(str::to_owned).collect()),
             _ => {
                 let sizes = question.sizes.iter().copied();
-                let sizes: Vec<_> = sizes.filter(|size| !asked.quick || *size <= NODES_QUICK).collect();
+                let sizes: Vec<_> = sizes.filter(|size| !quick || *size <= NODES_QUICK).collect();
                 let plan = plan(&text, &libraries, &sizes, registry)?;
-                (measure(&plan.series, registry, &mut monitor)?, plan.left_out)
+                (measure(&plan.series, registry, progress)?, plan.left_out)
             }
         };
         if let Some(directory) = directory {
@@ -107,23 +119,32 @@ pub(crate) fn carry_out(questions: &[String], asked: &Reproduce, registry: &Regi
             directory.write(LEFT_OUT, left_out.join("\n").as_bytes())?;
         }
         let ranking = Ranking::new(question, &index, left_out).map_err(broken)?;
-        if asked.markdown {
-            in_short += &ranking.in_short();
-            sections += &format!("\n{}", ranking.section());
-        } else {
-            output::print(&format!("{}\n", ranking.text()))?;
-        }
+        each(&ranking)?;
+        rankings.push(ranking);
     }
-    if asked.markdown {
-        let (best, faults) = found::kept(asked)?;
-        in_short += &best;
-        sections += &faults;
-        let head =
-            format!("# Which gossip library?\n\n| question | best with 1,000 nodes |\n|---|---|\n{in_short}");
-        let end = format!("{}\n{REAL_NODES}", settings(&libraries, registry));
-        output::print(&format!("{head}\n{INTRODUCTION}\n{sections}\n{end}"))?;
+    Ok(rankings)
+}
+
+/// The rankings as a Markdown page, such as docs/COMPARISON.md. It also shows the smallest faults that the store has kept.
+///
+/// # Errors
+/// If the kept faults cannot be read.
+pub fn page(rankings: &[Ranking], store: &Store, registry: &Registry) -> Result<String, Failure> {
+    let mut in_short = String::new();
+    let mut sections = String::new();
+    for ranking in rankings {
+        in_short += &ranking.in_short();
+        sections += &format!("\n{}", ranking.section());
     }
-    Ok(DONE)
+    let findings = found::kept(store)?;
+    if !findings.is_empty() {
+        in_short += &found::in_short(&findings);
+        sections += &format!("\n{}", found::section(&findings));
+    }
+    let head =
+        format!("# Which gossip library?\n\n| question | best with 1,000 nodes |\n|---|---|\n{in_short}");
+    let end = format!("{}\n{REAL_NODES}", settings(&libraries()?, registry));
+    Ok(format!("{head}\n{INTRODUCTION}\n{sections}\n{end}"))
 }
 
 /// The libraries, each followed by the one with tuned settings.
@@ -199,13 +220,13 @@ impl Library {
     }
 }
 
-fn measure(all: &[Series], registry: &Registry, monitor: &mut Monitor) -> Result<Index, Failure> {
-    let options = Common::default();
+fn measure(all: &[Series], registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Failure> {
     let mut index = Index { scenario: NAME.to_owned(), repetitions: REPETITIONS, ..Index::default() };
     for series in all {
         let simulated = |scenario| Experiment::simulated(scenario, registry);
-        let figures = Campaign::new(series, &options, registry, simulated)?.figures(&[], monitor);
-        monitor.clear();
+        let plan = rumormill_sweep::Plan::new(series, registry, simulated)?;
+        let figures = rumormill_sweep::figures(&plan, &[], progress);
+        progress.clear();
         index.runs.extend(figures?.runs);
     }
     Ok(index)

@@ -3,15 +3,15 @@
 use std::fmt;
 
 use rumormill_protocol::{Product, text::paragraph, units};
-use rumormill_report::{Change, Role, Tried};
+use rumormill_report::{Role, Tried};
+use rumormill_scenario::import::{Change, nothing_in, shown};
 
-use super::{
-    Limits,
+use crate::{
     choice::Choice,
     formula::Expected,
+    options::Limits,
     search::{Found, Search},
 };
-use crate::configuration::{nothing_in, shown};
 
 /// The slowest settings in the table, relative to the limit. So a reader sees what a looser limit saves.
 const SLOWEST_SHOWN: f64 = 1.5;
@@ -19,18 +19,18 @@ const SLOWEST_SHOWN: f64 = 1.5;
 /// The page shows slower settings only if they send at most this share of the bytes.
 const CHEAPER: f64 = 0.95;
 
-pub(super) struct Answer<'a> {
-    pub(super) product: Option<&'static Product>,
+pub(crate) struct Answer<'a, 'search> {
+    pub(crate) product: Option<&'static Product>,
     /// The product and the limits that it can keep, if it has no setting for the requested ones. The found settings are then those that its
     /// authors could choose.
-    pub(super) fixed: Option<(&'static Product, String)>,
-    pub(super) search: &'a Search<'a>,
-    pub(super) found: &'a Found,
+    pub(crate) fixed: Option<(&'static Product, String)>,
+    pub(crate) search: &'a Search<'search>,
+    pub(crate) found: &'a Found,
     /// The changed settings, with the lines of the configuration file.
-    pub(super) change: &'a Change,
+    pub(crate) change: &'a Change,
 }
 
-impl fmt::Display for Answer<'_> {
+impl fmt::Display for Answer<'_, '_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&paragraph("", &self.headline()))?;
         let changes = self.found.choice.changes(self.search.current);
@@ -48,9 +48,9 @@ impl fmt::Display for Answer<'_> {
     }
 }
 
-impl Answer<'_> {
+impl Answer<'_, '_> {
     /// The answer in one or two sentences.
-    pub(super) fn headline(&self) -> String {
+    pub(crate) fn headline(&self) -> String {
         let changes = self.found.choice.changes(self.search.current).len();
         let settings = match changes {
             0 => "Keep your settings.".to_owned(),
@@ -89,7 +89,7 @@ impl Answer<'_> {
     }
 
     /// The limits that the best settings keep, as options.
-    pub(super) fn reachable(&self) -> String {
+    pub(crate) fn reachable(&self) -> String {
         let expected = self.search.formula.expect(self.found.choice);
         let mut options = String::new();
         if expected.detection_max > self.search.limits.detection {
@@ -204,7 +204,7 @@ impl Answer<'_> {
 
     /// The settings for the page, fastest first: the current and the recommended ones, and those that are cheaper than all faster ones.
     /// All of them keep the limit for false deaths, except perhaps the current ones.
-    pub(super) fn tradeoff(&self) -> Vec<Tried> {
+    pub(crate) fn tradeoff(&self) -> Vec<Tried> {
         let Search { formula, limits, current, alternatives, .. } = self.search;
         let mut all = vec![(self.figures(*current), *current)];
         for &choice in alternatives {

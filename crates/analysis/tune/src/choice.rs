@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use rumormill_models::MemberlistSettings;
 use rumormill_protocol::{Declared, Product, SettingValue, Settings};
-use rumormill_scenario::{Draft, ProtocolSettings, ScenarioError};
-
-use crate::configuration::shown;
+use rumormill_scenario::{Draft, ProtocolSettings, ScenarioError, import::shown};
 
 /// The values to try, besides the current ones. `gossip_interval` and `gossip_nodes` are missing, because they change the bytes by less than 3 %.
 const PROBE_INTERVALS_MS: [u64; 17] = [
@@ -14,7 +12,7 @@ const PROBE_INTERVALS_MS: [u64; 17] = [
     15_000, 20_000,
 ];
 const SUSPICION_MULTS: [usize; 6] = [2, 3, 4, 5, 6, SUSPICION_MULT_MAX];
-pub(super) const SUSPICION_MULT_MAX: usize = 8;
+pub(crate) const SUSPICION_MULT_MAX: usize = 8;
 const RETRANSMIT_MULTS: [usize; 4] = [4, 5, 6, 8];
 
 /// The largest value of `suspicion_mult` in a scenario.
@@ -28,18 +26,18 @@ const PRESET: &str = "preset";
 
 /// Values for the settings that `tune` changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Choice {
+pub(crate) struct Choice {
     /// The preset, if the product has a key for it instead of keys for single settings.
     preset: Option<&'static str>,
-    pub(super) probe_interval: Duration,
+    pub(crate) probe_interval: Duration,
     probe_timeout: Duration,
-    pub(super) suspicion_mult: usize,
-    pub(super) retransmit_mult: usize,
+    pub(crate) suspicion_mult: usize,
+    pub(crate) retransmit_mult: usize,
 }
 
 impl Choice {
     /// The settings of a node.
-    pub(super) fn of(node: &ProtocolSettings, product: Option<&Product>) -> Self {
+    pub(crate) fn of(node: &ProtocolSettings, product: Option<&Product>) -> Self {
         let preset = node.preset.filter(|_| product.is_some_and(Product::has_only_presets));
         Self { preset, ..Self::single(&node.read()) }
     }
@@ -61,7 +59,7 @@ impl Choice {
 
     /// All combinations with few changes that users of the product can make, without these settings themselves. Empty if the product
     /// fixes its settings.
-    pub(super) fn alternatives(self, product: Option<&Product>) -> Vec<Self> {
+    pub(crate) fn alternatives(self, product: Option<&Product>) -> Vec<Self> {
         let mut all = Vec::new();
         for probe_interval in with(product, "probe_interval", &intervals(), self.probe_interval) {
             let probe_timeout = self.fitting_timeout(probe_interval);
@@ -83,7 +81,7 @@ impl Choice {
 
     /// The settings that users of the product can choose for a longer or shorter suspicion, from the shortest one to the longest one. These
     /// settings themselves are among them.
-    pub(super) fn suspicions(self, product: Option<&Product>) -> Vec<Self> {
+    pub(crate) fn suspicions(self, product: Option<&Product>) -> Vec<Self> {
         let mut all = vec![self];
         if can_change(product, "suspicion_mult") {
             let mults = 1..=SUSPICION_MULT_LIMIT;
@@ -108,7 +106,7 @@ impl Choice {
     }
 
     /// The shortest suspicion in a cluster of this size, in seconds.
-    pub(super) fn suspicion_seconds(self, nodes: usize) -> f64 {
+    pub(crate) fn suspicion_seconds(self, nodes: usize) -> f64 {
         self.probe_interval.as_secs_f64() * self.suspicion_mult as f64 * (nodes as f64).log10().max(1.0)
     }
 
@@ -132,7 +130,7 @@ impl Choice {
     }
 
     /// Gives the nodes of a scenario these settings.
-    pub(super) fn apply(self, draft: &mut Draft) -> Result<(), ScenarioError> {
+    pub(crate) fn apply(self, draft: &mut Draft) -> Result<(), ScenarioError> {
         let of_preset = self.preset.map_or_else(Vec::new, preset_values);
         if let Some(preset) = self.preset {
             draft.set(&format!("node.{PRESET}={preset}"))?;
@@ -144,7 +142,7 @@ impl Choice {
     }
 
     /// The settings that differ from `current`, as text.
-    pub(super) fn words(self, current: Self) -> String {
+    pub(crate) fn words(self, current: Self) -> String {
         let mut words = Vec::new();
         for change in self.changes(current) {
             words.push(format!("{} = {}", change.name, shown(change.after)));
@@ -153,7 +151,7 @@ impl Choice {
     }
 
     /// The steps that lead from `current` to these settings. Each step changes one more setting.
-    pub(super) fn changes(self, current: Self) -> Vec<Change> {
+    pub(crate) fn changes(self, current: Self) -> Vec<Change> {
         if let (Some(before), Some(after)) = (current.preset, self.preset)
             && before != after
         {
@@ -212,20 +210,22 @@ fn with<T: Copy + PartialEq>(product: Option<&Product>, setting: &str, values: &
 }
 
 /// A change of one setting.
-pub(super) struct Change {
-    pub(super) name: &'static str,
-    pub(super) before: SettingValue,
-    pub(super) after: SettingValue,
+pub(crate) struct Change {
+    pub(crate) name: &'static str,
+    pub(crate) before: SettingValue,
+    pub(crate) after: SettingValue,
     /// All settings after this change.
-    pub(super) reached: Choice,
+    pub(crate) reached: Choice,
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
+    use rumormill_scenario::import::product;
+    use rumormill_session::Registry;
+
     use super::*;
-    use crate::{Registry, configuration::product};
 
     /// The settings that `tune` can propose for a product.
     fn proposed(protocol: &str) -> BTreeSet<&'static str> {

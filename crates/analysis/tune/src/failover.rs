@@ -5,20 +5,12 @@ use std::time::Duration;
 use rumormill_metrics::{RunResult, statistics::median};
 use rumormill_models::ValkeySettings;
 use rumormill_protocol::{text::paragraph, units};
-use rumormill_report::{Change, Per, Role, Tradeoff, Tried};
-use rumormill_scenario::Draft;
-use rumormill_session::{Experiment, Failure, Observer, Registry};
+use rumormill_report::{Per, Role, Tradeoff, Tried};
+use rumormill_scenario::import::{self, Change};
+use rumormill_session::{Experiment, Failure};
+use rumormill_sweep::{Plan, Quiet, SweepProgress};
 
-use super::{Tune, write_page};
-use crate::{
-    campaign::Campaign,
-    configuration,
-    exit_code::{DONE, LIMIT_BROKEN},
-    files::NewDirectory,
-    monitor::Monitor,
-    options::Common,
-    terminal::output,
-};
+use crate::{Recommendation, Tune};
 
 /// The number of runs with each value.
 const RUNS: u64 = 10;
@@ -42,42 +34,44 @@ struct Outage {
     false_deaths: f64,
 }
 
-/// Compares the values, prints them, and returns the exit code.
-pub(super) fn carry_out(asked: &Tune, draft: &Draft, registry: &Registry) -> Result<u8, Failure> {
-    let scenario = draft.clone().finish()?;
+/// Compares the values, and proposes the longest one that keeps the limit.
+pub(crate) fn recommend(
+    tune: &Tune<'_>,
+    progress: &mut dyn SweepProgress,
+) -> Result<Recommendation, Failure> {
+    let registry = tune.registry;
+    let scenario = tune.draft.clone().finish()?;
     if scenario.faults.is_empty() {
         let problem =
             "the scenario has no fault: give it one that ends primaries, such as a crash of \"zone:a\"";
         return Err(Failure::BadInput(problem.into()));
     }
-    let product = configuration::product(&scenario, registry.protocols())?;
-    let mut monitor = Monitor::open(asked.quiet)?;
-    let home = NewDirectory::claim(asked.out.as_deref(), "tune")?;
+    let product = import::product(&scenario, registry.protocols())?;
+    let home = tune.claim_directory()?;
     let now = scenario.node.read::<ValkeySettings>().node_timeout;
     let mut outages = Vec::new();
     for factor in if now < SHORT { LONGER } else { SHORTER } {
         // Ten values per second are enough.
         let timeout = ((now.as_secs_f64() * factor * 10.0).round() as u64).max(1) * 100;
-        let mut own = draft.clone();
+        let mut own = tune.draft.clone();
         own.set(&format!("node.node_timeout={timeout}ms"))?;
         let mut series = own.series()?;
         series.repetitions = RUNS;
         let node = series.cells[0].scenario.node.clone();
-        let options = Common { quiet: true, ..Common::default() };
-        let campaign =
-            Campaign::new(&series, &options, registry, |scenario| Experiment::simulated(scenario, registry))?;
+        let mut plan = Plan::new(&series, registry, |scenario| Experiment::simulated(scenario, registry))?;
+        plan.commit = tune.commit;
+        let directory = home.draft.within(&format!("{timeout}ms"))?;
         let results =
-            campaign.results(Some(&home.draft.within(&format!("{timeout}ms"))?), &mut Monitor::new(true))?;
-        let mut change = configuration::change(&scenario.node, &node, product);
+            rumormill_sweep::results(&plan, Some(&directory), &mut Quiet::new(progress.interruption()))?;
+        let mut change = import::change(&scenario.node, &node, product);
         let line = format!("cluster-node-timeout {timeout}");
         change.lines = format!("{line}\n");
         let outage = Outage::of(&results, change, line)
             .ok_or_else(|| Failure::BadInput("no shard lost its primary: let a zone crash".into()))?;
-        monitor.say(&format!("{}: {} without a primary", outage.line, units::seconds(outage.usual)));
+        progress.say(&format!("{}: {} without a primary", outage.line, units::seconds(outage.usual)));
         outages.push(outage);
     }
-    monitor.clear();
-    let limit = asked.detect_within.map(|limit| limit.as_secs_f64());
+    let limit = tune.detect_within.map(|limit| limit.as_secs_f64());
     // A longer timeout sends fewer bytes, and survives longer pauses.
     let proposed = limit.and_then(|limit| outages.iter().rposition(|outage| outage.longest <= limit));
     let headline = match (limit, proposed.map(|index| &outages[index])) {
@@ -93,10 +87,10 @@ pub(super) fn carry_out(asked: &Tune, draft: &Draft, registry: &Registry) -> Res
     };
     let text = paragraph("", &headline) + &table(&outages);
     let chosen = proposed.map(|index| outages[index].change.clone()).unwrap_or_default();
-    output::print(&match chosen.place.as_str() {
+    let text = match chosen.place.as_str() {
         "" => text,
         place => format!("{text}\nLine for {place}:\n{}", chosen.lines),
-    })?;
+    };
     let mut tried = Vec::new();
     for (index, outage) in outages.iter().enumerate() {
         tried.push(Tried {
@@ -119,8 +113,7 @@ pub(super) fn carry_out(asked: &Tune, draft: &Draft, registry: &Registry) -> Res
         per: Per::Failover,
         tried,
     };
-    write_page(&home, &page)?;
-    Ok(if limit.is_some() && proposed.is_none() { LIMIT_BROKEN } else { DONE })
+    Ok(Recommendation { text, keeps_limits: limit.is_none() || proposed.is_some(), page, home })
 }
 
 impl Outage {

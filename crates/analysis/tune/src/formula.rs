@@ -5,7 +5,7 @@ use rumormill_models::MemberlistSettings;
 use rumormill_protocol::generator;
 use rumormill_scenario::Scenario;
 
-use super::{
+use crate::{
     choice::{Choice, SUSPICION_MULT_MAX},
     trial::Measured,
 };
@@ -22,17 +22,17 @@ const REFUTED_AFTER: f64 = 1.5;
 
 /// The expected figures of some settings.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Expected {
+pub(crate) struct Expected {
     /// Bytes per node and second.
-    pub(super) wire: f64,
+    pub(crate) wire: f64,
     /// The time until all nodes know of a crash, in seconds: the 99th percentile, and [`SAFE_QUANTILE`].
-    pub(super) detection: f64,
-    pub(super) detection_max: f64,
+    pub(crate) detection: f64,
+    pub(crate) detection_max: f64,
     /// Live nodes declared dead, per hour.
-    pub(super) false_deaths: f64,
+    pub(crate) false_deaths: f64,
 }
 
-pub(super) struct Formula {
+pub(crate) struct Formula {
     nodes: f64,
     loss: f64,
     /// Nodes that stop or are cut off for a while: the duration in seconds, and how often this happens per hour.
@@ -56,7 +56,7 @@ struct Simulated {
 }
 
 impl Formula {
-    pub(super) fn new(scenario: &Scenario) -> Self {
+    pub(crate) fn new(scenario: &Scenario) -> Self {
         let nodes = scenario.cluster.nodes;
         let mut stops = Vec::new();
         for fault in &scenario.faults {
@@ -83,7 +83,7 @@ impl Formula {
     }
 
     /// Corrects the formulas with simulated figures of these settings.
-    pub(super) fn correct(&mut self, choice: Choice, measured: Measured) {
+    pub(crate) fn correct(&mut self, choice: Choice, measured: Measured) {
         self.simulated.retain(|one| one.choice != choice);
         let all = &self.crashes[choice.suspicion_mult];
         // The 90th percentile depends less on chance than the 99th.
@@ -98,23 +98,23 @@ impl Formula {
     }
 
     /// The simulated figures of these settings.
-    pub(super) fn measured(&self, choice: Choice) -> Option<&Measured> {
+    pub(crate) fn measured(&self, choice: Choice) -> Option<&Measured> {
         self.simulated.iter().find(|one| one.choice == choice).map(|one| &one.measured)
     }
 
     /// The number of simulated settings.
-    pub(super) const fn tests(&self) -> usize {
+    pub(crate) const fn tests(&self) -> usize {
         self.simulated.len()
     }
 
     /// The time in which nearly all crashes are known, in seconds. It needs no simulated settings.
-    pub(super) fn slowest_detection(&self, choice: Choice) -> f64 {
+    pub(crate) fn slowest_detection(&self, choice: Choice) -> f64 {
         let all = &self.crashes[choice.suspicion_mult];
         all[(all.len() as f64 * SAFE_QUANTILE) as usize] * choice.probe_interval.as_secs_f64()
     }
 
     /// The expected figures of settings. The settings that were simulated last correct those that were not simulated.
-    pub(super) fn expect(&self, choice: Choice) -> Expected {
+    pub(crate) fn expect(&self, choice: Choice) -> Expected {
         let of_this = self.simulated.iter().find(|one| one.choice == choice);
         let correction = of_this.or(self.simulated.last()).expect("the current settings were simulated");
         let mut expected = self.uncorrected(choice);
@@ -129,7 +129,7 @@ impl Formula {
     }
 
     /// The figures of the formulas alone. Only differences between settings are right.
-    pub(super) fn uncorrected(&self, choice: Choice) -> Expected {
+    pub(crate) fn uncorrected(&self, choice: Choice) -> Expected {
         let all = &self.crashes[choice.suspicion_mult];
         let interval = choice.probe_interval.as_secs_f64();
         Expected {
@@ -167,7 +167,7 @@ impl Formula {
 
     /// The number of live nodes that are declared dead per hour, if stops last `harder` times as long and this many times as many packets are
     /// lost.
-    pub(super) fn false_deaths(&self, choice: Choice, harder: f64) -> f64 {
+    pub(crate) fn false_deaths(&self, choice: Choice, harder: f64) -> f64 {
         // Each node sends so many copies of a message to random nodes. So the number of copies that reach a node is a Poisson variable.
         let copies = choice.retransmit_mult as f64 * (self.nodes + 1.0).log10().ceil();
         let misses_refutation = (-copies * (1.0 - (self.loss * harder).min(1.0))).exp();

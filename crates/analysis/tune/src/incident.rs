@@ -10,20 +10,12 @@ use rumormill_models::MemberlistSettings;
 use rumormill_protocol::{Product, SettingValue};
 use rumormill_report::{Outcome, Per, Role, Tradeoff, Tried, before_after, deaths};
 use rumormill_scenario::{
-    Draft, Fault, FaultKind, FaultSettings, ProtocolSettings, Scenario, Series, Victims,
+    Fault, FaultKind, FaultSettings, ProtocolSettings, Scenario, Series, Victims, import,
 };
-use rumormill_session::{Experiment, Failure, Observer, Registry};
+use rumormill_session::{Experiment, Failure};
+use rumormill_sweep::{Plan, Quiet, SweepProgress, files::RunDirectory};
 
-use super::{Limits, Tune, choice::Choice, write_page};
-use crate::{
-    campaign::Campaign,
-    configuration,
-    exit_code::{DONE, LIMIT_BROKEN},
-    files::{NewDirectory, RunDirectory},
-    monitor::Monitor,
-    options::Common,
-    terminal::output,
-};
+use crate::{Recommendation, Tune, choice::Choice, options::Limits};
 use answer::Found;
 
 /// Limits for the number of simulated incidents of a kept result.
@@ -51,33 +43,30 @@ const ROOM: f64 = 1.15;
 const NOW: &str = "now";
 const PROPOSED: &str = "proposed";
 
-/// Searches, prints the recommendation, keeps both results, and returns the exit code.
-pub(super) fn carry_out(
-    asked: &Tune,
+/// Searches, and keeps the results with the current and with the proposed settings.
+pub(crate) fn recommend(
+    tune: &Tune<'_>,
     limits: Limits,
-    draft: Draft,
-    registry: &Registry,
-) -> Result<u8, Failure> {
-    let mut series = draft.clone().series()?;
+    progress: &mut dyn SweepProgress,
+) -> Result<Recommendation, Failure> {
+    let mut series = tune.draft.clone().series()?;
     let scenario = &mut series.cells[0].scenario;
     scenario.phases.cool_down = scenario.phases.cool_down.max(COOL_DOWN);
     let (before, name) = (scenario.node.clone(), scenario.name.clone());
-    let product = configuration::product(scenario, registry.protocols())?;
+    let product = import::product(scenario, tune.registry.protocols())?;
     let settings = Choice::of(&before, product);
     // If users of the product cannot change the suspicion, the search finds what its authors would have to change.
     let fixed = product.filter(|product| product.fixes_detector());
     let suspicions = settings.suspicions(product.filter(|_| fixed.is_none()));
     let current = suspicions.iter().position(|choice| *choice == settings).map_or(1, |index| index + 1);
-    let monitor = Monitor::open(asked.quiet)?;
-    let home = NewDirectory::claim(asked.out.as_deref(), "tune")?;
+    let home = tune.claim_directory()?;
     let mut search = Search {
-        registry,
+        tune,
         limits,
         home: &home.draft,
-        monitor,
+        progress,
         incident: shortened(series.clone())?,
         whole: with_crashes(series)?,
-        draft,
         suspicions,
         current,
         tested: BTreeMap::new(),
@@ -87,11 +76,10 @@ pub(super) fn carry_out(
     if let Some(product) = fixed {
         found.fixed = Some((product, search.more_gossip(product)?));
     }
-    search.monitor.clear();
     let own = product.filter(|_| fixed.is_none());
-    let mut change = configuration::change(&before, &search.node(found.number)?, own);
+    let mut change = import::change(&before, &search.node(found.number)?, own);
     change.node = product.map_or("", |product| product.node);
-    output::print(&found.text(limits, &change, home.path()))?;
+    let text = found.text(limits, &change, home.path());
     let page = Tradeoff {
         title: format!("Settings for {name}"),
         headline: format!(
@@ -104,20 +92,19 @@ pub(super) fn carry_out(
         per: Per::Incident,
         tried: search.tried(&found),
     };
-    write_page(&home, &page)?;
-    Ok(if found.nearest.is_empty() && found.fixed.is_none() { DONE } else { LIMIT_BROKEN })
+    let keeps_limits = found.nearest.is_empty() && found.fixed.is_none();
+    Ok(Recommendation { text, keeps_limits, page, home })
 }
 
 /// The search for the shortest suspicion that prevents the incident.
 struct Search<'a> {
-    registry: &'a Registry,
+    tune: &'a Tune<'a>,
     limits: Limits,
     home: &'a RunDirectory,
-    monitor: Monitor,
+    progress: &'a mut dyn SweepProgress,
     /// The incident with the current settings, for the search and for the kept results.
     incident: Series,
     whole: Series,
-    draft: Draft,
     /// The settings to choose from, from the shortest suspicion to the longest one. They are numbered from 1.
     suspicions: Vec<Choice>,
     /// The number of the current settings.
@@ -127,7 +114,7 @@ struct Search<'a> {
 }
 
 /// Whether the scenario has a fault that happens once. Others go on all the time, such as pauses that recur.
-pub(super) fn is_incident(scenario: &Scenario) -> bool {
+pub(crate) fn is_incident(scenario: &Scenario) -> bool {
     let measure = scenario.phases.measure.min(HOUR);
     let goes_on = |fault: &Fault| fault.recurs() && fault.at.is_zero() && fault.settings.during >= measure;
     !scenario.faults.iter().all(goes_on)
@@ -196,15 +183,15 @@ impl Search<'_> {
     fn more_gossip(&self, product: &Product) -> Result<String, Failure> {
         let now = self.node(self.current)?;
         let settings = now.read::<MemberlistSettings>();
-        let (mut draft, mut words) = (self.draft.clone(), Vec::new());
+        let (mut draft, mut words) = (self.tune.draft.clone(), Vec::new());
         for (setting, value) in [
             ("gossip_nodes", SettingValue::Whole(settings.gossip_nodes as u64 * 2)),
             ("gossip_interval", SettingValue::Duration(settings.gossip_interval / 2)),
         ] {
             // The options come last.
             let Some(key) = product.keys.iter().rfind(|key| key.setting == setting) else { continue };
-            draft.set(&format!("node.{setting}={}", configuration::shown(value)))?;
-            words.push(format!("{}={}", key.path, configuration::shown(value)));
+            draft.set(&format!("node.{setting}={}", import::shown(value)))?;
+            words.push(format!("{}={}", key.path, import::shown(value)));
         }
         if words.is_empty() {
             return Ok(String::new());
@@ -247,7 +234,7 @@ impl Search<'_> {
 
     /// The settings of a node.
     fn node(&self, number: usize) -> Result<ProtocolSettings, Failure> {
-        let mut draft = self.draft.clone();
+        let mut draft = self.tune.draft.clone();
         if number != self.current {
             self.suspicions[number - 1].apply(&mut draft)?;
         }
@@ -331,11 +318,11 @@ impl Search<'_> {
         scenario.node = node;
         scenario.run.seed = scenario.run.seed.wrapping_add(seed) & i64::MAX as u64;
         scenario.update_plan()?;
-        let options = Common { quiet: true, ..Common::default() };
-        let campaign = Campaign::new(&series, &options, self.registry, |scenario| {
-            Experiment::simulated(scenario, self.registry)
+        let mut plan = Plan::new(&series, self.tune.registry, |scenario| {
+            Experiment::simulated(scenario, self.tune.registry)
         })?;
-        campaign.results(home, &mut Monitor::new(true))
+        plan.commit = self.tune.commit;
+        rumormill_sweep::results(&plan, home, &mut Quiet::new(self.progress.interruption()))
     }
 
     /// The tested values for the page.
@@ -378,6 +365,6 @@ impl Search<'_> {
             deaths(outcome.deaths_per_run()),
             outcome.runs,
         );
-        self.monitor.say(&text);
+        self.progress.say(&text);
     }
 }

@@ -1,12 +1,12 @@
 //! The search: formulas choose settings, and simulated runs confirm them.
 
 use rumormill_protocol::units;
-use rumormill_session::{Failure, Observer};
+use rumormill_session::Failure;
 
-use super::{
-    Limits,
+use crate::{
     choice::Choice,
     formula::{Expected, Formula},
+    options::Limits,
     trial::{Effort, Laboratory, Measured},
 };
 
@@ -19,34 +19,34 @@ const COST_OF_CHANGE: f64 = 0.03;
 /// In worse conditions, a recommendation may have this many times as many false deaths as the current settings. Less is chance.
 const MORE_DEATHS_ACCEPTED: f64 = 2.0;
 
-pub(super) struct Search<'a> {
-    pub(super) laboratory: Laboratory<'a>,
-    pub(super) formula: Formula,
-    pub(super) limits: Limits,
-    pub(super) current: Choice,
+pub(crate) struct Search<'a> {
+    pub(crate) laboratory: Laboratory<'a>,
+    pub(crate) formula: Formula,
+    pub(crate) limits: Limits,
+    pub(crate) current: Choice,
     /// The other settings that users of the product can choose.
-    pub(super) alternatives: Vec<Choice>,
-    pub(super) nodes: usize,
+    pub(crate) alternatives: Vec<Choice>,
+    pub(crate) nodes: usize,
     /// Whether nodes stop or packets are lost.
-    pub(super) has_stress: bool,
+    pub(crate) has_stress: bool,
 }
 
 /// The best settings.
-pub(super) struct Found {
-    pub(super) choice: Choice,
+pub(crate) struct Found {
+    pub(crate) choice: Choice,
     /// If they do not keep the limits, no others do. These are the nearest.
-    pub(super) keeps_limits: bool,
+    pub(crate) keeps_limits: bool,
     /// The figures if stops last twice as long and twice as many packets are lost.
-    pub(super) harder: Option<Measured>,
+    pub(crate) harder: Option<Measured>,
     /// If they break the limits then: the figures of the current settings in the same conditions.
-    pub(super) harder_now: Option<Measured>,
+    pub(crate) harder_now: Option<Measured>,
     /// If they break the limits then: settings that kept them in a simulation.
-    pub(super) safer: Option<Choice>,
+    pub(crate) safer: Option<Choice>,
 }
 
 impl Search<'_> {
     /// Finds the best settings.
-    pub(super) fn run(&mut self) -> Result<Found, Failure> {
+    pub(crate) fn run(&mut self) -> Result<Found, Failure> {
         // Large clusters have fewer crashes and hours, because each takes longer to simulate.
         let nodes = self.nodes as f64;
         let few = Effort { crashes: (160_000 / self.nodes).clamp(1, 180), hours: (200.0 / nodes).min(1.0) };
@@ -122,7 +122,7 @@ impl Search<'_> {
     }
 
     /// Whether simulated figures keep both limits.
-    pub(super) fn keeps_limits(&self, measured: &Measured) -> bool {
+    pub(crate) fn keeps_limits(&self, measured: &Measured) -> bool {
         self.limits.are_kept(measured.detection(0.99), measured.certain_deaths_per_hour())
     }
 
@@ -132,7 +132,7 @@ impl Search<'_> {
     }
 
     /// Whether these settings break earlier than the current ones if conditions get worse.
-    pub(super) fn is_weaker(&self, choice: Choice) -> bool {
+    pub(crate) fn is_weaker(&self, choice: Choice) -> bool {
         let accepted = self.formula.false_deaths(self.current, 2.0) * MORE_DEATHS_ACCEPTED;
         !self.is_safe(choice) && self.formula.false_deaths(choice, 2.0) > accepted
     }
@@ -175,6 +175,6 @@ impl Search<'_> {
         if measured.certain_deaths_per_hour() > self.limits.false_deaths {
             text += &format!("; breaks --false-deaths-per-hour {}", self.limits.false_deaths);
         }
-        self.laboratory.monitor.say(&text);
+        self.laboratory.progress.say(&text);
     }
 }

@@ -8,9 +8,9 @@ use std::{
 use rumormill_metrics::{Histogram, Metric};
 use rumormill_scenario::{Draft, Fault, FaultKind, FaultSettings, Scenario, Victims};
 use rumormill_session::{self as session, Failure, Registry, Sim, Variant, simulate_all};
+use rumormill_sweep::SweepProgress;
 
-use super::choice::Choice;
-use crate::{monitor::Monitor, terminal::interruption};
+use crate::choice::Choice;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -31,19 +31,19 @@ const ALL_WORK: f64 = 5.0;
 
 /// The simulated runs that test some settings.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Effort {
+pub(crate) struct Effort {
     /// The number of crashes. They are added to the scenario.
-    pub(super) crashes: usize,
+    pub(crate) crashes: usize,
     /// Simulated time without added crashes.
-    pub(super) hours: f64,
+    pub(crate) hours: f64,
 }
 
 /// The figures of all runs with the same settings.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Measured {
+pub(crate) struct Measured {
     /// The times until all nodes knew of a crash. If some node never learned of it, this is the time until the end of the run.
-    pub(super) detections: Histogram,
-    pub(super) false_deaths: u64,
+    pub(crate) detections: Histogram,
+    pub(crate) false_deaths: u64,
     seconds: f64,
     /// In the runs without added crashes: their duration, and the bytes of a node, in total, for probes and for news about members.
     quiet_seconds: f64,
@@ -75,7 +75,7 @@ impl Measured {
         measured
     }
 
-    pub(super) fn add(&mut self, other: &Self) {
+    pub(crate) fn add(&mut self, other: &Self) {
         self.detections.add(&other.detections);
         self.false_deaths += other.false_deaths;
         self.seconds += other.seconds;
@@ -85,53 +85,53 @@ impl Measured {
         }
     }
 
-    pub(super) fn hours(&self) -> f64 {
+    pub(crate) fn hours(&self) -> f64 {
         self.seconds / HOUR.as_secs_f64()
     }
 
     /// Live nodes declared dead per hour. 0 for a single one, because it can be chance.
-    pub(super) fn certain_deaths_per_hour(&self) -> f64 {
+    pub(crate) fn certain_deaths_per_hour(&self) -> f64 {
         if self.false_deaths > 1 { self.false_deaths_per_hour() } else { 0.0 }
     }
 
     /// Live nodes declared dead per hour.
-    pub(super) fn false_deaths_per_hour(&self) -> f64 {
+    pub(crate) fn false_deaths_per_hour(&self) -> f64 {
         self.false_deaths as f64 / self.hours()
     }
 
     /// Bytes per node and second.
-    pub(super) fn wire(&self) -> f64 {
+    pub(crate) fn wire(&self) -> f64 {
         self.wire[0] / self.quiet_seconds
     }
 
-    pub(super) fn wire_of_probes_and_news(&self) -> [f64; 2] {
+    pub(crate) fn wire_of_probes_and_news(&self) -> [f64; 2] {
         [self.wire[1], self.wire[2]].map(|bytes| bytes / self.quiet_seconds)
     }
 
     /// A quantile of the times until all nodes know of a crash, in seconds.
-    pub(super) fn detection(&self, share: f64) -> f64 {
+    pub(crate) fn detection(&self, share: f64) -> f64 {
         self.detections.quantile(share) as f64 / 1e6
     }
 }
 
 /// Runs the scenario with different settings.
-pub(super) struct Laboratory<'a> {
-    pub(super) draft: Draft,
+pub(crate) struct Laboratory<'a> {
+    pub(crate) draft: Draft,
     /// Each node stops for this time once an hour, besides the faults of the scenario.
-    pub(super) pause: Option<Duration>,
-    pub(super) seed: u64,
+    pub(crate) pause: Option<Duration>,
+    pub(crate) seed: u64,
     /// How long a run waits until all nodes know of its last crash.
-    pub(super) cool_down: Duration,
-    pub(super) registry: &'a Registry,
-    pub(super) monitor: Monitor,
-    pub(super) progress: Work,
+    pub(crate) cool_down: Duration,
+    pub(crate) registry: &'a Registry,
+    pub(crate) progress: &'a mut dyn SweepProgress,
+    pub(crate) work: Work,
 }
 
 /// The progress of a search. Work is measured in seconds of a quiet node.
-pub(super) struct Work {
-    pub(super) begun: Instant,
-    pub(super) planned: f64,
-    pub(super) done: f64,
+pub(crate) struct Work {
+    pub(crate) begun: Instant,
+    pub(crate) planned: f64,
+    pub(crate) done: f64,
 }
 
 /// A planned run.
@@ -142,7 +142,7 @@ struct Run {
 
 impl Laboratory<'_> {
     /// The scenario with these settings. Stops last `harder` times as long, and `harder` times as many packets are lost.
-    pub(super) fn scenario(&self, choice: Option<Choice>, harder: u32) -> Result<Scenario, Failure> {
+    pub(crate) fn scenario(&self, choice: Option<Choice>, harder: u32) -> Result<Scenario, Failure> {
         let mut draft = self.draft.clone();
         if let Some(choice) = choice {
             choice.apply(&mut draft)?;
@@ -175,21 +175,21 @@ impl Laboratory<'_> {
     ///
     /// # Errors
     /// If a simulation fails, or the user interrupts the search.
-    pub(super) fn test(&mut self, choice: Choice, harder: u32, effort: Effort) -> Result<Measured, Failure> {
+    pub(crate) fn test(&mut self, choice: Choice, harder: u32, effort: Effort) -> Result<Measured, Failure> {
         let runs = self.plan(&self.scenario(Some(choice), harder)?, effort)?;
-        let (work, monitor) = (&mut self.progress, &mut self.monitor);
+        let work = &mut self.work;
         if work.planned == 0.0 {
             work.planned = runs.iter().map(Run::work).sum::<f64>() * ALL_WORK;
         }
         let variants: Vec<_> = runs.iter().map(|run| run.variant.clone()).collect();
         let mut results = vec![None; runs.len()];
-        simulate_all(&variants, self.registry, &interruption::flag(), |at, measured| {
+        simulate_all(&variants, self.registry, &self.progress.interruption(), |at, measured| {
             results[at] = Some(Measured::of(&runs[at], &measured));
             work.done += runs[at].work();
             let (share, elapsed) = ((work.done / work.planned).min(1.0), work.begun.elapsed());
-            monitor.share(share, Some(elapsed.mul_f64(1.0 / share - 1.0)), elapsed);
+            self.progress.share(share, Some(elapsed.mul_f64(1.0 / share - 1.0)), elapsed);
         })?;
-        interruption::check()?;
+        self.progress.check_interruption()?;
         let mut all = Measured::default();
         results.iter().flatten().for_each(|result| all.add(result));
         Ok(all)

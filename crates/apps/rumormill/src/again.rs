@@ -5,8 +5,7 @@ use std::path::Path;
 use rumormill_metrics::{RunResult, Variant};
 use rumormill_scenario::{LIBRARY, Scenario};
 use rumormill_session::{Failure, Registry};
-
-use super::{read_text, result::SCENARIO};
+use rumormill_sweep::files::{read_text, result::SCENARIO};
 
 /// The ways to share state. A comparison of them names its variants so.
 const STATES: [&str; 3] = ["full", "delta", "digest"];

@@ -6,11 +6,9 @@ mod compare;
 mod diff;
 mod doctor;
 mod explain;
-mod found;
 mod gate;
 mod hunt;
 mod keys;
-mod league;
 mod library;
 mod presets;
 mod recipe;
@@ -123,10 +121,10 @@ pub(crate) enum Command {
     Diff(diff::Diff),
     /// Measures two versions of a program in turn, and ends with exit code 1 if the new one is worse
     #[command(after_help = gate::EXAMPLES)]
-    Gate(gate::Gate),
+    Gate(gate::GateArguments),
     /// Finds the cheapest settings that keep your limits
     #[command(after_help = tune::EXAMPLES)]
-    Tune(tune::Tune),
+    Tune(tune::TuneArguments),
     /// Finds the smallest fault that breaks a cluster
     #[command(after_help = hunt::EXAMPLES)]
     Hunt(hunt::HuntArguments),
@@ -144,7 +142,7 @@ pub(crate) enum Command {
     Report(report::Report),
     /// Repeats published results, and compares them with the publications
     #[command(after_help = reproduce::EXAMPLES)]
-    Reproduce(reproduce::Reproduce),
+    Reproduce(reproduce::ReproduceArguments),
     /// Explains the keys of a scenario
     #[command(after_help = keys::EXAMPLES)]
     Keys(keys::Keys),

@@ -1,20 +1,19 @@
 //! The command line of rumormill, for a registry of protocols.
 //!
 //! To measure your own protocol, fill a [`Registry`] and call [`run`]. `commands` has a file for each command. They
-//! create experiments for the crate `rumormill-session`, and a `campaign` carries them out. `worlds` lists where nodes
+//! create experiments for the crate `rumormill-session`, and `sweep` measures them and prints the outcome. `worlds` lists where nodes
 //! can run. All input is checked before anything starts or is written.
 
 use std::process::ExitCode;
 
-mod campaign;
+mod again;
 mod commands;
-mod configuration;
 mod exit_code;
-mod files;
 mod monitor;
 mod options;
-mod parallel;
+mod picture;
 mod server;
+mod sweep;
 mod terminal;
 #[cfg(test)]
 mod testing;

@@ -4,7 +4,8 @@ use std::{
 };
 
 use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_session::{Failure, Observer};
+use rumormill_session::{Experiment, Failure, Observer};
+use rumormill_sweep::SweepProgress;
 
 use crate::{
     terminal::{Display, interruption, output},
@@ -15,33 +16,40 @@ use crate::{
 pub(crate) struct Monitor {
     display: Display<std::io::Stderr>,
     pub(crate) live: Option<Live>,
-    /// The estimated remaining time of all runs.
-    pub(crate) left: Option<Duration>,
     /// The directory of the current run.
-    pub(crate) directory: PathBuf,
+    directory: PathBuf,
 }
 
 impl Monitor {
     /// Starts to handle signals.
     pub(crate) fn open(quiet: bool) -> Result<Self, Failure> {
         interruption::watch(quiet)?;
-        Ok(Self::new(quiet))
+        Ok(Self { display: Display::stderr(quiet), live: None, directory: PathBuf::new() })
+    }
+}
+
+impl SweepProgress for Monitor {
+    fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path) {
+        directory.clone_into(&mut self.directory);
+        if let Some(live) = &self.live {
+            live.follow(experiment);
+        }
     }
 
-    /// For a caller that has started to handle signals.
-    pub(crate) fn new(quiet: bool) -> Self {
-        Self { display: Display::stderr(quiet), live: None, left: None, directory: PathBuf::new() }
+    fn end_run(&mut self, has_result: bool) -> Result<(), Failure> {
+        self.live.as_mut().map_or(Ok(()), |live| live.end(has_result))
     }
 
-    /// Shows the progress of several variants that run at the same time.
-    pub(crate) fn share(&mut self, done: f64, left: Option<Duration>, elapsed: Duration) {
-        self.left = left;
+    fn share(&mut self, done: f64, left: Option<Duration>, elapsed: Duration) {
         self.display.share(done, left, elapsed);
     }
 
-    /// Removes the progress bar, so that the next output starts a line.
-    pub(crate) fn clear(&mut self) {
+    fn clear(&mut self) {
         self.display.clear();
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        output::complain(sentence);
     }
 }
 

@@ -9,14 +9,11 @@ use clap::{ArgAction, Args, value_parser};
 use humantime::format_duration;
 use rumormill_metrics::{Figure, Limit};
 use rumormill_report::Detail;
-use rumormill_scenario::{Draft, Scenario, Series, presets};
+use rumormill_scenario::{Draft, Scenario, Series, import, presets};
 use rumormill_session::{Failure, Registry};
+use rumormill_sweep::files::{Existing, read_text};
 
-use crate::{
-    configuration,
-    files::{Existing, read_text},
-    watch::WatchOption,
-};
+use crate::{terminal::output, watch::WatchOption};
 
 /// The source of a scenario. Options then change single keys.
 #[derive(Debug, Default, PartialEq, Eq, Args)]
@@ -226,10 +223,23 @@ fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Failure> {
         for setting in common.set.iter().filter(|setting| setting.trim_start().starts_with("node.preset")) {
             set(draft, &format!("--set {setting}"), setting)?;
         }
-        configuration::apply(draft, path)?;
+        apply_config(draft, path)?;
     }
     for setting in &common.set {
         set(draft, &format!("--set {setting}"), setting)?;
+    }
+    Ok(())
+}
+
+/// Applies the gossip settings of the file of --config.
+pub(crate) fn apply_config(draft: &mut Draft, path: &Path) -> Result<(), Failure> {
+    let path_text = path.display();
+    let of_file = |problem: String| Failure::BadInput(format!("--config {path_text}: {problem}"));
+    let text = read_text(path).map_err(of_file)?;
+    let imported = import::apply(draft, &text).map_err(|error| of_file(error.to_string()))?;
+    if !imported.has_settings {
+        let title = imported.product.title;
+        output::complain(&format!("{path_text} has no gossip settings, so {title}'s defaults apply"));
     }
     Ok(())
 }

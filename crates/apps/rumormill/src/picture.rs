@@ -7,8 +7,7 @@ use std::{
 };
 
 use rumormill_session::Failure;
-
-use super::{unusable, write};
+use rumormill_sweep::files::{unusable, write};
 
 /// The program of librsvg that converts an SVG picture.
 const CONVERTER: &str = "rsvg-convert";

@@ -14,14 +14,14 @@ use clap::Args;
 use rumormill_harness::{Phase, Snapshot};
 use rumormill_report::Exposition;
 use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_sweep::files::{
+    inventory,
+    logs::{CHANGES, NEW_LOGS},
+};
 use rumormill_web::{Part, Watch};
 use serde_json::{Value, json};
 
 use crate::{
-    files::{
-        inventory,
-        logs::{CHANGES, NEW_LOGS},
-    },
     server::{Gone, Lines, Server, line},
     terminal::output,
 };
@@ -91,11 +91,9 @@ impl Live {
         &self.server
     }
 
-    /// The same experiment, but this page shows its clusters.
-    pub(crate) fn over(&self, experiment: &Experiment) -> Experiment {
-        let mut watched = experiment.clone();
-        watched.variants.iter_mut().for_each(|variant| self.watch.follow(variant));
-        watched
+    /// Shows the clusters of an experiment on this page.
+    pub(crate) fn follow(&self, experiment: &mut Experiment) {
+        experiment.variants.iter_mut().for_each(|variant| self.watch.follow(variant));
     }
 
     /// A variant begins, which keeps its files below `directory`.

@@ -1,44 +1,10 @@
 //! Tells in words what happened in an incident, which settings prevent it, and what they cost.
 
 use rumormill_metrics::{RunResult, Variant};
-use rumormill_protocol::{text::list, units};
-use rumormill_scenario::FaultKind;
+use rumormill_protocol::units;
+use rumormill_scenario::{FaultKind, import::Change};
 
 use crate::{Outcome, answers::false_deaths, story::faults};
-
-/// The difference between the settings of two results.
-#[derive(Clone, Debug, Default)]
-pub struct Change {
-    /// For each changed setting: its name, the old and the new value.
-    pub values: Vec<[String; 3]>,
-    /// The lines that make the change.
-    pub lines: String,
-    /// The place of the lines, such as `Consul's configuration file`.
-    pub place: String,
-    /// How to apply the lines, as a sentence. Empty without a product.
-    pub applied: String,
-    /// The users' word for a node, such as `agent`. Empty without a product.
-    pub node: &'static str,
-}
-
-impl Change {
-    /// The new settings, such as `suspicion_mult = 14`.
-    pub fn settings(&self) -> String {
-        let new: Vec<_> = self.values.iter().map(|[name, _, new]| format!("{name} = {new}")).collect();
-        list(&new)
-    }
-
-    /// A text with the users' word for nodes.
-    pub(crate) fn in_words(&self, text: &str) -> String {
-        if self.node.is_empty() { text.to_owned() } else { text.replace(" node", &format!(" {}", self.node)) }
-    }
-
-    /// The old values.
-    pub(crate) fn replaced(&self) -> String {
-        let old: Vec<_> = self.values.iter().map(|[_, old, _]| old.clone()).collect();
-        format!("instead of {}", list(&old))
-    }
-}
 
 /// Tells what happened in the incident, and what the changed settings do.
 pub fn before_after(before: &[RunResult], after: &[RunResult], change: &Change) -> String {

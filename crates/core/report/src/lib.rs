@@ -44,7 +44,7 @@ mod versions;
 mod zones;
 
 pub use answers::{better, has_two_libraries, worst};
-pub use before_after::{Change, before_after};
+pub use before_after::before_after;
 pub use chart::{before_after_picture, distribution_picture, matrix_picture, picture};
 pub use comparison::{Detail, comparison};
 pub use diff::{diff, diff_markdown, settings_diff};

@@ -7,53 +7,61 @@ mod lines;
 mod writing;
 mod yaml;
 
-use std::path::Path;
-
 use rumormill_protocol::{FileFormat, Notation, Product, ProductKey};
-use rumormill_scenario::{Draft, Protocols, Scenario, ScenarioError};
-use rumormill_session::Failure;
 use serde_json::Value as Json;
+use thiserror::Error;
 
-use crate::{files::read_text, terminal::output};
+use crate::{Draft, Protocols, Scenario, ScenarioError};
 use hcl::{Entry, Value};
-pub(crate) use writing::{change, changes, nothing_in, shown};
+pub use writing::{Change, change, changes, nothing_in, shown};
 
 /// The product whose file is expected if the draft has no protocol.
 const USUAL: &str = "consul";
 
-/// Applies the gossip settings of a configuration file. Other keys in it are ignored.
-pub(crate) fn apply(draft: &mut Draft, path: &Path) -> Result<(), Failure> {
-    let found = read_text(path).and_then(|text| lay(draft, &text));
-    let of_file = |problem: String| Failure::BadInput(format!("--config {}: {problem}", path.display()));
-    let (product, is_empty) = found.map_err(of_file)?;
-    if is_empty {
-        let title = product.title;
-        output::complain(&format!("{} has no gossip settings, so {title}'s defaults apply", path.display()));
-    }
-    Ok(())
+/// A configuration file that was applied.
+#[derive(Clone, Copy, Debug)]
+pub struct Imported {
+    /// The product that the file belongs to.
+    pub product: &'static Product,
+    /// Whether the file has any gossip settings. Without them, the defaults of the product apply.
+    pub has_settings: bool,
 }
 
-/// Applies the text of a file. Returns the product, and whether the file has no gossip settings.
-fn lay(draft: &mut Draft, text: &str) -> Result<(&'static Product, bool), String> {
-    if draft.product().map_err(|error| error.to_string())?.is_none() {
+/// The reason why a configuration file cannot be applied. The text names the line and the key, if there is one.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{0}")]
+pub struct ImportError(String);
+
+impl From<ScenarioError> for ImportError {
+    fn from(error: ScenarioError) -> Self {
+        Self(error.to_string())
+    }
+}
+
+/// Applies the gossip settings in the text of a configuration file. Other keys in it are ignored.
+///
+/// # Errors
+/// If the protocol of the draft has no such file, if the text is damaged, or if a gossip setting is unknown or out of range.
+pub fn apply(draft: &mut Draft, text: &str) -> Result<Imported, ImportError> {
+    if draft.product()?.is_none() {
         let is_of_redis = text.lines().any(|line| line.trim_start().starts_with("cluster-"));
         let usual = if is_of_redis { "valkey" } else { USUAL };
-        draft.set(&format!("protocol={usual}")).map_err(|error| error.to_string())?;
+        draft.set(&format!("protocol={usual}"))?;
     }
-    let product = draft.product().map_err(|error| error.to_string())?.expect("the draft has a product");
+    let product = draft.product()?.expect("the draft has a product");
     if product.keys.is_empty() {
-        return Err(format!("{} has no gossip settings: leave this option out", product.title));
+        return Err(ImportError(format!("{} has no gossip settings: leave this option out", product.title)));
     }
     let has_options = product.keys.iter().any(ProductKey::is_option);
     let entries = match product.format {
         // The file can also have the options, as a manifest for Kubernetes.
         FileFormat::Json if has_options && !text.trim_start().starts_with('{') => Vec::new(),
-        FileFormat::Hcl | FileFormat::Json => hcl::parse(text)?,
+        FileFormat::Hcl | FileFormat::Json => hcl::parse(text).map_err(ImportError)?,
         FileFormat::Lines => lines::parse(text),
         FileFormat::Yaml => Vec::new(),
     };
-    refuse_unknown(product, &entries)?;
-    let mut is_empty = true;
+    refuse_unknown(product, &entries).map_err(ImportError)?;
+    let mut has_settings = false;
     for key in product.keys {
         let found = match product.format {
             _ if key.is_option() || key.is_variable() => arguments::find(text, key.path),
@@ -61,16 +69,16 @@ fn lay(draft: &mut Draft, text: &str) -> Result<(&'static Product, bool), String
             _ => find(&entries, key.path).cloned(),
         };
         let Some(entry) = found.filter(|_| key.applies(product.preset(draft.preset()))) else { continue };
-        let Some(value) = scenario_value(key, &entry, &entries)? else { continue };
+        let Some(value) = scenario_value(key, &entry, &entries).map_err(ImportError)? else { continue };
         draft.set(&format!("node.{}={value}", key.setting)).map_err(|error| match error {
             ScenarioError::Unfit { found, wanted, .. } => {
-                format!("line {}: {} is {found}, but must be {wanted}", entry.line, key.path)
+                ImportError(format!("line {}: {} is {found}, but must be {wanted}", entry.line, key.path))
             }
-            other => format!("line {}: {other}", entry.line),
+            other => ImportError(format!("line {}: {other}", entry.line)),
         })?;
-        is_empty = false;
+        has_settings = true;
     }
-    Ok((product, is_empty))
+    Ok(Imported { product, has_settings })
 }
 
 /// The last entry with a dotted path. As in Consul, it replaces earlier ones.
@@ -156,19 +164,24 @@ fn pattern_of(name: &str) -> String {
 
 /// The product that a scenario names, or the one whose defaults are nearest to its settings. The files of results name only the
 /// protocol of the product. `None` if the defaults of the protocol are nearer.
-pub(crate) fn product(
+///
+/// # Errors
+/// If the protocol of the scenario is not among `protocols`.
+pub fn product(
     scenario: &Scenario,
     protocols: &Protocols,
-) -> Result<Option<&'static Product>, Failure> {
+) -> Result<Option<&'static Product>, ScenarioError> {
     let Scenario { protocol, node, .. } = scenario;
-    let (mut nearest, mut least) = (node.product, protocols.find(protocol)?.changes(node)?.len());
+    let mut nearest = node.product;
+    let mut least = protocols.find(protocol)?.changes(node)?.len();
     if nearest.is_some() {
         return Ok(nearest);
     }
     for product in protocols.products() {
         let declared = protocols.find(product.name)?;
         if declared.name == protocol && declared.changes(node)?.len() < least {
-            (nearest, least) = (Some(product), declared.changes(node)?.len());
+            nearest = Some(product);
+            least = declared.changes(node)?.len();
         }
     }
     Ok(nearest)
@@ -182,15 +195,21 @@ mod tests {
     use serde_json::Map;
 
     use super::*;
-    use crate::Registry;
+    use crate::testing;
+
+    fn protocols() -> Protocols {
+        let mut protocols = testing::protocols();
+        protocols.add::<ValkeySettings>("valkey");
+        protocols
+    }
 
     /// Applies a file and then settings, as the command `run` does.
     fn scenario(protocol: &str, text: &str, settings: &[&str]) -> Result<Scenario, String> {
-        let mut draft = Registry::standard().draft();
+        let mut draft = Draft::new(protocols());
         if !protocol.is_empty() {
             draft.set(&format!("protocol={protocol}")).expect("a protocol");
         }
-        lay(&mut draft, text)?;
+        apply(&mut draft, text).map_err(|error| error.to_string())?;
         for setting in settings {
             draft.set(setting).expect("a valid setting");
         }
@@ -199,7 +218,7 @@ mod tests {
 
     fn printed(protocol: &str, text: &str, settings: &[&str]) -> String {
         let scenario = scenario(protocol, text, settings).expect("a valid scenario");
-        changes(&scenario, Registry::standard().protocols()).expect("valid defaults")
+        changes(&scenario, &protocols()).expect("valid defaults")
     }
 
     #[test]
@@ -213,16 +232,15 @@ mod tests {
         assert_eq!((settings.gossip_nodes, settings.probe_interval), (4, Duration::from_millis(1_500)));
         assert!(settings.encrypt && settings.coordinates == Coordinates::Off);
         assert_eq!(of(&["node.gossip_nodes=2"]).gossip_nodes, 2);
-        let mut draft = Registry::standard().draft();
+        let mut draft = Draft::new(protocols());
         draft.set("node.preset=consul-wan").expect("a preset");
-        lay(&mut draft, text).expect("a valid file");
+        apply(&mut draft, text).expect("a valid file");
         let settings = draft.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
         assert_eq!((settings.gossip_nodes, settings.probe_interval), (9, Duration::from_secs(5)));
     }
 
     #[test]
     fn the_scenario_of_a_result_has_the_product_of_its_settings() {
-        let registry = Registry::standard();
         for (protocol, expected) in [
             ("consul", Some("consul")),
             ("serf", Some("serf")),
@@ -233,14 +251,14 @@ mod tests {
             ("tempo", Some("tempo")),
             ("memberlist", None),
         ] {
-            let mut draft = registry.draft();
+            let mut draft = Draft::new(protocols());
             draft.set(&format!("protocol={protocol}")).expect("a protocol");
             draft.set("node.suspicion_mult=9").expect("a valid setting");
             let measured = draft.finish().expect("a valid scenario");
-            let mut again = registry.draft();
+            let mut again = Draft::new(protocols());
             again.overlay(&measured.to_toml()).expect("a valid file");
             let again = again.finish().expect("a valid scenario");
-            let found = product(&again, registry.protocols()).expect("valid defaults");
+            let found = product(&again, &protocols()).expect("valid defaults");
             assert_eq!(found.map(|product| product.name), expected, "{protocol}");
         }
     }

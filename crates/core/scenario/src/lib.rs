@@ -12,6 +12,7 @@ mod error;
 mod fault;
 mod former_detector;
 mod group;
+pub mod import;
 mod keys;
 mod location;
 mod matrix;

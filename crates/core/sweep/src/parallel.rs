@@ -10,7 +10,17 @@ use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
 use rumormill_metrics::{Record, RunResult};
 use rumormill_session::{Experiment, Failure, Measured, Observer, Registry, pool};
 
-use crate::monitor::Monitor;
+use crate::SweepProgress;
+
+/// An experiment whose last variant has ended.
+pub(crate) struct Finished {
+    /// The index of the experiment.
+    pub(crate) experiment: usize,
+    pub(crate) result: RunResult,
+    pub(crate) records: Vec<Record>,
+    /// The estimated remaining time of all experiments.
+    pub(crate) left: Option<Duration>,
+}
 
 /// Messages from a thread to the main one.
 enum Message {
@@ -26,7 +36,7 @@ struct Job {
     variant: usize,
 }
 
-/// Measures all variants of these experiments on `threads` threads. Calls `finish` with the index and the result of each
+/// Measures all variants of these experiments on `threads` threads. Calls `finish` for each
 /// experiment as soon as its last variant has ended. After an interruption, results can lack variants.
 ///
 /// # Errors
@@ -35,13 +45,14 @@ pub(crate) fn measure(
     experiments: &[Experiment],
     threads: usize,
     registry: &Registry,
-    monitor: &mut Monitor,
-    finish: impl FnMut(&mut Monitor, usize, RunResult, Vec<Record>) -> Result<(), Failure>,
+    progress: &mut dyn SweepProgress,
+    finish: impl FnMut(Finished, &mut dyn SweepProgress) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     if let Some(first) = experiments.first() {
-        first.announce(registry, monitor);
+        first.announce(registry, progress);
     }
-    let (jobs, interrupted) = (jobs(experiments), monitor.interruption());
+    let jobs = jobs(experiments);
+    let interrupted = progress.interruption();
     let mut work = Work::new(experiments, registry, finish);
     let has_failed = AtomicBool::new(false);
     let run = |number: usize, tell: &dyn Fn(Message)| {
@@ -55,15 +66,14 @@ pub(crate) fn measure(
     };
     pool(threads, jobs.len(), run, |message| {
         if let Some(message) = message {
-            work.hear(message, monitor);
+            work.hear(message, progress);
         }
         has_failed.store(work.failure.is_some(), Ordering::Relaxed);
-        let (share, left) = work.progress();
-        monitor.share(share, left, work.begun.elapsed());
+        work.report(progress);
     });
     // After an interruption, some experiments have only a part of their variants.
     for index in 0..experiments.len() {
-        work.finish(index, monitor);
+        work.finish(index, progress);
     }
     work.failure.map_or(Ok(()), Err)
 }
@@ -82,6 +92,8 @@ struct Work<'a, F> {
     registry: &'a Registry,
     begun: Instant,
     states: Vec<State<'a>>,
+    /// The last estimate of the remaining time.
+    left: Option<Duration>,
     /// Receives the results.
     pass_on: F,
     /// The first failure that ends the work.
@@ -103,7 +115,7 @@ struct State<'a> {
 
 impl<'a, F> Work<'a, F>
 where
-    F: FnMut(&mut Monitor, usize, RunResult, Vec<Record>) -> Result<(), Failure>,
+    F: FnMut(Finished, &mut dyn SweepProgress) -> Result<(), Failure>,
 {
     fn new(experiments: &'a [Experiment], registry: &'a Registry, pass_on: F) -> Self {
         let mut states = Vec::new();
@@ -116,51 +128,55 @@ where
                 failure: None,
             });
         }
-        Self { registry, begun: Instant::now(), states, pass_on, failure: None }
+        Self { registry, begun: Instant::now(), states, left: None, pass_on, failure: None }
     }
 
     /// Handles a message of a thread.
-    fn hear(&mut self, message: Message, monitor: &mut Monitor) {
+    fn hear(&mut self, message: Message, progress: &mut dyn SweepProgress) {
         match message {
             Message::Share(job, share) => self.states[job.experiment].shares[job.variant] = share,
             Message::Done(job, measured) => {
                 let state = &mut self.states[job.experiment];
                 state.end(job.variant, *measured);
                 if state.is_done() {
-                    self.finish(job.experiment, monitor);
+                    self.finish(job.experiment, progress);
                 }
             }
         }
     }
 
     /// Passes on the result of an experiment, unless that was done already or no variant has ended.
-    fn finish(&mut self, index: usize, monitor: &mut Monitor) {
+    fn finish(&mut self, index: usize, progress: &mut dyn SweepProgress) {
         let state = &mut self.states[index];
-        let (mut measured, failure) = (mem::take(&mut state.measured), state.failure.take());
+        let mut measured = mem::take(&mut state.measured);
+        let failure = state.failure.take();
         if measured.is_empty() {
             self.failure = self.failure.take().or(failure.map(|(_, failure)| failure));
             return;
         }
         if let Some((variant, failure)) = failure {
-            monitor.failed(state.experiment.variants[variant].name, &failure.to_string());
+            progress.failed(state.experiment.variants[variant].name, &failure.to_string());
         }
         measured.sort_by_key(|(variant, _)| *variant);
         let measured = measured.into_iter().map(|(_, measured)| measured).collect();
         let (result, records) = state.experiment.result(self.registry, measured);
-        if let Err(failure) = (self.pass_on)(monitor, index, result, records) {
+        let finished = Finished { experiment: index, result, records, left: self.left };
+        if let Err(failure) = (self.pass_on)(finished, progress) {
             self.failure.get_or_insert(failure);
         }
     }
 
-    /// The share of all work that is done, and the estimated remaining time.
-    fn progress(&self) -> (f64, Option<Duration>) {
-        let (mut done, mut all) = (0.0, 0.0);
+    /// Reports the share of all work that is done, and the estimated remaining time.
+    fn report(&mut self, progress: &mut dyn SweepProgress) {
+        let mut done = 0.0;
+        let mut all = 0.0;
         for State { weight, shares, .. } in &self.states {
             done += weight * shares.iter().sum::<f64>();
             all += weight * shares.len() as f64;
         }
         let left = self.begun.elapsed().as_secs_f64() * (all - done) / done;
-        (done / all, Duration::try_from_secs_f64(left).ok())
+        self.left = Duration::try_from_secs_f64(left).ok();
+        progress.share(done / all, self.left, self.begun.elapsed());
     }
 }
 

@@ -1,4 +1,4 @@
-//! `--resume`: finds the runs of a campaign that finished earlier.
+//! Finds the runs of a sweep that finished earlier.
 
 use std::{env, fs, io::ErrorKind, path::Path};
 
@@ -6,82 +6,88 @@ use rumormill_metrics::RunResult;
 use rumormill_scenario::differences;
 use rumormill_session::Failure;
 
-use super::{COMMIT, Campaign};
-use crate::files::{
-    Existing, RunDirectory,
-    result::{self, RESULT, SCENARIO},
+use crate::{
+    Plan,
+    files::{
+        RunDirectory,
+        result::{self, RESULT, SCENARIO},
+    },
 };
 
-impl Campaign<'_> {
-    /// With `--resume`, the result of a run that finished earlier.
-    pub(super) fn finished(&self, directory: &RunDirectory, run: &str) -> Result<Option<RunResult>, Failure> {
-        let file = directory.path().join(run).join(RESULT);
-        if self.options.existing() != Existing::Resume || !file.exists() {
-            return Ok(None);
-        }
-        let result = result::read(&file).map_err(|problem| cannot_resume(&file, &problem))?;
-        let (version, commit) = (env!("CARGO_PKG_VERSION"), COMMIT);
-        let of = &result.environment;
-        if (of.version.as_str(), of.commit.as_str()) != (version, commit) {
-            let problem = format!(
-                "was measured by rumormill {} (commit {}), but this is {version} (commit {commit}): use --overwrite, or \
+/// The result of a run that finished earlier.
+pub(crate) fn finished(
+    plan: &Plan<'_>,
+    directory: &RunDirectory,
+    run: &str,
+) -> Result<Option<RunResult>, Failure> {
+    let file = directory.path().join(run).join(RESULT);
+    if !file.exists() {
+        return Ok(None);
+    }
+    let result = result::read(&file).map_err(|problem| cannot_resume(&file, &problem))?;
+    let version = env!("CARGO_PKG_VERSION");
+    let commit = plan.commit;
+    let of = &result.environment;
+    if (of.version.as_str(), of.commit.as_str()) != (version, commit) {
+        let problem = format!(
+            "was measured by rumormill {} (commit {}), but this is {version} (commit {commit}): use --overwrite, or \
                  another --out",
-                of.version, of.commit
-            );
-            return Err(cannot_resume(&file, &problem));
-        }
-        // All builds with local changes have the same commit.
-        if commit.ends_with("-dirty") && is_older_than_program(&file) {
-            let problem = "was measured before this program was built, and the program has uncommitted changes: use \
+            of.version, of.commit
+        );
+        return Err(cannot_resume(&file, &problem));
+    }
+    // All builds with local changes have the same commit.
+    if commit.ends_with("-dirty") && is_older_than_program(&file) {
+        let problem = "was measured before this program was built, and the program has uncommitted changes: use \
                            --overwrite, or another --out";
-            return Err(cannot_resume(&file, problem));
-        }
-        Ok(result.is_finished().then_some(result))
+        return Err(cannot_resume(&file, problem));
     }
+    Ok(result.is_finished().then_some(result))
+}
 
-    /// The directory that `--resume` continues: the latest one in `home` with the same scenario.
-    pub(super) fn latest(&self, home: &RunDirectory) -> Result<RunDirectory, Failure> {
-        for aside in home.all_aside().into_iter().rev() {
-            if fs::read_to_string(aside.path().join(SCENARIO)).is_ok_and(|there| there == self.file) {
-                return Ok(aside);
-            }
+/// The directory that a resumed sweep continues: the latest one in `home` with the same scenario.
+pub(crate) fn latest(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Failure> {
+    for aside in home.all_aside().into_iter().rev() {
+        if fs::read_to_string(aside.path().join(SCENARIO)).is_ok_and(|there| there == plan.file) {
+            return Ok(aside);
         }
-        self.must_be_the_same(home)?;
-        Ok(RunDirectory::of_run(home.path()))
     }
+    must_be_the_same(plan, home)?;
+    Ok(RunDirectory::of_run(home.path()))
+}
 
-    /// Returns an error if the directory contains the runs of another scenario.
-    fn must_be_the_same(&self, directory: &RunDirectory) -> Result<(), Failure> {
-        let path = directory.path();
-        let there = match fs::read_to_string(path.join(SCENARIO)) {
-            Ok(there) => there,
-            Err(error)
-                if error.kind() == ErrorKind::NotFound && directory.is_empty().is_ok_and(|empty| empty) =>
-            {
-                return Ok(());
-            }
-            Err(error) => {
-                return Err(cannot_resume(path, &format!("cannot read its scenario.toml: {error}")));
-            }
-        };
-        if there == self.file {
+/// Returns an error if the directory contains the runs of another scenario.
+fn must_be_the_same(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Failure> {
+    let path = directory.path();
+    let there = match fs::read_to_string(path.join(SCENARIO)) {
+        Ok(there) => there,
+        Err(error)
+            if error.kind() == ErrorKind::NotFound && directory.is_empty().is_ok_and(|empty| empty) =>
+        {
             return Ok(());
         }
-        let found = differences(&there, &self.file, true, ["there", "here"], self.registry.protocols());
-        let mut differ: Vec<String> = found.into_iter().map(|difference| difference.text).collect();
-        let [old, new] = [&there, &self.file].map(|text| head(text));
-        if old != new {
-            differ.push(format!("it says \"{old}\" there and \"{new}\" here"));
+        Err(error) => {
+            return Err(cannot_resume(path, &format!("cannot read its scenario.toml: {error}")));
         }
-        if differ.is_empty() {
-            return Ok(());
-        }
-        const SHOWN: usize = 5;
-        let more = differ.len().saturating_sub(SHOWN);
-        differ.truncate(SHOWN);
-        let more = if more > 0 { format!("; and {more} more") } else { String::new() };
-        Err(cannot_resume(path, &format!("holds another scenario: {}{more}", differ.join("; "))))
+    };
+    if there == plan.file {
+        return Ok(());
     }
+    let found = differences(&there, &plan.file, true, ["there", "here"], plan.registry.protocols());
+    let mut differ: Vec<String> = found.into_iter().map(|difference| difference.text).collect();
+    let old = head(&there);
+    let new = head(&plan.file);
+    if old != new {
+        differ.push(format!("it says \"{old}\" there and \"{new}\" here"));
+    }
+    if differ.is_empty() {
+        return Ok(());
+    }
+    const SHOWN: usize = 5;
+    let more = differ.len().saturating_sub(SHOWN);
+    differ.truncate(SHOWN);
+    let more = if more > 0 { format!("; and {more} more") } else { String::new() };
+    Err(cannot_resume(path, &format!("holds another scenario: {}{more}", differ.join("; "))))
 }
 
 fn cannot_resume(path: &Path, problem: &str) -> Failure {

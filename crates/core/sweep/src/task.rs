@@ -3,107 +3,107 @@
 use std::time::{Duration, Instant};
 
 use humantime::format_duration;
-use rumormill_harness::Progress;
 use rumormill_metrics::{Record, RunResult};
-use rumormill_session::{Experiment, Failure, Observer, room_for};
+use rumormill_session::{Experiment, Failure, room_for};
 
-use super::Campaign;
 use crate::{
+    SweepProgress,
     files::{RunDirectory, logs},
-    monitor::Monitor,
     parallel,
+    plan::{Plan, Run},
 };
 
 /// A run to measure.
-pub(super) struct Task<'a> {
-    /// The number of the run in the campaign, from 0.
-    pub(super) number: usize,
-    /// The directory of the run, relative to that of the campaign. Empty if there is only one run.
-    pub(super) directory: &'a str,
-    pub(super) experiment: Experiment,
+pub(crate) struct Task<'a> {
+    /// The number of the run in the sweep, from 0.
+    pub(crate) number: usize,
+    /// The directory of the run, relative to that of the sweep. Empty if there is only one run.
+    pub(crate) directory: &'a str,
+    pub(crate) experiment: Experiment,
 }
 
-impl Campaign<'_> {
-    /// Measures these runs, several variants at the same time if possible. Their directories are below `home`. Calls `finish` for each
-    /// result.
-    pub(super) fn measure_all(
-        &self,
-        tasks: &[Task<'_>],
-        monitor: &mut Monitor,
-        home: &RunDirectory,
-        mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>) -> Result<(), Failure>,
-    ) -> Result<(), Failure> {
-        for task in tasks {
-            logs::forget_new(&home.path().join(task.directory))?;
-        }
-        let jobs = self.jobs(tasks);
-        let single: Option<Vec<_>> = tasks.iter().map(|task| task.experiment.on_one_thread()).collect();
-        let Some(single) = single.filter(|_| jobs > 1) else {
-            return self.measure_in_turn(tasks, monitor, home, finish);
-        };
-        parallel::measure(&single, jobs, self.registry, monitor, |monitor, index, result, records| {
-            let (task, is_finished) = (&tasks[index], result.is_finished());
-            finish(task, result, records)?;
-            if is_finished && tasks.len() > 1 {
-                monitor.say(&format!("finished {}{}", task.directory, in_words(monitor.left)));
-            }
-            Ok(())
-        })
+impl<'a> Task<'a> {
+    /// The task to measure a run, which has this number in the sweep.
+    pub(crate) fn new(number: usize, run: &'a Run<'_>) -> Result<Self, Failure> {
+        let experiment = run.cell.experiment.repetition(run.repetition)?;
+        Ok(Self { number, directory: &run.directory, experiment })
     }
+}
 
-    /// Measures one run after the other.
-    fn measure_in_turn(
-        &self,
-        tasks: &[Task<'_>],
-        monitor: &mut Monitor,
-        home: &RunDirectory,
-        mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>) -> Result<(), Failure>,
-    ) -> Result<(), Failure> {
-        let begun = Instant::now();
-        let all: f64 = tasks.iter().map(|task| task.experiment.weight()).sum();
-        let mut done = 0.0;
-        for (index, task) in tasks.iter().enumerate() {
-            if monitor.interrupted() {
-                break;
-            }
-            if tasks.len() > 1 {
-                let left = Duration::try_from_secs_f64(begun.elapsed().as_secs_f64() * (all - done) / done);
-                let run = format!("run {} of {}, {}", index + 1, tasks.len(), task.directory);
-                monitor.say(&(run + &in_words(left.ok())));
-            }
-            done += task.experiment.weight();
-            monitor.directory = home.path().join(task.directory);
-            let watched = monitor.live.as_ref().map(|live| live.over(&task.experiment));
-            let ran = watched.as_ref().unwrap_or(&task.experiment).run(self.registry, monitor);
-            if let Some(live) = &mut monitor.live {
-                live.end(ran.is_ok())?;
-            }
-            let (result, records) = ran?;
-            finish(task, result, records)?;
+/// Measures these runs, several variants at the same time if possible. Their directories are below `home`. Calls `finish` for each
+/// result.
+pub(crate) fn measure_all(
+    plan: &Plan<'_>,
+    tasks: &[Task<'_>],
+    home: &RunDirectory,
+    progress: &mut dyn SweepProgress,
+    mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    for task in tasks {
+        logs::forget_new(&home.path().join(task.directory))?;
+    }
+    let jobs = jobs(plan, tasks);
+    let single: Option<Vec<_>> = tasks.iter().map(|task| task.experiment.on_one_thread()).collect();
+    let Some(single) = single.filter(|_| jobs > 1) else {
+        return measure_in_turn(plan, tasks, home, progress, finish);
+    };
+    parallel::measure(&single, jobs, plan.registry, progress, |finished, progress| {
+        let task = &tasks[finished.experiment];
+        let is_finished = finished.result.is_finished();
+        finish(task, finished.result, finished.records, progress)?;
+        if is_finished && tasks.len() > 1 {
+            progress.say(&format!("finished {}{}", task.directory, in_words(finished.left)));
         }
         Ok(())
-    }
+    })
+}
 
-    /// The number of variants that run at the same time.
-    fn jobs(&self, tasks: &[Task<'_>]) -> usize {
-        // The page shows one run.
-        if self.options.watch.watch.is_some() {
-            return 1;
+/// Measures one run after the other.
+fn measure_in_turn(
+    plan: &Plan<'_>,
+    tasks: &[Task<'_>],
+    home: &RunDirectory,
+    progress: &mut dyn SweepProgress,
+    mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let begun = Instant::now();
+    let all: f64 = tasks.iter().map(|task| task.experiment.weight()).sum();
+    let mut done = 0.0;
+    for (index, task) in tasks.iter().enumerate() {
+        if progress.interrupted() {
+            break;
         }
-        let variants: Vec<_> = tasks.iter().flat_map(|task| &task.experiment.variants).collect();
-        if let Some(jobs) = self.options.jobs {
-            return variants.len().min(usize::from(jobs));
+        if tasks.len() > 1 {
+            let left = Duration::try_from_secs_f64(begun.elapsed().as_secs_f64() * (all - done) / done);
+            let run = format!("run {} of {}, {}", index + 1, tasks.len(), task.directory);
+            progress.say(&(run + &in_words(left.ok())));
         }
-        let variants_at_once = variants.len();
-        let (mut threads_alone, mut memory_bytes) = (1, 1.0f64);
-        for variant in variants {
-            threads_alone = threads_alone.max(variant.world.threads_alone(&variant.scenario));
-            memory_bytes = memory_bytes.max(variant.world.memory_needed(variant, self.registry));
-        }
-        let jobs = variants_at_once.min(room_for(memory_bytes));
-        // A few large variants are faster one after the other, each with all cores.
-        if jobs < threads_alone { 1 } else { jobs }
+        done += task.experiment.weight();
+        let mut experiment = task.experiment.clone();
+        progress.begin_run(&mut experiment, &home.path().join(task.directory));
+        let ran = experiment.run(plan.registry, progress);
+        progress.end_run(ran.is_ok())?;
+        let (result, records) = ran?;
+        finish(task, result, records, progress)?;
     }
+    Ok(())
+}
+
+/// The number of variants that run at the same time.
+fn jobs(plan: &Plan<'_>, tasks: &[Task<'_>]) -> usize {
+    let variants: Vec<_> = tasks.iter().flat_map(|task| &task.experiment.variants).collect();
+    if let Some(jobs) = plan.jobs {
+        return variants.len().min(jobs);
+    }
+    let mut threads_alone = 1;
+    let mut memory_bytes = 1.0f64;
+    for variant in &variants {
+        threads_alone = threads_alone.max(variant.world.threads_alone(&variant.scenario));
+        memory_bytes = memory_bytes.max(variant.world.memory_needed(variant, plan.registry));
+    }
+    let jobs = variants.len().min(room_for(memory_bytes));
+    // A few large variants are faster one after the other, each with all cores.
+    if jobs < threads_alone { 1 } else { jobs }
 }
 
 /// The remaining time as the end of a sentence.

@@ -4,10 +4,11 @@ use std::path::Path;
 
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{Product, text::paragraph, units};
-use rumormill_report::{Change, Outcome, before_after, deaths};
+use rumormill_report::{Outcome, before_after, deaths};
+use rumormill_scenario::import::{Change, nothing_in};
 
-use super::{Limits, NOW, PROPOSED};
-use crate::configuration::nothing_in;
+use super::{NOW, PROPOSED};
+use crate::options::Limits;
 
 /// The answer of a search.
 pub(super) struct Found {

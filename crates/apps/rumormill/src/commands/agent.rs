@@ -10,10 +10,10 @@ use std::{
 use clap::Args;
 use rumormill_fleet::AgentOptions;
 use rumormill_session::{Failure, Registry};
+use rumormill_sweep::files::failed;
 
 use crate::{
     exit_code::DONE,
-    files::failed,
     worlds::fleet::{Nodes, VERSION},
 };
 

@@ -6,10 +6,11 @@ use clap::Args;
 use rumormill_metrics::Strategy;
 use rumormill_scenario::{LIBRARY, Scenario, Series};
 use rumormill_session::{Experiment, Failure, Registry, Variant};
+use rumormill_sweep::Plan;
 
 use crate::{
-    campaign::Campaign,
     options::{Common, Source, refuse_epidemic, series},
+    sweep,
     worlds::{self, Place, programs, world},
 };
 
@@ -80,9 +81,8 @@ pub(crate) struct Compare {
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
 pub(crate) fn carry_out(mut asked: Compare, registry: &Registry) -> Result<u8, Failure> {
     let series = asked.series(registry)?;
-    let campaign =
-        Campaign::new(&series, &asked.common, registry, |scenario| asked.experiment(scenario, registry))?;
-    campaign.execute()
+    let plan = Plan::new(&series, registry, |scenario| asked.experiment(scenario, registry))?;
+    sweep::execute(plan, &asked.common, registry)
 }
 
 impl Compare {

@@ -11,15 +11,15 @@ use rumormill_protocol::{Unit, printable};
 use rumormill_report::Index;
 use rumormill_scenario::{Protocols, differences};
 use rumormill_session::{Failure, Registry};
+use rumormill_sweep::files::{
+    index,
+    result::{self, RESULT},
+};
 use serde_json::json;
 
 use super::across;
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN, NOT_COMPARABLE, NOT_VALID},
-    files::{
-        index,
-        result::{self, RESULT},
-    },
     options::{figures, limits},
     terminal::output,
 };

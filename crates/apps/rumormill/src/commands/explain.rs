@@ -12,16 +12,20 @@ use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
 use rumormill_metrics::{Concern, OF_REPEATABLE_RUNS, RunResult, Variant};
 use rumormill_protocol::NodeId;
 use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_sweep::{
+    SweepProgress,
+    files::{
+        read_text,
+        result::{self, RESULT},
+    },
+};
 use serde_json::json;
 
 use crate::{
+    again,
     exit_code::DONE,
-    files::{
-        again, read_text,
-        result::{self, RESULT},
-        save_picture,
-    },
     monitor::Monitor,
+    picture::save_picture,
     terminal::{interruption, output},
 };
 

@@ -9,13 +9,15 @@ use rumormill_protocol::{Product, text::paragraph};
 use rumormill_report::worst;
 use rumormill_scenario::{Draft, FaultKind, LIBRARY};
 use rumormill_session::{Experiment, Failure, Observer, Registry};
+use rumormill_sweep::{
+    SweepProgress,
+    files::{NewDirectory, save},
+};
 
 use crate::{
-    configuration,
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
-    files::{NewDirectory, save},
     monitor::Monitor,
-    options::{Source, limits, overlay, refuse_epidemic, set},
+    options::{Source, apply_config, limits, overlay, refuse_epidemic, set},
     terminal::{interruption, output},
 };
 
@@ -220,7 +222,7 @@ fn draft(asked: &HuntArguments, registry: &Registry) -> Result<(Draft, Option<us
         set(&mut draft, &format!("--seed {seed}"), &format!("seed={seed}"))?;
     }
     if let Some(path) = &asked.config {
-        configuration::apply(&mut draft, path)?;
+        apply_config(&mut draft, path)?;
     }
     for setting in &asked.set {
         set(&mut draft, &format!("--set {setting}"), setting)?;

@@ -9,10 +9,10 @@ use rumormill_metrics::{
 use rumormill_protocol::units;
 use rumormill_scenario::LIBRARY;
 use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_sweep::files::read_text;
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},
-    files::read_text,
     monitor::Monitor,
     terminal::{interruption, output},
 };

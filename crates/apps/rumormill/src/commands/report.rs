@@ -14,18 +14,13 @@ use rumormill_report::{
     Distribution, Entry, Index, Kept, before_after_picture, distribution_picture, kept, matrix_picture,
     picture,
 };
-use rumormill_scenario::{Protocols, changed};
+use rumormill_scenario::{Protocols, changed, import};
 use rumormill_session::{Failure, Registry};
+use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
 use serde_json::Value;
 
 use super::diff::{cells, other_differences};
-use crate::{
-    configuration,
-    exit_code::DONE,
-    files::{RunDirectory, index, inventory, result::RESULT, save_picture},
-    options::figures,
-    terminal::output,
-};
+use crate::{exit_code::DONE, options::figures, picture::save_picture, terminal::output};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -146,8 +141,8 @@ fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Res
         );
         return Err(Failure::BadInput(problem));
     }
-    let product = configuration::product(old, registry.protocols())?;
-    let change = configuration::change(&old.node, &new.node, product);
+    let product = import::product(old, registry.protocols())?;
+    let change = import::change(&old.node, &new.node, product);
     save(file, before_after_picture(before, after, &change), "the results have no runs")
 }
 

@@ -1,15 +1,15 @@
 //! The command `run`: measures one scenario.
 
 use clap::Args;
-use rumormill_scenario::{LIBRARY, Scenario};
+use rumormill_scenario::{LIBRARY, Scenario, import};
 use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
-    campaign::Campaign,
-    configuration,
     exit_code::DONE,
     options::{Common, Source, series},
+    sweep,
     terminal::output,
     worlds::{self, fleet::FleetArguments, programs},
 };
@@ -97,10 +97,9 @@ pub(crate) fn carry_out(mut run: Run, registry: &Registry) -> Result<u8, Failure
     if run.fleet.dry_run && first.epidemic.is_none() {
         return output::print(&run.fleet.fleet(&first.name)?.dry_run()).map(|()| DONE);
     }
-    let campaign =
-        Campaign::new(&series, &run.common, registry, |scenario| experiment(scenario, &run, registry))?;
-    let changes = configuration::changes(first, registry.protocols())?;
-    let code = campaign.execute()?;
+    let plan = Plan::new(&series, registry, |scenario| experiment(scenario, &run, registry))?;
+    let changes = import::changes(first, registry.protocols())?;
+    let code = sweep::execute(plan, &run.common, registry)?;
     // Each cell of a matrix has its own settings.
     if !run.common.json && series.cells.len() == 1 {
         output::print(&changes)?;

@@ -24,16 +24,17 @@ use rumormill_metrics::RunResult;
 use rumormill_report::PAGE;
 use rumormill_scenario::{Draft, LIBRARY};
 use rumormill_session::{Failure, Observer, Registry};
+use rumormill_sweep::files::{
+    logs, read_text,
+    result::{self, RESULT, SCENARIO},
+};
 use rumormill_web::{Page, Part, outline, simulate, story};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
+    again,
     exit_code::DONE,
-    files::{
-        again, logs, read_text,
-        result::{self, RESULT, SCENARIO},
-    },
     options::overlay,
     server::{Lines, Server},
     terminal::{interruption, output},

@@ -5,8 +5,7 @@ use std::io::{self, ErrorKind, Write};
 
 use rumormill_protocol::{printable, printable_lines};
 use rumormill_session::Failure;
-
-use crate::files::failed;
+use rumormill_sweep::files::failed;
 
 /// Prints to standard output. A closed pipe is not an error.
 pub(crate) fn print(text: &str) -> Result<(), Failure> {

@@ -11,8 +11,9 @@ use rumormill_programs::{BOOT_MAX, Error, NODES_MAX, Recipe, Spec};
 use rumormill_protocol::IpVersion;
 use rumormill_scenario::{Boot, Fault, FaultKind, Scenario, WorldKind};
 use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, network};
+use rumormill_sweep::files::logs::NEW_LOGS;
 
-use crate::{files::logs::NEW_LOGS, options::Common};
+use crate::options::Common;
 
 pub(crate) use capacity::examine;
 pub(crate) use check::check;

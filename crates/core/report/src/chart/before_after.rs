@@ -2,6 +2,7 @@
 
 use rumormill_metrics::RunResult;
 use rumormill_protocol::units;
+use rumormill_scenario::import::Change;
 
 use super::{
     answer::{WIDTH, bars},
@@ -9,7 +10,7 @@ use super::{
     svg::{Anchor, Svg},
 };
 use crate::{
-    Change, Outcome,
+    Outcome,
     answers::{Bar, bar},
     before_after::before_after,
     outcome::deaths,

@@ -1,13 +1,52 @@
 //! Writes the lines with which users of a product make a change.
 
-use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue, text::paragraph};
-use rumormill_report::Change;
-use rumormill_scenario::{ProtocolSettings, Protocols, Scenario};
-use rumormill_session::Failure;
+use rumormill_protocol::{
+    FileFormat, Notation, Product, ProductKey, SettingValue,
+    text::{list, paragraph},
+};
 use serde_json::{Map, Value as Json};
 
+use crate::{ProtocolSettings, Protocols, Scenario, ScenarioError};
+
+/// The difference between two settings of the nodes.
+#[derive(Clone, Debug, Default)]
+pub struct Change {
+    /// For each changed setting: its name, the old and the new value.
+    pub values: Vec<[String; 3]>,
+    /// The lines that make the change.
+    pub lines: String,
+    /// The place of the lines, such as `Consul's configuration file`.
+    pub place: String,
+    /// How to apply the lines, as a sentence. Empty without a product.
+    pub applied: String,
+    /// The users' word for a node, such as `agent`. Empty without a product.
+    pub node: &'static str,
+}
+
+impl Change {
+    /// The new settings, such as `suspicion_mult = 14`.
+    pub fn settings(&self) -> String {
+        let new: Vec<_> = self.values.iter().map(|[name, _, new]| format!("{name} = {new}")).collect();
+        list(&new)
+    }
+
+    /// A text with the users' word for nodes.
+    pub fn in_words(&self, text: &str) -> String {
+        if self.node.is_empty() { text.to_owned() } else { text.replace(" node", &format!(" {}", self.node)) }
+    }
+
+    /// The old values, such as `instead of 4`.
+    pub fn replaced(&self) -> String {
+        let old: Vec<_> = self.values.iter().map(|[_, old, _]| old.clone()).collect();
+        format!("instead of {}", list(&old))
+    }
+}
+
 /// The settings of a scenario that differ from the defaults of its product, as text for the terminal. Empty without a product.
-pub(crate) fn changes(scenario: &Scenario, protocols: &Protocols) -> Result<String, Failure> {
+///
+/// # Errors
+/// If the product is not among `protocols`.
+pub fn changes(scenario: &Scenario, protocols: &Protocols) -> Result<String, ScenarioError> {
     let Some(product) = scenario.node.product else { return Ok(String::new()) };
     let changes = protocols.find(product.name)?.changes(&scenario.node)?;
     let (lines, rest) = lines(product, &scenario.node, &changes);
@@ -22,11 +61,7 @@ pub(crate) fn changes(scenario: &Scenario, protocols: &Protocols) -> Result<Stri
 }
 
 /// The difference between two settings of the nodes, with the lines that make it. Without a product, these are lines of a scenario.
-pub(crate) fn change(
-    before: &ProtocolSettings,
-    after: &ProtocolSettings,
-    product: Option<&Product>,
-) -> Change {
+pub fn change(before: &ProtocolSettings, after: &ProtocolSettings, product: Option<&Product>) -> Change {
     let (mut values, mut new_values) = (Vec::new(), Vec::new());
     let presets = [before.preset, after.preset].map(|preset| SettingValue::Name(preset.unwrap_or_default()));
     let changed = match product.is_some_and(Product::has_only_presets) && presets[0] != presets[1] {
@@ -55,7 +90,7 @@ pub(crate) fn change(
 }
 
 /// The words for a product that cannot make a change, such as `No flag of Loki`.
-pub(crate) fn nothing_in(product: &Product) -> String {
+pub fn nothing_in(product: &Product) -> String {
     let word = if product.keys.iter().any(ProductKey::is_option) { "flag" } else { "setting" };
     format!("No {word} of {}", product.title)
 }
@@ -71,7 +106,7 @@ fn place(product: &Product, lines: &str) -> String {
 }
 
 /// A value as text, without quotation marks.
-pub(crate) fn shown(value: SettingValue) -> String {
+pub fn shown(value: SettingValue) -> String {
     written(value).to_string().replace('"', "")
 }
 

@@ -14,7 +14,7 @@ use super::failure::{failed, unusable};
 
 /// The treatment of an earlier result in the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Existing {
+pub enum Existing {
     /// Keep it and do not run.
     Refuse,
     /// Replace it.
@@ -35,7 +35,7 @@ const UNFINISHED: &str = "unfinished-";
 
 /// The directory of a run. If it was created for the run and is still empty at the end, it is removed.
 #[derive(Debug)]
-pub(crate) struct RunDirectory {
+pub struct RunDirectory {
     path: PathBuf,
     made: bool,
     /// Prevents other runs from using the directory.
@@ -45,7 +45,10 @@ pub(crate) struct RunDirectory {
 impl RunDirectory {
     /// Locks the requested directory, or a new one under `runs/`, until the value is dropped. Does not change
     /// existing files.
-    pub(crate) fn claim(asked: Option<&Path>, existing: Existing, scenario: &str) -> Result<Self, Failure> {
+    ///
+    /// # Errors
+    /// If the directory is in use or cannot be written, or if it has files that `existing` protects.
+    pub fn claim(asked: Option<&Path>, existing: Existing, scenario: &str) -> Result<Self, Failure> {
         let directory = match asked {
             Some(path) => Self::open(path, existing, !path.exists())?,
             None => Self::open(&Self::make(scenario)?, existing, true)?,
@@ -57,7 +60,7 @@ impl RunDirectory {
     }
 
     /// An existing directory, without a lock.
-    pub(crate) fn of_run(path: &Path) -> Self {
+    pub fn of_run(path: &Path) -> Self {
         Self { path: path.to_owned(), made: false, _lock: None }
     }
 
@@ -112,8 +115,11 @@ impl RunDirectory {
         Ok(path)
     }
 
-    /// The directory of one run of a campaign, below this one.
-    pub(crate) fn within(&self, name: &str) -> Result<Self, Failure> {
+    /// The directory of one run of a sweep, below this one.
+    ///
+    /// # Errors
+    /// If it cannot be created.
+    pub fn within(&self, name: &str) -> Result<Self, Failure> {
         let path = self.path.join(name);
         fs::create_dir_all(&path)
             .map_err(|error| failed(&format!("{} cannot be made", path.display()), &error))?;
@@ -160,25 +166,35 @@ impl RunDirectory {
     }
 
     /// Tries whether the disk has room for a result.
-    pub(crate) fn try_room(&self) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// If 1 MiB cannot be written.
+    pub fn try_room(&self) -> io::Result<()> {
         const ROOM_BYTES: usize = 1 << 20;
         let trial = self.path.join("trial");
         write(&trial, &vec![0; ROOM_BYTES])?;
         fs::remove_file(trial)
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    /// The path of the directory.
+    pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Writes a file. See [`write`].
-    pub(crate) fn write(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
+    /// Writes a file. See [`write()`].
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
         let path = self.path.join(name);
         write(&path, content).map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
     }
 
     /// Writes files and returns their names. If one fails, the others are still written.
-    pub(crate) fn write_all(&self, files: Vec<Export>) -> Result<Vec<String>, Failure> {
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn write_all(&self, files: Vec<Export>) -> Result<Vec<String>, Failure> {
         let written: Vec<_> =
             files.into_iter().map(|file| self.write(&file.name, &file.content).map(|()| file.name)).collect();
         written.into_iter().collect()
@@ -187,7 +203,10 @@ impl RunDirectory {
 
 /// Writes a file atomically: readers see either the old or the new content. After an error, no part of the new one is left. Devices and links
 /// stay what they are, so they are written directly.
-pub(crate) fn write(path: &Path, content: &[u8]) -> io::Result<()> {
+///
+/// # Errors
+/// If the file cannot be written.
+pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
         return fs::write(path, content);
     }

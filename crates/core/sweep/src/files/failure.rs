@@ -9,12 +9,12 @@ fn is_full(error: &Error) -> bool {
 }
 
 /// The error of a command that has started.
-pub(crate) fn failed(what: &str, error: &Error) -> Failure {
+pub fn failed(what: &str, error: &Error) -> Failure {
     let why = if is_full(error) { "the disk is full".to_owned() } else { error.to_string() };
     Failure::Undone(format!("{what}: {why}"))
 }
 
 /// The error for a path that the user has to correct. A full disk is no wrong input.
-pub(crate) fn unusable(what: &str, error: &Error) -> Failure {
+pub fn unusable(what: &str, error: &Error) -> Failure {
     if is_full(error) { failed(what, error) } else { Failure::BadInput(format!("{what}: {error}")) }
 }

@@ -14,7 +14,10 @@ const BYTES_MAX: u64 = 256 << 20;
 const RUNS_MAX: usize = 10_000;
 
 /// Reads the index in a directory, if there is one.
-pub(crate) fn read(directory: &Path) -> Result<Option<Index>, String> {
+///
+/// # Errors
+/// If the index is unreadable, too large, or names directories elsewhere.
+pub fn read(directory: &Path) -> Result<Option<Index>, String> {
     let name = Index::NAME;
     let mut text = String::new();
     let read =

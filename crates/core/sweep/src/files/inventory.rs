@@ -23,7 +23,7 @@ const DEPTH_MAX: usize = 3;
 
 /// The paths of all files that belong to the results in a directory and below it. Empty if there is no readable
 /// result.
-pub(crate) fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
+pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
     let (mut files, mut visited) = (BTreeSet::new(), BTreeSet::new());
     let mut waiting = vec![(directory.path().to_owned(), 0)];
     while let Some((path, depth)) = waiting.pop() {
@@ -63,7 +63,10 @@ fn is_own(path: &Path) -> bool {
 
 /// Returns an error if a command would replace a file that is no part of an earlier result in the directory. `written`
 /// has the paths of all files that it may write.
-pub(crate) fn spare_others(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Failure> {
+///
+/// # Errors
+/// If there is such a file.
+pub fn spare_others(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Failure> {
     let earlier = files(home);
     for path in written {
         if path.symlink_metadata().is_ok() && !earlier.contains(path) {
@@ -77,7 +80,10 @@ pub(crate) fn spare_others(home: &RunDirectory, written: &[PathBuf]) -> Result<(
 }
 
 /// Removes files below a directory, and the directories that are empty then. Other files stay.
-pub(crate) fn remove(files: &BTreeSet<PathBuf>, home: &Path) -> Result<(), Failure> {
+///
+/// # Errors
+/// If a file cannot be removed.
+pub fn remove(files: &BTreeSet<PathBuf>, home: &Path) -> Result<(), Failure> {
     for file in files {
         fs::remove_file(file)
             .map_err(|error| failed(&format!("cannot remove {}", file.display()), &error))?;

@@ -14,7 +14,7 @@ use super::{RunDirectory, inventory};
 /// The directory for logs beside a result.
 const LOGS: &str = "logs";
 /// The log directory during the run. An earlier result keeps its own logs until the new result is saved.
-pub(crate) const NEW_LOGS: &str = "logs.new";
+pub const NEW_LOGS: &str = "logs.new";
 
 /// Moves the logs of the measured variants beside their result. The logs of a failed variant stay until the next run.
 pub(crate) fn keep(variants: &[Measured], run: &Path, directory: &RunDirectory) -> Result<(), Failure> {
@@ -30,10 +30,10 @@ pub(crate) fn keep(variants: &[Measured], run: &Path, directory: &RunDirectory) 
 }
 
 /// The file of `--watch` beside the logs of a variant. Each line is a part of the run.
-pub(crate) const CHANGES: &str = "changes.jsonl";
+pub const CHANGES: &str = "changes.jsonl";
 
 /// The changes of a variant, if its result has them.
-pub(crate) fn changes(directory: &Path, variant: &str) -> Option<PathBuf> {
+pub fn changes(directory: &Path, variant: &str) -> Option<PathBuf> {
     // The name comes from a file, so it only selects an existing entry.
     let path = names(&directory.join(LOGS)).into_iter().find(|name| *name == variant)?;
     Some(directory.join(LOGS).join(path).join(CHANGES)).filter(|path| path.is_file())

@@ -9,15 +9,18 @@ const DRAFT: &str = ".unfinished-answer";
 
 /// A new directory for the answer of a command. Its files appear all together at the end. After an error or an interruption, none is left,
 /// and the same directory can be used again.
-pub(crate) struct NewDirectory {
+pub struct NewDirectory {
     home: RunDirectory,
     /// The place of the files until the end.
-    pub(crate) draft: RunDirectory,
+    pub draft: RunDirectory,
 }
 
 impl NewDirectory {
     /// Locks the requested directory, which must be empty, or a new one under `runs/`.
-    pub(crate) fn claim(asked: Option<&Path>, command: &str) -> Result<Self, Failure> {
+    ///
+    /// # Errors
+    /// If the directory is in use, cannot be written, or is not empty.
+    pub fn claim(asked: Option<&Path>, command: &str) -> Result<Self, Failure> {
         let home = RunDirectory::claim(asked, Existing::Overwrite, command)?;
         // A command that was killed can have left one. It does not run any more, because the directory is locked.
         let _ = fs::remove_dir_all(home.path().join(DRAFT));
@@ -32,12 +35,15 @@ impl NewDirectory {
     }
 
     /// The place of the files after the end.
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         self.home.path()
     }
 
     /// Moves all files to their place.
-    pub(crate) fn finish(&self) -> Result<(), Failure> {
+    ///
+    /// # Errors
+    /// If a file cannot be moved.
+    pub fn finish(&self) -> Result<(), Failure> {
         self.draft.move_into(&self.home)
     }
 }

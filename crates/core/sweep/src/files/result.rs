@@ -7,15 +7,18 @@ use rumormill_session::Failure;
 use serde_json::Value;
 
 /// The result file of a run.
-pub(crate) const RESULT: &str = "result.json";
+pub const RESULT: &str = "result.json";
 /// The scenario file beside the result. It repeats the run.
-pub(crate) const SCENARIO: &str = "scenario.toml";
+pub const SCENARIO: &str = "scenario.toml";
 
 /// Limit for the size of a result file.
 const BYTES_MAX: u64 = 256 << 20;
 
 /// Reads one result.
-pub(crate) fn read(path: &Path) -> Result<RunResult, String> {
+///
+/// # Errors
+/// If the file is unreadable, or contains no result.
+pub fn read(path: &Path) -> Result<RunResult, String> {
     let mut text = String::new();
     File::open(path)
         .and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text))
@@ -27,7 +30,10 @@ pub(crate) fn read(path: &Path) -> Result<RunResult, String> {
 }
 
 /// The result as JSON text for its file.
-pub(crate) fn json(result: &RunResult) -> Result<String, Failure> {
+///
+/// # Errors
+/// If the result cannot be serialised.
+pub fn json(result: &RunResult) -> Result<String, Failure> {
     serde_json::to_string_pretty(result)
         .map(|text| text + "\n")
         .map_err(|error| Failure::Undone(format!("the result cannot be written as JSON: {error}")))

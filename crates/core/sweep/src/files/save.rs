@@ -9,15 +9,19 @@ use super::{
 };
 
 /// A saved result.
-pub(crate) struct Saved {
-    pub(crate) directory: RunDirectory,
+pub struct Saved {
+    /// The place of the files.
+    pub directory: RunDirectory,
     /// Whether the additional files could be written.
-    pub(crate) files: Result<(), Failure>,
+    pub files: Result<(), Failure>,
 }
 
 /// Writes the result first, then the scenario and all other files. If `home` has an earlier result, they go to a new directory. That replaces
 /// the earlier result when it is complete, and only if the run has finished.
-pub(crate) fn save(
+///
+/// # Errors
+/// If not even the result can be written, or if the earlier one cannot be replaced.
+pub fn save(
     home: &RunDirectory,
     scenario: &str,
     result: &RunResult,

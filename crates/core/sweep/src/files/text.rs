@@ -4,7 +4,10 @@ use std::{fs::File, io::Read, path::Path};
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Reads a scenario or a configuration file.
-pub(crate) fn read_text(path: &Path) -> Result<String, String> {
+///
+/// # Errors
+/// If the file is unreadable, or longer than 1 MiB.
+pub fn read_text(path: &Path) -> Result<String, String> {
     let mut text = String::new();
     let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
     read.map_err(|error| format!("cannot read the file: {error}"))?;

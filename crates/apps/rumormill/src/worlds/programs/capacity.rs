@@ -6,11 +6,11 @@ use rumormill_programs::{DESCRIPTORS_PER_NODE, Footprint, NODES_MAX, Recipe};
 use rumormill_protocol::units;
 use rumormill_scenario::Scenario;
 use rumormill_session::{Failure, MEMORY_SHARE, how_many};
+use rumormill_sweep::files::failed;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    files::failed,
     terminal::{interruption, output},
     worlds::local::needs::SPARE_DESCRIPTORS,
 };

@@ -3,12 +3,10 @@
 use rumormill_harness::ClusterError;
 use rumormill_programs::{Checked, Finding, Recipe};
 use rumormill_session::Failure;
+use rumormill_sweep::files::failed;
 
 use super::protocol;
-use crate::{
-    files::failed,
-    terminal::{interruption, output},
-};
+use crate::terminal::{interruption, output};
 
 /// Tests a recipe with three nodes, and prints how often each pattern matched. Stops at the first step that fails.
 pub(crate) fn check(given: &str) -> Result<(), Failure> {

@@ -1,0 +1,235 @@
+//! Runs both versions until there is an answer, and writes the files of the comparison.
+
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use humantime::format_duration;
+use rumormill_metrics::{Answer, Counted, Growth, RunResult, can_answer, growths};
+use rumormill_report::{Index, Versions};
+use rumormill_session::Failure;
+use rumormill_sweep::files::{NewDirectory, RunDirectory};
+
+use crate::{Gate, Programs, advice, copy::Copies, faults, version::Version};
+
+/// The file with the comparison for a comment on a pull request.
+const COMMENT: &str = "comment.md";
+
+/// The file with the same comparison as a picture.
+const PICTURE: &str = "comparison.svg";
+
+/// The smallest number of runs of each version that shows how much they differ by chance.
+const RUNS_LEAST: usize = 3;
+
+/// Like [`RUNS_LEAST`], in virtual time. More runs meet more combinations of faults.
+const SIMULATED_LEAST: usize = 5;
+
+/// With `--hunt`, the runs without faults get this part of the time.
+const PART_OF_RUNS: u32 = 3;
+
+/// The comparison of both versions.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The answer.
+    pub verdict: Verdict,
+    /// The answer with its figures, as text for a terminal.
+    pub text: String,
+    /// The page with all figures of the old version.
+    pub old_page: PathBuf,
+    /// The page with all figures of the new version.
+    pub new_page: PathBuf,
+}
+
+/// Whether the new version is worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The runs show no regression.
+    NoRegression,
+    /// A figure grew, or a limit or a promise is broken.
+    Worse,
+    /// The runs cannot answer, for example because the machine is too busy.
+    NotMeasured,
+}
+
+/// What the runs have shown.
+struct Findings {
+    growths: Vec<Growth>,
+    /// A sentence for each broken limit or promise.
+    broken: Vec<String>,
+    /// The reason why the runs cannot answer.
+    obstacle: Option<String>,
+}
+
+impl Gate {
+    /// Measures both versions with this protocol, and writes the results. `say` receives sentences about the progress.
+    ///
+    /// # Errors
+    /// If a version does not run, a file cannot be written, or the user interrupts the comparison.
+    pub fn run(
+        &self,
+        programs: &Programs,
+        protocol: Option<&str>,
+        say: &mut dyn FnMut(&str),
+    ) -> Result<Report, Failure> {
+        let home = NewDirectory::claim(self.out.as_deref(), "gate")?;
+        let copies = Copies::new(home.draft.path())?;
+        let programs = match &self.library {
+            Some(library) => Programs {
+                old: copies.starter("library-0", library, &programs.old)?,
+                new: copies.starter("library-1", library, &programs.new)?,
+            },
+            None => programs.clone(),
+        };
+        let mut old = Version::new("old", &programs.old, protocol, &copies)?;
+        let mut new = Version::new("new", &programs.new, protocol, &copies)?;
+        let began = Instant::now();
+        let within = self.duration_max();
+        let of_runs = if self.hunt { within / PART_OF_RUNS } else { within };
+        let growths = repeat(self, &home.draft, &mut old, &mut new, of_runs, say)?;
+        let obstacle = obstacle(&growths, &old, &new);
+        let mut findings = Findings { growths, broken: broken(self, &new.runs), obstacle };
+        if self.hunt {
+            let faults::Compared { worse, tested, all } =
+                faults::compare(self, &old, &new, &home, began + within)?;
+            findings.broken.extend(worse);
+            if tested < all {
+                say(&format!("the time was enough for {tested} of {all} faults: see --within"));
+            }
+            if tested == 0 {
+                findings
+                    .obstacle
+                    .get_or_insert_with(|| "No fault was tested. Use more time (--within).".to_owned());
+            }
+        }
+        drop(copies);
+        finish(self, &findings, &old, &new, &home)
+    }
+}
+
+/// Runs both versions in turn until all figures are decided, or the time is over.
+fn repeat(
+    asked: &Gate,
+    home: &RunDirectory,
+    old: &mut Version,
+    new: &mut Version,
+    within: Duration,
+    say: &mut dyn FnMut(&str),
+) -> Result<Vec<Growth>, Failure> {
+    let counted = Counted::new(&asked.limits, &asked.only);
+    let is_simulated = asked.is_simulated();
+    let began = Instant::now();
+    let least = if is_simulated { SIMULATED_LEAST } else { RUNS_LEAST };
+    loop {
+        let before = began.elapsed();
+        if is_simulated {
+            // A busy machine does not change virtual time.
+            let of_new = new.start(asked, home);
+            let of_old = old.start(asked, home);
+            // Both must end, even if one fails or does not start.
+            let ended = [
+                of_new.and_then(|run| new.finish(asked, run, home)),
+                of_old.and_then(|run| old.finish(asked, run, home)),
+            ];
+            ended.into_iter().collect::<Result<(), Failure>>()?;
+        } else {
+            // The order changes, so that a machine that becomes slower affects both versions alike.
+            let new_is_first = new.runs.len().is_multiple_of(2);
+            let order = if new_is_first { [&mut *new, &mut *old] } else { [&mut *old, &mut *new] };
+            for version in order {
+                let run = version.start(asked, home)?;
+                version.finish(asked, run, home)?;
+            }
+        }
+        let runs = new.runs.len();
+        let elapsed = began.elapsed();
+        let is_over = elapsed + (elapsed - before) > within
+            || old.why_invalid().is_some()
+            || new.why_invalid().is_some();
+        if runs < least && !is_over {
+            continue;
+        }
+        let found = growths(&counted, &old.runs, &new.runs, runs.saturating_sub(least) + 1);
+        let is_worse = found.iter().any(|growth| growth.answer == Answer::Worse);
+        let open: Vec<&str> = found
+            .iter()
+            .filter(|growth| growth.answer == Answer::Open)
+            .map(|growth| growth.figure.name.as_str())
+            .collect();
+        if is_worse || open.is_empty() || is_over {
+            return Ok(found);
+        }
+        if !is_simulated {
+            say(&format!(
+                "run {runs} of each version ended after {}, not decided yet: {}",
+                format_duration(Duration::from_secs(elapsed.as_secs())),
+                open.join(", ")
+            ));
+        }
+    }
+}
+
+/// Explains the limits for values, such as `detection <= 15s`, that more than half of the runs exceed.
+fn broken(asked: &Gate, runs: &[RunResult]) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for limit in asked.value_limits() {
+        let variants = runs.iter().flat_map(|run| &run.variants);
+        let mut broken: Vec<String> = variants.filter_map(|variant| limit.broken_by(variant, None)).collect();
+        if 2 * broken.len() > runs.len() {
+            sentences.push(broken.swap_remove(0));
+        }
+    }
+    sentences
+}
+
+/// Writes the files, and moves them to their place.
+fn finish(
+    asked: &Gate,
+    findings: &Findings,
+    old: &Version,
+    new: &Version,
+    home: &NewDirectory,
+) -> Result<Report, Failure> {
+    let Findings { growths, broken, obstacle } = findings;
+    let obstacle = obstacle.as_deref();
+    for version in [old, new] {
+        home.draft.within(version.name)?.write_all(version.index().exports())?;
+    }
+    let command = advice::command(asked, growths, old, new, home.path());
+    let inside = advice::command(asked, growths, old, new, Path::new(""));
+    let versions = Versions { growths, broken, runs: old.runs.len(), command: &command, obstacle };
+    // The comment is read where the results are an archive of their own.
+    home.draft.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
+    home.draft.write(PICTURE, versions.picture().as_bytes())?;
+    home.finish()?;
+    let verdict = match obstacle {
+        _ if versions.is_worse() => Verdict::Worse,
+        Some(_) => Verdict::NotMeasured,
+        None => Verdict::NoRegression,
+    };
+    Ok(Report {
+        verdict,
+        text: versions.text(),
+        old_page: home.path().join(old.name).join(Index::PAGE),
+        new_page: home.path().join(new.name).join(Index::PAGE),
+    })
+}
+
+/// The reason why the runs cannot answer, and what helps.
+fn obstacle(found: &[Growth], old: &Version, new: &Version) -> Option<String> {
+    let versions = [old, new];
+    for version in versions {
+        if let Some(why) = version.why_invalid() {
+            return Some(format!("runs of the {} version are not valid. {why}", version.name));
+        }
+    }
+    if can_answer(found) {
+        return None;
+    }
+    let runs = || versions.into_iter().flat_map(|version| &version.runs);
+    let why = runs().find_map(|run| run.verdict.reasons.first()).map_or_else(
+        || "the runs of one version differ too much.".to_owned(),
+        |why| format!("this machine is too busy. {why}"),
+    );
+    Some(format!("{why} Use fewer nodes (--nodes), a quieter machine, or more time (--within)."))
+}

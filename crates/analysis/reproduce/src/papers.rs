@@ -1,0 +1,158 @@
+//! Repeats published results, and compares them with the publications.
+
+use rumormill_report::{Index, Paper, Reproduction, papers_page};
+use rumormill_scenario::PAPERS;
+use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_sweep::{Plan, SweepProgress};
+use serde::Deserialize;
+
+use crate::{Store, scenario_file, store::keep};
+
+/// The text below the title of docs/PAPERS.md.
+const INTRODUCTION: &str = "\
+`rumormill reproduce NAME` repeats one of these results in the simulator, in at most 3 minutes on 2 cores. Only valkey-failover needs 8
+minutes. `scenarios/papers` has a file for each. The interval is that of the mean over repetitions with different seeds. `within` means that
+the mean differs by at most the tolerance. `differs` means that it differs for the reason below the table.
+
+`rumormill reproduce --all --kept bench-results/papers --markdown` makes this page from kept runs.";
+
+/// A scenario file with a table `[paper]`.
+struct Source {
+    name: String,
+    text: String,
+    head: Head,
+}
+
+/// The part of the file that is not only for the scenario.
+#[derive(Deserialize)]
+struct Head {
+    protocol: Option<String>,
+    paper: Paper,
+}
+
+impl Source {
+    fn new(name: &str, text: &str) -> Result<Self, Failure> {
+        let head = toml::from_str(text).map_err(|error| {
+            let (line, why) = (error.span().map_or(0, |span| span.start), error.message());
+            let line = 1 + text.bytes().take(line).filter(|byte| *byte == b'\n').count();
+            Failure::BadInput(format!("{name}, line {line}: {why}"))
+        })?;
+        Ok(Self { name: name.to_owned(), text: text.to_owned(), head })
+    }
+
+    fn find(name: &str) -> Result<Self, Failure> {
+        let unknown =
+            || Failure::BadInput(format!("{name} is no published result: rumormill reproduce lists them"));
+        let file = scenario_file::find(name, &PAPERS)?.ok_or_else(unknown)?;
+        Self::new(&file.name, &file.text)
+    }
+
+    /// The feature that this program lacks.
+    fn missing_feature(&self, registry: &Registry) -> Option<&str> {
+        self.head.paper.feature.as_deref().filter(|feature| registry.protocols().find(feature).is_err())
+    }
+
+    fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Failure> {
+        let mut draft = registry.draft();
+        let within = |why: String| Failure::BadInput(format!("{}: {why}", self.name));
+        draft.overlay(&self.text).map_err(|error| within(error.to_string()))?;
+        let series = draft.series()?;
+        let plan = Plan::new(&series, registry, |scenario| Experiment::simulated(scenario, registry))?;
+        // An unknown figure should not cost minutes.
+        self.head.paper.compare(&plan.index()).map_err(within)?;
+        rumormill_sweep::figures(&plan, &self.head.paper.figures(), progress)
+    }
+}
+
+/// A built-in result.
+pub struct Listed {
+    /// The name that [`reproduce`] takes.
+    pub name: &'static str,
+    /// The publication and its values.
+    pub paper: Paper,
+}
+
+/// All built-in results.
+///
+/// # Errors
+/// If one of their files is damaged.
+pub fn list() -> Result<Vec<Listed>, Failure> {
+    let mut list = Vec::new();
+    for (name, text) in PAPERS {
+        list.push(Listed { name, paper: Source::new(name, text)?.head.paper });
+    }
+    Ok(list)
+}
+
+/// Repeats the results with these names, or all that this program can measure if there are no names. A name can be a scenario file of the
+/// user. `each` receives each result as soon as it exists.
+///
+/// # Errors
+/// If a name is unknown, the store cannot be used, a run or `each` fails, or the user interrupts the runs.
+pub fn reproduce(
+    names: &[String],
+    store: &Store,
+    registry: &Registry,
+    progress: &mut dyn SweepProgress,
+    mut each: impl FnMut(&Reproduction) -> Result<(), Failure>,
+) -> Result<Vec<Reproduction>, Failure> {
+    let wants_all = names.is_empty();
+    let mut sources = Vec::new();
+    if wants_all {
+        for (name, text) in PAPERS {
+            sources.push(Source::new(name, text)?);
+        }
+    }
+    for name in names {
+        sources.push(Source::find(name)?);
+    }
+    let mut results = Vec::new();
+    let names: Vec<_> = sources.iter().map(|source| source.name.clone()).collect();
+    let directories = store.directories(&names)?;
+    for (source, directory) in sources.into_iter().zip(directories) {
+        let Some(index) = figures(&source, wants_all, store, registry, progress)? else { continue };
+        let Source { name, head: Head { protocol, paper }, text } = source;
+        let is_epidemic = index.is_epidemic();
+        let protocol = protocol.filter(|_| !is_epidemic);
+        let protocol =
+            protocol.unwrap_or_else(|| if is_epidemic { "epidemic" } else { "rumormill" }.to_owned());
+        let comparisons = paper.compare(&index).map_err(Failure::BadInput)?;
+        let result = Reproduction { name, protocol, paper, comparisons };
+        each(&result)?;
+        if let Some(directory) = directory {
+            keep(&directory, &index, &text)?;
+        }
+        results.push(result);
+    }
+    Ok(results)
+}
+
+/// The results as a Markdown page, such as docs/PAPERS.md.
+pub fn page(results: &[Reproduction]) -> String {
+    papers_page(INTRODUCTION, results)
+}
+
+/// The figures of a result: new ones, or kept ones. `None` if this program cannot measure it, and all are wanted.
+fn figures(
+    source: &Source,
+    wants_all: bool,
+    store: &Store,
+    registry: &Registry,
+    progress: &mut dyn SweepProgress,
+) -> Result<Option<Index>, Failure> {
+    let name = &source.name;
+    if let Some(index) = store.kept(name, &source.text)? {
+        return Ok(Some(index));
+    }
+    if let Some(feature) = source.missing_feature(registry) {
+        let problem = format!("{name} needs a program that was built with --features {feature}");
+        if !wants_all {
+            return Err(Failure::BadInput(problem));
+        }
+        progress.warn(&format!("left out: {problem}"));
+        return Ok(None);
+    }
+    let index = source.measure(registry, progress)?;
+    progress.clear();
+    Ok(Some(index))
+}

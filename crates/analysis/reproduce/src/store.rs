@@ -1,0 +1,70 @@
+//! Measured figures in directories, from which the pages can be made again.
+
+use std::path::PathBuf;
+
+use rumormill_report::Index;
+use rumormill_session::Failure;
+use rumormill_sweep::files::{Existing, RunDirectory, index, read_text, result::SCENARIO};
+
+/// The directories for figures. Each result has its own directory below them.
+#[derive(Clone, Debug, Default)]
+pub struct Store {
+    /// The directory for new figures. `None` means that they are not written.
+    pub out: Option<PathBuf>,
+    /// Whether new figures replace earlier ones in `out`.
+    pub overwrite: bool,
+    /// A directory that was `out` earlier. If it is set, its figures are used and nothing is measured.
+    pub kept: Option<PathBuf>,
+}
+
+impl Store {
+    /// Claims the directory of each result below --out. An unusable one should not cost minutes.
+    pub(crate) fn directories(&self, names: &[String]) -> Result<Vec<Option<RunDirectory>>, Failure> {
+        let existing = if self.overwrite { Existing::Overwrite } else { Existing::Refuse };
+        let mut directories = Vec::new();
+        for name in names {
+            let place = self.out.as_ref().map(|home| home.join(name));
+            let claim = |place: PathBuf| RunDirectory::claim(Some(&place), existing, name);
+            directories.push(place.map(claim).transpose()?);
+        }
+        Ok(directories)
+    }
+
+    /// The figures of --kept for a result with this scenario file. `None` without --kept.
+    pub(crate) fn kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Failure> {
+        let Some(home) = &self.kept else { return Ok(None) };
+        let place = home.join(name);
+        let shown = place.display();
+        let index = index::read(&place).map_err(|why| Failure::BadInput(format!("{shown}: {why}")))?;
+        let measured = read_text(&place.join(SCENARIO)).unwrap_or_default();
+        let problem = match index {
+            None => "no figures",
+            Some(_) if settings(&measured) != settings(scenario) => {
+                "the figures of another scenario: measure it again"
+            }
+            index => return Ok(index),
+        };
+        Err(Failure::BadInput(format!("--kept: {shown} has {problem}")))
+    }
+
+    /// Another file of --kept. `None` without --kept.
+    pub(crate) fn kept_text(&self, file: &str) -> Result<Option<String>, Failure> {
+        let Some(home) = &self.kept else { return Ok(None) };
+        let path = home.join(file);
+        let text = read_text(&path);
+        text.map(Some).map_err(|why| Failure::BadInput(format!("--kept: {}: {why}", path.display())))
+    }
+}
+
+/// Writes the figures of a result, with its scenario file. [`Store::kept`] reads them.
+pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> Result<(), Failure> {
+    directory.write(Index::NAME, index.json().as_bytes())?;
+    directory.write(SCENARIO, scenario.as_bytes())
+}
+
+/// The settings of the runs in a file. `None` if it is no valid TOML.
+fn settings(text: &str) -> Option<toml::Table> {
+    let mut table: toml::Table = toml::from_str(text).ok()?;
+    table.remove("paper");
+    Some(table)
+}

@@ -1,0 +1,78 @@
+//! Settings for faults that go on all the time, such as lost packets and pauses that recur.
+
+use std::time::{Duration, Instant};
+
+use rumormill_protocol::units;
+use rumormill_report::{Per, Tradeoff};
+use rumormill_scenario::import::{self, Change};
+use rumormill_session::Failure;
+use rumormill_sweep::SweepProgress;
+
+use crate::{
+    Recommendation, Tune,
+    answer::Answer,
+    choice::Choice,
+    formula::Formula,
+    options::Limits,
+    search::Search,
+    trial::{Laboratory, Work},
+};
+
+/// Number of seeds that are reserved for the runs of one search. So two searches have no run in common.
+const SEEDS: u64 = 10_000;
+
+/// Number of searches with different seeds. All their runs have seeds that a scenario accepts.
+const SEARCHES: u64 = 1 << 40;
+
+/// Finds the cheapest settings that keep the limits. `seed` is that of the scenario.
+pub(crate) fn recommend(
+    tune: &Tune<'_>,
+    limits: Limits,
+    seed: u64,
+    progress: &mut dyn SweepProgress,
+) -> Result<Recommendation, Failure> {
+    let laboratory = Laboratory {
+        draft: tune.draft.clone(),
+        pause: tune.pause,
+        seed: seed.wrapping_sub(1) % SEARCHES * SEEDS + 1,
+        cool_down: Duration::from_secs_f64(limits.detection * 2.0 + 60.0),
+        registry: tune.registry,
+        progress,
+        work: Work { begun: Instant::now(), planned: 0.0, done: 0.0 },
+    };
+    let scenario = laboratory.scenario(None, 1)?;
+    let home = tune.claim_directory()?;
+    let product = import::product(&scenario, tune.registry.protocols())?;
+    let current = Choice::of(&scenario.node, product);
+    let alternatives = current.alternatives(product);
+    let has_stress = !scenario.faults.is_empty() || scenario.network.loss > 0.0;
+    let formula = Formula::new(&scenario);
+    let nodes = scenario.cluster.nodes;
+    let mut search = Search { laboratory, formula, limits, current, alternatives, nodes, has_stress };
+    let slowest = Duration::from_secs_f64(search.formula.slowest_detection(current) * 1.5);
+    search.laboratory.cool_down = search.laboratory.cool_down.max(slowest);
+    let mut found = search.run()?;
+    // If no setting of the product keeps the limits, the search finds what its authors would have to change.
+    let mut fixed = None;
+    if let Some(own) = product.filter(|product| !found.keeps_limits && product.fixes_detector()) {
+        let change = Change::default();
+        let first = Answer { product, fixed: None, search: &search, found: &found, change: &change };
+        fixed = Some((own, first.reachable()));
+        search.alternatives = current.alternatives(None);
+        found = search.run()?;
+    }
+    let product = product.filter(|_| fixed.is_none());
+    let proposed = search.laboratory.scenario(Some(found.choice), 1)?.node;
+    let change = import::change(&scenario.node, &proposed, product);
+    let answer = Answer { product, fixed, search: &search, found: &found, change: &change };
+    let page = Tradeoff {
+        title: format!("Settings for {} nodes", units::count(nodes as u64)),
+        headline: answer.headline(),
+        lines: change.lines.clone(),
+        applied: change.applied.clone(),
+        per: Per::Hour,
+        tried: answer.tradeoff(),
+    };
+    let keeps_limits = found.keeps_limits && answer.fixed.is_none();
+    Ok(Recommendation { text: answer.to_string(), keeps_limits, page, home })
+}

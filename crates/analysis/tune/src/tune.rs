@@ -1,0 +1,45 @@
+//! Chooses the search that fits a scenario.
+
+use rumormill_session::Failure;
+use rumormill_sweep::SweepProgress;
+
+use crate::{Recommendation, Tune, failover, incident, steady};
+
+impl Tune<'_> {
+    /// Searches for the best settings.
+    ///
+    /// # Errors
+    /// If the scenario or a limit cannot be tuned, if a simulation fails, or if the user interrupts the search.
+    pub fn run(&self, progress: &mut dyn SweepProgress) -> Result<Recommendation, Failure> {
+        let cells = self.draft.clone().series()?.cells;
+        if cells.len() > 1 {
+            return Err(Failure::BadInput(
+                "the scenario has a [matrix], and tune takes one scenario: leave it out".into(),
+            ));
+        }
+        let scenario = &cells[0].scenario;
+        if scenario.epidemic.is_some() {
+            let problem = "spread makes the scenario an epidemic, and tune is for clusters: use run";
+            return Err(Failure::BadInput(problem.into()));
+        }
+        match scenario.protocol.as_str() {
+            "memberlist" => {}
+            "valkey" => return failover::recommend(self, progress),
+            protocol => {
+                return Err(Failure::BadInput(format!(
+                    "protocol is {protocol}, and tune supports only products that use memberlist, Redis and Valkey: add --protocol consul, swarm, loki or redis"
+                )));
+            }
+        }
+        let is_incident = self.false_deaths_per_incident.is_some() || incident::is_incident(scenario);
+        let limits = self.limits(is_incident)?;
+        if is_incident {
+            if self.pause.is_some() {
+                let problem = "--stress pause: the scenario has a fault that happens once, so give the pause as a [[fault]]";
+                return Err(Failure::BadInput(problem.into()));
+            }
+            return incident::recommend(self, limits, progress);
+        }
+        steady::recommend(self, limits, scenario.run.seed, progress)
+    }
+}

@@ -1,0 +1,128 @@
+//! Measures the runs of `run` and `compare`, and prints their outcome.
+
+use std::path::Path;
+
+use rumormill_metrics::Status;
+use rumormill_report::{Index, PAGE, comparison, matrix, worst};
+use rumormill_session::{Failure, Observer, Registry, Variant};
+use rumormill_sweep::{
+    Destination, OneRun, Outcome, Plan, Summary,
+    files::result::{self, RESULT},
+};
+
+use crate::{
+    exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
+    monitor::Monitor,
+    options::{Common, limits},
+    terminal::output,
+    watch::Live,
+    worlds::programs,
+};
+
+/// The commit of this program.
+pub(crate) const COMMIT: &str = env!("RUMORMILL_COMMIT");
+
+/// Runs everything that is not finished yet, prints the results, and returns the exit code.
+pub(crate) fn execute(mut plan: Plan<'_>, options: &Common, registry: &Registry) -> Result<u8, Failure> {
+    plan.commit = COMMIT;
+    plan.limits = limits(&options.require, false)?;
+    // The page of --watch shows one run.
+    plan.jobs = if options.watch.watch.is_some() { Some(1) } else { options.jobs.map(usize::from) };
+    if plan.has_programs()
+        && let Some(code) = programs::enter_sandbox()?
+    {
+        return Ok(code);
+    }
+    let mut monitor = Monitor::open(options.quiet)?;
+    let destination = Destination::claim(&plan, options.out.as_deref(), options.existing())?;
+    if let Some(port) = options.watch.watch {
+        monitor.live = Some(open_page(&plan, port, registry)?);
+    }
+    match rumormill_sweep::run(&plan, &destination, &mut monitor)? {
+        Outcome::One(run) => show_one(*run, destination.path(), options, &mut monitor),
+        Outcome::Several(summary) => show_several(*summary, destination.path(), options, &mut monitor),
+    }
+}
+
+/// Starts the page of --watch.
+fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Failure> {
+    let live = Live::open(port, &plan.first().scenario.name, registry)?;
+    output::complain(&format!("the page of this run is {}", live.server().url));
+    // A new browser would end with the sandbox of the programs. A simulation can end before the browser shows it.
+    let is_real = |variant: &Variant| !variant.world.name().has_virtual_time();
+    if !plan.has_programs() && plan.first().variants.iter().any(is_real) {
+        live.server().show();
+    }
+    Ok(live)
+}
+
+/// Prints the figures of a run, even if its result could not be saved. Returns the exit code.
+fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -> Result<u8, Failure> {
+    let OneRun { result, records, saved, broken_limits } = run;
+    let place = match &saved {
+        Ok(saved) if saved.files.is_ok() => {
+            place("Report with charts and all figures", saved.directory.path(), PAGE, home)
+        }
+        Ok(saved) => place("Result", saved.directory.path(), RESULT, home),
+        Err(_) => "The result could not be saved.".to_owned(),
+    };
+    if options.json {
+        monitor.say(&place);
+        output::print(&result::json(&result)?)?;
+    } else {
+        let text = comparison(&result, &records, options.detail());
+        let why = match &saved {
+            Ok(saved) if worst(&result).is_some() => {
+                format!("Why this went wrong: rumormill explain {}\n", saved.directory.path().display())
+            }
+            _ => String::new(),
+        };
+        output::print(&format!("{}\n\n{place}\n{why}", text.trim_end()))?;
+    }
+    for sentence in &broken_limits {
+        output::complain(sentence);
+    }
+    saved?.files?;
+    Ok(exit_code(result.verdict.status, broken_limits.is_empty()))
+}
+
+/// Prints the table of all runs, and where its files are. Returns the exit code.
+fn show_several(
+    summary: Summary,
+    home: &Path,
+    options: &Common,
+    monitor: &mut Monitor,
+) -> Result<u8, Failure> {
+    let place = place("Report of all runs", summary.directory.path(), Index::PAGE, home);
+    if options.json {
+        monitor.say(&place);
+        output::print(&summary.index.json())?;
+    } else {
+        output::print(&format!("{}\n{place}\n", matrix(&summary.index)))?;
+    }
+    match summary.failure {
+        Some(failure) => Err(failure),
+        None => Ok(exit_code(summary.status, summary.keeps_limits)),
+    }
+}
+
+const fn exit_code(status: Status, keeps_limits: bool) -> u8 {
+    match status {
+        Status::Valid if keeps_limits => DONE,
+        Status::Valid => LIMIT_BROKEN,
+        Status::Saturated | Status::Invalid => NOT_VALID,
+    }
+}
+
+/// The sentence that names the place of the results. It adds a note if results of an earlier run are still in `home`.
+fn place(what: &str, directory: &Path, file: &str, home: &Path) -> String {
+    let path = directory.join(file);
+    if directory == home {
+        return format!("{what}: {}", path.display());
+    }
+    format!(
+        "{what}: {}\nThe earlier results in {} stay, because the new one is not complete.",
+        path.display(),
+        home.display()
+    )
+}

@@ -1,0 +1,81 @@
+//! The reports of a sweep to its caller.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_session::{Experiment, Failure, Observer};
+
+/// Receives the progress of many runs, besides that of each run.
+pub trait SweepProgress: Observer {
+    /// A run begins that has the machine for itself. [`Observer::directory`] must return `directory` until the run ends. The receiver can
+    /// add taps to the experiment.
+    fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path);
+
+    /// The run of [`begin_run`](Self::begin_run) has ended.
+    ///
+    /// # Errors
+    /// If the receiver cannot finish its own files. That ends the sweep.
+    fn end_run(&mut self, _has_result: bool) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    /// The share of all work that is done, from 0 to 1, while several variants run at the same time.
+    fn share(&mut self, _done: f64, _left: Option<Duration>, _elapsed: Duration) {}
+
+    /// No more progress follows for now. A terminal removes its progress bar.
+    fn clear(&mut self) {}
+
+    /// A sentence that the user must see even without progress, such as an exceeded limit.
+    fn warn(&mut self, _sentence: &str) {}
+
+    /// Checks whether the work may go on.
+    ///
+    /// # Errors
+    /// If the user has interrupted it.
+    fn check_interruption(&self) -> Result<(), Failure> {
+        if self.interrupted() { Err(Failure::Interrupted) } else { Ok(()) }
+    }
+}
+
+/// Passes on interruptions, and ignores all progress.
+pub struct Quiet {
+    interrupted: Interrupted,
+    /// The directory of the current run.
+    directory: PathBuf,
+}
+
+impl Quiet {
+    /// Ends the runs as soon as `interrupted` returns `true`.
+    pub fn new(interrupted: Interrupted) -> Self {
+        Self { interrupted, directory: PathBuf::new() }
+    }
+}
+
+impl Progress for Quiet {
+    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
+
+    fn tick(&mut self, _: &Snapshot) {}
+
+    fn interrupted(&self) -> bool {
+        (self.interrupted)()
+    }
+}
+
+impl Observer for Quiet {
+    fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    fn interruption(&self) -> Interrupted {
+        self.interrupted.clone()
+    }
+}
+
+impl SweepProgress for Quiet {
+    fn begin_run(&mut self, _: &mut Experiment, directory: &Path) {
+        directory.clone_into(&mut self.directory);
+    }
+}

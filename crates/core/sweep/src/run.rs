@@ -1,0 +1,81 @@
+//! A sweep whose results the user keeps.
+
+use rumormill_metrics::{Record, RunResult};
+use rumormill_session::Failure;
+
+use crate::{
+    Destination, Plan, Summary, SweepProgress,
+    files::{
+        Existing,
+        save::{self, Saved},
+    },
+    resume, summary,
+    task::{self, Task},
+};
+
+/// What a sweep has measured.
+pub enum Outcome {
+    /// The plan has one run.
+    One(Box<OneRun>),
+    /// The plan has a matrix or repetitions.
+    Several(Box<Summary>),
+}
+
+/// The only run of a sweep.
+pub struct OneRun {
+    /// The result. After an interruption, it can lack variants.
+    pub result: RunResult,
+    /// The recorded data of each variant. Empty if the run had finished before it was resumed.
+    pub records: Vec<Record>,
+    /// The place of the files, or the reason why not even the result could be written.
+    pub saved: Result<Saved, Failure>,
+    /// A sentence for each limit of the plan that the result exceeds.
+    pub broken_limits: Vec<String>,
+}
+
+/// Measures all runs that did not finish earlier, and writes their files.
+///
+/// # Errors
+/// If there is nothing to show. Later failures are a part of the outcome, so that measured figures are not lost.
+pub fn run(
+    plan: &Plan<'_>,
+    destination: &Destination,
+    progress: &mut dyn SweepProgress,
+) -> Result<Outcome, Failure> {
+    let runs = plan.runs();
+    let outcome = match runs.len() {
+        1 => one(plan, destination, progress).map(Box::new).map(Outcome::One),
+        _ => summary::measure(plan, &runs, destination, progress).map(Box::new).map(Outcome::Several),
+    };
+    progress.clear();
+    outcome
+}
+
+fn one(
+    plan: &Plan<'_>,
+    destination: &Destination,
+    progress: &mut dyn SweepProgress,
+) -> Result<OneRun, Failure> {
+    let home = &destination.home;
+    if destination.existing == Existing::Resume {
+        let directory = resume::latest(plan, home)?;
+        if let Some(result) = resume::finished(plan, &directory, "")? {
+            let broken_limits = plan.broken_limits(&result);
+            let saved = Ok(Saved { directory, files: Ok(()) });
+            return Ok(OneRun { result, records: Vec::new(), saved, broken_limits });
+        }
+    }
+    let mut measured = None;
+    let task = Task { number: 0, directory: "", experiment: plan.first().clone() };
+    task::measure_all(plan, &[task], home, progress, |_, result, records, _| {
+        measured = Some((result, records));
+        Ok(())
+    })?;
+    progress.clear();
+    // An early interruption leaves no measured variant.
+    let (mut result, records) = measured.unwrap_or_else(|| plan.first().result(plan.registry, Vec::new()));
+    plan.commit.clone_into(&mut result.environment.commit);
+    let saved = save::save(home, &plan.file, &result, &records);
+    let broken_limits = plan.broken_limits(&result);
+    Ok(OneRun { result, records, saved, broken_limits })
+}

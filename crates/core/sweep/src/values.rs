@@ -1,0 +1,82 @@
+//! Sweeps for analyses. They return the measured values, and neither resume nor check limits.
+
+use std::collections::BTreeMap;
+
+use rumormill_metrics::{Figure, Record, RunResult};
+use rumormill_report::Index;
+use rumormill_session::Failure;
+
+use crate::{
+    Plan, SweepProgress,
+    files::{RunDirectory, failed, result::SCENARIO, save},
+    task::{self, Task},
+};
+
+/// Measures all runs, and returns their main figures with these others. Writes no files.
+///
+/// # Errors
+/// If a run fails, or the user interrupts the sweep.
+pub fn figures(
+    plan: &Plan<'_>,
+    others: &[Figure],
+    progress: &mut dyn SweepProgress,
+) -> Result<Index, Failure> {
+    let mut index = plan.index();
+    measure(plan, None, progress, |task, result, _, _| {
+        let run = &mut index.runs[task.number];
+        run.finish_with(&result, others);
+        if run.directory.is_empty() {
+            // Files of the index name a directory for each run.
+            run.directory = "r01".to_owned();
+        }
+        Ok(())
+    })?;
+    Ok(index)
+}
+
+/// Measures all runs, and returns their results in the order of the plan. Writes the files of all runs to `home`, and replaces earlier
+/// ones. Without `home`, it writes no files.
+///
+/// # Errors
+/// If a run fails, a file cannot be written, or the user interrupts the sweep.
+pub fn results(
+    plan: &Plan<'_>,
+    home: Option<&RunDirectory>,
+    progress: &mut dyn SweepProgress,
+) -> Result<Vec<RunResult>, Failure> {
+    let mut index = plan.index();
+    let mut results = BTreeMap::new();
+    measure(plan, home, progress, |task, mut result, records, _| {
+        plan.commit.clone_into(&mut result.environment.commit);
+        if let Some(home) = home {
+            let own = home.within(task.directory)?;
+            save::save(&own, &task.experiment.scenario_toml(), &result, &records)?.files?;
+        }
+        index.runs[task.number].finish(&result);
+        results.insert(task.number, result);
+        Ok(())
+    })?;
+    if let Some(home) = home {
+        home.write(SCENARIO, plan.file.as_bytes())?;
+        home.write_all(index.exports())?;
+    }
+    Ok(results.into_values().collect())
+}
+
+/// Measures all runs, and calls `finish` for each result. Without `home`, programs write their logs to a temporary directory.
+fn measure(
+    plan: &Plan<'_>,
+    home: Option<&RunDirectory>,
+    progress: &mut dyn SweepProgress,
+    finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let scratch = tempfile::tempdir().map_err(|error| failed("cannot make a temporary directory", &error))?;
+    let scratch = RunDirectory::of_run(scratch.path());
+    let runs = plan.runs();
+    let mut tasks = Vec::new();
+    for (number, run) in runs.iter().enumerate() {
+        tasks.push(Task::new(number, run)?);
+    }
+    task::measure_all(plan, &tasks, home.unwrap_or(&scratch), progress, finish)?;
+    progress.check_interruption()
+}
