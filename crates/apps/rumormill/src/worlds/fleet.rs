@@ -1,123 +1,230 @@
-//! The world `fleet`: agents on many hosts run the nodes. The world `local` uses it for several processes.
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
-use std::{env, fmt, time::Duration};
+use clap::{ArgAction, Args, ValueEnum, value_parser};
+use rumormill_fleet::{Launcher, OnLoss, Pods};
+use rumormill_session::Failure;
 
-use rumormill_fleet::{FleetCluster, FleetSpec, Launcher, OnLoss};
-use rumormill_harness::raise_descriptor_limit;
-use rumormill_local::threads;
-use rumormill_scenario::{Scenario, WorldKind};
-use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, cores};
+use super::Fleet;
 
-use super::local::check_processes;
-use crate::terminal::output;
+const OF_FLEET: &str = "Options of the world fleet";
 
-mod arguments;
-mod hosting;
+/// The maximum number of agents in a run.
+const AGENTS_MAX: u16 = 1_024;
 
-pub(crate) use arguments::FleetArguments;
-pub(crate) use hosting::Nodes;
+/// Limit for the size of a file with host names.
+const HOSTS_BYTES_MAX: u64 = 1 << 20;
 
-/// Name, version and commit of this program. Agents must have the same.
-pub(crate) const VERSION: &str =
-    concat!("rumormill ", env!("CARGO_PKG_VERSION"), " of commit ", env!("RUMORMILL_COMMIT"));
-
-/// The agents that run the nodes, if this process does not do it alone.
-#[derive(Clone, Debug)]
-pub(crate) struct Fleet {
-    pub(crate) launcher: Launcher,
-    /// The path of rumormill on the agents' hosts.
-    pub(crate) program: String,
-    pub(crate) on_loss: OnLoss,
-    /// The longest wait for the agents.
-    pub(crate) wait: Duration,
+/// The program that starts the agents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Engine {
+    /// OpenSSH, one agent on each of --hosts
+    Ssh,
+    /// Slurm's srun, one agent per node
+    Slurm,
+    /// kubectl, one agent per pod
+    Kubernetes,
 }
 
-impl Fleet {
-    /// A fleet of processes on this machine.
-    pub(crate) fn local(processes: usize) -> Self {
-        let program =
-            env::current_exe().map_or_else(|_| "rumormill".to_owned(), |path| path.display().to_string());
-        let launcher = Launcher::Local(processes);
-        Self { launcher, program, on_loss: OnLoss::End, wait: Duration::from_secs(60) }
-    }
+/// The reaction to a lost agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum OnLost {
+    /// The run ends, with exit code 5
+    End,
+    /// The run goes on without the nodes of that agent, and its result is not valid
+    GoOn,
+}
 
-    fn is_local(&self) -> bool {
-        matches!(self.launcher, Launcher::Local(_))
-    }
+/// Options that describe a fleet.
+#[derive(Debug, Default, Args)]
+pub(crate) struct FleetArguments {
+    /// Program that starts the agents [default: ssh]
+    #[arg(long, value_name = "ENGINE", help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) engine: Option<Engine>,
+    /// Hosts of the agents: a,b,c, or @FILE with one host per line
+    #[arg(long, value_name = "HOSTS", help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) hosts: Option<String>,
+    /// Number of agents [default: one per host]
+    #[arg(long, value_name = "A", help_heading = OF_FLEET, hide_short_help = true, value_parser = value_parser!(u16).range(1..=AGENTS_MAX as i64))]
+    pub(crate) agents: Option<u16>,
+    /// Action when an agent is lost: end the run, or go-on without its nodes [default: end]
+    #[arg(long, value_name = "WHAT", help_heading = OF_FLEET, hide_short_help = true, hide_possible_values = true)]
+    pub(crate) on_lost_agent: Option<OnLost>,
+    /// Longest wait for the agents, such as 5m [default: 1m]
+    #[arg(long, value_name = "TIME", help_heading = OF_FLEET, hide_short_help = true, value_parser = humantime::parse_duration)]
+    pub(crate) wait: Option<Duration>,
+    /// Path of rumormill on the agents' hosts [default: rumormill]
+    #[arg(long, value_name = "PATH", help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) agent_program: Option<String>,
+    /// Configuration file for ssh
+    #[arg(long, value_name = "FILE", help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) ssh_config: Option<PathBuf>,
+    /// Additional option for srun; may be repeated
+    #[arg(long, value_name = "OPTION", help_heading = OF_FLEET, hide_short_help = true, action = ArgAction::Append, allow_hyphen_values = true)]
+    pub(crate) srun: Vec<String>,
+    /// Container image of the pods [default: rumormill:VERSION]
+    #[arg(long, value_name = "IMAGE", help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) image: Option<String>,
+    /// CPU cores per pod [default: 2]
+    #[arg(long, value_name = "CORES", help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) pod_cpu: Option<String>,
+    /// Memory per pod [default: 2Gi]
+    #[arg(long, value_name = "MEMORY", help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) pod_memory: Option<String>,
+    /// Prints the commands that start the agents, and runs nothing
+    #[arg(long, help_heading = OF_FLEET, hide_short_help = true)]
+    pub(crate) dry_run: bool,
+}
 
-    /// The number of threads per agent. 0 lets each agent decide. Processes on this machine share the number
-    /// of threads that one process would use.
-    fn shards(&self, nodes: usize, cores: usize) -> u32 {
-        if self.is_local() {
-            (threads(nodes, cores) / self.launcher.agents().max(1)).max(1) as u32
-        } else {
-            0
+impl FleetArguments {
+    /// The first given option that only affects fleets.
+    pub(crate) const fn given(&self) -> Option<&'static str> {
+        match self {
+            Self { engine: Some(_), .. } => Some("--engine"),
+            Self { hosts: Some(_), .. } => Some("--hosts"),
+            Self { agents: Some(_), .. } => Some("--agents"),
+            Self { on_lost_agent: Some(_), .. } => Some("--on-lost-agent"),
+            Self { wait: Some(_), .. } => Some("--wait"),
+            Self { agent_program: Some(_), .. } => Some("--agent-program"),
+            Self { ssh_config: Some(_), .. } => Some("--ssh-config"),
+            Self { srun, .. } if !srun.is_empty() => Some("--srun"),
+            Self { image: Some(_), .. } => Some("--image"),
+            Self { pod_cpu: Some(_), .. } => Some("--pod-cpu"),
+            Self { pod_memory: Some(_), .. } => Some("--pod-memory"),
+            Self { dry_run: true, .. } => Some("--dry-run"),
+            _ => None,
         }
     }
 
-    /// The commands that start the agents, one per line.
-    pub(crate) fn dry_run(&self) -> String {
-        self.launcher.commands(&self.program).iter().map(|command| format!("{command}\n")).collect()
-    }
-
-    /// Starts the agents, waits until they answer, and creates the cluster of a variant.
-    pub(super) fn start(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Launched, Failure> {
-        raise_descriptor_limit();
-        let nodes = variant.scenario.nodes_ever();
-        let spec = FleetSpec {
-            version: VERSION.to_owned(),
-            protocol: variant.protocol.to_owned(),
-            scenario: variant.scenario.to_toml(),
-            shards: self.shards(nodes, cores()),
-            nodes,
-            loopback: self.is_local(),
-            on_loss: self.on_loss,
-            wait: self.wait,
-            interrupted: observer.interruption(),
-            log: output::complain,
-        };
-        let mut agents = Vec::new();
-        for command in self.launcher.commands(&self.program) {
-            agents.push(command.start(spec.log).map_err(Failure::Undone)?);
+    /// Returns an error if an option belongs to another engine.
+    fn refuse_stray(&self, engine: Engine) -> Result<(), Failure> {
+        for (given, option, of, name) in [
+            (self.hosts.is_some(), "--hosts", Engine::Ssh, "ssh"),
+            (self.ssh_config.is_some(), "--ssh-config", Engine::Ssh, "ssh"),
+            (!self.srun.is_empty(), "--srun", Engine::Slurm, "slurm"),
+            (self.image.is_some(), "--image", Engine::Kubernetes, "kubernetes"),
+            (self.pod_cpu.is_some(), "--pod-cpu", Engine::Kubernetes, "kubernetes"),
+            (self.pod_memory.is_some(), "--pod-memory", Engine::Kubernetes, "kubernetes"),
+        ] {
+            if given && of != engine {
+                return Err(bad(format!("{option} is an option of --engine {name}")));
+            }
         }
-        let say = &mut |sentence: &str| observer.say(&format!("{}: {sentence}", variant.name));
-        let cluster = FleetCluster::launch(agents, &spec, say)?;
-        Ok(Launched { cluster: Box::new(cluster), finish: None })
+        Ok(())
     }
-}
 
-impl fmt::Display for Fleet {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let engine = match &self.launcher {
-            Launcher::Local(_) => "local",
-            Launcher::Ssh { .. } => "ssh",
-            Launcher::Slurm { .. } => "slurm",
-            Launcher::Kubernetes(_) => "kubernetes",
+    /// Creates the fleet that the options describe.
+    pub(crate) fn fleet(&self, scenario: &str) -> Result<Fleet, Failure> {
+        let engine = self.engine.unwrap_or(Engine::Ssh);
+        self.refuse_stray(engine)?;
+        let wait = self.wait.unwrap_or(Duration::from_secs(60));
+        let launcher = match engine {
+            Engine::Ssh => Launcher::Ssh { hosts: self.ssh_hosts()?, config: self.ssh_config.clone() },
+            Engine::Slurm => Launcher::Slurm { agents: self.agents()?, options: self.srun.clone() },
+            Engine::Kubernetes => {
+                let image = self.image.as_deref().unwrap_or(concat!("rumormill:", env!("CARGO_PKG_VERSION")));
+                Launcher::Kubernetes(Pods {
+                    name: format!("rumormill-{}", label(scenario)),
+                    image: image.to_owned(),
+                    agents: self.agents()?,
+                    cpu: self.pod_cpu.as_deref().unwrap_or("2").to_owned(),
+                    memory: self.pod_memory.as_deref().unwrap_or("2Gi").to_owned(),
+                    start_seconds: wait.as_secs(),
+                })
+            }
         };
-        write!(out, "--on {} --engine {engine} --agents {}", self.name(), self.launcher.agents())
+        let on_loss = if self.on_lost_agent == Some(OnLost::GoOn) { OnLoss::GoOn } else { OnLoss::End };
+        let program = self.agent_program.as_deref().unwrap_or("rumormill").to_owned();
+        Ok(Fleet { launcher, program, on_loss, wait })
+    }
+
+    fn agents(&self) -> Result<usize, Failure> {
+        let agents = self.agents.map(usize::from);
+        agents.ok_or_else(|| bad("--agents is missing: give the number of agents".into()))
+    }
+
+    fn ssh_hosts(&self) -> Result<Vec<String>, Failure> {
+        let hosts = self.hosts.as_deref().map(hosts).transpose()?.unwrap_or_default();
+        if hosts.is_empty() {
+            return Err(bad("--hosts is missing, which --engine ssh needs".into()));
+        }
+        match self.agents.map(usize::from).filter(|agents| *agents != hosts.len()) {
+            Some(agents) => {
+                let of = hosts.len();
+                Err(bad(format!("--agents is {agents}, but --engine ssh starts one on each of {of} hosts")))
+            }
+            None => Ok(hosts),
+        }
     }
 }
 
-impl World for Fleet {
-    fn name(&self) -> WorldKind {
-        WorldKind::Fleet
+/// A scenario's name as part of a pod's name: lower-case letters, digits and dashes. The whole name must have at most 63
+/// characters.
+fn label(name: &str) -> String {
+    let name: String = name.to_ascii_lowercase().chars().take(30).collect();
+    name.replace(|character: char| !character.is_ascii_alphanumeric(), "-").trim_matches('-').to_owned()
+}
+
+/// Reads host names from the option, or from the file that it names.
+fn hosts(text: &str) -> Result<Vec<String>, Failure> {
+    let list = match text.strip_prefix('@') {
+        Some(file) => {
+            read(Path::new(file)).map_err(|why| bad(format!("--hosts: cannot read {file}: {why}")))?
+        }
+        None => text.replace(',', "\n"),
+    };
+    let lines = list.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let hosts: Vec<String> = lines.map(str::to_owned).collect();
+    match hosts.iter().find(|host| host.starts_with('-') || host.contains(char::is_whitespace)) {
+        Some(host) => Err(bad(format!("--hosts names {}, which is not a host name", host.escape_debug()))),
+        None if hosts.len() > usize::from(AGENTS_MAX) => {
+            Err(bad(format!("--hosts names {} hosts, but at most {AGENTS_MAX} are allowed", hosts.len())))
+        }
+        None => Ok(hosts),
+    }
+}
+
+fn read(file: &Path) -> io::Result<String> {
+    if fs::metadata(file)?.len() > HOSTS_BYTES_MAX {
+        return Err(io::Error::other(format!("the file is longer than {HOSTS_BYTES_MAX} bytes")));
+    }
+    fs::read_to_string(file)
+}
+
+const fn bad(problem: String) -> Failure {
+    Failure::BadInput(problem)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_come_from_a_list_or_a_file() {
+        assert_eq!(hosts("a, user@b,"), Ok(vec!["a".into(), "user@b".into()]));
+        let home = tempfile::tempdir().expect("a temporary directory");
+        let file = home.path().join("hosts");
+        fs::write(&file, "# ours\nc\n\n  d \n").expect("it can be written");
+        assert_eq!(hosts(&format!("@{}", file.display())), Ok(vec!["c".into(), "d".into()]));
+        for wrong in ["a,-oProxyCommand=x", "a b", "@/nowhere/at/all"] {
+            assert!(hosts(wrong).is_err(), "{wrong}");
+        }
     }
 
-    fn has_own_options(&self) -> bool {
-        true
-    }
-
-    /// Each agent checks its own machine.
-    fn check(&self, scenario: &Scenario, _: &str) -> Result<(), Failure> {
-        check_processes(self.launcher.agents(), scenario.cluster.nodes)
-    }
-
-    fn launch(
-        &self,
-        variant: &Variant,
-        _: &Registry,
-        observer: &mut dyn Observer,
-    ) -> Result<Launched, Failure> {
-        self.start(variant, observer)
+    #[test]
+    fn ssh_starts_one_agent_on_each_host() {
+        let asked = |agents, hosts: &str| FleetArguments {
+            engine: Some(Engine::Ssh),
+            hosts: Some(hosts.to_owned()),
+            agents,
+            ..FleetArguments::default()
+        };
+        assert_eq!(asked(None, "a,b").fleet("x").map(|fleet| fleet.launcher.agents()), Ok(2));
+        assert!(asked(Some(3), "a,b").fleet("x").is_err());
+        assert!(FleetArguments::default().fleet("x").is_err(), "which hosts?");
+        assert_eq!(label("Crash under_loss!"), "crash-under-loss");
     }
 }
