@@ -21,11 +21,11 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 WORLD = re.compile(r"\bWorldKind::(Sim|Local|Fleet|Programs)\b")
 # The names of worlds in results, the simulator, and the list of all worlds.
-OF_WORLDS = ["core/scenario/src/world.rs", "core/session/src/sim.rs", "apps/rumormill/src/worlds"]
+OF_WORLDS = ["core/scenario/src/world.rs", "backends/", "apps/rumormill/src/worlds"]
 # Crates that another crate must not depend on, directly or through others.
 FORBIDDEN = {
     "rumormill-scenario": ["rumormill-node", "rumormill-models"],
-    "rumormill-session": ["clap", "tokio"],
+    "rumormill-harness": ["clap", "tokio"],
     "rumormill-web": ["clap", "tokio"],
 }
 
@@ -163,7 +163,7 @@ def self_test():
         "apps/rumormill/src/files/index.rs": "use crate::commands::diff::Diff;\n",
         "core/harness/src/runner.rs": "const HERE: WorldKind = WorldKind::Sim;\n",
         "core/scenario/Cargo.toml": "\n[dependencies.rumormill-node]\nworkspace = true\n",
-        "core/session/Cargo.toml": "\n[dependencies.clap]\nworkspace = true\n",
+        "core/harness/Cargo.toml": "\n[dependencies.clap]\nworkspace = true\n",
     }
     for file, addition in additions.items():
         with tempfile.TemporaryDirectory() as folder:

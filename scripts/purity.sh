@@ -45,10 +45,10 @@ check() {
     return "$impure"
 }
 
-# dependencies ROOT PACKAGE: prints the names of a crate and of all its dependencies, one per line. All features are enabled, so
-# optional dependencies are included. Dependencies of tests are not.
+# dependencies ROOT PACKAGE: prints the names of a crate and of all its dependencies, one per line. Dependencies of tests are not
+# included. Those of the feature "iroh" are not either: that library depends on tokio, although its protocol does no I/O.
 dependencies() {
-    cargo tree --quiet --manifest-path "$1/Cargo.toml" -p "$2" --all-features -e normal,build \
+    cargo tree --quiet --manifest-path "$1/Cargo.toml" -p "$2" -e normal,build \
         --prefix none --format '{p}' | cut -d' ' -f1 | sort -u
 }
 

@@ -7,7 +7,7 @@ use criterion::{
     Criterion, SamplingMode, Throughput, criterion_group, criterion_main,
     measurement::{Measurement, ValueFormatter, WallTime},
 };
-use rumormill_session::{Experiment, Registry, Silent};
+use rumormill_harness::{Experiment, Registry, Silent};
 use rustix::time::{ClockId, clock_gettime};
 
 const PROTOCOLS: [&str; 3] = ["serf", "foca", "rumormill"];
@@ -47,7 +47,7 @@ impl Measurement for CpuTime {
 }
 
 fn simulator(criterion: &mut Criterion<CpuTime>) {
-    let registry = Registry::standard();
+    let registry = Registry::new([rumormill_node::all(), rumormill_models::all()]);
     for protocol in PROTOCOLS {
         let mut group = criterion.benchmark_group(protocol);
         group.sampling_mode(SamplingMode::Flat).sample_size(10);
@@ -72,7 +72,7 @@ fn experiment(registry: &Registry, protocol: &str, preset: &str) -> Experiment {
         draft.set(setting).expect("the setting exists");
     }
     let scenario = draft.finish().expect("the scenario is valid");
-    let experiment = Experiment::simulated(scenario, registry).expect("the protocol can run it");
+    let experiment = rumormill_sim::simulated(scenario, registry).expect("the protocol can run it");
     experiment.on_one_thread().expect("simulated nodes need no other thread")
 }
 

@@ -16,9 +16,8 @@ fn main() -> ExitCode {
 
 /// The usual protocols and `mine`.
 fn registry() -> Registry {
-    let mut registry = Registry::standard();
-    registry
-        .add::<Mine, MySettings>("mine", |scenario| scenario.node.read::<MySettings>().heartbeat_interval);
+    let mut registry = rumormill::standard_registry();
+    registry.add::<Mine>();
     registry
 }
 
@@ -38,6 +37,15 @@ impl Settings for MySettings {
             gossip_interval: self.heartbeat_interval,
             ..ProtocolTraits::default()
         }
+    }
+}
+
+impl ProtocolSpec for Mine {
+    const NAME: &'static str = "mine";
+    type Settings = MySettings;
+
+    fn config(settings: &MySettings, _: &ClusterShape) -> Duration {
+        settings.heartbeat_interval
     }
 }
 

@@ -16,10 +16,9 @@ mod writes;
 
 use std::{sync::Arc, time::Duration};
 
+use rumormill_harness::{Experiment, Failure, Observer, Registry, Variant};
 use rumormill_metrics::{self as measure, Concern, ConcernKind};
 use rumormill_protocol::NodeId;
-use rumormill_scenario::LIBRARY;
-use rumormill_session::{Experiment, Failure, Observer, Registry, Variant};
 use web_time::Instant;
 
 pub use picture::picture;
@@ -55,7 +54,7 @@ pub fn explain(
     observer: &mut dyn Observer,
 ) -> Result<(Story, measure::Variant), Failure> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
-    let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)], registry)?;
+    let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
     let (result, _) = experiment.run(registry, &mut Noted { observer, trace: &trace })?;
     let seen = trace.seen(&variant.scenario);
     let figures = result.variants.into_iter().next().unwrap_or_default();
@@ -77,7 +76,7 @@ pub fn explain(
         }
         Subject::Concern(concern) if !tests.is_zero() => {
             let limit = (Instant::now() + tests, observer.interruption());
-            proof::causes((&seen, &figures), (variant, concern), registry, limit)?
+            proof::causes((&seen, &figures), (variant, concern), limit)?
         }
         _ => Causes::default(),
     };
@@ -120,10 +119,10 @@ fn differs(
     registry: &Registry,
     observer: &mut dyn Observer,
 ) -> Result<bool, Failure> {
-    if !variant.protocol.starts_with(LIBRARY) {
+    if variant.command().is_none() {
         return Ok(false);
     }
-    let experiment = Experiment::new(variant.scenario.clone(), vec![variant.clone()], registry)?;
+    let experiment = Experiment::new(variant.scenario.clone(), vec![variant.clone()])?;
     let (again, _) = experiment.run(registry, observer)?;
     Ok(again.variants.iter().any(|again| again.event_hash != figures.event_hash))
 }

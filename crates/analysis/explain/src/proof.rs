@@ -2,10 +2,9 @@
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_harness::{Interrupted, Stamped, Transfer};
+use rumormill_harness::{Change, Failure, Interrupted, Stamped, Transfer, Variant};
 use rumormill_metrics::{self as measure, Concern, ConcernKind};
 use rumormill_protocol::{NodeId, Time};
-use rumormill_session::{Change, Failure, Registry, Variant};
 use web_time::Instant;
 
 use crate::{
@@ -73,7 +72,6 @@ pub(crate) struct Causes {
 pub(crate) fn causes(
     (seen, figures): (&Seen, &measure::Variant),
     (variant, concern): (&Variant, &Concern),
-    registry: &Registry,
     limit: (Instant, Interrupted),
 ) -> Result<Causes, Failure> {
     let trouble = Trouble::new(concern, seen);
@@ -86,7 +84,7 @@ pub(crate) fn causes(
     let began = seen.measured + Duration::from_micros(concern.at_us.max(0) as u64);
     let begin = first.filter(|first| *first < began).unwrap_or(seen.measured);
     let span = begin..death.map_or(seen.end, |death| death.at);
-    let trials = Trials::new(with_writers(variant, seen), (concern, trouble), registry, limit);
+    let trials = Trials::new(with_writers(variant, seen), (concern, trouble), limit);
     let mut search = Search { seen, concern, span, trials };
     let others = search.others();
     let all = others.len();

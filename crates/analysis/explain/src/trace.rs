@@ -8,11 +8,11 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Cluster, Interrupted, Phase, Progress, Snapshot, Stamped, Tap, Transfer, TransitTimes,
+    Action, Cluster, Interrupted, Observer, Phase, Progress, Snapshot, Stamped, Tap, Transfer, TransitTimes,
+    Variant,
 };
 use rumormill_protocol::{Command, Dot, Event, NodeId, NodeSet, Time};
 use rumormill_scenario::{PlannedFault, Scenario};
-use rumormill_session::{Observer, Variant};
 
 use crate::Subject;
 

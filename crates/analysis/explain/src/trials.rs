@@ -2,9 +2,10 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_harness::{
+    Change, Failure, Interrupted, Observer, Phase, Progress, Snapshot, Variant, at_once, room_for,
+};
 use rumormill_metrics::{Concern, statistics::fisher};
-use rumormill_session::{Change, Failure, Observer, Registry, Sim, Variant, at_once, room_for};
 use web_time::Instant;
 
 use crate::{
@@ -24,7 +25,6 @@ pub(crate) struct Trials<'a> {
     variant: Variant,
     concern: &'a Concern,
     trouble: Trouble<'a>,
-    registry: &'a Registry,
     limit: Limit,
     threads: usize,
     /// Losses of messages that do not prevent the trouble.
@@ -39,14 +39,12 @@ impl<'a> Trials<'a> {
     pub(crate) fn new(
         variant: Variant,
         (concern, trouble): (&'a Concern, Trouble<'a>),
-        registry: &'a Registry,
         (until, interrupted): (Instant, Interrupted),
     ) -> Self {
         let limit = Limit { until, interrupted, death: None };
         let (similar, usual) = (Vec::new(), Vec::new());
-        let Variant { scenario, protocol, .. } = &variant;
-        let threads = room_for(Sim::of(&scenario.run).memory_bytes(scenario, protocol));
-        Self { variant, concern, trouble, registry, limit, threads, similar, usual, is_short: false }
+        let threads = room_for(variant.world.memory_needed(&variant));
+        Self { variant, concern, trouble, limit, threads, similar, usual, is_short: false }
     }
 
     /// Finds similar runs: each has one of these changes, which have nothing to do with the trouble. Returns how many have it too.
@@ -142,7 +140,7 @@ impl<'a> Trials<'a> {
         let death = (self.concern.kind.is_death() && seed == 0).then(|| Arc::clone(&trace));
         let mut limit = Limit { death: death.clone(), ..self.limit.clone() };
         let mut noted = Noted { observer: &mut limit, trace: &trace };
-        let figures = trace.watch(&variant).measure(self.registry, &mut noted)?.variant;
+        let figures = trace.watch(&variant).measure(&mut noted)?.variant;
         if death.is_some_and(|trace| trace.has_death()) {
             return Ok(Some(false));
         }

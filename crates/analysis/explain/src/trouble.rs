@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_harness::Stamped;
+use rumormill_harness::{Change, Stamped};
 use rumormill_metrics::{Concern, ConcernKind, Variant};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
-use rumormill_session::Change;
 
 use crate::trace::{Seen, StartKind, is_bad};
 

@@ -1,12 +1,12 @@
 //! The stories of planted bugs name the faulty step.
 
 use rumormill_explain::{Story, Subject, TESTS_MAX, explain};
+use rumormill_harness::{Registry, Silent};
 use rumormill_metrics::{Concern, ConcernKind};
-use rumormill_session::{Experiment, Silent};
 
 /// Runs a scenario, and explains its worst concern. `None` if the protocol made no mistake, except during a partition.
 fn story(settings: &[&str]) -> Option<(Concern, Story)> {
-    let registry = rumormill_buggy::registry();
+    let registry = Registry::new([rumormill_buggy::all()]);
     let mut draft = registry.draft();
     let common = [
         "protocol=heartbeats",
@@ -19,7 +19,7 @@ fn story(settings: &[&str]) -> Option<(Concern, Story)> {
         draft.set(setting).expect("a valid setting");
     }
     let experiment =
-        Experiment::simulated(draft.finish().expect("a valid scenario"), &registry).expect("it can run");
+        rumormill_sim::simulated(draft.finish().expect("a valid scenario"), &registry).expect("it can run");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     let is_told = |concern: &&Concern| concern.is_bad() || concern.kind == ConcernKind::DeathByPartition;

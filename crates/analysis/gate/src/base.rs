@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 use rumormill_sweep::files::failed;
 
 use crate::copy::is_recipe;

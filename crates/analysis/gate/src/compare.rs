@@ -6,9 +6,9 @@ use std::{
 };
 
 use humantime::format_duration;
+use rumormill_harness::Failure;
 use rumormill_metrics::{Answer, Counted, Growth, RunResult, can_answer, growths};
 use rumormill_report::{Index, Versions};
-use rumormill_session::Failure;
 use rumormill_sweep::files::{NewDirectory, RunDirectory};
 
 use crate::{Gate, Programs, advice, copy::Copies, faults, version::Version};

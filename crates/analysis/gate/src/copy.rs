@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 use rumormill_sweep::files::{self, unusable};
 use tempfile::TempDir;
 

@@ -7,9 +7,9 @@ use std::{
     time::Instant,
 };
 
+use rumormill_harness::Failure;
 use rumormill_hunt::{regressions, trials};
 use rumormill_metrics::Variant;
-use rumormill_session::Failure;
 use rumormill_sweep::files::{
     NewDirectory, RunDirectory, failed,
     result::{self, RESULT, SCENARIO},

@@ -2,9 +2,8 @@
 
 use std::{path::PathBuf, process::ExitStatus, time::Duration};
 
-use rumormill_harness::Interrupted;
+use rumormill_harness::{Failure, Interrupted, Registry};
 use rumormill_metrics::{Figure, Limit};
-use rumormill_session::{Failure, Registry};
 
 /// The default of `--within` for real programs and nodes.
 const WITHIN: Duration = Duration::from_secs(7 * 60);

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 
 use crate::{Gate, base};
 

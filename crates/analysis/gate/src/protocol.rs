@@ -2,7 +2,7 @@
 
 use std::{path::Path, process::Command};
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 use rumormill_sweep::files::read_text;
 use serde_json::Value;
 

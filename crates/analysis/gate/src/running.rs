@@ -6,8 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::Interrupted;
-use rumormill_session::Failure;
+use rumormill_harness::{Failure, Interrupted};
 use rustix::process::{Pid, Signal, kill_process};
 
 /// How often a waiting command checks whether a run has ended.

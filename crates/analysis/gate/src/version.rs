@@ -6,9 +6,9 @@ use std::{
     process::{Child, Command, ExitStatus, Stdio},
 };
 
+use rumormill_harness::Failure;
 use rumormill_metrics::{RunResult, Status};
 use rumormill_report::{Entry, Index};
-use rumormill_session::Failure;
 use rumormill_sweep::files::{
     RunDirectory, failed,
     result::{self, RESULT},

@@ -1,10 +1,10 @@
 use std::{sync::Arc, time::Instant};
 
-use rumormill_harness::Interrupted;
+use rumormill_harness::{Experiment, Failure, Interrupted, Registry, SpecialNodes};
 use rumormill_metrics::statistics::fisher;
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::Draft;
-use rumormill_session::{Experiment, Failure, Registry, SpecialNodes, simulate_all};
+use rumormill_sim::simulate_all;
 
 use crate::{Promise, attempt::Attempt};
 
@@ -80,7 +80,7 @@ impl Laboratory<'_> {
             }
         }
         let interrupted = until(self.stage.deadline, &self.interrupted);
-        simulate_all(&variants, self.registry, &interrupted, |number, run| {
+        simulate_all(&variants, &interrupted, |number, run| {
             let (place, repetition) = places[number];
             let written = self.tested[place].attempt.written(&self.traits);
             let broken =
@@ -96,7 +96,7 @@ impl Laboratory<'_> {
             return place;
         }
         let scenario = attempt.scenario(self.base, &self.traits).ok().filter(|_| attempt.leaves_a_cluster());
-        let experiment = scenario.and_then(|scenario| Experiment::simulated(scenario, self.registry).ok());
+        let experiment = scenario.and_then(|scenario| rumormill_sim::simulated(scenario, self.registry).ok());
         self.tested.push(Tested { attempt: attempt.clone(), experiment, runs: Vec::new() });
         self.tested.len() - 1
     }

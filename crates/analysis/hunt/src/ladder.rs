@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
+use rumormill_harness::SpecialNodes;
 use rumormill_protocol::Random;
 use rumormill_scenario::{Direction, Fault, FaultKind, FaultSettings, Victims};
-use rumormill_session::SpecialNodes;
 
 use crate::attempt::{Attempt, BEGIN};
 

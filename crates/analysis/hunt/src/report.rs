@@ -1,8 +1,8 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
+use rumormill_harness::Failure;
 use rumormill_protocol::{text::list, text::paragraph, units};
 use rumormill_scenario::Scenario;
-use rumormill_session::Failure;
 
 use crate::{
     Promise,

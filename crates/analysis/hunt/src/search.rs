@@ -4,11 +4,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::Interrupted;
+use rumormill_harness::{Failure, Interrupted, Registry, cores};
 use rumormill_metrics::Variant;
 use rumormill_protocol::{Purpose, generator, stream};
 use rumormill_scenario::{Draft, FaultKind, Scenario};
-use rumormill_session::{Experiment, Failure, Registry, cores, simulate_all};
+use rumormill_sim::simulate_all;
 
 use crate::{
     Promise, Report,
@@ -153,7 +153,7 @@ impl Hunt<'_> {
         let traits = base.clone().finish()?.node.traits;
         let experiment = loop {
             let quiet = Attempt::new(sizes[0], Vec::new());
-            match Experiment::simulated(quiet.scenario(base, &traits)?, self.registry) {
+            match rumormill_sim::simulated(quiet.scenario(base, &traits)?, self.registry) {
                 // Some protocols need more nodes than others.
                 Err(_) if sizes.len() > 1 => sizes.remove(0),
                 checked => break checked?,
@@ -162,7 +162,7 @@ impl Hunt<'_> {
         let begun = Instant::now();
         let interrupted = until(deadline, &self.interrupted);
         let mut quiet = None;
-        simulate_all(&experiment.variants, self.registry, &interrupted, |_, run| quiet = Some(run.variant))?;
+        simulate_all(&experiment.variants, &interrupted, |_, run| quiet = Some(run.variant))?;
         match quiet {
             Some(run) => Ok((sizes, run)),
             None => Err(Failure::Undone(format!(

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
+use rumormill_harness::{Failure, SpecialNodes};
 use rumormill_scenario::{Direction, Fault, FaultSettings, Victims};
-use rumormill_session::{Failure, SpecialNodes};
 
 use crate::{
     attempt::{Attempt, BEGIN},

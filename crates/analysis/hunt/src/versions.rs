@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use rumormill_harness::Failure;
 use rumormill_metrics::{
     Variant,
     statistics::{fisher, holm},
 };
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::{Draft, Victims};
-use rumormill_session::Failure;
 
 use crate::{Promise, attempt::Attempt, kinds, ladder::faults, words};
 

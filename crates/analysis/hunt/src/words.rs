@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use humantime::format_duration;
+use rumormill_harness::SpecialNodes;
 use rumormill_protocol::{text::list, units};
 use rumormill_scenario::{Direction, Fault, FaultKind};
-use rumormill_session::SpecialNodes;
 
 use crate::{
     Promise,

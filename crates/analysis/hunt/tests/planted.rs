@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_buggy::{Bug, registry};
+use rumormill_buggy::Bug;
+use rumormill_harness::Registry;
 use rumormill_hunt::{Find, Hunt, Promise, Report, kinds};
 use rumormill_scenario::{Fault, FaultKind};
 
@@ -14,7 +15,7 @@ fn hunt(settings: &[&str], nodes: Option<usize>) -> Find {
 }
 
 fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> Report {
-    let registry = registry();
+    let registry = Registry::new([rumormill_buggy::all()]);
     let mut conditions = registry.draft();
     settings.iter().for_each(|setting| conditions.set(setting).expect("a setting"));
     let hunt = Hunt {

@@ -2,10 +2,10 @@
 
 use std::{path::Path, time::Duration};
 
+use rumormill_harness::{Failure, Registry};
 use rumormill_hunt::{Hunt, Promise, kinds};
-use rumormill_protocol::{text::list, units};
-use rumormill_scenario::{FOUND, LIBRARY};
-use rumormill_session::{Failure, Registry};
+use rumormill_protocol::{LIBRARY, text::list, units};
+use rumormill_scenario::FOUND;
 use rumormill_sweep::SweepProgress;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -196,7 +196,7 @@ impl Library {
             return Ok((Answer { own, simulated: None }, scenario));
         };
         let mut with_library = registry.clone();
-        rumormill_external::add(&mut with_library, std::slice::from_ref(command), &progress.interruption());
+        with_library.extend(rumormill_external::all(std::slice::from_ref(command), &progress.interruption()));
         let (own, scenario) = self.hunt(&with_library, LIBRARY, BUDGET_OF_OWN, progress)?;
         let (simulated, _) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
         Ok((Answer { own, simulated: Some(simulated) }, scenario))

@@ -1,9 +1,9 @@
 //! Ranks several libraries in the same scenarios.
 
+use rumormill_harness::{Failure, Registry};
 use rumormill_protocol::text::list;
 use rumormill_report::{Index, LIBRARY, NODES, Question, Ranking};
 use rumormill_scenario::{LEAGUE, LIBRARIES, MatrixCell, REAL_NODES, Scenario, Series};
-use rumormill_session::{Experiment, Failure, Registry};
 use rumormill_sweep::SweepProgress;
 use serde::Deserialize;
 use toml::Table;
@@ -215,7 +215,7 @@ impl Library {
         draft.set(&format!("cluster.nodes={nodes}"))?;
         let scenario = draft.finish()?;
         // Some limits belong to the simulation.
-        Experiment::simulated(scenario.clone(), registry)?;
+        rumormill_sim::simulated(scenario.clone(), registry)?;
         Ok(scenario)
     }
 }
@@ -223,7 +223,7 @@ impl Library {
 fn measure(all: &[Series], registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Failure> {
     let mut index = Index { scenario: NAME.to_owned(), repetitions: REPETITIONS, ..Index::default() };
     for series in all {
-        let simulated = |scenario| Experiment::simulated(scenario, registry);
+        let simulated = |scenario| rumormill_sim::simulated(scenario, registry);
         let plan = rumormill_sweep::Plan::new(series, registry, simulated)?;
         let figures = rumormill_sweep::figures(&plan, &[], progress);
         progress.clear();

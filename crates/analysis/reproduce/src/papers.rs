@@ -1,8 +1,8 @@
 //! Repeats published results, and compares them with the publications.
 
+use rumormill_harness::{Failure, Registry};
 use rumormill_report::{Index, Paper, Reproduction, papers_page};
 use rumormill_scenario::PAPERS;
-use rumormill_session::{Experiment, Failure, Registry};
 use rumormill_sweep::{Plan, SweepProgress};
 use serde::Deserialize;
 
@@ -57,7 +57,10 @@ impl Source {
         let within = |why: String| Failure::BadInput(format!("{}: {why}", self.name));
         draft.overlay(&self.text).map_err(|error| within(error.to_string()))?;
         let series = draft.series()?;
-        let plan = Plan::new(&series, registry, |scenario| Experiment::simulated(scenario, registry))?;
+        let plan = Plan::new(&series, registry, |scenario| {
+            rumormill_epidemic::experiment(&scenario)
+                .unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
+        })?;
         // An unknown figure should not cost minutes.
         self.head.paper.compare(&plan.index()).map_err(within)?;
         rumormill_sweep::figures(&plan, &self.head.paper.figures(), progress)

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use rumormill_harness::Failure;
 use rumormill_metrics::stem;
-use rumormill_session::Failure;
 use rumormill_sweep::files::read_text;
 
 /// A built-in scenario file, or one of the user.

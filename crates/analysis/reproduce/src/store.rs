@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use rumormill_harness::Failure;
 use rumormill_report::Index;
-use rumormill_session::Failure;
 use rumormill_sweep::files::{Existing, RunDirectory, index, read_text, result::SCENARIO};
 
 /// The directories for figures. Each result has its own directory below them.

@@ -222,14 +222,14 @@ pub(crate) struct Change {
 mod tests {
     use std::collections::BTreeSet;
 
+    use rumormill_harness::Registry;
     use rumormill_scenario::import::product;
-    use rumormill_session::Registry;
 
     use super::*;
 
     /// The settings that `tune` can propose for a product.
     fn proposed(protocol: &str) -> BTreeSet<&'static str> {
-        let registry = Registry::standard();
+        let registry = Registry::new([rumormill_node::all(), rumormill_models::all()]);
         let mut draft = registry.draft();
         draft.set(&format!("protocol={protocol}")).expect("a protocol");
         let scenario = draft.finish().expect("a valid scenario");

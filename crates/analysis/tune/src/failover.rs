@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use rumormill_harness::Failure;
 use rumormill_metrics::{RunResult, statistics::median};
 use rumormill_models::ValkeySettings;
 use rumormill_protocol::{text::paragraph, units};
 use rumormill_report::{Per, Role, Tradeoff, Tried};
 use rumormill_scenario::import::{self, Change};
-use rumormill_session::{Experiment, Failure};
 use rumormill_sweep::{Plan, Quiet, SweepProgress};
 
 use crate::{Recommendation, Tune};
@@ -58,7 +58,7 @@ pub(crate) fn recommend(
         let mut series = own.series()?;
         series.repetitions = RUNS;
         let node = series.cells[0].scenario.node.clone();
-        let mut plan = Plan::new(&series, registry, |scenario| Experiment::simulated(scenario, registry))?;
+        let mut plan = Plan::new(&series, registry, |scenario| rumormill_sim::simulated(scenario, registry))?;
         plan.commit = tune.commit;
         let directory = home.draft.within(&format!("{timeout}ms"))?;
         let results =

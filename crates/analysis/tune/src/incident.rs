@@ -5,6 +5,7 @@ mod answer;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use rumormill_harness::Failure;
 use rumormill_metrics::RunResult;
 use rumormill_models::MemberlistSettings;
 use rumormill_protocol::{Product, SettingValue};
@@ -12,7 +13,6 @@ use rumormill_report::{Outcome, Per, Role, Tradeoff, Tried, before_after, deaths
 use rumormill_scenario::{
     Fault, FaultKind, FaultSettings, ProtocolSettings, Scenario, Series, Victims, import,
 };
-use rumormill_session::{Experiment, Failure};
 use rumormill_sweep::{Plan, Quiet, SweepProgress, files::RunDirectory};
 
 use crate::{Recommendation, Tune, choice::Choice, options::Limits};
@@ -319,7 +319,7 @@ impl Search<'_> {
         scenario.run.seed = scenario.run.seed.wrapping_add(seed) & i64::MAX as u64;
         scenario.update_plan()?;
         let mut plan = Plan::new(&series, self.tune.registry, |scenario| {
-            Experiment::simulated(scenario, self.tune.registry)
+            rumormill_sim::simulated(scenario, self.tune.registry)
         })?;
         plan.commit = self.tune.commit;
         rumormill_sweep::results(&plan, home, &mut Quiet::new(self.progress.interruption()))

@@ -2,8 +2,8 @@
 
 use std::{path::Path, time::Duration};
 
+use rumormill_harness::{Failure, Registry};
 use rumormill_scenario::Draft;
-use rumormill_session::{Failure, Registry};
 use rumormill_sweep::files::NewDirectory;
 
 /// The longest time for `--detect-within`.

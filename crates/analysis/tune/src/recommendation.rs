@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use rumormill_harness::Failure;
 use rumormill_report::{PAGE, Tradeoff, tradeoff_page};
-use rumormill_session::Failure;
 use rumormill_sweep::files::NewDirectory;
 
 /// The answer of a search. Its files are removed unless [`save`](Self::save) is called.

@@ -1,7 +1,7 @@
 //! The search: formulas choose settings, and simulated runs confirm them.
 
+use rumormill_harness::Failure;
 use rumormill_protocol::units;
-use rumormill_session::Failure;
 
 use crate::{
     choice::Choice,

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use rumormill_harness::Failure;
 use rumormill_protocol::units;
 use rumormill_report::{Per, Tradeoff};
 use rumormill_scenario::import::{self, Change};
-use rumormill_session::Failure;
 use rumormill_sweep::SweepProgress;
 
 use crate::{

@@ -5,9 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rumormill_harness as harness;
+use rumormill_harness::{Failure, Registry, Variant};
 use rumormill_metrics::{Histogram, Metric};
 use rumormill_scenario::{Draft, Fault, FaultKind, FaultSettings, Scenario, Victims};
-use rumormill_session::{self as session, Failure, Registry, Sim, Variant, simulate_all};
+use rumormill_sim::{Sim, simulate_all};
 use rumormill_sweep::SweepProgress;
 
 use crate::choice::Choice;
@@ -51,7 +53,7 @@ pub(crate) struct Measured {
 }
 
 impl Measured {
-    fn of(Run { variant: planned, has_added_crashes }: &Run, done: &session::Measured) -> Self {
+    fn of(Run { variant: planned, has_added_crashes }: &Run, done: &harness::Measured) -> Self {
         let run = &done.variant;
         let seconds = run.measured_seconds;
         let mut measured = Self { false_deaths: run.detection.false_positives, seconds, ..Self::default() };
@@ -183,7 +185,7 @@ impl Laboratory<'_> {
         }
         let variants: Vec<_> = runs.iter().map(|run| run.variant.clone()).collect();
         let mut results = vec![None; runs.len()];
-        simulate_all(&variants, self.registry, &self.progress.interruption(), |at, measured| {
+        simulate_all(&variants, &self.progress.interruption(), |at, measured| {
             results[at] = Some(Measured::of(&runs[at], &measured));
             work.done += runs[at].work();
             let (share, elapsed) = ((work.done / work.planned).min(1.0), work.begun.elapsed());

@@ -1,6 +1,6 @@
 //! Chooses the search that fits a scenario.
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 use rumormill_sweep::SweepProgress;
 
 use crate::{Recommendation, Tune, failover, incident, steady};

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::{RunResult, Variant};
-use rumormill_scenario::{LIBRARY, Scenario};
-use rumormill_session::{Failure, Registry};
+use rumormill_protocol::LIBRARY;
+use rumormill_scenario::Scenario;
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
 /// The ways to share state. A comparison of them names its variants so.

@@ -20,9 +20,10 @@ mod view;
 
 use std::{ffi::OsString, path::PathBuf};
 
-use clap::{Args, CommandFactory, Parser, Subcommand, error::ErrorKind};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::RESULT_SCHEMA;
-use rumormill_session::{Failure, Registry};
+use rumormill_scenario::RUMORMILL;
 
 use crate::{
     exit_code::DONE,
@@ -195,7 +196,7 @@ impl Command {
     /// Carries out the command and returns its exit code.
     pub(crate) fn carry_out(self, registry: &Registry) -> Result<u8, Failure> {
         let mut registry = registry.clone();
-        rumormill_external::add(&mut registry, &self.libraries(), &interruption::flag());
+        registry.extend(rumormill_external::all(&self.libraries(), &interruption::flag()));
         let registry = &registry;
         let text = match self {
             Self::Compare(asked) => return compare::carry_out(asked, registry),
@@ -214,7 +215,7 @@ impl Command {
             Self::Agent(asked) => return agent::carry_out(&asked, registry),
             Self::Keys(asked) => keys::text(&asked, registry.protocols())?,
             Self::Schema => RESULT_SCHEMA.to_owned(),
-            Self::Completions(asked) => completions(asked.shell),
+            Self::Completions(asked) => completions(asked.shell, registry),
         };
         output::print(&text).map(|()| DONE)
     }
@@ -229,8 +230,12 @@ pub(crate) enum Request {
 }
 
 impl Arguments {
-    pub(crate) fn read(line: impl IntoIterator<Item = OsString>) -> Result<Request, Failure> {
-        match Self::try_parse_from(line) {
+    pub(crate) fn read(
+        line: impl IntoIterator<Item = OsString>,
+        registry: &Registry,
+    ) -> Result<Request, Failure> {
+        let matches = name_protocols(Self::command(), registry).try_get_matches_from(line);
+        match matches.and_then(|matches| Self::from_arg_matches(&matches)) {
             Ok(arguments) => Ok(Request::Work(Box::new(arguments.command))),
             Err(error) => match error.kind() {
                 ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
@@ -245,10 +250,38 @@ impl Arguments {
     }
 }
 
+/// Writes the help of the options that take protocols. It lists those of the registry.
+fn name_protocols(command: clap::Command, registry: &Registry) -> clap::Command {
+    let names: Vec<_> = registry.names().collect();
+    let products = registry.protocols().products().map(|product| product.name);
+    let products: Vec<_> = products.filter(|product| !names.contains(product)).collect();
+    let names = names.join(", ");
+    let of_run =
+        format!("Protocol of the nodes: {names} (also {}) [default: {RUMORMILL}]", products.join(", "));
+    let of_compare = format!("Compares these protocols: {names}");
+    // `mut_subcommand` and `mut_arg` would change the order of commands and arguments.
+    command.mut_subcommands(|command| match command.get_name() {
+        "run" => with_help(command, "protocol", &of_run),
+        "compare" => with_help(command, "protocols", &of_compare),
+        _ => command,
+    })
+}
+
+fn with_help(command: clap::Command, option: &str, help: &str) -> clap::Command {
+    command.mut_args(
+        |argument| if argument.get_id() == option { argument.help(help.to_owned()) } else { argument },
+    )
+}
+
 /// A completion script for a shell.
-fn completions(shell: clap_complete::Shell) -> String {
+fn completions(shell: clap_complete::Shell, registry: &Registry) -> String {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Arguments::command(), "rumormill", &mut script);
+    clap_complete::generate(
+        shell,
+        &mut name_protocols(Arguments::command(), registry),
+        "rumormill",
+        &mut script,
+    );
     String::from_utf8_lossy(&script).into_owned()
 }
 
@@ -282,7 +315,7 @@ fn sentence(message: &str) -> String {
 #[cfg(test)]
 fn parse(line: &str) -> Command {
     let line = ["rumormill"].into_iter().chain(line.split_whitespace());
-    match Arguments::read(line.map(Into::into)) {
+    match Arguments::read(line.map(Into::into), &crate::standard_registry()) {
         Ok(Request::Work(command)) => *command,
         other => panic!("not a command: {other:?}"),
     }

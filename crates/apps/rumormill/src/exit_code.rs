@@ -1,6 +1,6 @@
 //! The exit codes of all commands. `rumormill --help` lists them.
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 
 /// Success.
 pub(crate) const DONE: u8 = 0;

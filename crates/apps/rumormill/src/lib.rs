@@ -1,7 +1,7 @@
 //! The command line of rumormill, for a registry of protocols.
 //!
 //! To measure your own protocol, fill a [`Registry`] and call [`run`]. `commands` has a file for each command. They
-//! create experiments for the crate `rumormill-session`, and `sweep` measures them and prints the outcome. `worlds` lists where nodes
+//! create experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome. `worlds` lists where nodes
 //! can run. All input is checked before anything starts or is written.
 
 use std::process::ExitCode;
@@ -21,17 +21,17 @@ mod watch;
 mod worlds;
 
 use commands::{Arguments, Request};
+use rumormill_protocol::LIBRARY;
 use terminal::output;
 
-pub use rumormill_net::LinkConfig;
+pub use rumormill_harness::{Failure, Registry};
 pub use rumormill_protocol as protocol;
-use rumormill_scenario::LIBRARY;
 pub use rumormill_scenario::{RUMORMILL, Scenario};
-pub use rumormill_session::{Failure, Registry, simulate};
+pub use rumormill_sim::simulate;
 
 /// The registry of this program: all built-in protocols, and the fix for each name that is none.
 pub fn standard_registry() -> Registry {
-    let mut registry = Registry::standard();
+    let mut registry = Registry::new([rumormill_node::all(), rumormill_models::all()]);
     if cfg!(not(feature = "iroh")) {
         registry.explain("iroh", "use a program that was built with --features iroh".to_owned());
     }
@@ -47,7 +47,7 @@ pub fn run(registry: &Registry) -> ExitCode {
     if worlds::programs::serve_as_init() {
         return ExitCode::SUCCESS;
     }
-    let code = match Arguments::read(std::env::args_os()) {
+    let code = match Arguments::read(std::env::args_os(), registry) {
         Ok(Request::Work(command)) => command.carry_out(registry),
         Ok(Request::Text(text)) => {
             output::print(&(text.trim_end().to_owned() + "\n")).map(|()| exit_code::DONE)

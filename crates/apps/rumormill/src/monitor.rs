@@ -3,8 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_session::{Experiment, Failure, Observer};
+use rumormill_harness::{Experiment, Failure, Interrupted, Observer, Phase, Progress, Snapshot};
 use rumormill_sweep::SweepProgress;
 
 use crate::{

@@ -7,10 +7,10 @@ use std::{
 
 use clap::{ArgAction, Args, value_parser};
 use humantime::format_duration;
+use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::{Figure, Limit};
 use rumormill_report::Detail;
 use rumormill_scenario::{Draft, Scenario, Series, import, presets};
-use rumormill_session::{Failure, Registry};
 use rumormill_sweep::files::{Existing, read_text};
 
 use crate::{terminal::output, watch::WatchOption};

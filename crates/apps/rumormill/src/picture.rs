@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 use rumormill_sweep::files::{unusable, write};
 
 /// The program of librsvg that converts an SVG picture.

@@ -17,7 +17,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 use rumormill_web::SITE;
 use serde::Serialize;
 use tokio::{

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use rumormill_harness::{Failure, Observer, Registry, Variant};
 use rumormill_metrics::Status;
 use rumormill_report::{Index, PAGE, comparison, matrix, worst};
-use rumormill_session::{Failure, Observer, Registry, Variant};
 use rumormill_sweep::{
     Destination, OneRun, Outcome, Plan, Summary,
     files::result::{self, RESULT},

@@ -11,13 +11,9 @@ use std::{
 
 use axum::{Json, Router, http::header, response::Response, routing::get};
 use clap::Args;
-use rumormill_harness::{Phase, Snapshot};
+use rumormill_harness::{Experiment, Failure, NEW_LOGS, Phase, Registry, Snapshot};
 use rumormill_report::Exposition;
-use rumormill_session::{Experiment, Failure, Registry};
-use rumormill_sweep::files::{
-    inventory,
-    logs::{CHANGES, NEW_LOGS},
-};
+use rumormill_sweep::files::{inventory, logs::CHANGES};
 use rumormill_web::{Part, Watch};
 use serde_json::{Value, json};
 

@@ -1,7 +1,6 @@
-//! The list of all worlds, in which nodes can run. Each world has its own limits and launch.
+//! The list of all backends. Turns the options of the command line into the backend of a variant.
 
 pub(crate) mod fleet;
-pub(crate) mod local;
 #[cfg(all(feature = "programs", target_os = "linux"))]
 pub(crate) mod programs;
 #[cfg(not(all(feature = "programs", target_os = "linux")))]
@@ -10,14 +9,26 @@ pub(crate) mod programs;
 
 use std::sync::Arc;
 
+use rumormill_fleet::Processes;
+use rumormill_harness::{Backend, Experiment, Failure, Registry, Variant};
+use rumormill_local::{Capacity, Local};
 use rumormill_scenario::{Crypto, Fidelity, Scenario, WorldKind as Name};
-use rumormill_session::{Failure, Registry, Sim, Variant, World};
+use rumormill_sim::Sim;
 
-use crate::options::Common;
-use fleet::FleetArguments;
-use local::Local;
+use crate::{options::Common, terminal::output};
+use fleet::{FleetArguments, VERSION};
 
-/// Creates the variant of a scenario in the world that the scenario names.
+/// Creates the experiment of a scenario in virtual time: an epidemic, or one simulated cluster.
+pub(crate) fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Failure> {
+    rumormill_epidemic::experiment(&scenario).unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
+}
+
+/// The options that decide which real nodes fit on this machine.
+pub(crate) fn capacity(common: &Common) -> Capacity {
+    Capacity { processes: common.processes.map_or(1, usize::from), force: common.force }
+}
+
+/// Creates the variant of a scenario on the backend that the scenario names.
 pub(crate) fn variant(
     scenario: &Scenario,
     common: &Common,
@@ -27,22 +38,25 @@ pub(crate) fn variant(
     if scenario.run.on == Name::Programs {
         return programs::variant(scenario);
     }
-    let protocol = registry.named("protocol", &scenario.protocol)?;
-    Ok(Variant::new(scenario.clone(), protocol, world(scenario, common, fleet)?))
+    let factory = registry.named("protocol", &scenario.protocol)?;
+    Ok(Variant::new(scenario.clone(), factory, world(scenario, common, fleet)?))
 }
 
-/// The world that a scenario names, for nodes of this program.
+/// The backend that a scenario names, for nodes of this program.
 pub(crate) fn world(
     scenario: &Scenario,
     common: &Common,
     fleet: Option<&FleetArguments>,
-) -> Result<Arc<dyn World>, Failure> {
+) -> Result<Arc<dyn Backend>, Failure> {
     Ok(match scenario.run.on {
         Name::Sim => {
             let shards = common.shards.map(usize::from);
             Arc::new(Sim { shards, force: common.force, ..Sim::of(&scenario.run) })
         }
-        Name::Local | Name::Programs => Arc::new(Local::new(common)),
+        Name::Local | Name::Programs => match capacity(common) {
+            Capacity { processes: 1, force } => Arc::new(Local { force }),
+            capacity => Arc::new(Processes::new(capacity, VERSION, output::complain)),
+        },
         Name::Fleet => match fleet {
             Some(arguments) => Arc::new(arguments.fleet(&scenario.name)?),
             None => {

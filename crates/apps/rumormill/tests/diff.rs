@@ -12,9 +12,10 @@ use std::{
 };
 
 use rumormill::{
-    RUMORMILL, Registry,
+    RUMORMILL,
     protocol::{
-        Cause, DecodeError, LinkEvent, NodeId, Output as Wish, Protocol, Sizes, Start, Time, View, Wire,
+        Cause, ClusterShape, DecodeError, LinkEvent, NodeId, Output as Wish, Protocol, ProtocolSpec, Sizes,
+        Start, Time, View, Wire,
     },
 };
 use rumormill_node::{Config, Dissemination, Message, Node, NodeSettings};
@@ -42,6 +43,15 @@ impl Wire for Padded {
     /// Never called, because the simulator passes messages on without encoding.
     fn decode(_: &[u8]) -> Result<Self, DecodeError> {
         Err(DecodeError::Truncated)
+    }
+}
+
+impl ProtocolSpec for HeavierNode {
+    const NAME: &'static str = RUMORMILL;
+    type Settings = NodeSettings;
+
+    fn config(_: &NodeSettings, _: &ClusterShape) -> Arc<Config> {
+        Arc::new(Config { dissemination: Dissemination::Tree, ..Config::default() })
     }
 }
 
@@ -94,9 +104,8 @@ impl Protocol for HeavierNode {
 
 fn main() -> ExitCode {
     if env::var_os(HEAVIER).is_some() {
-        let mut registry = Registry::standard();
-        let config = || Arc::new(Config { dissemination: Dissemination::Tree, ..Config::default() });
-        registry.add::<HeavierNode, NodeSettings>(RUMORMILL, move |_| config());
+        let mut registry = rumormill::standard_registry();
+        registry.add::<HeavierNode>();
         return rumormill::run(&registry);
     }
     // Skip the test if the test runner only lists tests or selects one by name.

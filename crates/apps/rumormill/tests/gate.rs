@@ -43,7 +43,9 @@ const HARMLESS: [&str; 5] = [
 
 fn main() -> ExitCode {
     if env::var_os(PROGRAM).is_some() {
-        let code = rumormill::run(&rumormill_buggy::registry());
+        let mut registry = rumormill::standard_registry();
+        registry.extend(rumormill_buggy::all());
+        let code = rumormill::run(&registry);
         if env::var_os(BUSY).is_some() {
             say_that_the_machine_was_busy();
         }

@@ -2,7 +2,6 @@
 
 use std::{fs, process::Command, thread};
 
-use rumormill::Registry;
 use rumormill_scenario::presets;
 use serde_json::Value;
 
@@ -193,7 +192,7 @@ fn the_help_names_each_protocol() {
     for command in ["run", "compare"] {
         let output = Command::new(env!("CARGO_BIN_EXE_rumormill")).args([command, "--help"]).output();
         let help = String::from_utf8(output.expect("the program runs").stdout).expect("text");
-        for protocol in Registry::standard().protocols().iter() {
+        for protocol in rumormill::standard_registry().protocols().iter() {
             assert!(help.contains(protocol.name), "{command} --help lacks {}", protocol.name);
         }
     }

@@ -23,3 +23,9 @@ pub use crate::{
     story::{Told, story},
     watch::{Part, Watch},
 };
+
+/// The protocols of the simulator in the browser.
+#[cfg(any(test, target_family = "wasm"))]
+fn registry() -> rumormill_harness::Registry {
+    rumormill_harness::Registry::new([rumormill_node::all(), rumormill_models::all()])
+}

@@ -1,8 +1,9 @@
 use std::collections::BTreeMap;
 
 use humantime::format_duration;
+use rumormill_harness::Registry;
 use rumormill_scenario::{FaultKind, Scenario, topologies};
-use rumormill_session::{Registry, Sim};
+use rumormill_sim::Sim;
 use serde::Serialize;
 
 /// The most memory that a simulation for a page may take by estimate, in bytes.
@@ -54,8 +55,9 @@ pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Stri
     if !scenario.run.on.has_virtual_time() {
         return Err("a page can only simulate: add the line on = \"sim\"".to_owned());
     }
+    let factory = registry.named("protocol", &scenario.protocol).map_err(|failure| failure.to_string())?;
     Sim::of(&scenario.run)
-        .check_memory(&scenario, &scenario.protocol, MEMORY_BYTES_MAX)
+        .check_memory(&scenario, factory, MEMORY_BYTES_MAX)
         .map_err(|why| format!("{why}; use rumormill run for larger clusters"))?;
     Ok(scenario)
 }
@@ -65,11 +67,13 @@ pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Stri
 /// # Errors
 /// If the text is not a scenario that a page can simulate.
 pub fn outline(text: &str, registry: &Registry) -> Result<Outline, String> {
-    scenario(text, registry).map(|scenario| Outline::of(&scenario, registry.names().collect()))
+    scenario(text, registry).map(|scenario| Outline::of(&scenario, registry))
 }
 
 impl Outline {
-    pub(crate) fn of(scenario: &Scenario, protocols: Vec<&'static str>) -> Self {
+    pub(crate) fn of(scenario: &Scenario, registry: &Registry) -> Self {
+        // Programs have no factory, and a page does not simulate them.
+        let factory = registry.named("protocol", &scenario.protocol).ok();
         let mut cuts = Vec::new();
         for fault in scenario.plan.faults.iter().filter(|fault| fault.kind == FaultKind::Partition) {
             cuts.push(Cut {
@@ -86,7 +90,7 @@ impl Outline {
             ("network.loss", scenario.network.loss.to_string()),
         ]);
         Self {
-            protocols,
+            protocols: registry.names().collect(),
             topologies: topologies().collect(),
             settings,
             measure_ms: scenario.phases.measure.as_secs_f64() * 1e3,
@@ -94,7 +98,8 @@ impl Outline {
             zones: scenario.zones.iter().map(|zone| zone.name.clone()).collect(),
             zone_of_nodes: if scenario.zones.is_empty() { Vec::new() } else { scenario.zone_of_nodes() },
             real_time: !scenario.run.on.has_virtual_time(),
-            memory_bytes: Sim::of(&scenario.run).memory_bytes(scenario, &scenario.protocol),
+            memory_bytes: factory
+                .map_or(0.0, |factory| Sim::of(&scenario.run).memory_bytes(scenario, factory)),
         }
     }
 }

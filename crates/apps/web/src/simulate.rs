@@ -1,9 +1,8 @@
 use std::time::Duration;
 
-use rumormill_harness::{Phase, Progress, Snapshot};
+use rumormill_harness::{Observer, Phase, Progress, Registry, Snapshot};
 use rumormill_metrics::RunResult;
 use rumormill_report::{PAGE, exports};
-use rumormill_session::{Experiment, Observer, Registry};
 use serde::Serialize;
 
 use crate::{Part, Watch, outline};
@@ -34,7 +33,8 @@ pub trait Page {
 /// If the scenario is not valid or cannot run in a page, or if the page has closed.
 pub fn simulate(text: &str, registry: &Registry, page: &mut dyn Page) -> Result<Finished, String> {
     let scenario = outline::scenario(text, registry)?;
-    let mut experiment = Experiment::simulated(scenario, registry).map_err(|failure| failure.to_string())?;
+    let mut experiment =
+        rumormill_sim::simulated(scenario, registry).map_err(|failure| failure.to_string())?;
     let watch = Watch::new(registry);
     experiment.variants.iter_mut().for_each(|variant| watch.follow(variant));
     let mut viewer = Viewer { watch, page };
@@ -74,7 +74,8 @@ impl Observer for Viewer<'_> {}
 
 #[cfg(test)]
 mod tests {
-    use rumormill_session::Silent;
+
+    use rumormill_harness::Silent;
 
     use super::*;
     use crate::{Change, Kind};
@@ -108,7 +109,7 @@ mod tests {
 
     fn changes(scenario: &str) -> Vec<Change> {
         let mut seen = Seen { changes: Vec::new(), parts_left: usize::MAX };
-        simulate(scenario, &Registry::standard(), &mut seen).expect("a valid scenario");
+        simulate(scenario, &crate::registry(), &mut seen).expect("a valid scenario");
         seen.changes
     }
 
@@ -135,7 +136,7 @@ mod tests {
     fn a_run_ends_when_its_page_closes() {
         for parts_left in [0, 3] {
             let mut seen = Seen { changes: Vec::new(), parts_left };
-            let ended = simulate(SCENARIO, &Registry::standard(), &mut seen);
+            let ended = simulate(SCENARIO, &crate::registry(), &mut seen);
             assert!(ended.is_err() && seen.parts_left == 0);
             assert_eq!(of(&seen.changes, Kind::Started).len(), if parts_left == 0 { 0 } else { 20 });
         }
@@ -144,17 +145,17 @@ mod tests {
     #[test]
     fn a_page_gets_no_simulation_that_needs_too_much_memory() {
         let large = SCENARIO.replace("nodes = 20", "nodes = 300_000").replace("memberlist", "rumormill");
-        let problem = outline(&large, &Registry::standard()).expect_err("it is too large");
+        let problem = outline(&large, &crate::registry()).expect_err("it is too large");
         assert!(problem.contains("nodes fit; use rumormill run"), "{problem}");
         let menu = SCENARIO.replace("nodes = 20", "nodes = 10_000");
-        assert!(outline(&menu, &Registry::standard()).is_ok(), "the page offers this number");
+        assert!(outline(&menu, &crate::registry()).is_ok(), "the page offers this number");
     }
 
     /// The page shows zones side by side, and a line beside the nodes of a cut.
     #[test]
     fn the_outline_has_zones_and_cuts() {
         let cut = SCENARIO.replace("\"crash\", nodes = [7]", "\"partition\", nodes = [7, 9], for = \"3s\"");
-        let outline = outline(&format!("topology = \"three-zones\"\n{cut}"), &Registry::standard());
+        let outline = outline(&format!("topology = \"three-zones\"\n{cut}"), &crate::registry());
         let outline = serde_json::to_value(outline.expect("a valid scenario")).expect("plain data");
         assert_eq!(outline["zones"], serde_json::json!(["a", "b", "c"]));
         assert_eq!(outline["settings"]["topology"], "three-zones");
@@ -165,7 +166,7 @@ mod tests {
 
     #[test]
     fn a_new_fault_does_not_change_the_past() {
-        for protocol in Registry::standard().names() {
+        for protocol in crate::registry().names() {
             let with = SCENARIO.replace("memberlist", protocol);
             let without = with.lines().filter(|line| !line.contains("fault")).collect::<Vec<_>>().join("\n");
             let [with, without] = [with, without].map(|text| {
@@ -180,12 +181,12 @@ mod tests {
 
     #[test]
     fn watching_does_not_change_a_run() {
-        let registry = Registry::standard();
+        let registry = crate::registry();
         let mut seen = Seen { changes: Vec::new(), parts_left: usize::MAX };
         let watched = simulate(SCENARIO, &registry, &mut seen);
         let watched = watched.expect("a valid scenario").result;
         let scenario = outline::scenario(SCENARIO, &registry).expect("a valid scenario");
-        let experiment = Experiment::simulated(scenario, &registry).expect("a valid experiment");
+        let experiment = rumormill_sim::simulated(scenario, &registry).expect("a valid experiment");
         let (alone, _) = experiment.run(&registry, &mut Silent).expect("it runs");
         assert_eq!(watched.variants[0].event_hash, alone.variants[0].event_hash);
     }

@@ -1,9 +1,9 @@
 use std::time::Duration;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
+use rumormill_harness::{Failure, Observer, Registry};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::Scenario;
-use rumormill_session::{Experiment, Failure, Observer, Registry};
 use serde::Serialize;
 
 use crate::outline;
@@ -45,7 +45,7 @@ fn tell(
     registry: &Registry,
     observer: &mut dyn Observer,
 ) -> Result<Told, Failure> {
-    let experiment = Experiment::simulated(scenario, registry)?;
+    let experiment = rumormill_sim::simulated(scenario, registry)?;
     let variant = &experiment.variants[0];
     let (mut story, figures) =
         explain(variant, &Subject::Node(NodeId(node)), Duration::ZERO, registry, observer)?;
@@ -62,7 +62,8 @@ fn tell(
 
 #[cfg(test)]
 mod tests {
-    use rumormill_session::Silent;
+
+    use rumormill_harness::Silent;
 
     use super::*;
 
@@ -76,7 +77,7 @@ mod tests {
 
     #[test]
     fn the_story_of_a_crashed_node_begins_with_its_crash() {
-        let told = story(SCENARIO, 3, true, &Registry::standard(), &mut Silent).expect("a valid scenario");
+        let told = story(SCENARIO, 3, true, &crate::registry(), &mut Silent).expect("a valid scenario");
         let first = told.text.lines().find(|line| line.contains(" s  ")).expect("a step");
         assert!(first.trim_start().starts_with("2.000 s  n3 "), "{}", told.text);
         assert!(told.text.contains("dead") && told.picture.contains(">n3</text>"), "{}", told.text);
@@ -85,7 +86,7 @@ mod tests {
     #[test]
     fn a_node_that_does_not_exist_has_no_story() {
         let problem =
-            story(SCENARIO, 5, true, &Registry::standard(), &mut Silent).expect_err("nodes 0 to 4 exist");
+            story(SCENARIO, 5, true, &crate::registry(), &mut Silent).expect_err("nodes 0 to 4 exist");
         assert_eq!(problem, "the run has no node 5, only 5 nodes");
     }
 }

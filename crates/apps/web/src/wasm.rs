@@ -1,7 +1,7 @@
 //! The simulator in a browser. The page calls [`outline`] for its controls, and [`run`] and [`story`] in a worker.
 
 use js_sys::{Function, Uint32Array};
-use rumormill_session::{Registry, Silent};
+use rumormill_harness::Silent;
 use wasm_bindgen::prelude::*;
 
 use crate::{Page, Part, simulate};
@@ -22,8 +22,7 @@ pub struct Files {
 /// If the scenario is not valid.
 #[wasm_bindgen]
 pub fn outline(scenario: &str) -> Result<String, JsError> {
-    let outline =
-        crate::outline(scenario, &Registry::standard()).map_err(|problem| JsError::new(&problem))?;
+    let outline = crate::outline(scenario, &crate::registry()).map_err(|problem| JsError::new(&problem))?;
     Ok(serde_json::to_string(&outline)?)
 }
 
@@ -35,7 +34,7 @@ pub fn outline(scenario: &str) -> Result<String, JsError> {
 #[wasm_bindgen]
 pub fn run(scenario: &str, watch: &Function) -> Result<Files, JsError> {
     throw_panics();
-    let finished = simulate(scenario, &Registry::standard(), &mut Watcher(watch));
+    let finished = simulate(scenario, &crate::registry(), &mut Watcher(watch));
     let finished = finished.map_err(|problem| JsError::new(&problem))?;
     Ok(Files { result: serde_json::to_string(&finished.result)?, report: finished.report })
 }
@@ -47,7 +46,7 @@ pub fn run(scenario: &str, watch: &Function) -> Result<Files, JsError> {
 #[wasm_bindgen]
 pub fn story(scenario: &str, node: u32, tests: bool) -> Result<String, JsError> {
     throw_panics();
-    let told = crate::story(scenario, node, tests, &Registry::standard(), &mut Silent);
+    let told = crate::story(scenario, node, tests, &crate::registry(), &mut Silent);
     Ok(serde_json::to_string(&told.map_err(|problem| JsError::new(&problem))?)?)
 }
 

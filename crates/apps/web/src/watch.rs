@@ -3,10 +3,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Cluster, Phase, Snapshot, Stamped, Tap};
+use rumormill_harness::{Action, Cluster, Phase, Registry, Snapshot, Stamped, Tap, Variant};
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
-use rumormill_session::{Registry, Variant};
 use serde::Serialize;
 
 use crate::{
@@ -21,7 +20,7 @@ const LATENESS: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub struct Watch {
     /// The protocols that the page offers.
-    protocols: Vec<&'static str>,
+    registry: Registry,
     watched: Arc<Mutex<Watched>>,
 }
 
@@ -51,7 +50,7 @@ pub struct Part {
 impl Watch {
     /// Watches nothing yet.
     pub fn new(registry: &Registry) -> Self {
-        Self { protocols: registry.names().collect(), watched: Arc::default() }
+        Self { registry: registry.clone(), watched: Arc::default() }
     }
 
     /// Watches the clusters of this variant.
@@ -103,7 +102,7 @@ fn earlier(time: Time, by: Duration) -> Time {
 impl Tap for Watch {
     fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
         let lateness = if cluster.equipment().real_time { LATENESS } else { Duration::ZERO };
-        let outline = Some(Outline::of(scenario, self.protocols.clone()));
+        let outline = Some(Outline::of(scenario, &self.registry));
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
     }
 

@@ -1,62 +1,55 @@
-//! Runs epidemic scenarios. They have no cluster, only a calculation that is repeated many times on all
-//! cores.
+//! The backend for epidemic scenarios. They have no cluster, only a calculation that the harness repeats on all cores.
 
-use std::time::Duration;
+use std::{fmt, sync::Arc};
 
-use rumormill_epidemic::Course;
-use rumormill_metrics::{Epidemic, EpidemicTheory, Problem, Rounds, StandardErrors, Variant, mean};
-use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop};
-use web_time::Instant;
+use rumormill_harness::{Backend, Equipment, Experiment, Failure, Measured, Observer, Variant, repeat};
+use rumormill_metrics::{self as measure, EpidemicTheory, Problem, Record, Rounds, StandardErrors, mean};
+use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop, WorldKind};
 
-use crate::{Observer, pool, sim::cores};
+use crate::{Course, Epidemic};
 
 /// The name of the variant and of its protocol in the result.
-pub(crate) const NAME: &str = "epidemic";
+const NAME: &str = "epidemic";
 
-/// Interval between two progress reports.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-
-/// Runs the repetitions until all are done or the user interrupts.
-pub(crate) fn measure(
-    scenario: &Scenario,
-    settings: &EpidemicSettings,
-    observer: &mut dyn Observer,
-) -> Variant {
-    let (name, nodes) = (&scenario.name, scenario.cluster.nodes as u32);
-    observer.say(&format!("{name}: {} repetitions among {nodes} nodes", settings.repetitions));
-    observer.begin(NAME, 1, 1);
-    let courses = courses(settings, nodes, scenario.run.seed, observer);
-    let is_interrupted = (courses.len() as u64) < settings.repetitions;
-    let verdict = is_interrupted.then(Problem::interrupted).into_iter().collect();
-    Variant::of_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report(settings, nodes, &courses))
+/// Creates the experiment of an epidemic scenario. `None` if the scenario describes a cluster.
+pub fn experiment(scenario: &Scenario) -> Option<Result<Experiment, Failure>> {
+    let backend = Arc::new(EpidemicBackend(scenario.epidemic.clone()?));
+    let variant = Variant::without_factory(scenario.clone(), NAME, backend);
+    Some(Experiment::new(scenario.clone(), vec![variant]))
 }
 
-/// Runs the repetitions on all cores, and returns them in order.
-fn courses(settings: &EpidemicSettings, nodes: u32, seed: u64, observer: &mut dyn Observer) -> Vec<Course> {
-    let (begun, mut look, interrupted) = (Instant::now(), Instant::now(), observer.interruption());
-    let repeat = |number: usize, tell: &dyn Fn((usize, Course))| {
-        if !interrupted() {
-            let course = rumormill_epidemic::Epidemic::new(settings, nodes).repetition_unless(
-                seed,
-                number as u64,
-                &*interrupted,
-            );
-            course.into_iter().for_each(|course| tell((number, course)));
-        }
-    };
-    let mut courses = Vec::new();
-    pool(cores(), settings.repetitions as usize, repeat, |course| {
-        courses.extend(course);
-        if look.elapsed() >= LOOK_EVERY {
-            look = Instant::now();
-            observer.repetitions(courses.len() as u64, settings.repetitions, begun.elapsed());
-        }
-    });
-    courses.sort_unstable_by_key(|(number, _)| *number);
-    courses.into_iter().map(|(_, course)| course).collect()
+/// Runs the repetitions of an epidemic until all are done or the user interrupts.
+struct EpidemicBackend(EpidemicSettings);
+
+impl fmt::Display for EpidemicBackend {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "--on {}", self.name())
+    }
 }
 
-fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> Epidemic {
+impl Backend for EpidemicBackend {
+    fn name(&self) -> WorldKind {
+        WorldKind::Sim
+    }
+
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+        let settings = &self.0;
+        let nodes = variant.scenario.cluster.nodes as u32;
+        let seed = variant.scenario.run.seed;
+        let epidemic = Epidemic::new(settings, nodes);
+        let courses = repeat(settings.repetitions, observer, |number, interrupted| {
+            epidemic.repetition_unless(seed, number, interrupted)
+        });
+        let is_interrupted = (courses.len() as u64) < settings.repetitions;
+        let verdict = is_interrupted.then(Problem::interrupted).into_iter().collect();
+        let report = report(settings, nodes, &courses);
+        let mut variant = measure::Variant::of_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
+        variant.world = Some(self.name());
+        Ok(Measured { variant, record: Record::default(), equipment: Equipment::default() })
+    }
+}
+
+fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> measure::Epidemic {
     let EpidemicSettings { spread, fanout, clock, stop, k, .. } = *settings;
     let stops = stop != Stop::Never;
     let (copies_per_node, copies_error) = mean_share(courses, nodes, |course| course.copies_until_last);
@@ -67,7 +60,7 @@ fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> Epidem
     let (complete, complete_error) = mean(&complete);
     let mut theory = theory(settings, nodes);
     theory.residue_of_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
-    Epidemic {
+    measure::Epidemic {
         spread: spread.name().to_owned(),
         fanout: u64::from(fanout),
         clock: clock.name().to_owned(),
@@ -118,7 +111,7 @@ fn known_by_round(nodes: u32, courses: &[Course]) -> Vec<f64> {
 }
 
 fn theory(settings: &EpidemicSettings, nodes: u32) -> EpidemicTheory {
-    let theory = rumormill_epidemic::Epidemic::new(settings, nodes).theory();
+    let theory = Epidemic::new(settings, nodes).theory();
     let [rounds_to_50, rounds_to_90, rounds_to_99, rounds_to_100] = theory.reached;
     EpidemicTheory {
         rounds_to_50,

@@ -2,8 +2,9 @@
 //! gossip use this model.
 //!
 //! Read [`Epidemic`] first, which has the rules. [`Course`] is the result of one repetition, and [`Theory`]
-//! has the values from the literature.
+//! has the values from the literature. [`experiment`] makes this crate the backend of a scenario.
 
+mod backend;
 mod bits;
 mod clocks;
 mod course;
@@ -13,6 +14,7 @@ mod settings;
 mod targets;
 mod theory;
 
+pub use backend::experiment;
 pub use course::{Course, MILESTONES_PERCENT};
 pub use settings::Epidemic;
 pub use theory::Theory;

@@ -17,7 +17,10 @@ use crate::{
 };
 
 mod address;
+mod hosting;
 mod share;
+
+pub use hosting::LocalHosting;
 
 use rumormill_net::tls::real::Authority;
 use share::AgentServer;

@@ -1,46 +1,35 @@
-//! The world `fleet`: agents on many hosts run the nodes. The world `local` uses it for several processes.
+//! The backends with agents: [`Fleet`] on many hosts, and [`Processes`] on this machine.
 
 use std::{env, fmt, time::Duration};
 
-use rumormill_fleet::{FleetCluster, FleetSpec, Launcher, OnLoss};
-use rumormill_harness::raise_descriptor_limit;
-use rumormill_local::threads;
-use rumormill_scenario::{Scenario, WorldKind};
-use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, cores};
+use rumormill_harness::{Backend, Failure, Measured, Observer, Variant, cores, raise_descriptor_limit};
+use rumormill_local::{Capacity, check_processes, threads};
+use rumormill_metrics::Reduction;
+use rumormill_scenario::WorldKind;
 
-use super::local::check_processes;
-use crate::terminal::output;
+use crate::{FleetCluster, FleetSpec, Launcher, OnLoss};
 
-mod arguments;
-mod hosting;
+/// The longest wait for agents on this machine.
+const LOCAL_WAIT: Duration = Duration::from_secs(60);
 
-pub(crate) use arguments::FleetArguments;
-pub(crate) use hosting::Nodes;
-
-/// Name, version and commit of this program. Agents must have the same.
-pub(crate) const VERSION: &str =
-    concat!("rumormill ", env!("CARGO_PKG_VERSION"), " of commit ", env!("RUMORMILL_COMMIT"));
-
-/// The agents that run the nodes, if this process does not do it alone.
+/// The backend `fleet`: agents run the nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct Fleet {
-    pub(crate) launcher: Launcher,
+pub struct Fleet {
+    /// Starts the agents.
+    pub launcher: Launcher,
     /// The path of rumormill on the agents' hosts.
-    pub(crate) program: String,
-    pub(crate) on_loss: OnLoss,
+    pub program: String,
+    /// The reaction to a lost agent.
+    pub on_loss: OnLoss,
     /// The longest wait for the agents.
-    pub(crate) wait: Duration,
+    pub wait: Duration,
+    /// Name, version and commit of this program. Agents must have the same.
+    pub version: &'static str,
+    /// Receives the messages of the agents, line by line.
+    pub log: fn(&str),
 }
 
 impl Fleet {
-    /// A fleet of processes on this machine.
-    pub(crate) fn local(processes: usize) -> Self {
-        let program =
-            env::current_exe().map_or_else(|_| "rumormill".to_owned(), |path| path.display().to_string());
-        let launcher = Launcher::Local(processes);
-        Self { launcher, program, on_loss: OnLoss::End, wait: Duration::from_secs(60) }
-    }
-
     fn is_local(&self) -> bool {
         matches!(self.launcher, Launcher::Local(_))
     }
@@ -56,33 +45,8 @@ impl Fleet {
     }
 
     /// The commands that start the agents, one per line.
-    pub(crate) fn dry_run(&self) -> String {
+    pub fn dry_run(&self) -> String {
         self.launcher.commands(&self.program).iter().map(|command| format!("{command}\n")).collect()
-    }
-
-    /// Starts the agents, waits until they answer, and creates the cluster of a variant.
-    pub(super) fn start(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Launched, Failure> {
-        raise_descriptor_limit();
-        let nodes = variant.scenario.nodes_ever();
-        let spec = FleetSpec {
-            version: VERSION.to_owned(),
-            protocol: variant.protocol.to_owned(),
-            scenario: variant.scenario.to_toml(),
-            shards: self.shards(nodes, cores()),
-            nodes,
-            loopback: self.is_local(),
-            on_loss: self.on_loss,
-            wait: self.wait,
-            interrupted: observer.interruption(),
-            log: output::complain,
-        };
-        let mut agents = Vec::new();
-        for command in self.launcher.commands(&self.program) {
-            agents.push(command.start(spec.log).map_err(Failure::Undone)?);
-        }
-        let say = &mut |sentence: &str| observer.say(&format!("{}: {sentence}", variant.name));
-        let cluster = FleetCluster::launch(agents, &spec, say)?;
-        Ok(Launched { cluster: Box::new(cluster), finish: None })
     }
 }
 
@@ -98,7 +62,7 @@ impl fmt::Display for Fleet {
     }
 }
 
-impl World for Fleet {
+impl Backend for Fleet {
     fn name(&self) -> WorldKind {
         WorldKind::Fleet
     }
@@ -108,16 +72,82 @@ impl World for Fleet {
     }
 
     /// Each agent checks its own machine.
-    fn check(&self, scenario: &Scenario, _: &str) -> Result<(), Failure> {
-        check_processes(self.launcher.agents(), scenario.cluster.nodes)
+    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+        check_processes(self.launcher.agents(), variant.scenario.cluster.nodes)
     }
 
-    fn launch(
-        &self,
-        variant: &Variant,
-        _: &Registry,
-        observer: &mut dyn Observer,
-    ) -> Result<Launched, Failure> {
-        self.start(variant, observer)
+    /// Starts the agents, waits until they answer, and measures their cluster.
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+        raise_descriptor_limit();
+        let nodes = variant.scenario.nodes_ever();
+        let spec = FleetSpec {
+            version: self.version.to_owned(),
+            protocol: variant.protocol.to_owned(),
+            scenario: variant.scenario.to_toml(),
+            shards: self.shards(nodes, cores()),
+            nodes,
+            loopback: self.is_local(),
+            on_loss: self.on_loss,
+            wait: self.wait,
+            interrupted: observer.interruption(),
+            log: self.log,
+        };
+        let mut agents = Vec::new();
+        for command in self.launcher.commands(&self.program) {
+            agents.push(command.start(spec.log).map_err(Failure::Undone)?);
+        }
+        let say = &mut |sentence: &str| observer.say(&format!("{}: {sentence}", variant.name));
+        let cluster = FleetCluster::launch(agents, &spec, say)?;
+        variant.drive(Box::new(cluster), observer)
+    }
+}
+
+/// The backend `local` with several processes. It is a fleet whose agents share this machine.
+#[derive(Clone, Debug)]
+pub struct Processes {
+    capacity: Capacity,
+    fleet: Fleet,
+}
+
+impl Processes {
+    /// Creates a backend with `capacity.processes` agents. Each is a copy of the running program. `version` and `log` are those of
+    /// [`Fleet`].
+    pub fn new(capacity: Capacity, version: &'static str, log: fn(&str)) -> Self {
+        let program =
+            env::current_exe().map_or_else(|_| "rumormill".to_owned(), |path| path.display().to_string());
+        let launcher = Launcher::Local(capacity.processes);
+        Self {
+            capacity,
+            fleet: Fleet { launcher, program, on_loss: OnLoss::End, wait: LOCAL_WAIT, version, log },
+        }
+    }
+}
+
+impl fmt::Display for Processes {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "--on {} --processes {}", self.name(), self.capacity.processes)
+    }
+}
+
+impl Backend for Processes {
+    fn name(&self) -> WorldKind {
+        WorldKind::Local
+    }
+
+    fn has_own_options(&self) -> bool {
+        true
+    }
+
+    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+        self.capacity.check(variant)
+    }
+
+    fn reduction(&self, variant: &Variant) -> Option<Reduction> {
+        self.capacity.reduction(variant)
+    }
+
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+        self.capacity.announce(variant, observer)?;
+        self.fleet.run(variant, observer)
     }
 }

@@ -1,5 +1,7 @@
 //! Runs one cluster in several processes, on one or several hosts.
 //!
+//! [`Fleet`] and [`Processes`] are the backends.
+//!
 //! A coordinator starts agents with a [`Launcher`], and talks to them over their standard input and output. Each agent
 //! runs a share of the nodes, see [`serve`]. The [`FleetCluster`] behaves like any other cluster. Its agents send
 //! counters and events in batches to the coordinator, which records them.
@@ -10,6 +12,7 @@
 use std::time::Duration;
 
 mod agent;
+mod backend;
 mod clock;
 mod cluster;
 mod form;
@@ -20,7 +23,8 @@ mod location;
 mod message;
 mod pipe;
 
-pub use agent::{AgentError, AgentOptions, Hosting, Launch, serve};
+pub use agent::{AgentError, AgentOptions, Hosting, Launch, LocalHosting, serve};
+pub use backend::{Fleet, Processes};
 pub use cluster::{FleetCluster, FleetSpec, OnLoss};
 pub use launcher::{AgentCommand, Launcher, Pods};
 pub use message::Setup;

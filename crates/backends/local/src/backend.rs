@@ -1,106 +1,50 @@
-//! The world `local`: real nodes on this machine, in one or several processes.
-
-pub(crate) mod capacity;
-mod full_state;
-pub(crate) mod needs;
+//! The backend `local`: real nodes in this process.
 
 use std::fmt;
 
-use rumormill_harness::{ClusterError, Resources, raise_descriptor_limit};
-use rumormill_local::{LocalCluster, LocalSpec};
+use rumormill_harness::{Backend, Failure, Measured, Observer, Variant, raise_descriptor_limit};
 use rumormill_metrics::Reduction;
-use rumormill_scenario::{Scenario, WorldKind};
-use rumormill_session::{
-    Failure, Launched, Observer, Registry, Variant, World, cores, idle_timeout, network,
-};
+use rumormill_scenario::WorldKind;
 
-use super::fleet::Fleet;
-use crate::options::Common;
-use needs::Needs;
+use crate::{Capacity, LocalCluster, LocalSpec};
 
-/// The world `local`.
+/// The backend `local`: real nodes in this process.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Local {
-    /// The number of processes among which the nodes are divided.
-    pub(crate) processes: usize,
+pub struct Local {
     /// Whether to ignore estimates of this machine's limits.
-    pub(crate) force: bool,
+    pub force: bool,
 }
 
 impl Local {
-    pub(crate) fn new(common: &Common) -> Self {
-        let processes = common.processes.map_or(1, usize::from);
-        Self { processes, force: common.force }
+    const fn capacity(self) -> Capacity {
+        Capacity { processes: 1, force: self.force }
     }
-}
-
-/// Returns an error if there are more processes than nodes.
-pub(crate) fn check_processes(processes: usize, nodes: usize) -> Result<(), Failure> {
-    if processes <= nodes {
-        return Ok(());
-    }
-    Err(Failure::BadInput(format!(
-        "cluster.nodes is {nodes}, but there are {processes} processes: each needs at least one node"
-    )))
 }
 
 impl fmt::Display for Local {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "--on {}", self.name())?;
-        if self.processes > 1 {
-            write!(out, " --processes {}", self.processes)?;
-        }
-        Ok(())
+        write!(out, "--on {}", self.name())
     }
 }
 
-impl World for Local {
+impl Backend for Local {
     fn name(&self) -> WorldKind {
         WorldKind::Local
     }
 
-    fn has_own_options(&self) -> bool {
-        self.processes > 1
+    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+        self.capacity().check(variant)
     }
 
-    fn check(&self, scenario: &Scenario, protocol: &str) -> Result<(), Failure> {
-        check_processes(self.processes, scenario.cluster.nodes)?;
-        capacity::check(scenario, protocol, self, &Resources::here())
+    fn reduction(&self, variant: &Variant) -> Option<Reduction> {
+        self.capacity().reduction(variant)
     }
 
-    fn reduction(&self, scenario: &Scenario) -> Option<Reduction> {
-        if self.force { None } else { full_state::reduction(scenario, cores()) }
-    }
-
-    fn launch(
-        &self,
-        variant: &Variant,
-        registry: &Registry,
-        observer: &mut dyn Observer,
-    ) -> Result<Launched, Failure> {
-        let needs = Needs::of(&variant.scenario, variant.protocol, self);
-        observer.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(cores())));
-        if self.processes > 1 {
-            return Fleet::local(self.processes).start(variant, observer);
-        }
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+        self.capacity().announce(variant, observer)?;
         raise_descriptor_limit();
-        let nodes = variant.scenario.nodes_ever();
-        let spec = spec(variant.protocol, &variant.scenario, registry, nodes)?;
-        Ok(Launched { cluster: Box::new(LocalCluster::launch(spec)?), finish: None })
+        let scenario = &variant.scenario;
+        let spec = LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.nodes_ever())?;
+        variant.drive(Box::new(LocalCluster::launch(spec)?), observer)
     }
-}
-
-/// Describes `nodes` real nodes of a scenario.
-pub(crate) fn spec(
-    protocol: &str,
-    scenario: &Scenario,
-    registry: &Registry,
-    nodes: usize,
-) -> Result<LocalSpec, ClusterError> {
-    let (make, links) = registry.real_nodes(protocol, scenario, WorldKind::Local)?;
-    let mut spec = LocalSpec::new(nodes, scenario.run.seed, make);
-    spec.network = network(scenario);
-    spec.idle_timeout = idle_timeout(&links);
-    spec.links = links;
-    Ok(spec)
 }

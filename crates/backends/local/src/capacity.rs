@@ -1,18 +1,17 @@
 //! Checks whether this machine can run a cluster of real nodes. Used by `doctor` and before each run.
 
 use humantime::format_duration;
-use rumormill_harness::Resources;
-use rumormill_local::{BUFFER_BYTES, addresses};
-use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE};
-use rumormill_node::StateMode;
-use rumormill_protocol::{IpVersion, units};
-use rumormill_scenario::{RUMORMILL, Scenario};
-use rumormill_session::{Failure, MEMORY_SHARE, how_many, own};
+use rumormill_harness::{
+    self as harness, Failure, MEMORY_SHARE, Observer, Resources, SPARE_DESCRIPTORS, Variant, how_many,
+};
+use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Reduction};
+use rumormill_protocol::{Footprint, IpVersion, units};
+use rumormill_scenario::Scenario;
 use serde::Serialize;
 
-use super::{
-    Local, full_state,
-    needs::{Needs, SPARE_DESCRIPTORS},
+use crate::{
+    Needs, full_state,
+    socket::{BUFFER_BYTES, addresses},
 };
 
 /// Clock sources that need microseconds per read. A fast one needs nanoseconds.
@@ -20,13 +19,17 @@ const SLOW_CLOCKS: [&str; 2] = ["hpet", "acpi_pm"];
 
 /// One resource: what the cluster needs, what the machine has, and a fix.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Row {
-    pub(crate) resource: &'static str,
-    pub(crate) needed: String,
-    pub(crate) there: String,
-    pub(crate) verdict: Grade,
+pub struct Row {
+    /// The name of the resource.
+    pub resource: &'static str,
+    /// The need of the cluster, with its unit.
+    pub needed: String,
+    /// The amount that the machine has, with its unit.
+    pub there: String,
+    /// Whether the amount is enough.
+    pub verdict: Grade,
     /// A command or option that solves the problem, if there is one.
-    pub(crate) fix: Option<String>,
+    pub fix: Option<String>,
     /// The error message if the run is refused.
     #[serde(skip)]
     refusal: String,
@@ -35,7 +38,8 @@ pub(crate) struct Row {
 /// The result of comparing need and availability, from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Grade {
+pub enum Grade {
+    /// Enough.
     Fits,
     /// The available amount is unknown, so the run is allowed.
     Unknown,
@@ -48,11 +52,13 @@ pub(crate) enum Grade {
 }
 
 impl Grade {
-    pub(crate) const fn fits(self) -> bool {
+    /// Whether a run may start without `--force`.
+    pub const fn fits(self) -> bool {
         !matches!(self, Self::Doubtful | Self::Lacking)
     }
 
-    pub(crate) const fn name(self) -> &'static str {
+    /// The grade in a table.
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Fits => "fits",
             Self::Unknown => "unknown",
@@ -63,41 +69,90 @@ impl Grade {
     }
 }
 
-/// Refuses a run that needs more than the machine has.
-pub(crate) fn check(
-    scenario: &Scenario,
-    protocol: &str,
-    local: &Local,
-    there: &Resources,
-) -> Result<(), Failure> {
-    let mut rows = examine(scenario, protocol, local, there);
-    rows.retain(|row| row.verdict == Grade::Lacking || row.verdict == Grade::Doubtful && !local.force);
-    // Report definite limits before estimates.
-    match rows.into_iter().rev().max_by_key(|row| row.verdict) {
-        Some(row) => Err(Failure::BadInput(row.refusal)),
-        None => Ok(()),
+/// Compares clusters of real nodes with this machine.
+#[derive(Clone, Copy, Debug)]
+pub struct Capacity {
+    /// The number of processes among which the nodes are divided.
+    pub processes: usize,
+    /// Whether to ignore estimates of this machine's limits.
+    pub force: bool,
+}
+
+impl Capacity {
+    /// Checks that a variant fits on this machine.
+    ///
+    /// # Errors
+    /// If it needs more than the machine has, with a fix.
+    pub fn check(&self, variant: &Variant) -> Result<(), Failure> {
+        let scenario = &variant.scenario;
+        check_processes(self.processes, scenario.cluster.nodes)?;
+        self.refuse(self.examine(
+            scenario,
+            &variant.require_factory()?.footprint(scenario),
+            &Resources::here(),
+        ))
+    }
+
+    /// The longer interval for full state or digests that this machine can keep up with. `None` if the requested one is possible.
+    pub fn reduction(&self, variant: &Variant) -> Option<Reduction> {
+        if self.force {
+            return None;
+        }
+        let scenario = &variant.scenario;
+        full_state::reduction(scenario, &variant.factory.as_ref()?.footprint(scenario), harness::cores())
+    }
+
+    /// Tells the observer the estimated resources and duration of a variant.
+    ///
+    /// # Errors
+    /// If the nodes of the variant are no protocol.
+    pub fn announce(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<(), Failure> {
+        let scenario = &variant.scenario;
+        let needs = Needs::new(scenario, &variant.require_factory()?.footprint(scenario), self.processes);
+        observer.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(harness::cores())));
+        Ok(())
+    }
+
+    /// Compares the need of a scenario with a machine, one row per resource.
+    pub fn examine(&self, scenario: &Scenario, footprint: &Footprint, there: &Resources) -> Vec<Row> {
+        let needs = Needs::new(scenario, footprint, self.processes);
+        let mut rows = vec![
+            descriptors(scenario, self.processes, &needs, there),
+            ports(scenario, &needs, there),
+            ipv6(scenario, there),
+            memory(scenario, &needs, there),
+            swap(there),
+            cores(scenario.cluster.nodes, &needs, there),
+        ];
+        rows.extend(state(scenario, footprint, there));
+        rows.push(buffer("receive buffer", "net.core.rmem_max", there.receive_buffer_max_bytes));
+        rows.push(buffer("send buffer", "net.core.wmem_max", there.send_buffer_max_bytes));
+        rows.push(clock(there));
+        rows
+    }
+
+    /// Returns an error if one of these resources is not enough.
+    fn refuse(&self, mut rows: Vec<Row>) -> Result<(), Failure> {
+        rows.retain(|row| row.verdict == Grade::Lacking || row.verdict == Grade::Doubtful && !self.force);
+        // Report definite limits before estimates.
+        match rows.into_iter().rev().max_by_key(|row| row.verdict) {
+            Some(row) => Err(Failure::BadInput(row.refusal)),
+            None => Ok(()),
+        }
     }
 }
 
-/// Compares the need of a scenario with this machine, one row per resource.
-pub(crate) fn examine(scenario: &Scenario, protocol: &str, local: &Local, there: &Resources) -> Vec<Row> {
-    let needs = Needs::of(scenario, protocol, local);
-    let nodes = scenario.cluster.nodes;
-    let mut rows = vec![
-        descriptors(scenario, local.processes, &needs, there),
-        ports(scenario, &needs, there),
-        ipv6(scenario, there),
-        memory(scenario, &needs, there),
-        swap(there),
-        cores(nodes, &needs, there),
-    ];
-    if protocol == RUMORMILL {
-        rows.extend(state(scenario, there));
+/// Checks that each process gets a node.
+///
+/// # Errors
+/// If there are more processes than nodes.
+pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Failure> {
+    if processes <= nodes {
+        return Ok(());
     }
-    rows.push(buffer("receive buffer", "net.core.rmem_max", there.receive_buffer_max_bytes));
-    rows.push(buffer("send buffer", "net.core.wmem_max", there.send_buffer_max_bytes));
-    rows.push(clock(there));
-    rows
+    Err(Failure::BadInput(format!(
+        "cluster.nodes is {nodes}, but there are {processes} processes: each needs at least one node"
+    )))
 }
 
 fn row(resource: &'static str, needed: String, there: Option<String>) -> Row {
@@ -251,17 +306,17 @@ fn cores(nodes: usize, needs: &Needs, there: &Resources) -> Row {
 }
 
 /// The traffic of full state or digests, if the protocol sends them periodically.
-fn state(scenario: &Scenario, there: &Resources) -> Option<Row> {
-    let needed = full_state::bytes_per_second(scenario)?;
-    let carried = full_state::carried_bytes_per_second(scenario, there.cores);
-    let what = if own(scenario).state == StateMode::Full { "full state" } else { "digests" };
-    let row = row(what, units::bytes_per_second(needed), Some(units::bytes_per_second(carried)));
-    let Some(reduction) = full_state::reduction(scenario, there.cores) else { return Some(row) };
+fn state(scenario: &Scenario, footprint: &Footprint, there: &Resources) -> Option<Row> {
+    let exchange = footprint.state_exchange.as_ref()?;
+    let needed = full_state::bytes_per_second(exchange);
+    let carried = full_state::carried_bytes_per_second(scenario, footprint, there.cores);
+    let row = row(exchange.name, units::bytes_per_second(needed), Some(units::bytes_per_second(carried)));
+    let Some(reduction) = full_state::reduction(scenario, footprint, there.cores) else { return Some(row) };
     let interval = format_duration(full_state::used_interval(&reduction));
     Some(Row {
         verdict: Grade::Doubtful,
-        fix: Some(format!("--set node.full_interval={interval}, less state, or --on sim")),
-        refusal: full_state::refusal(scenario, &reduction),
+        fix: Some(format!("--set {}={interval}, less state, or --on sim", exchange.interval_key)),
+        refusal: full_state::refusal(exchange, &reduction),
         ..row
     })
 }
@@ -299,9 +354,7 @@ fn fewer(nodes: usize, share: f64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::draft;
-
-    const LOCAL: Local = Local { processes: 1, force: false };
+    use crate::testing::{draft, footprint};
 
     fn scenario(settings: &[&str]) -> Scenario {
         let mut draft = draft("idle");
@@ -325,13 +378,18 @@ mod tests {
     }
 
     fn refusal(settings: &[&str], force: bool, machine: &Resources) -> Option<String> {
-        let local = Local { force, ..LOCAL };
-        check(&scenario(settings), RUMORMILL, &local, machine).err().map(|failure| failure.to_string())
+        let capacity = Capacity { processes: 1, force };
+        capacity.refuse(examine(settings, machine)).err().map(|failure| failure.to_string())
+    }
+
+    fn examine(settings: &[&str], machine: &Resources) -> Vec<Row> {
+        let scenario = scenario(settings);
+        Capacity { processes: 1, force: false }.examine(&scenario, &footprint(&scenario), machine)
     }
 
     #[test]
     fn ten_thousand_idle_nodes_fit_on_two_cores() {
-        let rows = examine(&scenario(&["cluster.nodes=10000"]), RUMORMILL, &LOCAL, &machine());
+        let rows = examine(&["cluster.nodes=10000"], &machine());
         assert!(rows.iter().all(|row| row.verdict == Grade::Fits && row.fix.is_none()), "{rows:?}");
     }
 
@@ -385,7 +443,7 @@ mod tests {
             clock_source: Some("hpet".into()),
             ..machine()
         };
-        let rows = examine(&scenario(&["cluster.nodes=15000"]), RUMORMILL, &LOCAL, &there);
+        let rows = examine(&["cluster.nodes=15000"], &there);
         let fixes: Vec<_> =
             rows.iter().filter(|row| row.verdict == Grade::Tight).map(|row| row.fix.clone()).collect();
         let [Some(swap), Some(cores), Some(buffer), Some(clock)] = fixes.as_slice() else {

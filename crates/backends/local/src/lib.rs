@@ -1,19 +1,30 @@
 //! Runs a cluster of real QUIC nodes in this process.
 //!
+//! [`Local`] is the backend, and [`Capacity`] checks whether a cluster fits on this machine.
+//!
 //! Read [`LocalCluster`] first. This crate has the sockets, clocks and threads. `rumormill-net` manages the
 //! connections of a node, and creates the certificates.
 
+mod backend;
 mod bound_sockets;
+mod capacity;
 mod cluster;
+mod full_state;
 mod kernel;
+mod needs;
 mod node;
 mod port;
 mod shard;
 mod shard_state;
 mod socket;
 mod spec;
+#[cfg(test)]
+mod testing;
 
+pub use backend::Local;
 pub use bound_sockets::BoundSockets;
+pub use capacity::{Capacity, Grade, Row, check_processes};
 pub use cluster::{LocalCluster, Share};
+pub use needs::Needs;
 pub use socket::{BUFFER_BYTES, addresses};
 pub use spec::{LocalSpec, threads};

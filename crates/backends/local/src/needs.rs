@@ -4,15 +4,9 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_node::{DisseminationMode, Peers, StateMode};
-use rumormill_protocol::units;
-use rumormill_scenario::{Boot, RUMORMILL, Scenario};
-use rumormill_session::{END_BYTES, JOINED_BYTES, connections_kept, own};
-
-use super::Local;
-
-/// File descriptors for everything except nodes: standard streams, runtimes and files.
-pub(crate) const SPARE_DESCRIPTORS: u64 = 64;
+use rumormill_harness::SPARE_DESCRIPTORS;
+use rumormill_protocol::{Footprint, units};
+use rumormill_scenario::{Boot, Scenario};
 
 /// Memory of a process without nodes, and of a node without connections.
 const PROCESS_BYTES: f64 = 20e6;
@@ -32,12 +26,6 @@ const HANDSHAKE_SECONDS: f64 = 800e-6;
 /// CPU time per node to process the messages about one failure.
 const FAILURE_SECONDS: f64 = 20e-6;
 
-/// Packets per node for each probe, and for each received write. With a tree, a write takes one packet and
-/// its acknowledgement. Otherwise it arrives over most connections.
-const PACKETS_PER_PROBE: f64 = 3.1;
-const PACKETS_PER_WRITE_ON_A_TREE: f64 = 2.0;
-const PACKETS_PER_WRITE: f64 = 7.0;
-
 /// A boot takes longer than its handshakes by this factor, because nodes also do other work.
 const BOOT_FACTOR: f64 = 1.5;
 /// The minimum number of windows until traffic counts as steady. A window covers two protocol periods.
@@ -45,14 +33,15 @@ const SETTLE_WINDOWS: u32 = 3;
 
 /// The resources that a scenario needs.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Needs {
-    /// For each process.
-    pub(crate) descriptors: u64,
+pub struct Needs {
+    /// File descriptors of each process.
+    pub descriptors: u64,
     /// UDP ports.
-    pub(crate) ports: u64,
-    pub(crate) memory_bytes: f64,
+    pub ports: u64,
+    /// Memory of all processes, in bytes.
+    pub memory_bytes: f64,
     /// Cores that are busy during the measured phase, without full state. `None` if there is no estimate.
-    pub(crate) cores: Option<f64>,
+    pub cores: Option<f64>,
     /// CPU time of all handshakes during the boot.
     boot_cpu_seconds: f64,
     settle: Duration,
@@ -60,35 +49,36 @@ pub(crate) struct Needs {
 }
 
 impl Needs {
-    pub(crate) fn of(scenario: &Scenario, protocol: &str, local: &Local) -> Self {
+    /// Estimates the needs of a scenario whose nodes are divided among `processes` processes.
+    pub fn new(scenario: &Scenario, footprint: &Footprint, processes: usize) -> Self {
         let nodes = scenario.nodes_ever();
-        let ends = ends_per_node(scenario, protocol);
+        let ends = footprint.connections.min(nodes.saturating_sub(1)) as f64;
         let phases = &scenario.phases;
         Self {
-            descriptors: nodes.div_ceil(local.processes) as u64 + SPARE_DESCRIPTORS,
+            descriptors: nodes.div_ceil(processes) as u64 + SPARE_DESCRIPTORS,
             ports: nodes as u64,
-            memory_bytes: local.processes as f64 * PROCESS_BYTES
-                + nodes as f64 * (NODE_BYTES + ends * END_BYTES)
-                + state_bytes(scenario, local),
-            cores: (protocol == RUMORMILL).then(|| cores(scenario)),
+            memory_bytes: processes as f64 * PROCESS_BYTES
+                + nodes as f64 * (NODE_BYTES + ends * Footprint::CONNECTION_BYTES)
+                + state_bytes(scenario, processes),
+            cores: cores(scenario, footprint),
             boot_cpu_seconds: nodes as f64 * ends / 2.0 * HANDSHAKE_SECONDS,
-            settle: SETTLE_WINDOWS * Duration::from_secs(1).max(2 * own(scenario).protocol_period),
+            settle: SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.traits.period),
             phases: phases.warm_up + phases.measure + phases.cool_down,
         }
     }
 
     /// The estimated duration of boot and settling on this many cores.
-    pub(crate) fn until_warm_up(&self, cores: usize) -> Duration {
+    pub fn until_warm_up(&self, cores: usize) -> Duration {
         Duration::from_secs_f64(1.0 + self.boot_cpu_seconds * BOOT_FACTOR / cores as f64) + self.settle
     }
 
     /// The longest duration of a run on this many cores.
-    pub(crate) fn duration(&self, cores: usize) -> Duration {
+    pub fn duration(&self, cores: usize) -> Duration {
         self.until_warm_up(cores) + self.phases
     }
 
     /// The resources and the time of a run on this many cores, as text.
-    pub(crate) fn estimate(&self, cores: usize) -> String {
+    pub fn estimate(&self, cores: usize) -> String {
         let mut text = format!("{} of memory, ", units::bytes(self.memory_bytes));
         if let Some(busy) = self.cores {
             text += &format!("{} of {cores} cores, ", units::significant(busy));
@@ -99,21 +89,8 @@ impl Needs {
     }
 }
 
-/// Ends of connections per node. An unknown protocol is assumed to hold as many as our own node.
-fn ends_per_node(scenario: &Scenario, protocol: &str) -> f64 {
-    let (nodes, node) = (scenario.nodes_ever(), own(scenario));
-    let ends = match (protocol, node.kind_of_peers()) {
-        ("all-to-all", _) => nodes,
-        ("central", _) => 2,
-        ("foca", _) => connections_kept(nodes),
-        (_, Peers::Sticky) => node.partners,
-        (_, Peers::Uniform) => connections_kept(nodes),
-    };
-    ends.min(nodes.saturating_sub(1)) as f64
-}
-
 /// Memory for data and membership views of all nodes. Values and keys are stored once in the process.
-fn state_bytes(scenario: &Scenario, local: &Local) -> f64 {
+fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let (cluster, workload, phases) = (&scenario.cluster, &scenario.workload, &scenario.phases);
     let nodes = scenario.nodes_ever() as f64;
     let entries = nodes * cluster.keys_per_node as f64;
@@ -125,32 +102,16 @@ fn state_bytes(scenario: &Scenario, local: &Local) -> f64 {
     let joins = cluster.boot == Boot::Join || scenario.nodes_ever() > cluster.nodes;
     let learned_writers = if joins { nodes } else { writes.min(nodes) };
     let applied = if joins { writes + entries } else { writes };
-    let of_members = if joins { JOINED_BYTES } else { 0.0 };
+    let of_members = if joins { Footprint::JOINED_BYTES } else { 0.0 };
     let each =
         learned_writers * LEARNED_BYTES + applied.min(APPLIED_MAX) * APPLIED_BYTES + nodes * of_members;
-    local.processes as f64 * once + nodes * each
+    processes as f64 * once + nodes * each
 }
 
-/// Cores that our own node's gossip keeps busy, without full state and digests.
-pub(crate) fn cores(scenario: &Scenario) -> f64 {
-    let (nodes, node) = (scenario.cluster.nodes, own(scenario));
-    let probes_per_second = 1.0 / node.protocol_period.as_secs_f64();
-    // Writes that are flushed together for a partner share packets.
-    let flushes_per_second = node.partners as f64 / node.gossip_interval.as_secs_f64();
-    let writes_per_second = scenario.workload.writes_per_second;
-    let writes = match node.state {
-        StateMode::Delta if node.writes_share_a_tree() => writes_per_second * PACKETS_PER_WRITE_ON_A_TREE,
-        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
-            (writes_per_second * PACKETS_PER_WRITE).min(PACKETS_PER_WRITE / node.full_interval.as_secs_f64())
-        }
-        StateMode::Delta => (writes_per_second * PACKETS_PER_WRITE).min(flushes_per_second),
-        // Full state and digests carry the writes.
-        StateMode::Full | StateMode::Digest => 0.0,
-    };
-    let unconnected = match node.kind_of_peers() {
-        Peers::Sticky => 0.0,
-        Peers::Uniform => 1.0 - (connections_kept(nodes) as f64 / nodes as f64).min(1.0),
-    };
+/// Cores that the gossip keeps busy, without full state and digests. `None` if the protocol has no estimate.
+pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint) -> Option<f64> {
+    let rates = footprint.packet_rates?;
+    let nodes = scenario.cluster.nodes;
     let failures: usize = scenario
         .faults
         .iter()
@@ -158,22 +119,22 @@ pub(crate) fn cores(scenario: &Scenario) -> f64 {
         .map(|fault| fault.nodes.count(nodes))
         .sum();
     let failures_per_second = failures as f64 / scenario.phases.measure.as_secs_f64();
-    nodes as f64
-        * (PACKET_SECONDS * (PACKETS_PER_PROBE * probes_per_second + writes)
-            + HANDSHAKE_SECONDS * unconnected * probes_per_second
-            + FAILURE_SECONDS * failures_per_second)
+    let of_node = PACKET_SECONDS * rates.packets_per_second
+        + HANDSHAKE_SECONDS * rates.handshakes_per_second
+        + FAILURE_SECONDS * failures_per_second;
+    Some(nodes as f64 * of_node)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::draft;
+    use crate::testing::{draft, footprint};
 
     fn needs(preset: &str, settings: &[&str]) -> Needs {
         let mut draft = draft(preset);
         settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
         let scenario = draft.finish().expect("a valid scenario");
-        Needs::of(&scenario, RUMORMILL, &Local { processes: 1, force: false })
+        Needs::new(&scenario, &footprint(&scenario), 1)
     }
 
     #[test]

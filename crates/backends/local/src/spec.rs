@@ -1,6 +1,9 @@
-use std::{thread, time::Duration};
+use std::time::Duration;
 
-use rumormill_net::{LinkConfig, MakeNode, NetworkConfig};
+use rumormill_harness::{Failure, NodeFactory, cores, idle_timeout, network};
+use rumormill_net::NetworkConfig;
+use rumormill_protocol::{LinkConfig, MakeNode};
+use rumormill_scenario::{Scenario, WorldKind};
 
 /// Up to this number of nodes per core, there are two threads per core.
 const FEW_NODES: usize = 500;
@@ -36,7 +39,7 @@ pub struct LocalSpec {
 impl LocalSpec {
     /// A cluster with the recommended number of threads, the default connection policy and a perfect network.
     pub fn new(nodes: usize, seed: u64, make: MakeNode) -> Self {
-        let shards = threads(nodes, thread::available_parallelism().map_or(1, usize::from));
+        let shards = threads(nodes, cores());
         Self {
             nodes,
             seed,
@@ -46,5 +49,15 @@ impl LocalSpec {
             links: LinkConfig::default(),
             idle_timeout: Duration::from_secs(30),
         }
+    }
+
+    /// Describes `nodes` real nodes of a scenario. An agent of a fleet runs fewer nodes than the scenario has.
+    ///
+    /// # Errors
+    /// If the protocol refuses the scenario.
+    pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Failure> {
+        let links = factory.limits(scenario, WorldKind::Local)?;
+        let usual = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, WorldKind::Local));
+        Ok(Self { network: network(scenario), idle_timeout: idle_timeout(&links), links, ..usual })
     }
 }

@@ -1,23 +1,15 @@
-//! The world `programs`: unmodified programs run as nodes.
-
-mod capacity;
-mod check;
+//! The backend `programs`: unmodified programs run as nodes.
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use rumormill_harness::{Resources, raise_descriptor_limit};
+use rumormill_harness::{
+    Backend, Failure, Measured, NEW_LOGS, Observer, Resources, Variant, network, raise_descriptor_limit,
+};
 use rumormill_metrics::{self as measure, Problem, Status};
-use rumormill_programs::{BOOT_MAX, Error, NODES_MAX, Recipe, Spec};
 use rumormill_protocol::IpVersion;
 use rumormill_scenario::{Boot, Fault, FaultKind, Scenario, WorldKind};
-use rumormill_session::{Failure, Launched, Observer, Registry, Variant, World, network};
-use rumormill_sweep::files::logs::NEW_LOGS;
 
-use crate::options::Common;
-
-pub(crate) use capacity::examine;
-pub(crate) use check::check;
-pub(crate) use rumormill_programs::serve_as_init;
+use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch};
 
 /// The file extension of recipes.
 const ENDING: &str = ".toml";
@@ -31,9 +23,9 @@ const WRITES_AT_ONCE: usize = 1_000;
 /// Time limit in addition to boot and phases. It covers settling and a busy machine.
 const MARGIN: Duration = Duration::from_secs(180);
 
-/// The world `programs`, with the program that runs as each node.
-#[derive(Clone, Debug)]
-pub(crate) struct Programs {
+/// The backend `programs`, with the program that runs as each node.
+#[derive(Debug)]
+struct Programs {
     recipe: Arc<Recipe>,
     /// Parts of the scenario that the program does not support.
     unsupported: Vec<Unsupported>,
@@ -45,29 +37,24 @@ impl fmt::Display for Programs {
     }
 }
 
-impl World for Programs {
+impl Backend for Programs {
     fn name(&self) -> WorldKind {
         WorldKind::Programs
     }
 
-    fn check(&self, scenario: &Scenario, _: &str) -> Result<(), Failure> {
+    fn check(&self, variant: &Variant) -> Result<(), Failure> {
         self.recipe.ask_version().map_err(Failure::BadInput)?;
-        capacity::check(scenario, &Resources::here())
+        capacity::check(&variant.scenario, &Resources::here())
     }
 
     /// The logs of the nodes go to a directory with the name of the variant.
-    fn launch(
-        &self,
-        variant: &Variant,
-        _: &Registry,
-        observer: &mut dyn Observer,
-    ) -> Result<Launched, Failure> {
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
         raise_descriptor_limit();
         let Variant { scenario, name, .. } = variant;
         let phases = &scenario.phases;
         let congestion_control = scenario.network.congestion_control.name();
         let version = self.recipe.ask_version().map_err(Failure::BadInput)?;
-        let (cluster, endings) = rumormill_programs::launch(Spec {
+        let (cluster, endings) = launch(Spec {
             recipe: self.recipe.clone(),
             nodes: scenario.nodes_ever(),
             seed: scenario.run.seed,
@@ -77,26 +64,24 @@ impl World for Programs {
             time_limit: BOOT_MAX + phases.warm_up + phases.measure + phases.cool_down + MARGIN,
             interrupted: observer.interruption(),
         })?;
-        let program = self.clone();
-        let finish = Box::new(move |measured: Option<&mut measure::Variant>| {
-            let Some(measured) = measured else { return };
-            program.complete(measured);
-            measured.program_version = version;
-            measured.congestion_control = Some(congestion_control.to_owned());
-            // A program that ended unexpectedly makes the run invalid, even if a fault restarted its node later.
-            let endings = endings.sentences();
-            if !endings.is_empty() {
-                measured.verdict.status = Status::Invalid;
-                measured.verdict.reasons.extend(endings);
-            }
-        });
-        Ok(Launched { cluster, finish: Some(finish) })
+        let mut measured = variant.drive(cluster, observer)?;
+        let result = &mut measured.variant;
+        self.complete(result);
+        result.program_version = version;
+        result.congestion_control = Some(congestion_control.to_owned());
+        // A program that ended unexpectedly makes the run invalid, even if a fault restarted its node later.
+        let endings = endings.sentences();
+        if !endings.is_empty() {
+            result.verdict.status = Status::Invalid;
+            result.verdict.reasons.extend(endings);
+        }
+        Ok(measured)
     }
 }
 
 /// A feature that a program does not have or does not log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unsupported {
+enum Unsupported {
     Writes,
     SharedKeys,
     Consensus,
@@ -158,29 +143,9 @@ impl Programs {
     }
 }
 
-/// Moves this process into a sandbox. In the outer process, returns the exit code of the sandboxed one.
-pub(crate) fn enter_sandbox() -> Result<Option<u8>, Failure> {
-    rumormill_programs::enter().map_err(|error| match error {
-        Error::Refused { .. } | Error::CongestionControl { .. } => Failure::BadInput(error.to_string()),
-        Error::System { .. } | Error::Killed(_) => Failure::Undone(error.to_string()),
-    })
-}
-
-/// The programs with a built-in recipe.
-pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
-    Recipe::built_in()
-}
-
-/// Sets the options of a run with programs as nodes.
-pub(crate) fn set_options(common: &mut Common) {
-    common.on = Some(WorldKind::Programs.to_string());
-    // A program joins through one seed node, unless the user sets others.
-    common.set.splice(0..0, ["cluster.boot=join", "cluster.seeds=1"].map(str::to_owned));
-}
-
 /// The name of a program's recipe in a scenario. The extension distinguishes it from a protocol. A path distinguishes a file of the
 /// user from a built-in recipe with the same name.
-pub(crate) fn protocol(program: &str) -> String {
+pub fn protocol(program: &str) -> String {
     match program.strip_suffix(ENDING) {
         Some(name) if Recipe::built_in().any(|built_in| built_in == name) => format!("./{program}"),
         Some(_) => program.to_owned(),
@@ -189,7 +154,10 @@ pub(crate) fn protocol(program: &str) -> String {
 }
 
 /// Creates the variant of a scenario whose nodes are a program.
-pub(crate) fn variant(scenario: &Scenario) -> Result<Variant, Failure> {
+///
+/// # Errors
+/// If the recipe cannot be read, or the program cannot run the scenario.
+pub fn variant(scenario: &Scenario) -> Result<Variant, Failure> {
     let (name, recipe) = Recipe::load(&scenario.protocol).map_err(Failure::BadInput)?;
     refuse(&name, &recipe, scenario)?;
     let mut scenario = scenario.clone();
@@ -209,7 +177,7 @@ pub(crate) fn variant(scenario: &Scenario) -> Result<Variant, Failure> {
     // Protocol names have static lifetime. A command line names only a few programs.
     let name: &'static str = name.leak();
     let world = Programs { recipe: Arc::new(recipe), unsupported };
-    Ok(Variant { name, ..Variant::new(scenario, name, Arc::new(world)) })
+    Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(world)) })
 }
 
 /// Removes the parts of a scenario that a program does not support, and returns them.

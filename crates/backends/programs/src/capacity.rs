@@ -1,27 +1,24 @@
 //! How many nodes of a program fit on this machine.
 
-use rumormill_harness::{Resources, raise_descriptor_limit};
+use rumormill_harness::{Failure, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, how_many};
 use rumormill_metrics::BUSY_WARNING_SHARE;
-use rumormill_programs::{DESCRIPTORS_PER_NODE, Footprint, NODES_MAX, Recipe};
 use rumormill_protocol::units;
 use rumormill_scenario::Scenario;
-use rumormill_session::{Failure, MEMORY_SHARE, how_many};
-use rumormill_sweep::files::failed;
 use serde::Serialize;
-use serde_json::json;
 
-use crate::{
-    terminal::{interruption, output},
-    worlds::local::needs::SPARE_DESCRIPTORS,
-};
+use crate::{DESCRIPTORS_PER_NODE, Footprint, NODES_MAX};
 
 /// One resource, and the number of nodes for which it is enough.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-struct Room {
-    resource: &'static str,
-    each: String,
-    there: String,
-    nodes: u64,
+pub struct Room {
+    /// The name of the resource.
+    pub resource: &'static str,
+    /// The need of one node, with its unit.
+    pub each: String,
+    /// The amount that the machine has, with its unit.
+    pub there: String,
+    /// The number of nodes that fit.
+    pub nodes: u64,
 }
 
 /// The number of programs for which this process can open file descriptors.
@@ -47,44 +44,8 @@ pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Failur
     )))
 }
 
-/// Starts a few nodes of a program, and prints how many fit. Returns an error if `wanted` nodes do not fit.
-pub(crate) fn examine(program: &str, wanted: Option<&str>, json: bool) -> Result<(), Failure> {
-    let wanted = wanted.map(|text| match text.parse::<u64>() {
-        Ok(nodes) if nodes > 0 => Ok(nodes),
-        _ => Err(Failure::BadInput(format!("--nodes {text} is not a number of nodes"))),
-    });
-    let wanted = wanted.transpose()?;
-    let (name, recipe) = Recipe::load(&super::protocol(program)).map_err(Failure::BadInput)?;
-    let there = Resources::here();
-    raise_descriptor_limit();
-    let logs = tempfile::tempdir().map_err(|error| failed("cannot make a directory for the logs", &error))?;
-    interruption::watch(true)?;
-    let interrupted = interruption::flag();
-    output::complain(&format!("starts a few nodes of {name}, and measures them for half a minute"));
-    let footprint = rumormill_programs::measure(recipe, logs.path().to_owned(), interrupted)?;
-    let rooms = rooms(&footprint, &there);
-    let least = rooms.iter().min_by_key(|room| room.nodes).expect("there are several resources");
-    let text = if json {
-        let object = json!({
-            "program": name, "nodes": least.nodes, "limited_by": least.resource, "resources": rooms,
-        });
-        format!("{object:#}\n")
-    } else {
-        table(&name, &rooms, least)
-    };
-    output::print(&text)?;
-    match wanted.filter(|&wanted| wanted > least.nodes) {
-        Some(wanted) => Err(Failure::BadInput(format!(
-            "{} nodes of {name} do not fit: {} are enough for about {}",
-            units::count(wanted),
-            least.resource,
-            units::count(least.nodes)
-        ))),
-        None => Ok(()),
-    }
-}
-
-fn rooms(footprint: &Footprint, there: &Resources) -> Vec<Room> {
+/// Compares the measured need of a node with a machine, one entry per resource.
+pub fn rooms(footprint: &Footprint, there: &Resources) -> Vec<Room> {
     let mut rooms = Vec::new();
     if let Some(bytes) = there.memory_available_bytes {
         let bytes = bytes as f64;
@@ -118,21 +79,6 @@ fn rounded(nodes: f64) -> u64 {
     let nodes = nodes.min(NODES_MAX as f64) as u64;
     let step = 10u64.pow(nodes.checked_ilog10().unwrap_or(0).saturating_sub(1));
     nodes / step * step
-}
-
-fn table(name: &str, rooms: &[Room], least: &Room) -> String {
-    let mut text = format!(
-        "{name} on this machine, measured with a few idle nodes\n\n  {:16}  {:>9}  {:>9}  {:>9}\n",
-        "resource", "each node", "there", "enough for"
-    );
-    for Room { resource, each, there, nodes } in rooms {
-        text += &format!("  {resource:16}  {each:>9}  {there:>9}  {:>10}\n", units::count(*nodes));
-    }
-    text + &format!(
-        "\nAbout {} idle nodes fit. The limit comes from: {}. Writes and faults need more.\n",
-        units::count(least.nodes),
-        least.resource
-    )
 }
 
 #[cfg(test)]

@@ -3,8 +3,12 @@
 //! Read [`Recipe`] first. It describes how to start a program, and what its log lines mean. [`launch`]
 //! creates the nodes, each in its own network namespace. A switch sends every packet through the modelled
 //! network. [`enter`] moves a run into a sandbox. When the sandbox ends, all its programs end.
+//!
+//! [`variant`] makes this crate the backend of a scenario.
 
 mod address;
+mod backend;
+mod capacity;
 mod check;
 mod cluster;
 mod error;
@@ -26,12 +30,16 @@ mod spec;
 mod steady_after;
 mod suspicions;
 mod switch;
+#[cfg(test)]
+mod testing;
 mod text;
 mod urgent;
 mod view;
 mod watchdog;
 
 pub use address::NODES_MAX;
+pub use backend::{protocol, variant};
+pub use capacity::{Room, rooms};
 pub use check::{Checked, check};
 pub use cluster::{BOOT_MAX, launch};
 pub use error::Error;

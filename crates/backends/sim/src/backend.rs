@@ -1,30 +1,26 @@
-//! The world `sim`: nodes in virtual time.
+//! The backend `sim`: nodes in virtual time.
 
-use std::{fmt, net::SocketAddr, sync::Arc, thread, time::Duration};
+use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_harness::{Cluster, ClusterError, Resources};
+use rumormill_harness::{
+    Backend, Cluster, ClusterError, Failure, MEMORY_SHARE, Measured, Observer, Resources, Variant, cores,
+    idle_timeout, network,
+};
 #[cfg(not(target_family = "wasm"))]
 use rumormill_net::tls::real::{self, Authority};
-use rumormill_net::{
-    Access, Credentials, Identify, LinkConfig, MakeNode, NetworkConfig, Path, QuicTemplate, Zones, tls::null,
-    transport,
-};
-use rumormill_protocol::{IpVersion, NodeId, Transport};
-use rumormill_scenario::{Crypto, Fidelity, NetworkSettings, RunSettings, Scenario, WorldKind};
-use rumormill_sim::{Template, Threads, cluster, quic_cluster};
+use rumormill_net::{Credentials, Identify, NetworkConfig, QuicTemplate, tls::null, transport};
+use rumormill_protocol::{IpVersion, LinkConfig, MakeNode, NodeId, Transport};
+use rumormill_scenario::{Crypto, Fidelity, RunSettings, Scenario, WorldKind};
 use web_time::Instant;
 
-use crate::{Failure, Launched, MEMORY_SHARE, Observer, Registry, Variant, World};
+use crate::{Template, Threads, address, cluster, quic_cluster};
 
 /// The minimum number of simulated nodes per thread. Threads synchronise at the end of every time window,
 /// which costs more than a second thread gains in smaller clusters.
 const NODES_OF_A_SHARD: usize = 500;
 const LATENCY_OF_SHARDS: Duration = Duration::from_micros(500);
 
-/// A connection without packets for this long is closed, unless its protocol keeps it for longer.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// The world `sim`: nodes in virtual time.
+/// The backend `sim`: nodes in virtual time.
 #[derive(Clone, Copy, Debug)]
 pub struct Sim {
     /// The unit of simulation: messages or packets.
@@ -43,7 +39,7 @@ impl fmt::Display for Sim {
     }
 }
 
-impl World for Sim {
+impl Backend for Sim {
     fn name(&self) -> WorldKind {
         WorldKind::Sim
     }
@@ -52,58 +48,58 @@ impl World for Sim {
         Some(self.fidelity)
     }
 
-    fn on_one_thread(&self) -> Option<Arc<dyn World>> {
+    fn on_one_thread(&self) -> Option<Arc<dyn Backend>> {
         match self.shards {
             None | Some(1) => Some(Arc::new(Self { shards: Some(1), ..*self })),
             Some(_) => None,
         }
     }
 
-    fn memory_needed(&self, variant: &Variant, _: &Registry) -> f64 {
-        self.memory_bytes(&variant.scenario, variant.protocol)
-    }
-
-    fn threads_alone(&self, scenario: &Scenario) -> usize {
-        threads(scenario.plan.nodes)
-    }
-
-    fn check(&self, scenario: &Scenario, protocol: &str) -> Result<(), Failure> {
-        // An epidemic has limits of its own.
-        if self.force || scenario.epidemic.is_some() {
+    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+        let factory = variant.require_factory()?;
+        if self.force {
             return Ok(());
         }
         let Some(available) = Resources::here().memory_available_bytes else { return Ok(()) };
-        let problem = self.check_memory(scenario, protocol, available as f64 * MEMORY_SHARE);
+        let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_SHARE);
         problem.map_err(|why| {
             Failure::BadInput(format!("{why}; lower cluster.nodes, free memory, or try it with --force"))
         })
     }
 
-    fn launch(
-        &self,
-        variant: &Variant,
-        registry: &Registry,
-        _: &mut dyn Observer,
-    ) -> Result<Launched, Failure> {
-        let cluster = registry.simulate(variant.protocol, &variant.scenario, self)?;
-        Ok(Launched { cluster, finish: None })
+    fn memory_needed(&self, variant: &Variant) -> f64 {
+        variant.factory.as_ref().map_or(0.0, |factory| self.memory_bytes(&variant.scenario, factory))
+    }
+
+    fn threads_alone(&self, scenario: &Scenario) -> usize {
+        threads(scenario.nodes_ever())
+    }
+
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+        let factory = variant.require_factory()?;
+        let scenario = &variant.scenario;
+        let links = factory.limits(scenario, self.name())?;
+        let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()))?;
+        variant.drive(cluster, observer)
     }
 }
 
 impl Sim {
-    /// The world that a scenario asks for.
+    /// The backend that a scenario asks for.
     pub const fn of(run: &RunSettings) -> Self {
         Self { fidelity: run.fidelity, crypto: run.crypto, shards: None, force: false }
     }
 
     /// Creates a cluster of these nodes.
-    pub(crate) fn cluster(
+    fn cluster(
         &self,
         scenario: &Scenario,
         links: LinkConfig,
         make: MakeNode,
     ) -> Result<Box<dyn Cluster>, ClusterError> {
-        let (nodes, seed, mut network) = (scenario.nodes_ever(), scenario.run.seed, network(scenario));
+        let nodes = scenario.nodes_ever();
+        let seed = scenario.run.seed;
+        let mut network = network(scenario);
         let transport = make.transport();
         if transport == Transport::Tcp {
             // The kernel drops duplicates.
@@ -128,13 +124,8 @@ fn shards(nodes: usize, network: &NetworkConfig) -> usize {
 }
 
 /// The number of threads that make a simulation of this many nodes fastest, if it has all cores.
-pub fn threads(nodes: usize) -> usize {
+fn threads(nodes: usize) -> usize {
     (nodes / NODES_OF_A_SHARD).clamp(1, cores())
-}
-
-/// The time after which a connection without packets is closed.
-pub fn idle_timeout(links: &LinkConfig) -> Duration {
-    IDLE_TIMEOUT.max(links.linger)
 }
 
 fn host_template(
@@ -174,44 +165,5 @@ fn no_certificates(error: real::IdentityError) -> ClusterError {
 
 /// The addresses of simulated nodes.
 fn book(nodes: usize, ip: IpVersion) -> Arc<[SocketAddr]> {
-    (0..nodes as u32).map(|number| rumormill_sim::address(ip, NodeId(number))).collect()
-}
-
-/// The number of cores that this process may use.
-pub fn cores() -> usize {
-    thread::available_parallelism().map_or(1, usize::from)
-}
-
-/// The modelled network of a scenario.
-pub fn network(scenario: &Scenario) -> NetworkConfig {
-    let &NetworkSettings { ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, .. } =
-        &scenario.network;
-    let zones = scenario.zones.len();
-    let mut paths = Vec::new();
-    for from in 0..zones {
-        paths.push((0..zones).map(|to| path(scenario, from, to)).collect());
-    }
-    let zones = (zones > 0).then(|| Arc::new(Zones::new(scenario.zone_of_nodes(), paths)));
-    let groups = scenario
-        .rates()
-        .map(|(nodes, [up, down])| (nodes, Access { up: up.bits_per_second, down: down.bits_per_second }));
-    NetworkConfig {
-        ip,
-        latency,
-        jitter,
-        loss,
-        burst,
-        rate_bits_per_second: rate.bits_per_second,
-        down_bits_per_second: down.bits_per_second,
-        groups: groups.collect(),
-        reorder,
-        duplicate,
-        zones,
-    }
-}
-
-/// The network between two zones.
-fn path(scenario: &Scenario, from: usize, to: usize) -> Path {
-    let NetworkSettings { latency, jitter, loss, rate, .. } = scenario.network_between(from, to);
-    Path { latency, jitter, loss, rate_bits_per_second: rate.bits_per_second }
+    (0..nodes as u32).map(|number| address(ip, NodeId(number))).collect()
 }

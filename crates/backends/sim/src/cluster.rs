@@ -282,9 +282,8 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_net::{LinkConfig, make_nodes};
     use rumormill_node::{Config, Node};
-    use rumormill_protocol::{Command, WarmBoot};
+    use rumormill_protocol::{Command, LinkConfig, WarmBoot, make_nodes};
 
     use super::*;
 

@@ -7,10 +7,10 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_net::{
-    AnyNode, CloseReason, Directory, Generation, Ledger, LinkAction, Links, Message, NodeGeneration,
+use rumormill_net::{CloseReason, Directory, Generation, Ledger, LinkAction, Links, NodeGeneration};
+use rumormill_protocol::{
+    AnyNode, Cause, Channel, Command, Event, LinkEvent, Message, NodeId, Output, Sizes, Time, View,
 };
-use rumormill_protocol::{Cause, Channel, Command, Event, LinkEvent, NodeId, Output, Sizes, Time, View};
 
 use crate::{
     connection_id::ConnectionId,

@@ -1,9 +1,30 @@
-use std::time::Duration;
+//! Short ways from a scenario to a simulated result.
 
-use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use std::{sync::Arc, time::Duration};
+
+use rumormill_harness::{
+    Experiment, Failure, Interrupted, Measured, Observer, Phase, Progress, Registry, Silent, Snapshot,
+    Variant, pool, room_for,
+};
 use rumormill_metrics::RunResult;
+use rumormill_scenario::Scenario;
 
-use crate::{Experiment, Failure, Measured, Observer, Registry, Silent, Sim, Variant, pool, room_for};
+use crate::Sim;
+
+/// Creates an experiment with one variant in virtual time.
+///
+/// # Errors
+/// If the protocol of the scenario does not exist or cannot run it, or if the scenario is an epidemic.
+pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Failure> {
+    if scenario.epidemic.is_some() {
+        return Err(Failure::BadInput(
+            "spread makes this an epidemic, which has no cluster: use rumormill run".to_owned(),
+        ));
+    }
+    let factory = registry.named("protocol", &scenario.protocol)?;
+    let variant = Variant::new(scenario.clone(), factory, Arc::new(Sim::of(&scenario.run)));
+    Experiment::new(scenario, vec![variant])
+}
 
 /// Simulates a preset with changed settings, such as `cluster.nodes=100`. This is the shortest way to a result in a test.
 ///
@@ -15,7 +36,7 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
     for setting in settings {
         draft.set(setting)?;
     }
-    let experiment = Experiment::simulated(draft.finish()?, registry)?;
+    let experiment = simulated(draft.finish()?, registry)?;
     Ok(experiment.run(registry, &mut Silent)?.0)
 }
 
@@ -26,18 +47,17 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
 /// If a simulation cannot run. The others still finish.
 pub fn simulate_all(
     variants: &[Variant],
-    registry: &Registry,
     interrupted: &Interrupted,
     mut finish: impl FnMut(usize, Measured),
 ) -> Result<(), Failure> {
     let mut memory_bytes = 1.0f64;
-    for Variant { scenario, protocol, .. } in variants {
-        memory_bytes = memory_bytes.max(Sim::of(&scenario.run).memory_bytes(scenario, protocol));
+    for variant in variants {
+        memory_bytes = memory_bytes.max(variant.world.memory_needed(variant));
     }
     let mut failure = None;
     let simulate = |number: usize, tell: &dyn Fn((usize, Result<Measured, Failure>))| {
         if !interrupted() {
-            tell((number, variants[number].on_one_thread().measure(registry, &mut Quiet(interrupted))));
+            tell((number, variants[number].on_one_thread().measure(&mut Quiet(interrupted))));
         }
     };
     pool(room_for(memory_bytes), variants.len(), simulate, |news| match news {

@@ -8,10 +8,10 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_net::{AnyNode, Carrier, Generation, Ledger, Message, NetworkConfig, NodeGeneration};
+use rumormill_net::{Carrier, Generation, Ledger, NetworkConfig, NodeGeneration};
 use rumormill_protocol::{
-    Cause, Channel, Command, Conductor, Event, Later, LinkEvent, NodeId, Output, Sizes, Status, Time,
-    Transport, View,
+    AnyNode, Cause, Channel, Command, Conductor, Event, Later, LinkEvent, Message, NodeId, Output, Sizes,
+    Status, Time, Transport, View,
 };
 
 use crate::{
@@ -606,7 +606,8 @@ impl SocketNode {
 #[cfg(test)]
 mod tests {
     use rumormill_models::{Memberlist, MemberlistConfig};
-    use rumormill_net::{LinkConfig, Uplink, make_nodes};
+    use rumormill_net::Uplink;
+    use rumormill_protocol::{LinkConfig, make_nodes};
 
     use super::*;
     use crate::address;

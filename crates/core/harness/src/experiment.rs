@@ -1,13 +1,14 @@
-use std::{sync::Arc, time::Duration};
+//! A scenario with its variants.
+
+use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_harness::Tap;
-use rumormill_metrics::{Problem, Reduction, Replication};
-use rumormill_node::NodeSettings;
 use rumormill_protocol::text::list;
-use rumormill_scenario::{Fidelity, RUMORMILL, Scenario, without_effect};
+use rumormill_scenario::{RUMORMILL, Scenario};
 
-use crate::{Failure, Registry, Sim, World, epidemic};
+use crate::{Failure, Registry, Variant};
+
+mod run;
 
 /// A scenario with one or more variants, such as protocols. A run measures the variants one after the other.
 #[derive(Clone)]
@@ -18,72 +19,16 @@ pub struct Experiment {
     pub variants: Vec<Variant>,
 }
 
-/// One variant of the result.
-#[derive(Clone)]
-pub struct Variant {
-    /// The name in the result.
-    pub name: &'static str,
-    /// The protocol of the nodes.
-    pub protocol: &'static str,
-    /// The scenario with the settings of this variant.
-    pub scenario: Scenario,
-    /// The world of the nodes.
-    pub world: Arc<dyn World>,
-    /// How the nodes share their state, if the variants differ in that.
-    pub replication: Option<Replication>,
-    /// If set, nodes exchange state at a longer interval than requested.
-    pub reduction: Option<Reduction>,
-    /// Problems that are known before the run. They become a part of the verdict.
-    pub warnings: Vec<Problem>,
-    /// They see everything that happens in the cluster.
-    pub taps: Vec<Arc<dyn Tap>>,
-}
-
-impl Variant {
-    /// Creates a variant. It has the name of the product or the protocol that the scenario asks for.
-    pub fn new(scenario: Scenario, protocol: &'static str, world: Arc<dyn World>) -> Self {
-        let name = scenario.node.product.map_or(protocol, |product| product.name);
-        Self {
-            name,
-            protocol,
-            scenario,
-            world,
-            replication: None,
-            reduction: None,
-            warnings: Vec::new(),
-            taps: Vec::new(),
-        }
-    }
-
-    /// Whether another variant runs in the same kind of world.
-    fn shares_world(&self, other: &Self) -> bool {
-        (self.world.name(), self.world.fidelity()) == (other.world.name(), other.world.fidelity())
-    }
-
-    /// The same variant with one thread. A variant that needs the machine for itself stays the same.
-    #[must_use]
-    pub fn on_one_thread(&self) -> Self {
-        let world = self.world.on_one_thread().unwrap_or_else(|| Arc::clone(&self.world));
-        Self { world, ..self.clone() }
-    }
-
-    /// Whether the nodes are programs, which a scenario names by their recipe.
-    pub fn has_programs(&self) -> bool {
-        self.scenario.protocol.ends_with(".toml")
-    }
-}
-
 impl Experiment {
-    /// Creates an experiment, and checks that each variant can run in its world.
+    /// Creates an experiment, and checks that each variant can run on its backend.
     ///
     /// # Errors
     /// If a variant cannot run.
-    pub fn new(scenario: Scenario, variants: Vec<Variant>, registry: &Registry) -> Result<Self, Failure> {
+    pub fn new(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Failure> {
         for variant in &variants {
-            let Variant { world, protocol, scenario, .. } = variant;
-            world.check(scenario, protocol)?;
-            if !variant.has_programs() {
-                registry.check(protocol, scenario, world.name()).map_err(Failure::BadInput)?;
+            variant.world.check(variant)?;
+            if let Some(factory) = &variant.factory {
+                factory.check(&variant.scenario, variant.world.name())?;
             }
         }
         let proposals = scenario.workload.proposals_per_second;
@@ -96,19 +41,6 @@ impl Experiment {
             return Err(Failure::BadInput(problem));
         }
         Ok(Self { scenario, variants })
-    }
-
-    /// An experiment with one variant in virtual time.
-    ///
-    /// # Errors
-    /// If the protocol of the scenario does not exist, or cannot run it.
-    pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Self, Failure> {
-        let protocol = match &scenario.epidemic {
-            Some(_) => epidemic::NAME,
-            None => registry.named("protocol", &scenario.protocol)?,
-        };
-        let variant = Variant::new(scenario.clone(), protocol, Arc::new(Sim::of(&scenario.run)));
-        Self::new(scenario, vec![variant], registry)
     }
 
     /// The same experiment with the random numbers of another repetition, counted from 0.
@@ -130,8 +62,7 @@ impl Experiment {
         for variant in &mut single.variants {
             variant.world = variant.world.on_one_thread()?;
         }
-        // An epidemic uses all cores by itself.
-        self.scenario.epidemic.is_none().then_some(single)
+        Some(single)
     }
 
     /// Whether all variants use the same protocol and product.
@@ -167,12 +98,10 @@ impl Experiment {
     }
 
     /// Keys that the user set but that affect no variant.
-    pub(crate) fn settings_without_effect(&self, registry: &Registry) -> Vec<String> {
-        let mut variants = self.variants.iter();
-        let Some(first) = variants.next() else { return Vec::new() };
-        let mut common = settings_without_effect(registry, first.protocol, &first.scenario);
-        for variant in variants {
-            let others = settings_without_effect(registry, variant.protocol, &variant.scenario);
+    fn settings_without_effect(&self, registry: &Registry) -> Vec<String> {
+        let mut of_variants = self.variants.iter().map(|variant| variant.settings_without_effect(registry));
+        let mut common = of_variants.next().unwrap_or_default();
+        for others in of_variants {
             common.retain(|key| others.contains(key));
         }
         common
@@ -217,8 +146,9 @@ impl Experiment {
                 names.join(",")
             );
         }
-        for Variant { name, scenario, .. } in self.variants.iter().filter(|one| one.reduction.is_some()) {
-            let used = format_duration(scenario.node.read::<NodeSettings>().full_interval);
+        for Variant { name, reduction, .. } in &self.variants {
+            let Some(reduction) = reduction else { continue };
+            let used = format_duration(Duration::from_micros(reduction.used_interval_us));
             head += &format!(
                 "# \"{name}\" was measured at a node.full_interval of {used}, which this machine can keep up with.\n"
             );
@@ -236,20 +166,4 @@ impl Experiment {
         }
         if names.is_empty() { String::new() } else { format!(" {option} {}", names.join(",")) }
     }
-}
-
-/// Keys that the user set but that do not affect this protocol.
-pub(crate) fn settings_without_effect(
-    registry: &Registry,
-    protocol: &str,
-    scenario: &Scenario,
-) -> Vec<String> {
-    let mut idle = without_effect(scenario, registry.protocols(), |node| {
-        let other = Scenario { node: node.clone(), ..scenario.clone() };
-        registry.is_same(protocol, scenario, &other)
-    });
-    if scenario.run.fidelity == Fidelity::Quic && registry.has_own_sockets(protocol) {
-        idle.push("fidelity".to_owned());
-    }
-    idle
 }

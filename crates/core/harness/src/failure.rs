@@ -1,7 +1,8 @@
 use std::fmt;
 
-use rumormill_harness::ClusterError;
 use rumormill_scenario::ScenarioError;
+
+use crate::ClusterError;
 
 /// Why a run failed. `Display` gives one sentence for the user.
 #[derive(Debug, PartialEq, Eq)]

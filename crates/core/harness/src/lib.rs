@@ -1,14 +1,27 @@
-//! Runs a scenario: the cluster trait, phases, faults, the runner and the recorder.
+//! Drives a run: it turns a scenario into a result. It knows no protocol and no backend, and prints nothing.
+//!
+//! Read [`Experiment`] first. It has one [`Variant`] for each cluster of a run. A variant has a [`NodeFactory`] from the [`Registry`] of
+//! protocols, and a [`Backend`]. The backend starts the nodes as a [`Cluster`]. [`run_variant`] then drives the cluster through the phases,
+//! writes and faults of the scenario. An [`Observer`] receives the progress.
 
+mod backend;
 mod bandwidth;
 mod boot;
+mod change;
 mod cluster;
+mod experiment;
+mod factory;
+mod failure;
 mod faults;
 mod load;
 mod machine;
+mod network;
+mod observer;
+mod pool;
 mod progress;
 mod queues;
 mod recorder;
+mod registry;
 mod runner;
 mod schedule;
 mod steady;
@@ -17,17 +30,31 @@ mod tap;
 #[cfg(test)]
 mod testing;
 mod traffic;
+mod variant;
 
+pub use backend::Backend;
 pub use boot::warm_boot;
+pub use change::Change;
 pub use cluster::{
     Census, Cluster, ClusterError, Delivery, Equipment, Interface, Interrupted, Look, Stamped, Transfer,
     TransitTimes, contacts,
 };
-pub use machine::{Load, Pulse, Resources, Stall, busy_share, environment, interface_counters};
+pub use experiment::Experiment;
+pub use factory::{NodeFactory, how_many};
+pub use failure::Failure;
+pub use machine::{
+    Load, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, Stall, busy_share, cores, environment,
+    interface_counters, room_for,
+};
 #[cfg(unix)]
 pub use machine::{Lock, raise_descriptor_limit};
+pub use network::{idle_timeout, network};
+pub use observer::{NEW_LOGS, Observer, Silent};
+pub use pool::{at_once, pool, repeat};
 pub use progress::{Light, Phase, Progress, Snapshot, Strain};
+pub use registry::{Registry, SpecialNodes};
 pub use runner::run_variant;
 pub use tap::Tap;
+pub use variant::{Measured, Variant};
 
 pub use rumormill_net::{Action, Impairment, Inspection, NodeCensus, NodeLook, Pace, moved};

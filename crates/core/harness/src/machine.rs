@@ -10,6 +10,7 @@ mod lock;
 mod proc;
 mod pulse;
 mod resources;
+mod room;
 
 pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
@@ -23,3 +24,4 @@ pub use proc::interface_counters;
 pub use pulse::{Pulse, Stall};
 pub(crate) use pulse::{longest_stall, merged, time_without};
 pub use resources::Resources;
+pub use room::{MEMORY_SHARE, SPARE_DESCRIPTORS, cores, room_for};

@@ -1,6 +1,9 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
-use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use crate::{Interrupted, Phase, Progress, Snapshot};
+
+/// The directory for logs that are written during a run, below [`Observer::directory`]. Each variant has a directory in it.
+pub const NEW_LOGS: &str = "logs.new";
 
 /// Receives the progress of a run. Each method has a default that does nothing.
 pub trait Observer: Progress {
@@ -16,12 +19,12 @@ pub trait Observer: Progress {
     /// The number of finished repetitions of an epidemic.
     fn repetitions(&mut self, _done: u64, _of: u64, _elapsed: Duration) {}
 
-    /// The directory for files that a world writes during the run, such as the logs of programs.
+    /// The directory for files that a backend writes during the run, such as the logs of programs.
     fn directory(&self) -> &Path {
         Path::new(".")
     }
 
-    /// Tells threads of a world whether the run has to end early.
+    /// Tells threads of a backend whether the run has to end early.
     fn interruption(&self) -> Interrupted {
         Arc::new(|| false)
     }

@@ -1,3 +1,5 @@
+//! Runs independent jobs on several threads.
+
 use std::{
     cell::RefCell,
     sync::{
@@ -7,6 +9,10 @@ use std::{
     thread,
     time::Duration,
 };
+
+use web_time::Instant;
+
+use crate::{Observer, cores};
 
 /// The longest time between two calls of `listen`.
 const LISTEN_EVERY: Duration = Duration::from_millis(250);
@@ -56,5 +62,35 @@ pub fn at_once<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -> T +
     let mut done = Vec::new();
     pool(threads, count, |number, tell| tell((number, job(number))), |result| done.extend(result));
     done.sort_by_key(|(number, _)| *number);
+    done.into_iter().map(|(_, result)| result).collect()
+}
+
+/// Runs `count` repetitions of a calculation on all cores, and reports their progress. Returns the results in the order of the numbers.
+///
+/// `job` gets the number of a repetition, and a function that tells whether the user has interrupted the run. It can then return `None`.
+pub fn repeat<T: Send>(
+    count: u64,
+    observer: &mut dyn Observer,
+    job: impl Fn(u64, &dyn Fn() -> bool) -> Option<T> + Sync,
+) -> Vec<T> {
+    let interrupted = observer.interruption();
+    let begun = Instant::now();
+    let mut reported = begun;
+    let mut done = Vec::new();
+    let run = |number: usize, tell: &dyn Fn((usize, T))| {
+        if !interrupted()
+            && let Some(result) = job(number as u64, &*interrupted)
+        {
+            tell((number, result));
+        }
+    };
+    pool(cores(), count as usize, run, |result| {
+        done.extend(result);
+        if reported.elapsed() >= LISTEN_EVERY {
+            reported = Instant::now();
+            observer.repetitions(done.len() as u64, count, begun.elapsed());
+        }
+    });
+    done.sort_unstable_by_key(|(number, _)| *number);
     done.into_iter().map(|(_, result)| result).collect()
 }

@@ -4,8 +4,8 @@ use rumormill_metrics::{
     Bandwidth, FaultReport, Fleet, Handshaking, NodeTraffic, Part, ProbeTimeoutTooShort, Transport, WritesAt,
     bandwidth_errors, error_of_count, mean, seed_differences, statistics::BATCHES, wire_parts,
 };
-use rumormill_net::{Ledger, connections_kept};
-use rumormill_protocol::{Cause, IpVersion, Meshes, NodeId, Time};
+use rumormill_net::Ledger;
+use rumormill_protocol::{Cause, IpVersion, Meshes, NodeId, Time, connections_kept};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{

@@ -2,12 +2,12 @@ use std::{collections::VecDeque, slice};
 
 use bytes::Bytes;
 use quinn_proto::{Dir, StreamEvent, StreamId, VarInt, WriteError};
-use rumormill_protocol::{Cause, Channel, NodeId, Time};
+use rumormill_protocol::{Cause, Channel, LinkConfig, NodeId, Time};
 use web_time::Instant;
 
 use crate::{
     frame::{FrameReader, frame},
-    links::{CloseReason, LinkConfig},
+    links::CloseReason,
     unsent::Unsent,
 };
 

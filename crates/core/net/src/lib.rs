@@ -9,7 +9,6 @@
 
 mod account;
 mod action;
-mod any_node;
 mod clock;
 mod connection;
 mod directory;
@@ -28,12 +27,11 @@ mod unsent;
 mod waiting;
 
 pub use action::Action;
-pub use any_node::{AnyMessage, AnyNode, AnyProtocol, MakeNode, Message, make_nodes};
 pub use directory::{Directory, MAX_ADDRESSES};
 pub use frame::{FrameReader, Oversized, frame};
 pub use ledger::Ledger;
 pub use lifecycle::{Generation, Inspection, Lifecycle, NodeCensus, NodeGeneration, NodeLook, moved};
-pub use links::{BACKLOG_BYTES, CloseReason, LinkAction, LinkConfig, Links, connections_kept};
+pub use links::{CloseReason, LinkAction, Links};
 pub use name::{node_named, server_name};
 pub use network::{
     Access, Carrier, Downlink, Egress, Fate, Impairment, NetworkConfig, PACKETS_UNDER_WAY_MAX, Path, Uplink,

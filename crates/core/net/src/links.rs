@@ -3,15 +3,12 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_protocol::{LinkEvent, NodeId, Time};
+use rumormill_protocol::{LinkConfig, LinkEvent, NodeId, Time};
 
 use crate::waiting::WaitingMessages;
 
-mod config;
 #[cfg(test)]
 mod tests;
-
-pub use config::{BACKLOG_BYTES, LinkConfig, connections_kept};
 
 /// A request from the connection policy to its owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

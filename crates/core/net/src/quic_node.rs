@@ -5,16 +5,18 @@ use quinn_proto::{
     ClientConfig, ConnectionHandle, DatagramEvent, EcnCodepoint, Endpoint, EndpointConfig, Incoming,
     ServerConfig, TransportConfig, crypto,
 };
-use rumormill_protocol::{Command, Event, IpVersion, NodeId, Purpose, Time, View};
+use rumormill_protocol::{
+    AnyNode, Command, Event, IpVersion, LinkConfig, MakeNode, NodeId, Purpose, Time, View,
+};
 use web_time::Instant;
 
 use crate::{
-    AnyNode, Generation, Ledger, MakeNode, NodeGeneration,
+    Generation, Ledger, NodeGeneration,
     account::{Class, ConnectionPhase, has_messages},
     clock::Epoch,
     connection::{Connection, Stage},
     directory::Directory,
-    links::{LinkConfig, Links},
+    links::Links,
     table::Table,
     transport,
 };

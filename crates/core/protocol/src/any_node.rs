@@ -1,6 +1,6 @@
 use std::{any::Any, fmt, sync::Arc, time::Duration};
 
-use rumormill_protocol::{
+use crate::{
     Command, Conductor, Configs, DecodeError, LinkEvent, NodeId, Output, Protocol, Sizes, Start,
     StreamLimits, Time, Transport, View, Wire,
 };
@@ -35,6 +35,7 @@ impl<M: Wire + Clone + Send + 'static> AnyMessage for M {
 }
 
 impl Clone for Message {
+    #[inline]
     fn clone(&self) -> Self {
         self.as_ref().copy()
     }

@@ -19,6 +19,12 @@ impl<C> Configs<C> {
         &self.common
     }
 
+    /// Converts the common settings and those of each group.
+    pub fn map<D>(&self, convert: impl Fn(&C) -> D) -> Configs<D> {
+        let groups = self.groups.iter().map(|(members, config)| (members.clone(), convert(config)));
+        Configs::new(convert(&self.common), groups.collect())
+    }
+
     /// The settings of one node.
     pub fn of(&self, node: NodeId) -> &C {
         let group = self.groups.iter().find(|(members, _)| members.contains(node));

@@ -1,15 +1,20 @@
 //! The types that all protocols, worlds and measurements share.
 //!
 //! Read [`Protocol`] first. A protocol is a state machine without I/O, clock or global randomness, and its
-//! documentation explains how a world drives it. [`Wire`] defines how messages are encoded.
+//! documentation explains how a world drives it. [`Wire`] defines how messages are encoded. With [`ProtocolSpec`], a
+//! protocol states its name, settings, limits and memory.
 
+mod any_node;
+mod any_spec;
 mod cause;
 mod command;
 mod configs;
 mod event;
+mod footprint;
 mod id;
 mod ip;
 mod later;
+mod link_config;
 mod node_set;
 mod output;
 mod printable;
@@ -18,6 +23,7 @@ mod protocol;
 mod random;
 mod serde_message;
 mod settings;
+mod spec;
 pub mod text;
 mod time;
 mod topics;
@@ -27,6 +33,8 @@ mod unreported;
 mod view;
 mod wire;
 
+pub use any_node::{AnyMessage, AnyNode, AnyProtocol, MakeNode, Message, make_nodes};
+pub use any_spec::{AnySpec, NodeSetup, spec};
 pub use cause::Cause;
 pub use command::{
     Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX, Tag,
@@ -34,9 +42,11 @@ pub use command::{
 };
 pub use configs::Configs;
 pub use event::{Dot, Event, Refusal};
+pub use footprint::{Footprint, PacketRates, StateExchange};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::IpVersion;
 pub use later::Later;
+pub use link_config::{BACKLOG_BYTES, LinkConfig, connections_kept};
 pub use node_set::NodeSet;
 pub use output::{Channel, LinkEvent, Output, Transport};
 pub use printable::{is_hidden, printable, printable_lines};
@@ -47,9 +57,10 @@ pub use rand::RngExt;
 pub use random::{Purpose, Random, generator, stream};
 pub use serde_message::{Identity, SerdeMessage};
 pub use settings::{
-    Contradiction, Declared, Preset, ProtocolTraits, Range, Scope, Setting, SettingType, Settings,
-    Value as SettingValue,
+    Contradiction, Declaration, Declared, Preset, ProtocolTraits, Range, Resolved, Scope, Setting,
+    SettingType, Settings, Value as SettingValue,
 };
+pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
 pub use time::Time;
 pub use topics::{TopicSet, Topics};
 pub use unit::Unit;

@@ -1,10 +1,17 @@
 use std::time::Duration;
 
-use rumormill_protocol::{MAX_MESSAGE_BYTES, mix};
+use crate::{MAX_MESSAGE_BYTES, mix};
 
 /// Maximum number of bytes that wait for a connection or its stream. The limit has room for the full state of
 /// 10,000 nodes with 1 KB each.
 pub const BACKLOG_BYTES: usize = 16 << 20;
+
+/// How long a node that contacts random members keeps an idle connection. Without writes, two nodes exchange messages only when one of
+/// them probes the other.
+const CACHED_FOR: Duration = Duration::from_secs(600);
+
+/// Number of connections that a node dials at the same time if it contacts random members. With packet loss, each can take seconds.
+const DIALS_TO_ANYBODY: usize = 32;
 
 /// Limits and times of the connection policy.
 #[derive(Clone, Debug)]
@@ -60,14 +67,44 @@ impl Default for LinkConfig {
 }
 
 impl LinkConfig {
+    /// Connections that a node needs in addition to its usual ones, for closing and duplicate connections.
+    pub const SPARE_CONNECTIONS: usize = 64;
+
+    /// Limits for connections that are idle for up to `pause` between two messages. They stay open.
+    pub fn with_pauses(pause: Duration) -> Self {
+        let usual = Self::default();
+        Self { linger: usual.linger.max(2 * pause), ..usual }
+    }
+
+    /// Limits for a node that contacts random members of a cluster of `nodes` nodes. Nearly every message goes to a different peer. So the
+    /// node keeps as many idle connections as memory allows, and dials more at the same time.
+    pub fn to_anybody(nodes: usize) -> Self {
+        let usual = Self::default();
+        let unpinned = connections_kept(nodes);
+        Self {
+            connections: 2 * unpinned + usual.connections,
+            dials_at_once: DIALS_TO_ANYBODY,
+            unpinned,
+            linger: CACHED_FOR,
+            ..usual
+        }
+    }
+
+    /// Limits for a node that can be connected to all `nodes` nodes. Its connections are idle for up to `pause`.
+    pub fn to_all(nodes: usize, pause: Duration) -> Self {
+        let connections = 2 * nodes + Self::SPARE_CONNECTIONS;
+        Self { connections, peers: connections, unpinned: connections, ..Self::with_pauses(pause) }
+    }
+
     /// Maximum number of bytes that wait for a connection. There is room for several of the longest messages.
+    #[inline]
     pub fn backlog_bytes(&self) -> usize {
         BACKLOG_BYTES.max(8 * self.message_bytes)
     }
 
     /// The time before the next retry for a pair of nodes. It varies between 50 % and 150 % of the mean. So
     /// nodes that were refused together do not retry together.
-    pub(super) fn back_off(&self, failures: u32, pair: u64) -> Duration {
+    pub fn back_off(&self, failures: u32, pair: u64) -> Duration {
         let wait = self
             .back_off_min
             .saturating_mul(1u32.checked_shl(failures).unwrap_or(u32::MAX))

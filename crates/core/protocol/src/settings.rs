@@ -3,7 +3,7 @@
 //! The `[node]` table of a scenario has the same names. Validation, the list of keys and the documentation
 //! come from the declaration.
 
-use std::time::Duration;
+use std::{mem::discriminant, time::Duration};
 
 use crate::Product;
 
@@ -159,6 +159,15 @@ pub trait Declared: Clone + Default + PartialEq + Send + Sync + 'static {
 
     /// The values of all settings, in their order.
     fn values(&self) -> Vec<Value>;
+
+    /// Creates the settings from named values. A setting keeps its default if its value is missing or has another type.
+    fn from_values(values: &[(&str, Value)]) -> Self {
+        Self::read(|setting| {
+            let default = (setting.default)();
+            let own = values.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
+            own.filter(|own| discriminant(own) == discriminant(&default)).unwrap_or(default)
+        })
+    }
 }
 
 /// The settings of a protocol and the rules between them.
@@ -184,6 +193,55 @@ pub trait Settings: Declared {
 
     /// Properties that the measurement needs.
     fn traits(&self) -> ProtocolTraits;
+}
+
+/// The content of [`Settings`] without their type.
+#[derive(Clone, Copy, Debug)]
+pub struct Declaration {
+    /// See [`Declared::SETTINGS`].
+    pub settings: &'static [Setting],
+    /// See [`Settings::PRESETS`].
+    pub presets: &'static [Preset],
+    /// See [`Settings::PRODUCTS`].
+    pub products: &'static [Product],
+    resolve: fn(&SetValue<'_>, &[(&str, Value)]) -> Result<Resolved, Contradiction>,
+}
+
+/// Returns the value that the user has set for a setting, if any.
+type SetValue<'a> = dyn Fn(&Setting) -> Option<Value> + 'a;
+
+/// Settings that are complete and do not contradict each other.
+#[derive(Clone, Debug)]
+pub struct Resolved {
+    /// The values of all settings, in their order.
+    pub values: Vec<Value>,
+    /// See [`Settings::traits`].
+    pub traits: ProtocolTraits,
+}
+
+impl Declaration {
+    /// Creates the declaration of the settings `S`.
+    pub const fn new<S: Settings>() -> Self {
+        Self { settings: S::SETTINGS, presets: S::PRESETS, products: S::PRODUCTS, resolve: resolve::<S> }
+    }
+
+    /// Determines the value of each setting. The value that the user has `set` has priority, then the preset, then the default.
+    ///
+    /// # Errors
+    /// If two settings contradict each other.
+    pub fn resolve(&self, set: &SetValue<'_>, preset: &[(&str, Value)]) -> Result<Resolved, Contradiction> {
+        (self.resolve)(set, preset)
+    }
+}
+
+fn resolve<S: Settings>(set: &SetValue<'_>, preset: &[(&str, Value)]) -> Result<Resolved, Contradiction> {
+    let mut settings = S::read(|setting| {
+        let of_preset = preset.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
+        set(setting).or(of_preset).unwrap_or_else(setting.default)
+    });
+    settings.fit(|name| S::SETTINGS.iter().any(|setting| setting.name == name && set(setting).is_some()));
+    settings.check()?;
+    Ok(Resolved { values: settings.values(), traits: settings.traits() })
 }
 
 /// A named set of published values.

@@ -2,11 +2,10 @@ use std::collections::BTreeSet;
 
 use rumormill_metrics::{Environment, Figure, Record, RunResult, Variant};
 use rumormill_protocol::{
-    IpVersion, printable,
+    IpVersion, LIBRARY, printable,
     text::{WIDTH, paragraph, width},
     units,
 };
-use rumormill_scenario::LIBRARY;
 
 use crate::{
     answers::in_words,

@@ -4,12 +4,12 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{MAX_VALUE_BYTES, Product};
+use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, Product};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Fault, LIBRARY, Protocols, Scenario, ScenarioError, epidemic, fault, former_detector,
-    group, keys, location,
+    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, former_detector, group,
+    keys, location,
     matrix::{self, Axis},
     preset,
     protocols::PRESET,

@@ -52,7 +52,7 @@ pub use matrix::{MatrixCell, Series};
 pub use plan::Plan;
 pub use planned_fault::PlannedFault;
 pub use preset::{PRESETS, presets};
-pub use protocols::{DeclaredProtocol, LIBRARY, ProtocolSettings, Protocols, RUMORMILL};
+pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL};
 pub use rate::Rate;
 pub use recurrence::Recurrence;
 pub use search::{Found, search};

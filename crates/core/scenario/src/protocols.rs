@@ -1,9 +1,10 @@
 //! The protocols that a scenario can use, and their settings.
 
-use std::{mem::discriminant, time::Duration};
+use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, Declared, Preset, Product, ProtocolTraits, Setting, SettingValue, Settings,
+    AnySpec, Contradiction, Declaration, Declared, Preset, Product, ProtocolTraits, Resolved, Setting,
+    SettingValue, Settings,
 };
 use toml::{Table, Value};
 
@@ -11,10 +12,6 @@ use crate::{ScenarioError, settings::WRITE_BYTES_MAX, values};
 
 /// The protocol of this project.
 pub const RUMORMILL: &str = "rumormill";
-
-/// The protocol of nodes that run in another process, in virtual time. Only `--library` adds it. If there are several, their names begin
-/// with it.
-pub const LIBRARY: &str = "library";
 
 /// The key of `[node]` that selects a set of published values.
 pub(crate) const PRESET: &str = "preset";
@@ -57,39 +54,31 @@ pub struct DeclaredProtocol {
     pub product: Option<&'static Product>,
     /// Whether `[node]` can have any other keys too. The nodes get them as text.
     pub(crate) is_open: bool,
-    resolve: Resolve,
+    declaration: Declaration,
 }
-
-/// Determines the value of each setting. The scenario has priority, then the preset, then the default.
-type Resolve =
-    fn(set: &dyn Fn(&Setting) -> Option<SettingValue>, preset: &[(&str, SettingValue)]) -> Resolved;
-
-type Resolved = Result<(Vec<SettingValue>, ProtocolTraits), Contradiction>;
 
 impl Protocols {
     /// Adds a protocol. It replaces an earlier one with the same name.
     pub fn add<S: Settings>(&mut self, name: &'static str) {
-        self.named.retain(|(_, protocol)| protocol.name != name);
-        let protocol = DeclaredProtocol {
-            name,
-            settings: S::SETTINGS,
-            presets: S::PRESETS,
-            products: S::PRODUCTS,
-            // A product can have the name of its protocol.
-            product: S::PRODUCTS.iter().find(|product| product.name == name),
-            is_open: false,
-            resolve: resolve::<S>,
-        };
-        self.named.push((name, protocol));
-        for product in S::PRODUCTS.iter().filter(|product| product.name != name) {
-            self.named.push((product.name, DeclaredProtocol { product: Some(product), ..protocol }));
-        }
+        self.declare(DeclaredProtocol::new(name, Declaration::new::<S>()));
     }
 
-    /// Lets `[node]` have any keys besides the settings of this protocol.
-    pub fn open(&mut self, name: &str) {
-        let own = self.named.iter_mut().filter(|(_, protocol)| protocol.name == name);
-        own.for_each(|(_, protocol)| protocol.is_open = true);
+    /// Like [`add`](Self::add), for a protocol whose type is not known.
+    pub fn insert(&mut self, spec: &dyn AnySpec) {
+        let is_open = spec.command().is_some();
+        self.declare(DeclaredProtocol { is_open, ..DeclaredProtocol::new(spec.name(), spec.declaration()) });
+    }
+
+    fn declare(&mut self, protocol: DeclaredProtocol) {
+        let name = protocol.name;
+        let products = protocol.products;
+        self.named.retain(|(_, other)| other.name != name);
+        // A product can have the name of its protocol.
+        let product = products.iter().find(|product| product.name == name);
+        self.named.push((name, DeclaredProtocol { product, ..protocol }));
+        for product in products.iter().filter(|product| product.name != name) {
+            self.named.push((product.name, DeclaredProtocol { product: Some(product), ..protocol }));
+        }
     }
 
     /// Explains a name that is no protocol, such as that of a program. `fix` says what to use, and errors about unknown protocols
@@ -170,15 +159,7 @@ impl Protocols {
 #[derive(Clone, Debug, Default, PartialEq)]
 struct ProgramSettings;
 
-static PROGRAM: DeclaredProtocol = DeclaredProtocol {
-    name: "program",
-    settings: &[],
-    presets: &[],
-    products: &[],
-    product: None,
-    is_open: false,
-    resolve: resolve::<ProgramSettings>,
-};
+static PROGRAM: DeclaredProtocol = DeclaredProtocol::new("program", Declaration::new::<ProgramSettings>());
 
 impl Declared for ProgramSettings {
     const SETTINGS: &'static [Setting] = &[];
@@ -230,6 +211,11 @@ impl Taken {
 }
 
 impl DeclaredProtocol {
+    const fn new(name: &'static str, declaration: Declaration) -> Self {
+        let Declaration { settings, presets, products, .. } = declaration;
+        Self { name, settings, presets, products, product: None, is_open: false, declaration }
+    }
+
     /// The values of the product. A scenario can replace them.
     pub(crate) fn defaults(&self) -> &'static [(&'static str, SettingValue)] {
         self.product.map_or(&[], |product| product.values)
@@ -288,32 +274,20 @@ impl DeclaredProtocol {
         let preset = asked.get(PRESET).and_then(Value::as_str);
         let preset = self.presets.iter().find(|own| Some(own.name) == preset).or(self.presets.first());
         let set = |setting: &Setting| values::read(&setting.range, asked.get(setting.name)?);
-        let resolved = (self.resolve)(&set, preset.map_or(&[], |preset| preset.values));
-        let (resolved, traits) = resolved.map_err(|Contradiction { setting, problem, fix }| {
+        let resolved = self.declaration.resolve(&set, preset.map_or(&[], |preset| preset.values));
+        let Resolved { values, traits } = resolved.map_err(|Contradiction { setting, problem, fix }| {
             ScenarioError::Conflict { key: format!("node.{setting}"), problem, fix: fix.to_owned() }
         })?;
         let names = self.settings.iter().map(|setting| setting.name);
         Ok(ProtocolSettings {
             product: self.product,
             preset: preset.map(|preset| preset.name),
-            values: names.zip(resolved).collect(),
+            values: names.zip(values).collect(),
             asked,
+            is_open: self.is_open,
             traits,
         })
     }
-}
-
-fn resolve<S: Settings>(
-    set: &dyn Fn(&Setting) -> Option<SettingValue>,
-    preset: &[(&str, SettingValue)],
-) -> Resolved {
-    let mut settings = S::read(|setting| {
-        let of_preset = preset.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
-        set(setting).or(of_preset).unwrap_or_else(setting.default)
-    });
-    settings.fit(|name| S::SETTINGS.iter().any(|setting| setting.name == name && set(setting).is_some()));
-    settings.check()?;
-    Ok((settings.values(), settings.traits()))
 }
 
 /// `[node]`: the settings of one protocol.
@@ -326,6 +300,8 @@ pub struct ProtocolSettings {
     values: Vec<(&'static str, SettingValue)>,
     /// The values in `[node]` of the scenario, for all protocols, and those of the product.
     pub(crate) asked: Table,
+    /// Whether the nodes also get the keys that the protocol does not declare.
+    pub(crate) is_open: bool,
     /// Properties that the measurement needs.
     pub traits: ProtocolTraits,
 }
@@ -349,11 +325,7 @@ impl ProtocolSettings {
     /// Converts the settings to the type of a protocol. A setting that this protocol lacks, or that has
     /// another type, keeps its default.
     pub fn read<S: Declared>(&self) -> S {
-        S::read(|setting| {
-            let default = (setting.default)();
-            let own = self.values.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
-            own.filter(|own| discriminant(own) == discriminant(&default)).unwrap_or(default)
-        })
+        S::from_values(&self.values)
     }
 
     /// Replaces the values of these settings.

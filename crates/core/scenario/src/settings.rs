@@ -6,8 +6,8 @@ use rumormill_protocol::{
 use toml::{Table, Value};
 
 use crate::{
-    Between, EpidemicSettings, Fault, FixedWrites, Group, LIBRARY, Move, NODES_MAX, Plan, ProtocolSettings,
-    Protocols, Rate, ScenarioError, WorldKind, Zone, group,
+    Between, EpidemicSettings, Fault, FixedWrites, Group, Move, NODES_MAX, Plan, ProtocolSettings, Protocols,
+    Rate, ScenarioError, WorldKind, Zone, group,
     seeds::{self, SEEDS_MAX},
     trace, values, writes,
 };
@@ -366,7 +366,7 @@ impl Scenario {
 
     /// The scenario as a file. It reads back as the same scenario.
     pub fn to_toml(&self) -> String {
-        if self.protocol.starts_with(LIBRARY) {
+        if self.node.is_open {
             // A library has settings of its own.
             return self.to_common_toml();
         }

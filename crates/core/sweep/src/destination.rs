@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use rumormill_harness::{Experiment, Failure};
 use rumormill_report::{Index, possible_names};
-use rumormill_session::{Experiment, Failure};
 
 use crate::{
     files::{

@@ -6,9 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_harness::{
+    Experiment, Failure, Interrupted, Measured, Observer, Phase, Progress, Registry, Snapshot, pool,
+};
 use rumormill_metrics::{Record, RunResult};
-use rumormill_session::{Experiment, Failure, Measured, Observer, Registry, pool};
 
 use crate::SweepProgress;
 
@@ -61,7 +62,7 @@ pub(crate) fn measure(
         }
         let job = jobs[number];
         let mut teller = Teller { job, tell, interrupted: &interrupted, left: None };
-        let measured = experiments[job.experiment].variants[job.variant].measure(registry, &mut teller);
+        let measured = experiments[job.experiment].variants[job.variant].measure(&mut teller);
         tell(Message::Done(job, Box::new(measured)));
     };
     pool(threads, jobs.len(), run, |message| {

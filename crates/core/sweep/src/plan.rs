@@ -1,9 +1,9 @@
 //! The list of all runs of a scenario file, with its matrix and repetitions.
 
+use rumormill_harness::{Experiment, Failure, Registry, Variant};
 use rumormill_metrics::{Limit, RunResult};
 use rumormill_report::{Entry, Index};
 use rumormill_scenario::{Scenario, Series};
-use rumormill_session::{Experiment, Failure, Registry, Variant};
 
 /// All runs of a sweep. The public fields are options, and start empty.
 pub struct Plan<'a> {

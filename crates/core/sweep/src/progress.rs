@@ -5,8 +5,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
-use rumormill_session::{Experiment, Failure, Observer};
+use rumormill_harness::{Experiment, Failure, Interrupted, Observer, Phase, Progress, Snapshot};
 
 /// Receives the progress of many runs, besides that of each run.
 pub trait SweepProgress: Observer {

@@ -2,9 +2,9 @@
 
 use std::{env, fs, io::ErrorKind, path::Path};
 
+use rumormill_harness::Failure;
 use rumormill_metrics::RunResult;
 use rumormill_scenario::differences;
-use rumormill_session::Failure;
 
 use crate::{
     Plan,

@@ -1,7 +1,7 @@
 //! A sweep whose results the user keeps.
 
+use rumormill_harness::Failure;
 use rumormill_metrics::{Record, RunResult};
-use rumormill_session::Failure;
 
 use crate::{
     Destination, Plan, Summary, SweepProgress,

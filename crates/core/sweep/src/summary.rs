@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use rumormill_harness::Failure;
 use rumormill_metrics::{RunResult, Status};
 use rumormill_report::{Index, better, has_two_libraries};
-use rumormill_session::Failure;
 
 use crate::{
     Destination, SweepProgress,

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use humantime::format_duration;
+use rumormill_harness::{Experiment, Failure, room_for};
 use rumormill_metrics::{Record, RunResult};
-use rumormill_session::{Experiment, Failure, room_for};
 
 use crate::{
     SweepProgress,
@@ -99,7 +99,7 @@ fn jobs(plan: &Plan<'_>, tasks: &[Task<'_>]) -> usize {
     let mut memory_bytes = 1.0f64;
     for variant in &variants {
         threads_alone = threads_alone.max(variant.world.threads_alone(&variant.scenario));
-        memory_bytes = memory_bytes.max(variant.world.memory_needed(variant, plan.registry));
+        memory_bytes = memory_bytes.max(variant.world.memory_needed(variant));
     }
     let jobs = variants.len().min(room_for(memory_bytes));
     // A few large variants are faster one after the other, each with all cores.

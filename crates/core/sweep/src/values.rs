@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use rumormill_harness::Failure;
 use rumormill_metrics::{Figure, Record, RunResult};
 use rumormill_report::Index;
-use rumormill_session::Failure;
 
 use crate::{
     Plan, SweepProgress,

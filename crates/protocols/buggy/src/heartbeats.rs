@@ -7,8 +7,8 @@ use std::{
 };
 
 use rumormill_protocol::{
-    Channel, Command, Dot, Event, LinkEvent, NodeId, Output, Protocol, Refusal, Start, Status, Time,
-    Transport, View,
+    Channel, ClusterShape, Command, Dot, Event, LinkEvent, NodeId, Output, Protocol, ProtocolSpec, Refusal,
+    Start, Status, Time, Transport, View,
 };
 
 use crate::{
@@ -47,6 +47,15 @@ struct Member {
     /// The number of the last heartbeat, and its time.
     number: u32,
     heard: Time,
+}
+
+impl ProtocolSpec for Heartbeats {
+    const NAME: &'static str = "heartbeats";
+    type Settings = HeartbeatSettings;
+
+    fn config(settings: &HeartbeatSettings, _: &ClusterShape) -> HeartbeatSettings {
+        settings.clone()
+    }
 }
 
 impl Protocol for Heartbeats {

@@ -7,14 +7,13 @@ mod bug;
 mod heartbeats;
 mod message;
 
-use bug::HeartbeatSettings;
+use std::sync::Arc;
+
 pub use bug::{Bug, Change};
 use heartbeats::Heartbeats;
-use rumormill_session::Registry;
+use rumormill_protocol::{AnySpec, spec};
 
-/// The usual protocols and `heartbeats`.
-pub fn registry() -> Registry {
-    let mut registry = Registry::standard();
-    registry.add::<Heartbeats, HeartbeatSettings>("heartbeats", |scenario| scenario.node.read());
-    registry
+/// Lists the protocols of this crate: only `heartbeats`.
+pub fn all() -> Vec<Arc<dyn AnySpec>> {
+    vec![spec::<Heartbeats>()]
 }

@@ -1,12 +1,12 @@
 //! The correct protocol keeps its promises under each fault, and each planted bug breaks one.
 
-use rumormill_buggy::{Bug, registry};
+use rumormill_buggy::Bug;
+use rumormill_harness::{Registry, Silent};
 use rumormill_metrics::Concern;
-use rumormill_session::{Experiment, Silent};
 
 /// Simulates 8 nodes with these faults. Returns the broken promises.
 fn broken(bug: Bug, faults: &str) -> Vec<String> {
-    let registry = registry();
+    let registry = Registry::new([rumormill_buggy::all()]);
     let mut draft = registry.draft();
     let settings = [
         "protocol=heartbeats",
@@ -23,7 +23,7 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
         draft.set(setting).expect("a valid setting");
     }
     let scenario = draft.finish().expect("a valid scenario");
-    let experiment = Experiment::simulated(scenario, &registry).expect("it can run");
+    let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     let mut broken: Vec<String> =

@@ -20,7 +20,8 @@ use nix::{
     sys::signal::{Signal, killpg},
     unistd::Pid,
 };
-use rumormill_harness::Interrupted;
+
+use crate::Interrupted;
 
 /// The longest time in which the process reads its inputs and answers.
 const ANSWER_MAX: Duration = Duration::from_secs(60);

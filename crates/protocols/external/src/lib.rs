@@ -14,10 +14,13 @@ use std::{sync::Arc, time::Duration};
 pub use child::end_all;
 use node::{LibraryConfig, LibraryNode};
 use process::Idle;
-use rumormill_harness::Interrupted;
-use rumormill_protocol::{ProtocolTraits, Range, Settings, settings};
-use rumormill_scenario::LIBRARY;
-use rumormill_session::Registry;
+use rumormill_protocol::{
+    AnySpec, Configs, Declaration, Footprint, LIBRARY, LinkConfig, MakeNode, NodeSetup, Protocol,
+    ProtocolTraits, Range, Settings, Transport, Unsupported, make_nodes, settings,
+};
+
+/// Returns whether the user has interrupted the run.
+pub type Interrupted = Arc<dyn Fn() -> bool + Send + Sync>;
 
 settings! {
     /// The properties of a library that the measurement needs. The library gets all keys of `[node]` as text.
@@ -42,19 +45,67 @@ impl Settings for LibrarySettings {
 /// The names of the protocols if several libraries are compared.
 const NAMES: [&str; 4] = [LIBRARY, "library-2", "library-3", "library-4"];
 
-/// Adds a protocol for each of these commands, which a shell starts: `library`, `library-2` and so on. Returns their names. After an
+/// Returns a protocol for each of these commands, which a shell starts: `library`, `library-2` and so on, at most four. After an
 /// interruption, the nodes are silent, and the observer of the run must end it. A scenario does not contain the command, so a foreign result
 /// cannot start a program.
-pub fn add(registry: &mut Registry, commands: &[String], interrupted: &Interrupted) -> Vec<&'static str> {
-    let added = NAMES.into_iter().zip(commands);
-    added.clone().for_each(|(name, command)| add_one(registry, name, command, interrupted));
-    added.map(|(name, _)| name).collect()
+pub fn all(commands: &[String], interrupted: &Interrupted) -> Vec<Arc<dyn AnySpec>> {
+    let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();
+    for (name, command) in NAMES.into_iter().zip(commands) {
+        libraries.push(Arc::new(Library {
+            name,
+            command: command.as_str().into(),
+            idle: Idle::default(),
+            interrupted: Arc::clone(interrupted),
+        }));
+    }
+    libraries
 }
 
-fn add_one(registry: &mut Registry, name: &'static str, command: &str, interrupted: &Interrupted) {
-    let (command, interrupted): (Arc<str>, _) = (command.into(), Arc::clone(interrupted));
-    let idle = Idle::default();
-    registry.add_library::<LibraryNode, LibrarySettings>(name, &Arc::clone(&command), move |scenario| {
-        LibraryConfig::new(&command, &idle, scenario.nodes_ever(), scenario.node.texts(), &interrupted)
-    });
+/// The protocol of one command.
+struct Library {
+    name: &'static str,
+    command: Arc<str>,
+    idle: Idle,
+    interrupted: Interrupted,
+}
+
+impl AnySpec for Library {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn declaration(&self) -> Declaration {
+        Declaration::new::<LibrarySettings>()
+    }
+
+    fn transport(&self) -> Transport {
+        LibraryNode::TRANSPORT
+    }
+
+    fn command(&self) -> Option<&str> {
+        Some(&self.command)
+    }
+
+    fn limits(&self, setup: &NodeSetup) -> Result<LinkConfig, Unsupported> {
+        if !setup.cluster.has_virtual_time {
+            let name = self.name;
+            return Err(Unsupported(format!("the protocol {name} runs only in virtual time: add --on sim")));
+        }
+        Ok(LinkConfig::default())
+    }
+
+    fn footprint(&self, setup: &NodeSetup) -> Footprint {
+        Footprint::typical(&setup.cluster)
+    }
+
+    fn is_same(&self, one: &NodeSetup, other: &NodeSetup) -> bool {
+        one.texts == other.texts
+    }
+
+    fn nodes(&self, setups: &Configs<NodeSetup>) -> MakeNode {
+        make_nodes::<LibraryNode>(setups.map(|setup| {
+            let nodes = setup.cluster.nodes_ever;
+            LibraryConfig::new(&self.command, &self.idle, nodes, setup.texts.clone(), &self.interrupted)
+        }))
+    }
 }

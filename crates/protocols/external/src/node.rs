@@ -6,13 +6,13 @@ use std::{
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use rumormill_harness::Interrupted;
 use rumormill_protocol::{
     Channel, Command, Conductor, DecodeError, Dot, Event, LinkEvent, NodeId, Output, Protocol, Refusal,
     Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
 };
 
 use crate::{
+    Interrupted,
     lines::{Carrier, Opinion, Said},
     process::{Idle, Process},
 };
@@ -30,12 +30,6 @@ pub(crate) struct LibraryConfig {
     interrupted: Interrupted,
     idle: Idle,
     process: Arc<OnceLock<Mutex<Process>>>,
-}
-
-impl PartialEq for LibraryConfig {
-    fn eq(&self, other: &Self) -> bool {
-        (&self.command, &self.settings) == (&other.command, &other.settings)
-    }
 }
 
 impl LibraryConfig {

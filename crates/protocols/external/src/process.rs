@@ -7,10 +7,10 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use rumormill_harness::Interrupted;
 use rumormill_protocol::{NodeId, Time, Unreported};
 
 use crate::{
+    Interrupted,
     child::{ChildProcess, SHOWN_MAX, Stopped},
     lines::{Line, Said, read},
 };

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain};
-use rumormill_harness::Interrupted;
+use rumormill_harness::{Experiment, Failure, Interrupted, Registry, Silent};
 use rumormill_metrics::{ConcernKind, Figure, Variant};
-use rumormill_session::{Experiment, Failure, Registry, Silent};
 
 /// Simulates three nodes of a library for 10 s, with one write.
 fn simulate(command: &str) -> Result<Variant, Failure> {
@@ -15,9 +14,8 @@ fn simulate(command: &str) -> Result<Variant, Failure> {
 }
 
 fn registry(command: &str) -> Registry {
-    let mut registry = Registry::standard();
-    rumormill_external::add(&mut registry, &[command.to_owned()], &(Arc::new(|| false) as Interrupted));
-    registry
+    let interrupted: Interrupted = Arc::new(|| false);
+    Registry::new([rumormill_external::all(&[command.to_owned()], &interrupted)])
 }
 
 fn experiment(registry: &Registry) -> Result<Experiment, Failure> {
@@ -34,7 +32,7 @@ fn experiment(registry: &Registry) -> Result<Experiment, Failure> {
     for setting in settings {
         draft.set(setting)?;
     }
-    Experiment::simulated(draft.finish()?, registry)
+    rumormill_sim::simulated(draft.finish()?, registry)
 }
 
 /// Node 0 sends a packet to node 1 each second, and node 1 answers it.

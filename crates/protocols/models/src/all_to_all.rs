@@ -1,8 +1,8 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Cause, Channel, Command, Identity, LinkEvent, NodeId, NodeSet, Output, Protocol, Start, Status, Time,
-    View, WarmBoot,
+    Cause, Channel, ClusterShape, Command, Footprint, Identity, LinkConfig, LinkEvent, NodeId, NodeSet,
+    Output, Protocol, ProtocolSpec, Start, Status, Time, Unsupported, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 
@@ -83,6 +83,39 @@ pub enum Body {
     Writes { writer: Option<Identity>, writes: Vec<Write> },
     /// The sender leaves.
     Leave,
+}
+
+/// The maximum number of real nodes in a full mesh. More need too much memory and too many handshakes.
+const REAL_NODES_MAX: usize = 250;
+
+/// The maximum number of simulated nodes in a full mesh.
+const SIMULATED_NODES_MAX: usize = 2_000;
+
+impl ProtocolSpec for AllToAll {
+    const NAME: &'static str = "all-to-all";
+    type Settings = Timing;
+
+    fn config(timing: &Timing, _: &ClusterShape) -> Timing {
+        timing.clone()
+    }
+
+    fn limits(timing: &Timing, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        let most = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
+        if cluster.nodes_ever > most {
+            return Err(Unsupported(format!(
+                "{}, but all-to-all connects all pairs of nodes, so at most {most} nodes fit in the world {}",
+                cluster.how_many(),
+                cluster.backend
+            )));
+        }
+        Ok(LinkConfig::to_all(cluster.nodes_ever, timing.protocol_period))
+    }
+
+    fn footprint(_: &Timing, cluster: &ClusterShape) -> Footprint {
+        let connections = cluster.nodes_ever;
+        let quic_node_bytes = connections as f64 * Footprint::CONNECTION_BYTES;
+        Footprint { connections, quic_node_bytes, ..Footprint::new(0.0, 2_800.0) }
+    }
 }
 
 impl Protocol for AllToAll {

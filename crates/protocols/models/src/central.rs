@@ -1,8 +1,8 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Cause, Channel, Command, Contact, Entry, Identity, Key, LinkEvent, NodeId, Output, Protocol, Start,
-    Status, Time, View, WarmBoot,
+    Cause, Channel, ClusterShape, Command, Contact, Entry, Footprint, Identity, Key, LinkConfig, LinkEvent,
+    NodeId, Output, Protocol, ProtocolSpec, Start, Status, Time, Unsupported, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 
@@ -144,6 +144,24 @@ impl Record {
             self.changes.remove(&outdated);
         }
         self.changes.insert(position, change);
+    }
+}
+
+impl ProtocolSpec for Central {
+    const NAME: &'static str = "central";
+    type Settings = Timing;
+
+    fn config(timing: &Timing, _: &ClusterShape) -> CentralConfig {
+        CentralConfig { timing: timing.clone(), coordinator: NodeId(0) }
+    }
+
+    fn limits(timing: &Timing, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        Ok(LinkConfig::to_all(cluster.nodes_ever, timing.protocol_period))
+    }
+
+    /// Each member has one connection, and the coordinator has its other end.
+    fn footprint(_: &Timing, _: &ClusterShape) -> Footprint {
+        Footprint { connections: 2, ..Footprint::new(16e3, 0.0) }
     }
 }
 

@@ -5,8 +5,9 @@ use rand::{
     seq::{IndexedRandom, SliceRandom},
 };
 use rumormill_protocol::{
-    Channel, Command, Entry, Event, Key, LinkEvent, NodeId, Output, Protocol, Random, Refusal, Start, Status,
-    Time, Transport, Value, View, WarmBoot, Wire, generator,
+    Channel, ClusterShape, Command, Entry, Event, Footprint, IpVersion, Key, LinkConfig, LinkEvent, NodeId,
+    Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported, Value,
+    View, WarmBoot, Wire, generator,
 };
 
 use crate::{outbox::Outbox, writes::Writes, writes::written_before};
@@ -76,6 +77,39 @@ const DELTA_BYTES_MIN: usize = 100;
 const WRITE_BYTES_MAX: usize = 65_000;
 
 const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+
+impl ProtocolSpec for Chitchat {
+    const NAME: &'static str = "chitchat";
+    type Settings = ChitchatConfig;
+
+    fn config(settings: &ChitchatConfig, _: &ClusterShape) -> ChitchatConfig {
+        settings.clone()
+    }
+
+    /// A digest of all members must fit into a datagram.
+    fn limits(_: &ChitchatConfig, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        cluster.require_virtual_time(Self::NAME)?;
+        let most = Self::nodes_max(cluster.ip == IpVersion::V6);
+        if cluster.nodes_ever > most {
+            let asked = cluster.how_many();
+            return Err(Unsupported(format!(
+                "{asked}, but chitchat lists all members in one UDP datagram, so at most {most} nodes fit"
+            )));
+        }
+        let restarts = cluster.restarts;
+        if cluster.nodes_ever + restarts > most {
+            return Err(Unsupported(format!(
+                "the scenario has {restarts} restarts, and chitchat lists each node once more after a restart. At most {most} fit into a \
+                 UDP datagram: lower cluster.nodes"
+            )));
+        }
+        Ok(LinkConfig::default())
+    }
+
+    fn footprint(_: &ChitchatConfig, _: &ClusterShape) -> Footprint {
+        Footprint::new(0.0, 135.0)
+    }
+}
 
 impl Protocol for Chitchat {
     type Config = ChitchatConfig;

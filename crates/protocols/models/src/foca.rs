@@ -10,8 +10,9 @@ use std::{
 
 use foca::{Codec, Member as Update, Notification, Runtime, State, Timer};
 use rumormill_protocol::{
-    Cause, Channel, Command, Contact, Dot, Event, LinkEvent, NodeId, NodeSet, Output, Protocol, Random,
-    Refusal, Start, Status, Time, Transport, Value, View, WarmBoot, generator,
+    Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
+    NodeSet, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported,
+    Value, View, WarmBoot, connections_kept, generator,
 };
 
 use crate::{
@@ -97,6 +98,34 @@ pub(crate) const PACKET_BYTES: usize = 1_150;
 const WRITE_BYTES_MAX: usize = PACKET_BYTES - 90;
 /// The room for the key of a write. The keys of a load are shorter.
 const KEY_BYTES: usize = 12;
+
+/// The maximum number of nodes. The time of their boot grows with the cube.
+const NODES_MAX: usize = 2_000;
+
+impl ProtocolSpec for Foca {
+    const NAME: &'static str = "foca";
+    type Settings = FocaSettings;
+
+    fn config(settings: &FocaSettings, cluster: &ClusterShape) -> FocaConfig {
+        FocaConfig { settings: settings.clone(), nodes: cluster.nodes_ever }
+    }
+
+    fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        if cluster.nodes_ever > NODES_MAX {
+            let asked = cluster.how_many();
+            return Err(Unsupported(format!(
+                "{asked}, but foca searches all members for each message, so at most {NODES_MAX} nodes fit"
+            )));
+        }
+        Ok(LinkConfig::to_anybody(cluster.nodes_ever))
+    }
+
+    fn footprint(_: &FocaSettings, cluster: &ClusterShape) -> Footprint {
+        let connections = connections_kept(cluster.nodes_ever).min(cluster.nodes_ever);
+        let quic_node_bytes = connections as f64 * Footprint::CONNECTION_BYTES;
+        Footprint { connections, quic_node_bytes, ..Footprint::new(0.0, 85.0) }
+    }
+}
 
 impl Protocol for Foca {
     type Config = FocaConfig;

@@ -5,8 +5,9 @@ use std::{
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Channel, Command, Dot, Event, LinkEvent, Meshes, NodeId, Output, Protocol, Random, Refusal, Start,
-    Status, StreamLimits, Time, TopicSet, Transport, View, generator,
+    Channel, ClusterShape, Command, Dot, Event, Footprint, LinkConfig, LinkEvent, MAX_MESSAGE_BYTES, Meshes,
+    NodeId, Output, Protocol, ProtocolSpec, Random, Refusal, Settings, Start, Status, StreamLimits, Time,
+    TopicSet, Transport, Unsupported, View, generator,
 };
 
 use crate::{outbox::Outbox, writes::written_before};
@@ -64,6 +65,43 @@ pub struct Gossipsub {
     heartbeat: Option<Time>,
     /// The counter of this node's last write.
     written: u64,
+}
+
+/// A message is longer than its write by at most this many bytes, for the topic and some lengths.
+const OVERHEAD_BYTES_MAX: usize = 64;
+
+impl ProtocolSpec for Gossipsub {
+    const NAME: &'static str = "gossipsub";
+    type Settings = GossipsubSettings;
+
+    fn config(settings: &GossipsubSettings, cluster: &ClusterShape) -> GossipsubConfig {
+        GossipsubConfig {
+            settings: settings.clone(),
+            connections: cluster.connections,
+            topics: cluster.topics.clone(),
+        }
+    }
+
+    /// A member can be dialled by many others. rust-libp2p gives a dial 10 s, and does not limit their number. The nodes of the example
+    /// libp2p-gossipsub repeat a failed dial after 1 s.
+    fn limits(settings: &GossipsubSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        let connections = 8 * cluster.connections_max + LinkConfig::SPARE_CONNECTIONS;
+        let longest = settings.traits().write_bytes_max.unwrap_or(MAX_MESSAGE_BYTES);
+        let usual = LinkConfig::default();
+        Ok(LinkConfig {
+            connections,
+            dials_at_once: connections,
+            dial_timeout: Duration::from_secs(10),
+            back_off_max: usual.back_off_min,
+            unpinned: connections,
+            message_bytes: longest + OVERHEAD_BYTES_MAX,
+            ..usual
+        })
+    }
+
+    fn footprint(_: &GossipsubSettings, _: &ClusterShape) -> Footprint {
+        Footprint::new(78e3, 0.0)
+    }
 }
 
 impl Protocol for Gossipsub {

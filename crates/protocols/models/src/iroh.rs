@@ -12,9 +12,10 @@ use iroh_gossip::proto::{
 };
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, Command, DecodeError, Dot, Event, LinkEvent, MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId,
-    Output, Protocol, ProtocolTraits, Random, Range, Reader, Refusal, Settings, Sizes, Start, Status, Time,
-    View, WarmBoot, Wire, generator, put_address, put_bytes, put_varint, settings,
+    Cause, Channel, ClusterShape, Command, DecodeError, Dot, Event, LinkEvent, MAX_KEY_BYTES,
+    MAX_VALUE_BYTES, NodeId, Output, Protocol, ProtocolSpec, ProtocolTraits, Random, Range, Reader, Refusal,
+    Settings, Sizes, Start, Status, Time, View, WarmBoot, Wire, generator, put_address, put_bytes,
+    put_varint, settings,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use tokio::time::Instant;
@@ -95,7 +96,7 @@ impl<'a> Deserialize<'a> for Peer {
 
 /// A message of the library, its length, and why it is sent.
 #[derive(Clone, Debug)]
-pub(crate) struct IrohMessage {
+pub struct IrohMessage {
     message: Message<Peer>,
     bytes: usize,
     cause: Cause,
@@ -151,7 +152,7 @@ impl Wire for IrohMessage {
 /// # Membership
 /// A node knows its neighbours and remembers some other members. It does not detect failures: it replaces a neighbour that it
 /// cannot reach.
-pub(crate) struct Iroh {
+pub struct Iroh {
     start: Start,
     settings: IrohSettings,
     /// `None` before the node starts, and after it left.
@@ -174,6 +175,15 @@ pub(crate) struct Iroh {
 fn instant(now: Time) -> Instant {
     static BEGINNING: OnceLock<Instant> = OnceLock::new();
     *BEGINNING.get_or_init(Instant::now) + Duration::from_nanos(now.nanos())
+}
+
+impl ProtocolSpec for Iroh {
+    const NAME: &'static str = "iroh";
+    type Settings = IrohSettings;
+
+    fn config(settings: &IrohSettings, _: &ClusterShape) -> IrohSettings {
+        settings.clone()
+    }
 }
 
 impl Protocol for Iroh {

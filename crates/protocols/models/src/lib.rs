@@ -1,9 +1,13 @@
 //! Protocols for comparison: baselines without gossip, memberlist with and without Serf, gossipsub, chitchat, Valkey, and the library foca. They
 //! implement the same trait as rumormill's own node.
 //!
-//! Read [`AllToAll`] and [`Central`] first. Their documentation explains how each works, how fast it detects
+//! [`all`] lists them. Read [`AllToAll`] and [`Central`] first. Their documentation explains how each works, how fast it detects
 //! failures, and what it cannot do. Both are as simple as possible. They compress nothing, because their
 //! messages are short or contain single writes. They identify members by 16 bytes in all messages.
+
+use std::sync::Arc;
+
+use rumormill_protocol::{AnySpec, spec};
 
 mod all_to_all;
 mod central;
@@ -13,6 +17,8 @@ mod core;
 mod deadlines;
 mod foca;
 mod gossipsub;
+#[cfg(feature = "iroh")]
+mod iroh;
 mod memberlist;
 mod outbox;
 mod roster;
@@ -26,9 +32,26 @@ pub use central::{Central, CentralConfig, Message as CentralMessage};
 pub use chitchat::{Chitchat, ChitchatConfig, Packet as ChitchatPacket};
 pub use foca::{AnnounceWhenAlone, BroadcastMethod, Foca, FocaConfig, FocaSettings, Packet as FocaPacket};
 pub use gossipsub::{Gossipsub, GossipsubConfig, GossipsubSettings, Post, Rpc};
+#[cfg(feature = "iroh")]
+pub use iroh::{Iroh, IrohMessage, IrohSettings};
 pub use memberlist::{
     Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistSettings, Packet as MemberlistPacket,
     Switch, Tags, ZoneRoles, ZoneRouting,
 };
 pub use timing::Timing;
 pub use valkey::{Message as ValkeyMessage, Shards, Valkey, ValkeyConfig, ValkeySettings};
+
+/// Lists the protocols of this crate, in the order of the help. All commands know each protocol in this list.
+pub fn all() -> Vec<Arc<dyn AnySpec>> {
+    vec![
+        spec::<AllToAll>(),
+        spec::<Central>(),
+        spec::<Chitchat>(),
+        spec::<Foca>(),
+        spec::<Gossipsub>(),
+        spec::<Memberlist>(),
+        spec::<Valkey>(),
+        #[cfg(feature = "iroh")]
+        spec::<Iroh>(),
+    ]
+}

@@ -2,8 +2,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, Command, Contact, Dot, Event, LinkEvent, NodeId, Output, Protocol, Queues, Random,
-    Refusal, Start, Status, Time, Transport, Value, View, WarmBoot, generator,
+    Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
+    Output, Protocol, ProtocolSpec, Queues, Random, Refusal, Start, Status, Time, Transport, Unsupported,
+    Value, View, WarmBoot, generator,
 };
 
 use crate::{deadlines::Deadlines, outbox::Outbox, writes::written_before};
@@ -133,6 +134,36 @@ enum Stage {
     Leaving(Leaving),
     /// Has left. Sends nothing.
     Gone,
+}
+
+impl ProtocolSpec for Memberlist {
+    const NAME: &'static str = "memberlist";
+    type Settings = MemberlistSettings;
+
+    fn config(settings: &MemberlistSettings, cluster: &ClusterShape) -> MemberlistConfig {
+        let has_zones = !cluster.zones.is_empty();
+        let zones =
+            has_zones.then(|| Arc::new(ZoneRoles::new(cluster.zones.clone(), settings.bridges_per_zone)));
+        let seeds = if settings.rejoin_interval.is_zero() { Vec::new() } else { cluster.seed_nodes.clone() };
+        MemberlistConfig { settings: settings.clone(), zones, seeds }
+    }
+
+    fn limits(settings: &MemberlistSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        let routing = settings.zone_routing;
+        if routing != ZoneRouting::Off && cluster.zones.is_empty() {
+            return Err(Unsupported(format!(
+                "node.zone_routing is \"{routing}\", but the scenario has no zones: set topology or [[zones]]"
+            )));
+        }
+        cluster.require_virtual_time(Self::NAME)?;
+        Ok(LinkConfig::default())
+    }
+
+    /// A node uses UDP and TCP with each fidelity.
+    fn footprint(_: &MemberlistSettings, _: &ClusterShape) -> Footprint {
+        let footprint = Footprint::new(15e3, 13.0);
+        Footprint { quic_node_bytes: footprint.node_bytes, ..footprint }
+    }
 }
 
 impl Protocol for Memberlist {

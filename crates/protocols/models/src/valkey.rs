@@ -1,8 +1,9 @@
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Channel, Command, Contact, Dot, Event, LinkEvent, NodeId, NodeSet, Output, Protocol, Random, Refusal,
-    RngExt, Start, Status, Time, Transport, View, generator, mix,
+    Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId, NodeSet,
+    Output, Protocol, ProtocolSpec, Random, Refusal, RngExt, Start, Status, Time, Transport, Unsupported,
+    View, generator, mix,
 };
 
 use crate::{outbox::Outbox, writes::written_before};
@@ -117,6 +118,48 @@ pub struct Valkey {
 struct Shard {
     primary: NodeId,
     epoch: u32,
+}
+
+/// The minimum number of primaries, as in `valkey-cli --cluster create`.
+const PRIMARIES_MIN: usize = 3;
+
+/// The maximum number of nodes. All know each other, and a run of twice as many nodes takes 8 times as long.
+const NODES_MAX: usize = 4_000;
+
+impl ProtocolSpec for Valkey {
+    const NAME: &'static str = "valkey";
+    type Settings = ValkeySettings;
+
+    fn config(settings: &ValkeySettings, cluster: &ClusterShape) -> ValkeyConfig {
+        let mut zones = cluster.zones.clone();
+        // Nodes that join later have no slots.
+        zones.resize(cluster.nodes, 0);
+        let shards = Arc::new(Shards::new(&zones, settings.replicas));
+        ValkeyConfig { settings: settings.clone(), shards, nodes: cluster.nodes_ever, seed: cluster.seed }
+    }
+
+    fn limits(settings: &ValkeySettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        let asked = cluster.how_many();
+        let least = PRIMARIES_MIN * (settings.replicas + 1);
+        if cluster.nodes < least {
+            return Err(Unsupported(format!(
+                "{asked}, but Valkey needs a majority after a crash, so at least {PRIMARIES_MIN} primaries: use {least} nodes or more"
+            )));
+        }
+        if cluster.nodes_ever > NODES_MAX {
+            return Err(Unsupported(format!(
+                "{asked}, but all nodes of Valkey know each other, so at most {NODES_MAX} fit"
+            )));
+        }
+        if let Err(problem) = cluster.require_virtual_time(Self::NAME) {
+            return Err(Unsupported(format!("{problem}; --program redis-cluster runs real nodes")));
+        }
+        Ok(LinkConfig::default())
+    }
+
+    fn footprint(_: &ValkeySettings, _: &ClusterShape) -> Footprint {
+        Footprint::new(0.0, 100.0)
+    }
 }
 
 impl Protocol for Valkey {

@@ -7,8 +7,13 @@
 //! - `quorum` elects a leader and agrees on values.
 //!
 //! `node` passes each input to the part that handles it. All parts share one `Context` with the time, the member table, the connections
-//! and the queue of outputs. `wire` defines the messages. `pool` holds data that the nodes of one process share, so that thousands of
+//! and the queue of outputs. `wire` defines the messages. `spec` has the limits and the estimates of resources.
+//! `pool` holds data that the nodes of one process share, so that thousands of
 //! them fit into memory.
+
+use std::sync::Arc;
+
+use rumormill_protocol::AnySpec;
 
 mod config;
 mod membership;
@@ -17,6 +22,7 @@ mod pool;
 mod quorum;
 mod replication;
 mod settings;
+mod spec;
 mod util;
 mod wire;
 
@@ -31,3 +37,8 @@ pub use replication::{
 };
 pub use settings::{DisseminationMode, Election, LifeguardMode, NodeSettings, PeersMode, StateMode};
 pub use wire::{Body, Check, Digest, Hello, Message, Names, Update};
+
+/// Lists the protocols of this crate: only [`Node`].
+pub fn all() -> Vec<Arc<dyn AnySpec>> {
+    vec![rumormill_protocol::spec::<Node>()]
+}

@@ -8,14 +8,11 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_fleet::AgentOptions;
-use rumormill_session::{Failure, Registry};
+use rumormill_fleet::{AgentOptions, LocalHosting};
+use rumormill_harness::{Failure, Registry};
 use rumormill_sweep::files::failed;
 
-use crate::{
-    exit_code::DONE,
-    worlds::fleet::{Nodes, VERSION},
-};
+use crate::{exit_code::DONE, worlds::fleet::VERSION};
 
 /// Arguments of `agent`.
 #[derive(Debug, Args)]
@@ -33,7 +30,7 @@ pub(crate) fn carry_out(asked: &Agent, registry: &Registry) -> Result<u8, Failur
     let options = AgentOptions { version: VERSION.to_owned(), clock_ahead: asked.clock_ahead };
     let (input, output) =
         streams().map_err(|error| failed("cannot use standard input and output", &error))?;
-    match rumormill_fleet::serve(&options, &mut Nodes::new(registry), input, output) {
+    match rumormill_fleet::serve(&options, &mut LocalHosting::new(registry), input, output) {
         Ok(()) => Ok(DONE),
         Err(error) => Err(Failure::Undone(error.to_string())),
     }

@@ -3,9 +3,9 @@
 use std::{fmt::Display, path::Path};
 
 use clap::Args;
+use rumormill_harness::{Experiment, Failure, Registry, Variant};
 use rumormill_metrics::Strategy;
-use rumormill_scenario::{LIBRARY, Scenario, Series};
-use rumormill_session::{Experiment, Failure, Registry, Variant};
+use rumormill_scenario::{Scenario, Series};
 use rumormill_sweep::Plan;
 
 use crate::{
@@ -13,6 +13,8 @@ use crate::{
     sweep,
     worlds::{self, Place, programs, world},
 };
+
+mod strategies;
 
 /// The default scenario.
 const PRESET: &str = "compare";
@@ -55,7 +57,7 @@ pub(crate) struct Compare {
     /// Ways to share state that are compared: full, digest, delta, delta-tree [default: all four]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["protocols", "programs", "libraries", "worlds"])]
     pub(crate) variants: Vec<Strategy>,
-    /// Compares these protocols: rumormill, all-to-all, central, chitchat, foca, gossipsub, memberlist, valkey
+    // `commands::name_protocols` writes the help.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) protocols: Vec<String>,
     /// Compares programs that run as nodes: serf, nomad, alertmanager, redis-cluster, chitchat, libp2p-gossipsub, or your own recipes. Can be combined with --protocols
@@ -97,8 +99,7 @@ impl Compare {
         }
         if !self.libraries.is_empty() {
             self.common.on = Some(Place::Sim.name().to_owned());
-            let names = registry.names().filter(|name| name.starts_with(LIBRARY));
-            self.protocols.extend(names.map(str::to_owned));
+            self.protocols.extend(registry.libraries().map(str::to_owned));
         }
         if !self.programs.is_empty() {
             let on = self.common.on.take();
@@ -125,25 +126,25 @@ impl Compare {
             self.of_protocols(&scenario, registry)?
         };
         worlds::refuse_stray_options(&scenario, &variants, &self.common)?;
-        Experiment::new(scenario, variants, registry)
+        Experiment::new(scenario, variants)
     }
 
     /// Creates a variant for each chosen way to share state.
     fn of_strategies(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Failure> {
         refuse_twins("--variants", self.variants.iter())?;
-        let strategies = if self.variants.is_empty() { &Strategy::ALL[..] } else { &self.variants };
-        Variant::from_strategies(strategies, scenario, &world(scenario, &self.common, None)?, registry)
+        let chosen = if self.variants.is_empty() { &Strategy::ALL[..] } else { &self.variants };
+        strategies::variants(chosen, scenario, &world(scenario, &self.common, None)?, registry)
     }
 
     /// Creates a variant for each protocol and each program.
     fn of_protocols(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Failure> {
         let mut variants = Vec::new();
         for asked in &self.protocols {
-            let name = registry.named("--protocols", asked)?;
+            let factory = registry.named("--protocols", asked)?;
             let scenario = with_protocol(scenario, asked, registry)?;
             let world = world(&scenario, &self.common, None)?;
-            let mut variant = Variant::new(scenario, name, world);
-            if let Some(command) = registry.command(name) {
+            let mut variant = Variant::new(scenario, factory, world);
+            if let Some(command) = factory.command() {
                 variant.name = title(command).leak();
             }
             variants.push(variant);
@@ -169,7 +170,7 @@ impl Compare {
 
     /// Creates a variant of one protocol for each world.
     fn in_worlds(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Failure> {
-        let protocol = match &self.protocols[..] {
+        let factory = match &self.protocols[..] {
             [] => registry.named("protocol", &scenario.protocol)?,
             [only] => registry.named("--protocols", only)?,
             several => {
@@ -189,7 +190,7 @@ impl Compare {
             let mut scenario = scenario.clone();
             choice.apply(&mut scenario);
             let world = world(&scenario, &self.common, None)?;
-            variants.push(Variant { name: choice.name(), ..Variant::new(scenario, protocol, world) });
+            variants.push(Variant { name: choice.name(), ..Variant::new(scenario, factory, world) });
         }
         refuse_twins("--worlds", variants.iter().map(|variant| variant.world.to_string()))?;
         Ok(variants)
@@ -228,7 +229,7 @@ mod tests {
     use crate::commands::{Command, parse};
 
     fn experiment(options: &str) -> Experiment {
-        let registry = Registry::standard();
+        let registry = crate::standard_registry();
         let Command::Compare(mut asked) = parse(options) else { panic!("another command") };
         let series = asked.series(&registry).expect("a valid scenario");
         asked.experiment(series.cells[0].scenario.clone(), &registry).expect("a valid experiment")

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::{
     Cell, Compared, Counted, Figure, Limit, Measured, RunResult, Variant, diff,
     statistics::{Interval, median},
@@ -10,7 +11,6 @@ use rumormill_metrics::{
 use rumormill_protocol::{Unit, printable};
 use rumormill_report::Index;
 use rumormill_scenario::{Protocols, differences};
-use rumormill_session::{Failure, Registry};
 use rumormill_sweep::files::{
     index,
     result::{self, RESULT},

@@ -3,25 +3,17 @@
 use std::cmp::Ordering;
 
 use clap::{ArgAction, Args, value_parser};
-use rumormill_harness::Resources;
+use rumormill_harness::{Backend, Failure, NodeFactory, Registry, Resources};
+use rumormill_local::{Capacity, Grade, Local, Needs, Row, check_processes};
 use rumormill_protocol::units;
 use rumormill_scenario::MatrixCell;
-use rumormill_session::{Failure, Registry, World};
 use serde_json::json;
 
 use crate::{
     exit_code::DONE,
     options::{Common, PROCESSES_MAX, Source, refuse_epidemic, series},
     terminal::output,
-    worlds::{
-        local::{
-            Local,
-            capacity::{self, Grade, Row},
-            check_processes,
-            needs::Needs,
-        },
-        programs,
-    },
+    worlds::{self, programs},
 };
 
 /// The default scenario.
@@ -79,15 +71,16 @@ pub(crate) fn carry_out(asked: Doctor, registry: &Registry) -> Result<u8, Failur
         source.preset = Some(PRESET.to_owned());
     }
     let common = Common { nodes, processes, set, ..Common::default() };
-    let (local, there) = (Local::new(&common), Resources::here());
+    let capacity = worlds::capacity(&common);
+    let there = Resources::here();
     let series = series(&source, &common, protocol.as_slice(), registry)?;
     let mut findings = Vec::new();
     for cell in &series.cells {
         refuse_epidemic(&cell.scenario, "doctor")?;
-        let protocol = registry.named("protocol", &cell.scenario.protocol)?;
-        check_processes(local.processes, cell.scenario.cluster.nodes)?;
-        registry.check(protocol, &cell.scenario, local.name()).map_err(Failure::BadInput)?;
-        findings.push(Finding::new(cell, protocol, &local, &there));
+        let factory = registry.named("protocol", &cell.scenario.protocol)?;
+        check_processes(capacity.processes, cell.scenario.cluster.nodes)?;
+        factory.check(&cell.scenario, Local { force: false }.name())?;
+        findings.push(Finding::new(cell, factory, &capacity, &there));
     }
     let hardest = findings.into_iter().max_by(Finding::is_harder);
     let finding = hardest.expect("a series has a cell at least");
@@ -111,15 +104,16 @@ struct Finding {
 }
 
 impl Finding {
-    fn new(cell: &MatrixCell, protocol: &str, local: &Local, there: &Resources) -> Self {
+    fn new(cell: &MatrixCell, factory: &NodeFactory, capacity: &Capacity, there: &Resources) -> Self {
         let scenario = &cell.scenario;
+        let footprint = factory.footprint(scenario);
         let apart = if cell.values.is_empty() { String::new() } else { format!(", {}", cell.name()) };
         Self {
             nodes: scenario.cluster.nodes,
             scenario: scenario.name.clone() + &apart,
             cores: there.cores,
-            needs: Needs::of(scenario, protocol, local),
-            rows: capacity::examine(scenario, protocol, local, there),
+            needs: Needs::new(scenario, &footprint, capacity.processes),
+            rows: capacity.examine(scenario, &footprint, there),
         }
     }
 
@@ -192,7 +186,9 @@ mod tests {
         draft.set("cluster.nodes=10000").expect("a valid size");
         let series = draft.series().expect("a valid scenario");
         let there = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
-        Finding::new(&series.cells[0], RUMORMILL, &Local::new(&Common::default()), &there)
+        let registry = crate::standard_registry();
+        let factory = registry.named("protocol", RUMORMILL).expect("our own node");
+        Finding::new(&series.cells[0], factory, &worlds::capacity(&Common::default()), &there)
     }
 
     #[test]

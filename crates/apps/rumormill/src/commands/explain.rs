@@ -9,9 +9,9 @@ use std::{
 
 use clap::Args;
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
+use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::{Concern, OF_REPEATABLE_RUNS, RunResult, Variant};
 use rumormill_protocol::NodeId;
-use rumormill_session::{Experiment, Failure, Registry};
 use rumormill_sweep::{
     SweepProgress,
     files::{
@@ -79,7 +79,7 @@ pub(crate) fn carry_out(asked: &Explain, registry: &Registry) -> Result<u8, Fail
         return believed(&directory, variant, &subject);
     }
     let scenario = again::scenario(&directory, &result, variant, registry)?;
-    let experiment = Experiment::simulated(scenario, registry)?;
+    let experiment = rumormill_sim::simulated(scenario, registry)?;
     let mut monitor = Monitor::open(asked.json || !io::stderr().is_terminal())?;
     let (story, again) = explain(&experiment.variants[0], &subject, TESTS_MAX, registry, &mut monitor)?;
     monitor.clear();

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
 use rumormill_gate::{Gate, Verdict};
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 
 use crate::{
     exit_code::{DONE, FAILED, LIMIT_BROKEN, NOT_VALID},

@@ -3,12 +3,12 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
+use rumormill_harness::{Failure, Observer, Registry};
 use rumormill_hunt::{Find, Hunt, News, Promise, kinds};
 use rumormill_metrics::RunResult;
-use rumormill_protocol::{Product, text::paragraph};
+use rumormill_protocol::{LIBRARY, Product, text::paragraph};
 use rumormill_report::worst;
-use rumormill_scenario::{Draft, FaultKind, LIBRARY};
-use rumormill_session::{Experiment, Failure, Observer, Registry};
+use rumormill_scenario::{Draft, FaultKind};
 use rumormill_sweep::{
     SweepProgress,
     files::{NewDirectory, save},
@@ -91,7 +91,7 @@ pub(crate) fn carry_out(asked: &HuntArguments, registry: &Registry) -> Result<u8
     let mut monitor = Monitor::open(asked.quiet)?;
     let (conditions, nodes) = draft(asked, registry)?;
     refuse_epidemic(&conditions.clone().finish()?, "hunt")?;
-    let is_slow = nodes > Some(LARGE) || registry.command(LIBRARY).is_some();
+    let is_slow = nodes > Some(LARGE) || registry.libraries().next().is_some();
     let hunt = Hunt {
         registry,
         conditions,
@@ -154,7 +154,7 @@ fn keep(
     if interruption::is_asked() {
         return Ok(None);
     }
-    let experiment = Experiment::simulated(find.scenario.clone(), registry)?;
+    let experiment = rumormill_sim::simulated(find.scenario.clone(), registry)?;
     let ran = experiment.run(registry, monitor);
     monitor.clear();
     if interruption::is_asked() {

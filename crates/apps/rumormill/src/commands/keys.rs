@@ -1,10 +1,10 @@
 //! The command `keys`: explains all keys of a scenario, and lists the metrics of a result.
 
 use clap::Args;
+use rumormill_harness::Failure;
 use rumormill_metrics::{Figure, all_sections, figures};
 use rumormill_protocol::text::paragraph;
 use rumormill_scenario::{Key, Protocols, keys, search};
-use rumormill_session::Failure;
 use serde_json::{Value, json};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -166,20 +166,19 @@ fn row(key: &Key) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Registry;
 
     #[test]
     fn docs_scenario_md_is_up_to_date() {
         let documented = include_str!("../../../../../docs/SCENARIO.md");
         assert!(
-            documented.replace('\r', "") == markdown(&keys(Registry::standard().protocols())),
+            documented.replace('\r', "") == markdown(&keys(crate::standard_registry().protocols())),
             "docs/SCENARIO.md is out of date; remake it with: rumormill keys --markdown > docs/SCENARIO.md"
         );
     }
 
     #[test]
     fn a_word_finds_the_keys_that_mention_it() {
-        let registry = Registry::standard();
+        let registry = crate::standard_registry();
         let of = |word: &str| {
             text(&Keys { word: Some(word.to_owned()), markdown: false, json: false }, registry.protocols())
         };

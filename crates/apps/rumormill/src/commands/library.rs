@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
+use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::{
     Concern, ConcernKind, OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES, Variant,
 };
-use rumormill_protocol::units;
-use rumormill_scenario::LIBRARY;
-use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_protocol::{LIBRARY, units};
 use rumormill_sweep::files::read_text;
 
 use crate::{
@@ -59,7 +58,7 @@ pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Failure> {
     for setting in SETTINGS {
         draft.set(setting)?;
     }
-    let experiment = Experiment::simulated(draft.finish()?, registry)?;
+    let experiment = rumormill_sim::simulated(draft.finish()?, registry)?;
     let mut monitor = Monitor::open(true)?;
     let mut run = || -> Result<Variant, Failure> {
         let (result, _) = experiment.run(registry, &mut monitor)?;

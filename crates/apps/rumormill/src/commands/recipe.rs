@@ -1,7 +1,7 @@
 //! The command `recipe check`: tries the recipe of a program.
 
 use clap::Subcommand;
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 
 use crate::{exit_code::DONE, worlds::programs};
 

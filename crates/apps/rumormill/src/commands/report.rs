@@ -8,6 +8,7 @@ use std::{
 };
 
 use clap::Args;
+use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::printable;
 use rumormill_report::{
@@ -15,7 +16,6 @@ use rumormill_report::{
     picture,
 };
 use rumormill_scenario::{Protocols, changed, import};
-use rumormill_session::{Failure, Registry};
 use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
 use serde_json::Value;
 

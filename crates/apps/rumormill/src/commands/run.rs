@@ -1,8 +1,9 @@
 //! The command `run`: measures one scenario.
 
 use clap::Args;
-use rumormill_scenario::{LIBRARY, Scenario, import};
-use rumormill_session::{Experiment, Failure, Registry};
+use rumormill_harness::{Experiment, Failure, Registry};
+use rumormill_protocol::LIBRARY;
+use rumormill_scenario::{Scenario, import};
 use rumormill_sweep::Plan;
 
 use super::presets;
@@ -60,7 +61,7 @@ pub(crate) struct Run {
     /// Prints the whole scenario as a file and runs nothing
     #[arg(long, hide_short_help = true)]
     pub(crate) print: bool,
-    /// Protocol of the nodes: rumormill, all-to-all, central, chitchat, foca, gossipsub, memberlist or valkey (also consul, serf, nomad, alertmanager, redis) [default: rumormill]
+    // `commands::name_protocols` writes the help.
     #[arg(long, value_name = "NAME")]
     pub(crate) protocol: Option<String>,
     /// Program that runs as each node: serf, nomad, alertmanager, redis-cluster, chitchat, libp2p-gossipsub, or your own recipe
@@ -110,11 +111,11 @@ pub(crate) fn carry_out(mut run: Run, registry: &Registry) -> Result<u8, Failure
 fn experiment(scenario: Scenario, run: &Run, registry: &Registry) -> Result<Experiment, Failure> {
     if scenario.epidemic.is_some() {
         refuse_options_of_clusters(&run.common)?;
-        return Experiment::simulated(scenario, registry);
+        return worlds::simulated(scenario, registry);
     }
     let variants = vec![worlds::variant(&scenario, &run.common, Some(&run.fleet), registry)?];
     worlds::refuse_stray_options(&scenario, &variants, &run.common)?;
-    Experiment::new(scenario, variants, registry)
+    Experiment::new(scenario, variants)
 }
 
 /// Returns an error if an option only makes sense for clusters. An epidemic has none.
@@ -137,7 +138,7 @@ mod tests {
     use crate::commands::{Command, parse};
 
     fn experiment(options: &str) -> Result<Experiment, Failure> {
-        let registry = Registry::standard();
+        let registry = crate::standard_registry();
         let Command::Run(run) = parse(options) else { panic!("another command") };
         let series = series(&run.source, &run.common, run.protocol.as_slice(), &registry)?;
         super::experiment(series.cells[0].scenario.clone(), &run, &registry)

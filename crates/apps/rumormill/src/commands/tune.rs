@@ -3,8 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
+use rumormill_harness::{Failure, Registry};
 use rumormill_scenario::Draft;
-use rumormill_session::{Failure, Registry};
 use rumormill_sweep::SweepProgress;
 use rumormill_tune::Tune;
 

@@ -19,11 +19,11 @@ use axum::{
 };
 use clap::Args;
 use humantime::format_duration;
-use rumormill_harness::{Interrupted, Phase, Progress, Snapshot};
+use rumormill_harness::{Failure, Interrupted, Observer, Phase, Progress, Registry, Snapshot};
 use rumormill_metrics::RunResult;
+use rumormill_protocol::LIBRARY;
 use rumormill_report::PAGE;
-use rumormill_scenario::{Draft, LIBRARY};
-use rumormill_session::{Failure, Observer, Registry};
+use rumormill_scenario::Draft;
 use rumormill_sweep::files::{
     logs, read_text,
     result::{self, RESULT, SCENARIO},

@@ -11,8 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::Interrupted;
-use rumormill_session::Failure;
+use rumormill_harness::{Failure, Interrupted};
 use tokio::{runtime, signal};
 
 use super::output;

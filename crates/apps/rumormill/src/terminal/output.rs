@@ -3,8 +3,8 @@
 
 use std::io::{self, ErrorKind, Write};
 
+use rumormill_harness::Failure;
 use rumormill_protocol::{printable, printable_lines};
-use rumormill_session::Failure;
 use rumormill_sweep::files::failed;
 
 /// Prints to standard output. A closed pipe is not an error.

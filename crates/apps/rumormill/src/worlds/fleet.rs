@@ -1,3 +1,5 @@
+//! The options of the backend `fleet`.
+
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -5,10 +7,14 @@ use std::{
 };
 
 use clap::{ArgAction, Args, ValueEnum, value_parser};
-use rumormill_fleet::{Launcher, OnLoss, Pods};
-use rumormill_session::Failure;
+use rumormill_fleet::{Fleet, Launcher, OnLoss, Pods};
+use rumormill_harness::Failure;
 
-use super::Fleet;
+use crate::terminal::output;
+
+/// Name, version and commit of this program. Agents must have the same.
+pub(crate) const VERSION: &str =
+    concat!("rumormill ", env!("CARGO_PKG_VERSION"), " of commit ", env!("RUMORMILL_COMMIT"));
 
 const OF_FLEET: &str = "Options of the world fleet";
 
@@ -138,7 +144,7 @@ impl FleetArguments {
         };
         let on_loss = if self.on_lost_agent == Some(OnLost::GoOn) { OnLoss::GoOn } else { OnLoss::End };
         let program = self.agent_program.as_deref().unwrap_or("rumormill").to_owned();
-        Ok(Fleet { launcher, program, on_loss, wait })
+        Ok(Fleet { launcher, program, on_loss, wait, version: VERSION, log: output::complain })
     }
 
     fn agents(&self) -> Result<usize, Failure> {

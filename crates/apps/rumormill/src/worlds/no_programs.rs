@@ -1,7 +1,7 @@
 //! Refuses programs as nodes in a build without the crate `rumormill-programs`, for example on macOS.
 
+use rumormill_harness::{Failure, Variant};
 use rumormill_scenario::{Scenario, WorldKind};
-use rumormill_session::{Failure, Variant};
 
 use crate::options::Common;
 

@@ -1,22 +1,22 @@
+//! The real nodes of an agent.
+
 use std::net::{IpAddr, SocketAddr};
 
-use rumormill_fleet::{Hosting, Launch, Setup};
-use rumormill_harness::{Cluster, raise_descriptor_limit};
-use rumormill_local::{BoundSockets, LocalCluster, Share};
+use rumormill_harness::{Cluster, NodeFactory, Registry, raise_descriptor_limit};
+use rumormill_local::{BoundSockets, LocalCluster, LocalSpec, Share};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::{Protocols, Scenario};
-use rumormill_session::Registry;
 
-use crate::worlds::local;
+use crate::{Hosting, Launch, Setup};
 
 /// Runs an agent's share of the nodes in this process.
-pub(crate) struct Nodes<'a> {
+pub struct LocalHosting<'a> {
     registry: &'a Registry,
-    prepared: Option<Prepared>,
+    prepared: Option<Prepared<'a>>,
 }
 
-struct Prepared {
-    protocol: &'static str,
+struct Prepared<'a> {
+    factory: &'a NodeFactory,
     scenario: Scenario,
     /// The number of threads. `None` means automatic.
     shards: Option<usize>,
@@ -24,13 +24,14 @@ struct Prepared {
     sockets: BoundSockets,
 }
 
-impl<'a> Nodes<'a> {
-    pub(crate) const fn new(registry: &'a Registry) -> Self {
+impl<'a> LocalHosting<'a> {
+    /// Creates a host for nodes of these protocols.
+    pub const fn new(registry: &'a Registry) -> Self {
         Self { registry, prepared: None }
     }
 }
 
-impl Hosting for Nodes<'_> {
+impl Hosting for LocalHosting<'_> {
     fn protocols(&self) -> &Protocols {
         self.registry.protocols()
     }
@@ -41,23 +42,23 @@ impl Hosting for Nodes<'_> {
         scenario: &Scenario,
         address: IpAddr,
     ) -> Result<Vec<SocketAddr>, String> {
-        let protocol =
+        let factory =
             self.registry.named("the coordinator", &setup.protocol).map_err(|failure| failure.to_string())?;
         let shards = (setup.shards > 0).then_some(setup.shards as usize);
         raise_descriptor_limit();
         let sockets = BoundSockets::bind(setup.nodes as usize, address).map_err(|error| error.to_string())?;
         let addresses = sockets.addresses().to_vec();
         let first = NodeId(setup.first);
-        self.prepared = Some(Prepared { protocol, scenario: scenario.clone(), shards, first, sockets });
+        self.prepared = Some(Prepared { factory, scenario: scenario.clone(), shards, first, sockets });
         Ok(addresses)
     }
 
     fn launch(&mut self, launch: Launch) -> Result<Box<dyn Cluster>, String> {
         let Launch { book, authority } = launch;
         let prepared = self.prepared.take().ok_or("nodes must be prepared before they are launched")?;
-        let Prepared { protocol, scenario, shards, first, sockets } = prepared;
+        let Prepared { factory, scenario, shards, first, sockets } = prepared;
         let share = Share { first, sockets, authority, book };
-        let spec = local::spec(protocol, &scenario, self.registry, share.sockets.addresses().len());
+        let spec = LocalSpec::from_scenario(&scenario, factory, share.sockets.addresses().len());
         let mut spec = spec.map_err(|error| error.to_string())?;
         spec.shards = shards.unwrap_or(spec.shards);
         match LocalCluster::launch_share(spec, share) {

@@ -7,8 +7,8 @@ use std::{
 
 use rumormill_harness::{Action, Census, Cluster};
 use rumormill_local::{LocalCluster, LocalSpec};
-use rumormill_net::{NetworkConfig, make_nodes};
-use rumormill_protocol::{Command, NodeId, WarmBoot};
+use rumormill_net::NetworkConfig;
+use rumormill_protocol::{Command, NodeId, WarmBoot, make_nodes};
 
 use crate::chatter::{Chatter, Diary, Heard};
 

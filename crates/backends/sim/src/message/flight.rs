@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_net::Message;
+use rumormill_protocol::Message;
 
 use super::cost;
 use crate::connection_id::ConnectionId;

@@ -1,8 +1,8 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::TransitTimes;
-use rumormill_net::{CloseReason, Generation, Ledger, LinkConfig, MakeNode, Message, NetworkConfig};
-use rumormill_protocol::{Event, Later, NodeId, Time};
+use rumormill_net::{CloseReason, Generation, Ledger, NetworkConfig};
+use rumormill_protocol::{Event, Later, LinkConfig, MakeNode, Message, NodeId, Time};
 
 use super::{
     cost::{self, QuicTimeouts},

@@ -1,7 +1,7 @@
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_net::{BACKLOG_BYTES, CloseReason};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_net::CloseReason;
+use rumormill_protocol::{BACKLOG_BYTES, NodeId, Time};
 
 use super::{
     cost,

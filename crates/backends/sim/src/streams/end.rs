@@ -4,8 +4,7 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_net::Message;
-use rumormill_protocol::{Cause, NodeId, Sizes, Time};
+use rumormill_protocol::{Cause, Message, NodeId, Sizes, Time};
 
 use super::flow::Flow;
 use crate::{

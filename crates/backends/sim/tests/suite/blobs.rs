@@ -1,13 +1,11 @@
 //! Questions of blockchains in virtual time: writes of one proposer, groups with their own topics, and the size of meshes.
 
 use rumormill_metrics::Variant;
-use rumormill_session::Registry;
-use simulated::simulate;
 
-mod simulated;
+use crate::simulated::{registry, simulate};
 
 fn measure(text: &str) -> Variant {
-    let mut draft = Registry::standard().draft();
+    let mut draft = registry().draft();
     draft.overlay(text).expect("valid keys");
     draft.set("on=sim").expect("a world");
     simulate(draft).variants.remove(0)
@@ -32,7 +30,7 @@ fn a_proposer_sends_all_its_blobs_over_one_uplink() {
 
 #[test]
 fn all_protocols_spread_the_writes_of_one_node() {
-    for protocol in Registry::standard().names() {
+    for protocol in registry().names() {
         let variant = measure(&format!(
             r#"
             protocol = "{protocol}"

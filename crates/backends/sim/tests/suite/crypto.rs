@@ -8,13 +8,13 @@ use std::{
 
 use rumormill_harness::{Action, Census, Cluster};
 use rumormill_net::{
-    LinkConfig, NetworkConfig, QuicTemplate, make_nodes,
+    NetworkConfig, QuicTemplate,
     tls::null,
     tls::real::{self, Authority},
     transport,
 };
 use rumormill_node::Node;
-use rumormill_protocol::{Command, Key, NodeId, WarmBoot};
+use rumormill_protocol::{Command, Key, LinkConfig, NodeId, WarmBoot, make_nodes};
 use rumormill_sim::{Threads, address, quic_cluster};
 
 const NODES: usize = 40;

@@ -1,10 +1,9 @@
 //! Each key that changes nothing is named in the result.
 
 use rumormill_metrics::{LoadReport, Variant, Verdict};
-use rumormill_session::{Experiment, Registry};
-use simulated::simulate;
+use rumormill_sim::simulated;
 
-mod simulated;
+use crate::simulated::{registry, simulate};
 
 /// Settings that use most features, so that other keys can have an effect.
 const COMMON: [&str; 9] = [
@@ -42,7 +41,7 @@ const CHANGES: [&str; 17] = [
 
 /// The figures that depend on the scenario, and the warnings.
 fn measure(protocol: &str, change: Option<&str>) -> (Variant, Vec<String>) {
-    let mut draft = Registry::standard().draft();
+    let mut draft = registry().draft();
     let protocol = format!("protocol={protocol}");
     for setting in COMMON.into_iter().chain([&*protocol]).chain(change) {
         draft.set(setting).expect("a valid setting");
@@ -68,13 +67,13 @@ fn no_key_is_ignored_silently() {
 
 #[test]
 fn only_a_protocol_with_consensus_accepts_proposals() {
-    let registry = Registry::standard();
+    let registry = registry();
     for protocol in registry.names() {
         let mut draft = registry.draft();
         for setting in ["on=sim", "workload.proposals_per_second=1", &format!("protocol={protocol}")] {
             draft.set(setting).expect("a valid setting");
         }
-        let refused = Experiment::simulated(draft.finish().expect("a valid scenario"), &registry).err();
+        let refused = simulated(draft.finish().expect("a valid scenario"), &registry).err();
         assert_eq!(refused.is_none(), protocol == "rumormill", "{protocol}: {refused:?}");
     }
 }

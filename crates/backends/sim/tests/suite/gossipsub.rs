@@ -1,14 +1,12 @@
 //! Compares simulated gossipsub nodes with real ones, in virtual time.
 
 use rumormill_metrics::Variant;
-use rumormill_session::Registry;
-use simulated::simulate;
 
-mod simulated;
+use crate::simulated::{registry, simulate};
 
 /// Measures gossipsub nodes with links of 50 ms.
 fn measure(settings: &[&str]) -> Variant {
-    let mut draft = Registry::standard().draft();
+    let mut draft = registry().draft();
     let common = ["on=sim", "protocol=gossipsub", "network.latency=50ms", "phases.warm_up=5s"];
     for setting in common.iter().chain(settings) {
         draft.set(setting).expect("a valid setting");

@@ -1,10 +1,8 @@
 //! Effects of faults that are known from real systems, in virtual time.
 
 use rumormill_metrics::Variant;
-use rumormill_session::Registry;
-use simulated::simulate;
 
-mod simulated;
+use crate::simulated::{registry, simulate};
 
 /// Measures 12 nodes for 60 s with this fault.
 fn measure(protocol: &str, fault: &str) -> Variant {
@@ -12,7 +10,7 @@ fn measure(protocol: &str, fault: &str) -> Variant {
 }
 
 fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> Variant {
-    let mut draft = Registry::standard().draft();
+    let mut draft = registry().draft();
     let (protocol, fault) = (format!("protocol={protocol}"), format!("fault=[{{at = \"5s\", {fault}}}]"));
     let usual = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];
     for setting in usual.iter().chain(settings) {

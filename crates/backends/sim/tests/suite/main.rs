@@ -1,9 +1,19 @@
 //! All integration tests are in one program, because that builds faster.
 
+mod blobs;
+mod changes;
 mod crypto;
 mod determinism;
+mod effect;
+mod experiment;
 mod faults;
 mod fidelity;
+mod gossipsub;
+mod known_faults;
+mod limits;
+mod memory;
+mod shards;
+mod simulated;
 mod sockets;
 mod stage;
 mod streams;

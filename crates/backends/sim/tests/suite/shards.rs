@@ -2,13 +2,11 @@
 
 use rumormill_metrics::{RunResult, Shards};
 use rumormill_report::{Detail, comparison};
-use rumormill_session::Registry;
-use simulated::simulate;
 
-mod simulated;
+use crate::simulated::{registry, simulate};
 
 fn measure(settings: &[&str]) -> RunResult {
-    let mut draft = Registry::standard().draft();
+    let mut draft = registry().draft();
     let usual = ["on=sim", "cluster.nodes=6", "phases.measure=40s", "phases.cool_down=1m"];
     for setting in usual.iter().chain(settings) {
         draft.set(setting).expect("a valid setting");

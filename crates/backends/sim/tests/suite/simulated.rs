@@ -1,14 +1,20 @@
 //! Runs a scenario in virtual time.
 
+use rumormill_harness::{Registry, Silent};
 use rumormill_metrics::RunResult;
 use rumormill_scenario::Draft;
-use rumormill_session::{Experiment, Registry, Silent};
+use rumormill_sim::simulated;
+
+/// The built-in protocols.
+pub(crate) fn registry() -> Registry {
+    Registry::new([rumormill_node::all(), rumormill_models::all()])
+}
 
 /// Simulates a scenario of one variant.
 pub(crate) fn simulate(draft: Draft) -> RunResult {
-    let registry = Registry::standard();
+    let registry = registry();
     let scenario = draft.finish().expect("a valid scenario");
-    let experiment = Experiment::simulated(scenario, &registry).expect("the protocol can run it");
+    let experiment = simulated(scenario, &registry).expect("the protocol can run it");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("the run ends");
     result
 }

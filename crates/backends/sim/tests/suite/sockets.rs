@@ -5,8 +5,10 @@ use std::{sync::Arc, time::Duration};
 use rumormill_harness::{Action, Cluster};
 use rumormill_metrics::wire_bytes_by_cause;
 use rumormill_models::{Memberlist, MemberlistConfig, MemberlistSettings};
-use rumormill_net::{Ledger, LinkConfig, NetworkConfig, make_nodes};
-use rumormill_protocol::{Cause, Command, Event, IpVersion, NodeId, Status, WarmBoot};
+use rumormill_net::{Ledger, NetworkConfig};
+use rumormill_protocol::{
+    Cause, Command, Event, IpVersion, LinkConfig, NodeId, Status, WarmBoot, make_nodes,
+};
 use rumormill_sim::{Template, Threads, address, cluster};
 
 use crate::stage::{act, bytes_to_all_zones_are_all_bytes, event_hash, live, zones};

@@ -1,9 +1,8 @@
 use quinn_proto::ConnectionHandle;
-use rumormill_protocol::{Cause, Channel, LinkEvent, NodeId, Output, Sizes, Time};
+use rumormill_protocol::{Cause, Channel, LinkEvent, Message, NodeId, Output, Sizes, Time};
 
 use super::QuicNode;
 use crate::{
-    Message,
     connection::{Connection, Stage},
     links::{CloseReason, LinkAction},
     name::server_name,

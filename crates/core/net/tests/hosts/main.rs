@@ -5,8 +5,10 @@ mod world;
 
 use std::time::Duration;
 
-use rumormill_net::{LinkConfig, NodeGeneration};
-use rumormill_protocol::{Cause, Channel, IpVersion, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output};
+use rumormill_net::NodeGeneration;
+use rumormill_protocol::{
+    Cause, Channel, IpVersion, LinkConfig, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output,
+};
 use world::{IDLE, Note, World, at, connect, send};
 
 /// Two hosts that have dialled each other at the same time. All packets have been delivered.

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use rumormill_net::{Ledger, LinkConfig};
-use rumormill_protocol::{Channel, LinkEvent, NodeId, Output, Time};
+use rumormill_net::Ledger;
+use rumormill_protocol::{Channel, LinkConfig, LinkEvent, NodeId, Output, Time};
 
 use crate::world::{Crypto, Heard, Strings, World, address, connect, send};
 

@@ -1,8 +1,7 @@
 //! Which of two versions of a library is better.
 
 use rumormill_metrics::{Answer, Counted, RunResult, growths};
-use rumormill_protocol::text::list;
-use rumormill_scenario::LIBRARY;
+use rumormill_protocol::{LIBRARY, text::list};
 
 use crate::versions::labels;
 

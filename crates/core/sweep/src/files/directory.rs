@@ -6,9 +6,8 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_harness::Lock;
+use rumormill_harness::{Failure, Lock};
 use rumormill_report::Export;
-use rumormill_session::Failure;
 
 use super::failure::{failed, unusable};
 

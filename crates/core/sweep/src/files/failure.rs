@@ -2,7 +2,7 @@
 
 use std::io::{Error, ErrorKind};
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 
 fn is_full(error: &Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)

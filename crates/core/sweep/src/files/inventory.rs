@@ -7,8 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use rumormill_harness::Failure;
 use rumormill_report::{Index, export_names, is_export};
-use rumormill_session::Failure;
 
 use super::{
     RunDirectory, failed, index, logs,

@@ -6,15 +6,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use rumormill_harness::{Failure, NEW_LOGS, Variant};
 use rumormill_metrics::{Variant as Measured, host_name, is_log, log_name};
-use rumormill_session::{Failure, Variant};
 
 use super::{RunDirectory, inventory};
 
 /// The directory for logs beside a result.
 const LOGS: &str = "logs";
-/// The log directory during the run. An earlier result keeps its own logs until the new result is saved.
-pub const NEW_LOGS: &str = "logs.new";
 
 /// Moves the logs of the measured variants beside their result. The logs of a failed variant stay until the next run.
 pub(crate) fn keep(variants: &[Measured], run: &Path, directory: &RunDirectory) -> Result<(), Failure> {

@@ -1,6 +1,6 @@
 use std::{fs, path::Path};
 
-use rumormill_session::Failure;
+use rumormill_harness::Failure;
 
 use super::{Existing, RunDirectory};
 

@@ -2,8 +2,8 @@
 
 use std::{fs::File, io::Read, path::Path};
 
+use rumormill_harness::Failure;
 use rumormill_metrics::RunResult;
-use rumormill_session::Failure;
 use serde_json::Value;
 
 /// The result file of a run.

@@ -1,7 +1,7 @@
 //! Saves the files of a result.
 
+use rumormill_harness::Failure;
 use rumormill_metrics::{Record, RunResult};
-use rumormill_session::Failure;
 
 use super::{
     RunDirectory, inventory, logs,

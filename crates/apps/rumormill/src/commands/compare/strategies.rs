@@ -6,12 +6,11 @@
 use std::{sync::Arc, time::Duration};
 
 use humantime::format_duration;
+use rumormill_harness::{Backend, Failure, Registry, Variant};
 use rumormill_metrics::{Problem, Reduction, Replication, Strategy};
-use rumormill_node::{DisseminationMode, Peers, StateMode};
+use rumormill_node::{DisseminationMode, NodeSettings, Peers, StateMode};
 use rumormill_protocol::SettingValue;
 use rumormill_scenario::{RUMORMILL, Scenario};
-
-use crate::{Failure, Registry, Variant, World, own};
 
 /// The time in which the first writes build the tree.
 const TREE_WARM_UP: Duration = Duration::from_secs(2);
@@ -19,57 +18,62 @@ const TREE_WARM_UP: Duration = Duration::from_secs(2);
 /// The longest warm-up that a variant gets unless the scenario asks for more.
 const WARM_UP_MAX: Duration = Duration::from_secs(300);
 
-impl Variant {
-    /// Creates a variant of our own node for each strategy. If the world cannot keep up with one periodic variant, all of them get a
-    /// longer interval. The warm-up of each variant lasts until its traffic is steady, and at least `phases.warm_up`.
-    ///
-    /// # Errors
-    /// If the scenario sets something that the strategies decide.
-    pub fn from_strategies(
-        strategies: &[Strategy],
-        scenario: &Scenario,
-        world: &Arc<dyn World>,
-        registry: &Registry,
-    ) -> Result<Vec<Self>, Failure> {
-        refuse_own_strategy(scenario)?;
-        let asked_interval = own(scenario).full_interval;
-        let mut reductions = Vec::new();
-        for &strategy in strategies {
-            reductions.extend(world.reduction(&with_strategy(scenario, strategy, asked_interval, registry)?));
-        }
-        let reduction = reductions.into_iter().max_by_key(|reduction| reduction.used_interval_us);
-        let mut variants = Vec::new();
-        for &strategy in strategies {
-            let reduction = reduction.filter(|_| strategy.is_periodic());
-            let interval = reduction
-                .map_or(asked_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
-            let scenario = with_strategy(scenario, strategy, interval, registry)?;
-            let mut variant = Self {
-                name: strategy.name(),
-                reduction,
-                warnings: reduction.iter().map(Reduction::problem).collect(),
-                ..Self::new(scenario, RUMORMILL, Arc::clone(world))
-            };
-            variant.lengthen_warm_up(strategy);
-            variant.replication = Some(replication(strategy, &variant.scenario));
-            variants.push(variant);
-        }
-        Ok(variants)
+/// Creates a variant of our own node for each strategy. If the backend cannot keep up with one periodic variant, all of them get a
+/// longer interval. The warm-up of each variant lasts until its traffic is steady, and at least `phases.warm_up`.
+///
+/// # Errors
+/// If the scenario sets something that the strategies decide.
+pub(super) fn variants(
+    strategies: &[Strategy],
+    scenario: &Scenario,
+    world: &Arc<dyn Backend>,
+    registry: &Registry,
+) -> Result<Vec<Variant>, Failure> {
+    refuse_own_strategy(scenario)?;
+    let factory = registry.named("protocol", &scenario.protocol)?;
+    let asked_interval = own(scenario).full_interval;
+    let mut reductions = Vec::new();
+    for &strategy in strategies {
+        let scenario = with_strategy(scenario, strategy, asked_interval, registry)?;
+        reductions.extend(world.reduction(&Variant::new(scenario, factory, Arc::clone(world))));
     }
+    let reduction = reductions.into_iter().max_by_key(|reduction| reduction.used_interval_us);
+    let mut variants = Vec::new();
+    for &strategy in strategies {
+        let reduction = reduction.filter(|_| strategy.is_periodic());
+        let interval =
+            reduction.map_or(asked_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
+        let scenario = with_strategy(scenario, strategy, interval, registry)?;
+        let mut variant = Variant {
+            name: strategy.name(),
+            reduction,
+            warnings: reduction.iter().map(Reduction::problem).collect(),
+            ..Variant::new(scenario, factory, Arc::clone(world))
+        };
+        lengthen_warm_up(&mut variant, strategy);
+        variant.replication = Some(replication(strategy, &variant.scenario));
+        variants.push(variant);
+    }
+    Ok(variants)
+}
 
-    fn lengthen_warm_up(&mut self, strategy: Strategy) {
-        let needed = time_until_steady(strategy, &self.scenario);
-        let warm_up = &mut self.scenario.phases.warm_up;
-        *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
-        if *warm_up < needed {
-            self.warnings.push(Problem::warning(format!(
-                "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the figures can be too low. Set \
-                 phases.warm_up to that time, or use --on sim.",
-                format_duration(*warm_up),
-                format_duration(needed)
-            )));
-        }
+fn lengthen_warm_up(variant: &mut Variant, strategy: Strategy) {
+    let needed = time_until_steady(strategy, &variant.scenario);
+    let warm_up = &mut variant.scenario.phases.warm_up;
+    *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
+    if *warm_up < needed {
+        variant.warnings.push(Problem::warning(format!(
+            "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the figures can be too low. Set \
+             phases.warm_up to that time, or use --on sim.",
+            format_duration(*warm_up),
+            format_duration(needed)
+        )));
     }
+}
+
+/// The settings of our own node.
+fn own(scenario: &Scenario) -> NodeSettings {
+    scenario.node.read()
 }
 
 fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Failure> {

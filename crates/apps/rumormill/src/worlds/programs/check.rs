@@ -1,8 +1,7 @@
 //! Tries a recipe, and prints what it found.
 
-use rumormill_harness::ClusterError;
+use rumormill_harness::{ClusterError, Failure};
 use rumormill_programs::{Checked, Finding, Recipe};
-use rumormill_session::Failure;
 use rumormill_sweep::files::failed;
 
 use super::protocol;

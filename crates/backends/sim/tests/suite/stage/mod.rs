@@ -6,9 +6,9 @@ use std::{
 };
 
 use rumormill_harness::{Action, Cluster, NodeCensus, Stamped};
-use rumormill_net::{LinkConfig, NetworkConfig, Path, QuicTemplate, Zones, make_nodes, tls::null, transport};
+use rumormill_net::{NetworkConfig, Path, QuicTemplate, Zones, tls::null, transport};
 use rumormill_node::{Config, Node, Pool};
-use rumormill_protocol::{Command, IpVersion, NodeId, WarmBoot};
+use rumormill_protocol::{Command, IpVersion, LinkConfig, NodeId, WarmBoot, make_nodes};
 use rumormill_sim::{Template, Threads, address, cluster, quic_cluster};
 
 /// The level of detail of the simulation.

@@ -12,10 +12,12 @@ use bytes::BytesMut;
 pub(crate) use puppet::{Heard, Note, Puppet, Strings};
 use quinn_proto::EndpointConfig;
 use rumormill_net::{
-    Credentials, Generation, Identify, LinkConfig, NodeGeneration, QuicNode, QuicTemplate, make_nodes,
-    tls::null, tls::real::Authority, transport,
+    Credentials, Generation, Identify, NodeGeneration, QuicNode, QuicTemplate, tls::null,
+    tls::real::Authority, transport,
 };
-use rumormill_protocol::{Cause, Channel, Command, Configs, Contact, LinkEvent, NodeId, Output, Time, mix};
+use rumormill_protocol::{
+    Cause, Channel, Command, Configs, Contact, LinkConfig, LinkEvent, NodeId, Output, Time, make_nodes, mix,
+};
 
 pub(crate) const LATENCY: Duration = Duration::from_millis(10);
 pub(crate) const IDLE: Duration = Duration::from_secs(30);

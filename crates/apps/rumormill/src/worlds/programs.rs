@@ -1,0 +1,34 @@
+//! The command line of the backend `programs`.
+
+mod check;
+mod examine;
+
+use rumormill_harness::Failure;
+use rumormill_programs::{Error, Recipe};
+use rumormill_scenario::WorldKind;
+
+use crate::options::Common;
+
+pub(crate) use check::check;
+pub(crate) use examine::examine;
+pub(crate) use rumormill_programs::{protocol, serve_as_init, variant};
+
+/// Moves this process into a sandbox. In the outer process, returns the exit code of the sandboxed one.
+pub(crate) fn enter_sandbox() -> Result<Option<u8>, Failure> {
+    rumormill_programs::enter().map_err(|error| match error {
+        Error::Refused { .. } | Error::CongestionControl { .. } => Failure::BadInput(error.to_string()),
+        Error::System { .. } | Error::Killed(_) => Failure::Undone(error.to_string()),
+    })
+}
+
+/// The programs with a built-in recipe.
+pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
+    Recipe::built_in()
+}
+
+/// Sets the options of a run with programs as nodes.
+pub(crate) fn set_options(common: &mut Common) {
+    common.on = Some(WorldKind::Programs.to_string());
+    // A program joins through one seed node, unless the user sets others.
+    common.set.splice(0..0, ["cluster.boot=join", "cluster.seeds=1"].map(str::to_owned));
+}

@@ -1,0 +1,61 @@
+//! Measures a few nodes of a program, and prints how many fit on this machine.
+
+use rumormill_harness::{Failure, Resources, raise_descriptor_limit};
+use rumormill_programs::{Recipe, Room, rooms};
+use rumormill_protocol::units;
+use rumormill_sweep::files::failed;
+use serde_json::json;
+
+use crate::terminal::{interruption, output};
+
+/// Starts a few nodes of a program, and prints how many fit. Returns an error if `wanted` nodes do not fit.
+pub(crate) fn examine(program: &str, wanted: Option<&str>, json: bool) -> Result<(), Failure> {
+    let wanted = wanted.map(|text| match text.parse::<u64>() {
+        Ok(nodes) if nodes > 0 => Ok(nodes),
+        _ => Err(Failure::BadInput(format!("--nodes {text} is not a number of nodes"))),
+    });
+    let wanted = wanted.transpose()?;
+    let (name, recipe) = Recipe::load(&super::protocol(program)).map_err(Failure::BadInput)?;
+    let there = Resources::here();
+    raise_descriptor_limit();
+    let logs = tempfile::tempdir().map_err(|error| failed("cannot make a directory for the logs", &error))?;
+    interruption::watch(true)?;
+    let interrupted = interruption::flag();
+    output::complain(&format!("starts a few nodes of {name}, and measures them for half a minute"));
+    let footprint = rumormill_programs::measure(recipe, logs.path().to_owned(), interrupted)?;
+    let rooms = rooms(&footprint, &there);
+    let least = rooms.iter().min_by_key(|room| room.nodes).expect("there are several resources");
+    let text = if json {
+        let object = json!({
+            "program": name, "nodes": least.nodes, "limited_by": least.resource, "resources": rooms,
+        });
+        format!("{object:#}\n")
+    } else {
+        table(&name, &rooms, least)
+    };
+    output::print(&text)?;
+    match wanted.filter(|&wanted| wanted > least.nodes) {
+        Some(wanted) => Err(Failure::BadInput(format!(
+            "{} nodes of {name} do not fit: {} are enough for about {}",
+            units::count(wanted),
+            least.resource,
+            units::count(least.nodes)
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn table(name: &str, rooms: &[Room], least: &Room) -> String {
+    let mut text = format!(
+        "{name} on this machine, measured with a few idle nodes\n\n  {:16}  {:>9}  {:>9}  {:>9}\n",
+        "resource", "each node", "there", "enough for"
+    );
+    for Room { resource, each, there, nodes } in rooms {
+        text += &format!("  {resource:16}  {each:>9}  {there:>9}  {:>10}\n", units::count(*nodes));
+    }
+    text + &format!(
+        "\nAbout {} idle nodes fit. The limit comes from: {}. Writes and faults need more.\n",
+        units::count(least.nodes),
+        least.resource
+    )
+}

@@ -1,0 +1,11 @@
+//! Help for unit tests.
+
+use rumormill_harness::Registry;
+use rumormill_scenario::Draft;
+
+/// A draft with the keys of a preset.
+pub(crate) fn draft(preset: &str) -> Draft {
+    let mut draft = Registry::new([rumormill_node::all()]).draft();
+    draft.lay_preset(preset).expect("a preset");
+    draft
+}

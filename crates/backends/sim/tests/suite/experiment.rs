@@ -1,0 +1,82 @@
+//! Experiments with several variants.
+
+use std::{fmt, sync::Arc};
+
+use rumormill_harness::{Backend, Experiment, Failure, Measured, Observer, Silent, Variant};
+use rumormill_metrics::{Record, RunResult};
+use rumormill_scenario::{WorldKind, presets};
+use rumormill_sim::Sim;
+
+use crate::simulated::registry;
+
+/// A backend on which no cluster starts.
+struct Broken;
+
+impl fmt::Display for Broken {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("--on broken")
+    }
+}
+
+impl Backend for Broken {
+    fn name(&self) -> WorldKind {
+        WorldKind::Sim
+    }
+
+    fn run(&self, _: &Variant, _: &mut dyn Observer) -> Result<Measured, Failure> {
+        Err(Failure::Undone("no cluster".to_owned()))
+    }
+}
+
+/// Runs one variant for each protocol. Those in `broken` cannot start.
+fn run(protocols: &[&'static str], broken: &[&str]) -> Result<(RunResult, Vec<Record>), Failure> {
+    let registry = registry();
+    let mut draft = registry.draft();
+    for setting in ["on=sim", "cluster.nodes=5", "phases.measure=3s"] {
+        draft.set(setting).expect("a valid setting");
+    }
+    let scenario = draft.finish().expect("a valid scenario");
+    let mut variants = Vec::new();
+    for &protocol in protocols {
+        let scenario = scenario.with_protocol(protocol, registry.protocols()).expect("a protocol");
+        let world: Arc<dyn Backend> = match broken.contains(&protocol) {
+            true => Arc::new(Broken),
+            false => Arc::new(Sim::of(&scenario.run)),
+        };
+        let factory = registry.named("protocol", protocol)?;
+        variants.push(Variant { name: protocol, ..Variant::new(scenario, factory, world) });
+    }
+    Experiment::new(scenario, variants)?.run(&registry, &mut Silent)
+}
+
+/// The last variant in the list runs first.
+#[test]
+fn finished_variants_survive_the_failure_of_a_later_one() {
+    let protocols = ["all-to-all", "central", "foca", "rumormill"];
+    let (result, records) = run(&protocols, &["central"]).expect("two finish");
+    let names: Vec<_> = result.variants.iter().map(|variant| variant.name.as_str()).collect();
+    assert_eq!((names, records.len()), (vec!["foca", "rumormill"], 2));
+    assert!(!result.is_finished());
+    for name in ["all-to-all", "central"] {
+        let missing = format!("{name}: The run ended before this variant was measured.");
+        let reasons = &result.verdict.reasons;
+        assert!(reasons.iter().any(|reason| reason.starts_with(&missing)), "{reasons:?}");
+    }
+    let nothing = run(&["foca", "central"], &["central"]);
+    assert_eq!(nothing.err(), Some(Failure::Undone("no cluster".to_owned())));
+}
+
+#[test]
+fn presets_set_nothing_without_effect() {
+    let registry = registry();
+    for preset in presets() {
+        let mut draft = registry.draft();
+        draft.lay_preset(preset).expect("a preset");
+        for cell in draft.series().expect("a valid scenario").cells {
+            let factory = registry.named("protocol", &cell.scenario.protocol).expect("a protocol");
+            let sim = Arc::new(Sim::of(&cell.scenario.run));
+            let idle = Variant::new(cell.scenario, factory, sim).settings_without_effect(&registry);
+            assert_eq!(idle, [""; 0], "{preset}");
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! The estimates of memory.
+
+use rumormill_harness::NodeFactory;
+use rumormill_scenario::Scenario;
+use rumormill_sim::Sim;
+
+use crate::simulated::registry;
+
+fn factory(protocol: &str) -> NodeFactory {
+    registry().named("protocol", protocol).expect("a protocol").clone()
+}
+
+fn scenario(settings: &[&str]) -> (Scenario, Sim) {
+    let mut draft = registry().draft();
+    settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
+    let scenario = draft.finish().expect("a valid scenario");
+    let sim = Sim::of(&scenario.run);
+    (scenario, sim)
+}
+
+/// Peak memory of `run --on sim --preset idle`, measured in MB.
+#[test]
+fn the_estimate_matches_measurements() {
+    for (protocol, nodes, measured) in [
+        ("rumormill", 10_000, 240.0),
+        ("rumormill", 30_000, 643.0),
+        ("central", 30_000, 478.0),
+        ("gossipsub", 10_000, 794.0),
+        ("gossipsub", 30_000, 2_267.0),
+        ("memberlist", 5_000, 402.0),
+        ("memberlist", 14_000, 2_611.0),
+        ("chitchat", 800, 119.0),
+        ("foca", 800, 87.0),
+        ("all-to-all", 400, 478.0),
+    ] {
+        let settings = [format!("protocol={protocol}"), format!("cluster.nodes={nodes}"), "on=sim".into()];
+        let (scenario, sim) = scenario(&settings.each_ref().map(String::as_str));
+        let ratio = sim.memory_bytes(&scenario, &factory(protocol)) / (measured * 1e6);
+        assert!((0.95..1.3).contains(&ratio), "{protocol}, {nodes} nodes: {ratio}");
+    }
+}
+
+#[test]
+fn a_refusal_names_a_number_of_nodes_that_fits() {
+    for (protocol, fits) in [("memberlist", "about 34000 nodes fit"), ("rumormill", "about 690000 nodes fit")]
+    {
+        let (mut scenario, sim) =
+            scenario(&[&format!("protocol={protocol}"), "cluster.nodes=1000000", "on=sim"]);
+        let sentence =
+            sim.check_memory(&scenario, &factory(protocol), 16e9).expect_err("too many").to_string();
+        assert!(sentence.ends_with(fits), "{sentence}");
+        scenario.plan.nodes = fits.split(' ').nth(1).and_then(|nodes| nodes.parse().ok()).expect("a number");
+        assert_eq!(sim.check_memory(&scenario, &factory(protocol), 16e9), Ok(()));
+    }
+}

@@ -1,0 +1,146 @@
+//! Connects the description of a protocol with a scenario.
+
+use std::sync::Arc;
+
+use rumormill_protocol::{
+    AnySpec, ClusterShape, Configs, Footprint, LinkConfig, MakeNode, NodeSetup, Transport, Unsupported,
+};
+use rumormill_scenario::{
+    Boot, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario, WorldKind, without_effect,
+};
+
+use crate::Failure;
+
+/// Creates the nodes of one protocol for a scenario. Backends know a protocol only through this type.
+#[derive(Clone)]
+pub struct NodeFactory {
+    pub(crate) spec: Arc<dyn AnySpec>,
+}
+
+impl NodeFactory {
+    /// The name of the protocol.
+    pub fn name(&self) -> &'static str {
+        self.spec.name()
+    }
+
+    /// The command that starts the nodes, if they run in another process.
+    pub fn command(&self) -> Option<&str> {
+        self.spec.command()
+    }
+
+    /// Checks that the protocol can run a scenario on a backend.
+    ///
+    /// # Errors
+    /// If it cannot, with the reason.
+    pub fn check(&self, scenario: &Scenario, backend: WorldKind) -> Result<(), Failure> {
+        let protocol = self.name();
+        let transport = self.spec.transport();
+        let moves = scenario.plan.faults.iter().any(PlannedFault::moves);
+        let follows_moves = transport == Transport::Quic || scenario.node.traits.follows_moves;
+        if moves && !(backend.has_virtual_time() && follows_moves) {
+            return Err(Failure::BadInput(format!(
+                "fault.address is \"new\", but {protocol} on {backend} cannot change an address: use --on sim with --protocol {RUMORMILL} or memberlist"
+            )));
+        }
+        let filters = scenario.faults.iter().any(|fault| fault.kind == FaultKind::Filter);
+        let has_packets = transport == Transport::Sockets || scenario.run.fidelity == Fidelity::Quic;
+        if filters && backend.has_virtual_time() && !has_packets {
+            return Err(Failure::BadInput(format!(
+                "fault.kind is \"filter\", but {protocol} with fidelity message has no QUIC packets: use --fidelity quic"
+            )));
+        }
+        self.limits(scenario, backend).map(drop)
+    }
+
+    /// Returns the limits for the connections of a node.
+    ///
+    /// # Errors
+    /// If the protocol refuses the scenario.
+    pub fn limits(&self, scenario: &Scenario, backend: WorldKind) -> Result<LinkConfig, Failure> {
+        self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Failure::BadInput(reason))
+    }
+
+    /// Estimates the resources of a node.
+    pub fn footprint(&self, scenario: &Scenario) -> Footprint {
+        self.footprint_among(scenario, scenario.nodes_ever())
+    }
+
+    /// Like [`footprint`](Self::footprint), if the cluster had `nodes_ever` nodes in all.
+    pub fn footprint_among(&self, scenario: &Scenario, nodes_ever: usize) -> Footprint {
+        let mut setup = setup(scenario, scenario.run.on);
+        setup.cluster.nodes = setup.cluster.nodes.min(nodes_ever);
+        setup.cluster.nodes_ever = nodes_ever;
+        self.spec.footprint(&setup)
+    }
+
+    /// Returns the function that creates the nodes of one cluster.
+    pub fn nodes(&self, scenario: &Scenario, backend: WorldKind) -> MakeNode {
+        let groups = scenario.groups().map(|(members, own)| (members, setup(&own, backend))).collect();
+        self.spec.nodes(&Configs::new(setup(scenario, backend), groups))
+    }
+
+    /// Keys that the user set but that do not affect this protocol.
+    pub(crate) fn settings_without_effect(&self, scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
+        let own = setup(scenario, scenario.run.on);
+        let mut idle = without_effect(scenario, protocols, |node| {
+            let other = NodeSetup {
+                values: node.values().to_vec(),
+                texts: node.texts(),
+                cluster: own.cluster.clone(),
+            };
+            self.spec.is_same(&own, &other)
+        });
+        let has_own_sockets = matches!(self.spec.transport(), Transport::Sockets | Transport::Tcp);
+        if scenario.run.fidelity == Fidelity::Quic && has_own_sockets {
+            idle.push("fidelity".to_owned());
+        }
+        idle
+    }
+}
+
+/// The requested number of nodes, as the start of an error message.
+pub fn how_many(scenario: &Scenario) -> String {
+    shape(scenario, scenario.run.on).how_many()
+}
+
+fn setup(scenario: &Scenario, backend: WorldKind) -> NodeSetup {
+    let node = &scenario.node;
+    NodeSetup { values: node.values().to_vec(), texts: node.texts(), cluster: shape(scenario, backend) }
+}
+
+fn shape(scenario: &Scenario, backend: WorldKind) -> ClusterShape {
+    let cluster = &scenario.cluster;
+    ClusterShape {
+        nodes: cluster.nodes,
+        nodes_ever: scenario.nodes_ever(),
+        zones: if scenario.zones.is_empty() { Vec::new() } else { scenario.zone_of_nodes() },
+        seed_nodes: scenario.plan.seeds.clone(),
+        boots_by_joining: cluster.boot == Boot::Join,
+        connections: cluster.connections,
+        connections_max: scenario.connections_max(),
+        topics: scenario.topics(),
+        keys_per_node: cluster.keys_per_node,
+        value_bytes: cluster.value_bytes,
+        writes_per_second: scenario.workload.writes_per_second,
+        restarts: restarts(scenario),
+        ip: scenario.network.ip,
+        seed: scenario.run.seed,
+        has_virtual_time: backend.has_virtual_time(),
+        backend: backend.to_string(),
+    }
+}
+
+/// The number of starts after a crash or a leave.
+fn restarts(scenario: &Scenario) -> usize {
+    let mut restarts = 0;
+    for fault in scenario.plan.faults.iter().filter(|fault| fault.kind.ends_life()) {
+        let Some(lasts) = fault.lasts else { continue };
+        restarts += match &fault.recurrence {
+            Some(recurrence) => {
+                (0..fault.nodes.len()).map(|index| recurrence.periods(index, lasts).count()).sum()
+            }
+            None => fault.nodes.len(),
+        };
+    }
+    restarts
+}

@@ -1,0 +1,22 @@
+//! The share of this machine that runs may use.
+
+use std::thread;
+
+use super::Resources;
+
+/// File descriptors for everything except nodes: standard streams, runtimes and files.
+pub const SPARE_DESCRIPTORS: u64 = 64;
+
+/// The usable share of the available memory. The rest is a reserve, because the need is an estimate.
+pub const MEMORY_SHARE: f64 = 0.9;
+
+/// The number of simulations that can run at the same time if each needs this memory, at least 1.
+pub fn room_for(memory_bytes: f64) -> usize {
+    let usable = Resources::here().memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_SHARE;
+    cores().min((usable / memory_bytes) as usize).max(1)
+}
+
+/// The number of cores that this process may use.
+pub fn cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
+}

@@ -1,0 +1,49 @@
+//! Turns the network of a scenario into the settings of the network model.
+
+use std::{sync::Arc, time::Duration};
+
+use rumormill_net::{Access, NetworkConfig, Path, Zones};
+use rumormill_protocol::LinkConfig;
+use rumormill_scenario::{NetworkSettings, Scenario};
+
+/// A connection without packets for this long is closed, unless its protocol keeps it for longer.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The time after which a connection without packets is closed.
+pub fn idle_timeout(links: &LinkConfig) -> Duration {
+    IDLE_TIMEOUT.max(links.linger)
+}
+
+/// The modelled network of a scenario.
+pub fn network(scenario: &Scenario) -> NetworkConfig {
+    let &NetworkSettings { ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, .. } =
+        &scenario.network;
+    let zones = scenario.zones.len();
+    let mut paths = Vec::new();
+    for from in 0..zones {
+        paths.push((0..zones).map(|to| path(scenario, from, to)).collect());
+    }
+    let zones = (zones > 0).then(|| Arc::new(Zones::new(scenario.zone_of_nodes(), paths)));
+    let groups = scenario
+        .rates()
+        .map(|(nodes, [up, down])| (nodes, Access { up: up.bits_per_second, down: down.bits_per_second }));
+    NetworkConfig {
+        ip,
+        latency,
+        jitter,
+        loss,
+        burst,
+        rate_bits_per_second: rate.bits_per_second,
+        down_bits_per_second: down.bits_per_second,
+        groups: groups.collect(),
+        reorder,
+        duplicate,
+        zones,
+    }
+}
+
+/// The network between two zones.
+fn path(scenario: &Scenario, from: usize, to: usize) -> Path {
+    let NetworkSettings { latency, jitter, loss, rate, .. } = scenario.network_between(from, to);
+    Path { latency, jitter, loss, rate_bits_per_second: rate.bits_per_second }
+}

@@ -1,0 +1,139 @@
+//! One cluster of an experiment, and its measurement.
+
+use std::sync::Arc;
+
+use rumormill_metrics::{self as measure, Problem, Record, Reduction, Replication};
+use rumormill_scenario::{Scenario, without_effect};
+
+use crate::{Backend, Cluster, Equipment, Failure, NodeFactory, Observer, Registry, Tap, run_variant};
+
+/// One variant of the result.
+#[derive(Clone)]
+pub struct Variant {
+    /// The name in the result.
+    pub name: &'static str,
+    /// The name of the protocol in the result.
+    pub protocol: &'static str,
+    /// Creates the nodes. `None` for programs and epidemics.
+    pub factory: Option<NodeFactory>,
+    /// The scenario with the settings of this variant.
+    pub scenario: Scenario,
+    /// The backend that runs the nodes.
+    pub world: Arc<dyn Backend>,
+    /// How the nodes share their state, if the variants differ in that.
+    pub replication: Option<Replication>,
+    /// If set, nodes exchange state at a longer interval than requested.
+    pub reduction: Option<Reduction>,
+    /// Problems that are known before the run. They become a part of the verdict.
+    pub warnings: Vec<Problem>,
+    /// They see everything that happens in the cluster.
+    pub taps: Vec<Arc<dyn Tap>>,
+}
+
+impl Variant {
+    /// Creates a variant whose nodes come from a factory. It has the name of the product or the protocol that the scenario asks for.
+    pub fn new(scenario: Scenario, factory: &NodeFactory, world: Arc<dyn Backend>) -> Self {
+        Self { factory: Some(factory.clone()), ..Self::without_factory(scenario, factory.name(), world) }
+    }
+
+    /// Creates a variant whose backend has nodes of its own, such as programs.
+    pub fn without_factory(scenario: Scenario, protocol: &'static str, world: Arc<dyn Backend>) -> Self {
+        let name = scenario.node.product.map_or(protocol, |product| product.name);
+        Self {
+            name,
+            protocol,
+            factory: None,
+            scenario,
+            world,
+            replication: None,
+            reduction: None,
+            warnings: Vec::new(),
+            taps: Vec::new(),
+        }
+    }
+
+    /// Whether another variant runs on the same kind of backend.
+    pub(crate) fn shares_world(&self, other: &Self) -> bool {
+        (self.world.name(), self.world.fidelity()) == (other.world.name(), other.world.fidelity())
+    }
+
+    /// The same variant with one thread. A variant that needs the machine for itself stays the same.
+    #[must_use]
+    pub fn on_one_thread(&self) -> Self {
+        let world = self.world.on_one_thread().unwrap_or_else(|| Arc::clone(&self.world));
+        Self { world, ..self.clone() }
+    }
+
+    /// Whether the nodes are programs, which a scenario names by their recipe.
+    pub fn has_programs(&self) -> bool {
+        self.scenario.protocol.ends_with(".toml")
+    }
+
+    /// Returns the factory of the nodes, for a backend that runs a protocol.
+    ///
+    /// # Errors
+    /// If the variant has none.
+    pub fn require_factory(&self) -> Result<&NodeFactory, Failure> {
+        let missing = || {
+            Failure::BadInput(format!("{} is no protocol, so it cannot run with {}", self.name, self.world))
+        };
+        self.factory.as_ref().ok_or_else(missing)
+    }
+
+    /// The command that starts the nodes, if they are a library in another process.
+    pub fn command(&self) -> Option<&str> {
+        self.factory.as_ref()?.command()
+    }
+
+    /// Keys that the user set but that do not affect this variant.
+    pub fn settings_without_effect(&self, registry: &Registry) -> Vec<String> {
+        match &self.factory {
+            Some(factory) => factory.settings_without_effect(&self.scenario, registry.protocols()),
+            None => without_effect(&self.scenario, registry.protocols(), |_| false),
+        }
+    }
+
+    /// Measures this variant on its backend.
+    ///
+    /// # Errors
+    /// If its cluster cannot start or continue.
+    pub fn measure(&self, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+        for Problem { text, .. } in &self.warnings {
+            observer.say(&format!("{}: {text}", self.name));
+        }
+        self.world.run(self, observer)
+    }
+
+    /// Drives a cluster through the phases of the scenario, and ends it. A backend calls this with the cluster that it has started.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue.
+    pub fn drive(&self, cluster: Box<dyn Cluster>, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+        let equipment = cluster.equipment();
+        let (mut variant, recording) =
+            run_variant(&self.scenario, self.name, self.protocol, cluster, &self.taps, observer)?;
+        variant.world = Some(self.world.name());
+        variant.follows = self.command().map(str::to_owned).or(variant.follows.take());
+        variant.fidelity = self.world.fidelity().map(|fidelity| fidelity.name().to_owned());
+        variant.bandwidth.reduction = self.reduction;
+        variant.replication = self.replication;
+        self.warnings.iter().cloned().for_each(|problem| variant.verdict.add(problem));
+        let record = Record {
+            histograms: recording.histograms,
+            spans: recording.series.spans(),
+            opinions: Some(recording.opinions),
+            nodes: recording.nodes,
+        };
+        Ok(Measured { variant, record, equipment })
+    }
+}
+
+/// A measured variant.
+pub struct Measured {
+    /// The metrics.
+    pub variant: measure::Variant,
+    /// The recorded data behind them.
+    pub record: Record,
+    /// The properties of the cluster.
+    pub equipment: Equipment,
+}

@@ -1,0 +1,111 @@
+//! Describes the node to the benchmark: its configuration, its connections, and estimates of its resources. docs/METHOD.md lists the
+//! constants.
+
+use std::sync::Arc;
+
+use rumormill_protocol::{
+    ClusterShape, Footprint, LinkConfig, PacketRates, ProtocolSpec, StateExchange, Unsupported,
+    connections_kept,
+};
+
+use crate::{Config, DisseminationMode, Node, NodeSettings, Peers, StateMode};
+
+/// Packets per node for each probe.
+const PACKETS_PER_PROBE: f64 = 3.1;
+/// Packets per node for each write that follows a tree: one packet and its acknowledgement.
+const PACKETS_PER_WRITE_ON_A_TREE: f64 = 2.0;
+/// Packets per node for each other write. It arrives over most connections.
+const PACKETS_PER_WRITE: f64 = 7.0;
+
+/// Bytes of an entry in addition to its value: key, writer and version.
+const ENTRY_OVERHEAD_BYTES: usize = 24;
+/// Bytes of a version in a digest.
+const VERSION_BYTES: f64 = 2.0;
+/// The packets of one digest exchange cost as much CPU time as this many bytes of full state.
+const EXCHANGE_BYTES: f64 = 5_000.0;
+
+impl ProtocolSpec for Node {
+    const NAME: &'static str = "rumormill";
+    type Settings = NodeSettings;
+
+    fn config(node: &NodeSettings, cluster: &ClusterShape) -> Arc<Config> {
+        let prefers = node.zone_aware && node.kind_of_peers() == Peers::Sticky && !cluster.zones.is_empty();
+        let zones = prefers.then(|| cluster.zones.as_slice().into());
+        Arc::new(Config { pool: Some(Arc::default()), zones, ..Config::from(node) })
+    }
+
+    fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        Ok(match node.kind_of_peers() {
+            // A node probes its partners in turn.
+            Peers::Sticky => LinkConfig::with_pauses(node.partners as u32 * node.protocol_period),
+            Peers::Uniform => LinkConfig::to_anybody(cluster.nodes_ever),
+        })
+    }
+
+    fn footprint(node: &NodeSettings, cluster: &ClusterShape) -> Footprint {
+        Footprint {
+            connections: match node.kind_of_peers() {
+                Peers::Sticky => node.partners,
+                Peers::Uniform => connections_kept(cluster.nodes_ever),
+            },
+            packet_rates: Some(packet_rates(node, cluster)),
+            state_exchange: state_exchange(node, cluster),
+            ..Footprint::typical(cluster)
+        }
+    }
+}
+
+fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
+    let probes_per_second = 1.0 / node.protocol_period.as_secs_f64();
+    // Writes that are flushed together for a partner share packets.
+    let flushes_per_second = node.partners as f64 / node.gossip_interval.as_secs_f64();
+    let writes_per_second = cluster.writes_per_second;
+    let of_writes = match node.state {
+        StateMode::Delta if node.writes_share_a_tree() => writes_per_second * PACKETS_PER_WRITE_ON_A_TREE,
+        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
+            (writes_per_second * PACKETS_PER_WRITE).min(PACKETS_PER_WRITE / node.full_interval.as_secs_f64())
+        }
+        StateMode::Delta => (writes_per_second * PACKETS_PER_WRITE).min(flushes_per_second),
+        // Full state and digests carry the writes.
+        StateMode::Full | StateMode::Digest => 0.0,
+    };
+    let unconnected_share = match node.kind_of_peers() {
+        Peers::Sticky => 0.0,
+        Peers::Uniform => 1.0 - (connections_kept(cluster.nodes) as f64 / cluster.nodes as f64).min(1.0),
+    };
+    PacketRates {
+        packets_per_second: PACKETS_PER_PROBE * probes_per_second + of_writes,
+        handshakes_per_second: unconnected_share * probes_per_second,
+    }
+}
+
+/// In each interval, each node sends the entries or the versions of all nodes.
+fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateExchange> {
+    let &ClusterShape { nodes, keys_per_node, value_bytes, .. } = cluster;
+    let interval = node.full_interval;
+    let interval_key = "node.full_interval";
+    match node.state {
+        StateMode::Delta => None,
+        StateMode::Full => Some(StateExchange {
+            name: "full state",
+            interval,
+            interval_key,
+            bytes_per_interval: (nodes as f64).powi(2)
+                * (keys_per_node * (value_bytes + ENTRY_OVERHEAD_BYTES)) as f64,
+            calculation: format!(
+                "node.state is full, so each of {nodes} nodes pushes the state of all, {nodes} × {keys_per_node} keys of {value_bytes} \
+                 bytes plus {ENTRY_OVERHEAD_BYTES}"
+            ),
+        }),
+        StateMode::Digest => Some(StateExchange {
+            name: "digests",
+            interval,
+            interval_key,
+            bytes_per_interval: nodes as f64 * (EXCHANGE_BYTES + nodes as f64 * VERSION_BYTES),
+            calculation: format!(
+                "node.state is digest, so each of {nodes} nodes sends another node the versions of all, {nodes} × {VERSION_BYTES} bytes \
+                 plus {EXCHANGE_BYTES} for the packets"
+            ),
+        }),
+    }
+}
