@@ -33,7 +33,8 @@ pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf
     let name = repository.file_name().unwrap_or_default().to_string_lossy();
     let home = repository.with_file_name(format!(".{name}{SUFFIX}"));
     let directory = home.join(git(&["rev-parse", "--show-prefix"])?);
-    let (built, wanted) = (home.join(BUILT), format!("{commit} {command}"));
+    let built = home.join(BUILT);
+    let wanted = format!("{commit} {command}");
     if fs::read_to_string(&built).ok().as_ref() != Some(&wanted) {
         // A clone leaves the user's repository as it is. Both share the objects.
         let copy = home.to_string_lossy();

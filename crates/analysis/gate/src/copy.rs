@@ -107,7 +107,8 @@ impl<'a> Tree<'a> {
 
     /// Copies a path below `here`.
     fn copy(&self, path: &Path, to: &Path) -> io::Result<()> {
-        let (from, to) = (self.here.join(path), to.to_owned());
+        let from = self.here.join(path);
+        let to = to.to_owned();
         let is_named = self.named.iter().any(|named| path.starts_with(named));
         let is_ignored = path.ancestors().any(|above| self.shared.contains(above));
         let is_shared = self.shares_all || is_ignored || from.is_symlink();

@@ -2,7 +2,7 @@
 
 use rumormill_harness::{Failure, Registry};
 use rumormill_protocol::text::list;
-use rumormill_report::{Index, LIBRARY, NODES, Question, Ranking};
+use rumormill_report::Index;
 use rumormill_scenario::{LEAGUE, LIBRARIES, MatrixCell, REAL_NODES, Scenario, Series};
 use rumormill_sweep::SweepProgress;
 use serde::Deserialize;
@@ -10,6 +10,7 @@ use toml::Table;
 
 use crate::{
     Store, found,
+    ranking::{LIBRARY, NODES, Question, Ranking},
     scenario_file::{self, ScenarioFile},
     store::keep,
 };
@@ -167,7 +168,8 @@ fn libraries() -> Result<Vec<Library>, Failure> {
 /// One run for each library and number of nodes. Libraries that cannot run this scenario are left out.
 fn plan(text: &str, libraries: &[Library], sizes: &[usize], registry: &Registry) -> Result<Plan, Failure> {
     // The clusters that run several times, and those that run once.
-    let (mut cells, mut left_out) = ([Vec::new(), Vec::new()], Vec::new());
+    let mut cells = [Vec::new(), Vec::new()];
+    let mut left_out = Vec::new();
     for library in libraries {
         let mut refusals: Vec<(usize, String)> = Vec::new();
         for &nodes in sizes {

@@ -9,7 +9,11 @@
 pub mod found;
 pub mod league;
 pub mod papers;
+mod published;
+mod ranking;
 mod scenario_file;
 mod store;
 
+pub use published::{Agreement, Comparison, Paper, Published, Reproduction, agreeing};
+pub use ranking::Ranking;
 pub use store::Store;

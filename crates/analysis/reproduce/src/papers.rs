@@ -1,12 +1,17 @@
 //! Repeats published results, and compares them with the publications.
 
 use rumormill_harness::{Failure, Registry};
-use rumormill_report::{Index, Paper, Reproduction, papers_page};
+use rumormill_report::Index;
 use rumormill_scenario::PAPERS;
 use rumormill_sweep::{Plan, SweepProgress};
 use serde::Deserialize;
 
-use crate::{Store, scenario_file, store::keep};
+use crate::{
+    Store,
+    published::{Paper, Reproduction, papers_page},
+    scenario_file,
+    store::keep,
+};
 
 /// The text below the title of docs/PAPERS.md.
 const INTRODUCTION: &str = "\
@@ -33,7 +38,8 @@ struct Head {
 impl Source {
     fn new(name: &str, text: &str) -> Result<Self, Failure> {
         let head = toml::from_str(text).map_err(|error| {
-            let (line, why) = (error.span().map_or(0, |span| span.start), error.message());
+            let line = error.span().map_or(0, |span| span.start);
+            let why = error.message();
             let line = 1 + text.bytes().take(line).filter(|byte| *byte == b'\n').count();
             Failure::BadInput(format!("{name}, line {line}: {why}"))
         })?;

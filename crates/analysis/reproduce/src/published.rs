@@ -8,15 +8,13 @@ use rumormill_protocol::{
     text::{list, paragraph},
     units,
 };
-use serde::Deserialize;
-use serde_json::Value;
-
-use crate::{
-    Index,
+use rumormill_report::{
+    Index, Table,
     markdown::{escape, line},
     matrix::{Estimate, Row, cells, last},
-    table::Table,
 };
+use serde::Deserialize;
+use serde_json::Value;
 
 /// A measured value can differ from the published one by this share, if the file names no other.
 const TOLERANCE: f64 = 0.1;
@@ -333,7 +331,7 @@ pub fn agreeing(results: &[Reproduction]) -> String {
 }
 
 /// A Markdown page with all results.
-pub fn papers_page(introduction: &str, results: &[Reproduction]) -> String {
+pub(crate) fn papers_page(introduction: &str, results: &[Reproduction]) -> String {
     let mut page = format!("# Published results\n\n{introduction}\n\n{}\n\n", agreeing(results));
     page += "| result | protocol | source | verdict |\n|---|---|---|---|\n";
     for result in results {

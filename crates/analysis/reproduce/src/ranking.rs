@@ -4,21 +4,18 @@ use std::cmp::{Ordering, Reverse};
 
 use rumormill_metrics::{Better, Figure};
 use rumormill_protocol::text::paragraph;
-use serde::Deserialize;
-
-use crate::{
-    Index,
-    figures::MARK,
+use rumormill_report::{
+    Index, MARK, Table,
     markdown::{escape, line},
     matrix::{Row, cells},
-    table::Table,
 };
+use serde::Deserialize;
 
 /// The key of a cell that names the library.
-pub const LIBRARY: &str = "library";
+pub(crate) const LIBRARY: &str = "library";
 
 /// The key of a cell that names the number of nodes.
-pub const NODES: &str = "nodes";
+pub(crate) const NODES: &str = "nodes";
 
 /// A figure of all protocols that detect failures.
 const FALSE_DEATHS: &str = "detection.false_positives";
@@ -29,18 +26,18 @@ const NOTHING: &str = "–";
 /// The table `[question]` of a scenario file.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Question {
+pub(crate) struct Question {
     /// The question of a reader who looks for a library.
-    pub title: String,
+    pub(crate) title: String,
     /// Short names of the figures that answer it. The first one decides the order, and the next one if it is equal.
-    pub figures: Vec<String>,
+    pub(crate) figures: Vec<String>,
     /// Whether libraries that do not notice dead nodes come last.
     #[serde(default)]
-    pub needs_detection: bool,
+    pub(crate) needs_detection: bool,
     /// The numbers of nodes.
-    pub sizes: Vec<usize>,
+    pub(crate) sizes: Vec<usize>,
     /// What the figures are.
-    pub meaning: String,
+    pub(crate) meaning: String,
 }
 
 /// The answer to a question.
@@ -61,7 +58,7 @@ impl Ranking {
     ///
     /// # Errors
     /// If the question names an unknown figure.
-    pub fn new(question: Question, index: &Index, left_out: Vec<String>) -> Result<Self, String> {
+    pub(crate) fn new(question: Question, index: &Index, left_out: Vec<String>) -> Result<Self, String> {
         let find = |name: &String| Figure::find(name).ok_or_else(|| format!("there is no figure {name}"));
         let figures = question.figures.iter().map(find).collect::<Result<Vec<_>, _>>()?;
         let cells = cells(index);
@@ -97,7 +94,7 @@ impl Ranking {
     }
 
     /// The question with the best library, as a line of a Markdown table.
-    pub fn in_short(&self) -> String {
+    pub(crate) fn in_short(&self) -> String {
         let best = self.lines.first().map_or(NOTHING, |(library, _)| library);
         line(&escape(&self.question.title), vec![escape(best)])
     }
@@ -113,7 +110,7 @@ impl Ranking {
     }
 
     /// The answer as a section of a Markdown page.
-    pub fn section(&self) -> String {
+    pub(crate) fn section(&self) -> String {
         let mut text =
             format!("## {}\n\n{}\n\n", escape(&self.question.title), escape(&self.question.meaning));
         text += &self.table().markdown("");

@@ -136,7 +136,8 @@ impl Answer<'_, '_> {
 
     /// A table with the figures of the current and the best settings, and the limits.
     fn table(&self) -> String {
-        let (now, then) = (self.figures(self.search.current), self.figures(self.found.choice));
+        let now = self.figures(self.search.current);
+        let then = self.figures(self.found.choice);
         let Limits { detection, false_deaths } = self.search.limits;
         let mut text = format!("\n{:<36}{:>13}{:>13}{:>10}\n", "", "now", "then", "limit");
         let [before, after] = [now.wire, then.wire].map(units::bytes_per_second);

@@ -119,8 +119,11 @@ pub(crate) fn recommend(
 impl Outage {
     /// The figures of these runs. `None` if no shard lost its primary.
     fn of(results: &[RunResult], change: Change, line: String) -> Option<Self> {
-        let (mut usual, mut longest, mut refused) = (Vec::new(), 0.0_f64, Vec::new());
-        let (mut wire, mut false_deaths) = (0.0, 0.0);
+        let mut usual = Vec::new();
+        let mut longest = 0.0_f64;
+        let mut refused = Vec::new();
+        let mut wire = 0.0;
+        let mut false_deaths = 0.0;
         for run in results.iter().filter_map(|result| result.variants.first()) {
             wire += run.wire_rate() / results.len() as f64;
             false_deaths += run.detection.false_positives as f64 / results.len() as f64;
@@ -132,7 +135,8 @@ impl Outage {
             }
             refused.push(shards.refused_us.of_all().max as f64 / 1e6);
         }
-        let (usual, refused) = (median(&usual)?, median(&refused)?);
+        let usual = median(&usual)?;
+        let refused = median(&refused)?;
         Some(Self { change, line, usual, longest, refused, wire, false_deaths })
     }
 }

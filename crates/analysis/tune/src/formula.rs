@@ -172,7 +172,8 @@ impl Formula {
         let copies = choice.retransmit_mult as f64 * (self.nodes + 1.0).log10().ceil();
         let misses_refutation = (-copies * (1.0 - (self.loss * harder).min(1.0))).exp();
         let mut deaths = self.suspicions(choice, harder) * self.nodes * misses_refutation;
-        let (all, interval) = (&self.crashes[choice.suspicion_mult], choice.probe_interval.as_secs_f64());
+        let all = &self.crashes[choice.suspicion_mult];
+        let interval = choice.probe_interval.as_secs_f64();
         let suspicion = choice.suspicion_mult as f64 * self.nodes.log10().max(1.0) * interval;
         for (lasts, per_hour) in &self.stops {
             let lasts = lasts * harder;
@@ -196,7 +197,8 @@ fn declared_after(nodes: f64, suspicion_mult: usize, longest: f64) -> Vec<f64> {
     for _ in 0..CRASHES {
         // The cluster probes the node once per interval on average, at random times. Each probe fails one interval later.
         let first = 1.0 - (1.0 - random.random::<f64>()).ln();
-        let (mut confirmed_at, mut confirmed) = (first, 0);
+        let mut confirmed_at = first;
+        let mut confirmed = 0;
         loop {
             let progress =
                 if wanted == 0 { 1.0 } else { f64::from(confirmed + 1).ln() / (wanted as f64 + 1.0).ln() };

@@ -52,7 +52,8 @@ pub(crate) fn recommend(
     let mut series = tune.draft.clone().series()?;
     let scenario = &mut series.cells[0].scenario;
     scenario.phases.cool_down = scenario.phases.cool_down.max(COOL_DOWN);
-    let (before, name) = (scenario.node.clone(), scenario.name.clone());
+    let before = scenario.node.clone();
+    let name = scenario.name.clone();
     let product = import::product(scenario, tune.registry.protocols())?;
     let settings = Choice::of(&before, product);
     // If users of the product cannot change the suspicion, the search finds what its authors would have to change.
@@ -125,7 +126,8 @@ fn with_crashes(mut series: Series) -> Result<Series, Failure> {
     let scenario = &mut series.cells[0].scenario;
     if scenario.faults.iter().all(|fault| fault.kind != FaultKind::Crash) {
         let crashes = (scenario.cluster.nodes / 100).max(1);
-        let (at, over) = (scenario.phases.measure, CRASH_EVERY * crashes as u32);
+        let at = scenario.phases.measure;
+        let over = CRASH_EVERY * crashes as u32;
         scenario.phases.measure += over;
         scenario.faults.push(Fault {
             at,
@@ -154,7 +156,8 @@ fn shortened(mut series: Series) -> Result<Series, Failure> {
 impl Search<'_> {
     /// Finds the shortest suspicion that keeps the limits.
     fn run(&mut self) -> Result<Found, Failure> {
-        let (current, limits) = (self.current, self.limits);
+        let current = self.current;
+        let limits = self.limits;
         let now = self.keep(current, NOW)?;
         let outcome = Outcome::of(&now);
         let has_few_deaths = outcome.deaths_per_run() <= limits.false_deaths;
@@ -162,8 +165,8 @@ impl Search<'_> {
             let proposed = self.keep(current, PROPOSED)?;
             return Ok(Found { number: current, now, proposed, nearest: Vec::new(), fixed: None });
         }
-        let (low, slowest) =
-            (if has_few_deaths { 0 } else { current }, self.slowest(&outcome, limits.detection));
+        let low = if has_few_deaths { 0 } else { current };
+        let slowest = self.slowest(&outcome, limits.detection);
         let found = self.least(low, slowest)?;
         let mut number = found.unwrap_or(slowest);
         let mut proposed = self.keep(number, PROPOSED)?;
@@ -183,7 +186,8 @@ impl Search<'_> {
     fn more_gossip(&self, product: &Product) -> Result<String, Failure> {
         let now = self.node(self.current)?;
         let settings = now.read::<MemberlistSettings>();
-        let (mut draft, mut words) = (self.tune.draft.clone(), Vec::new());
+        let mut draft = self.tune.draft.clone();
+        let mut words = Vec::new();
         for (setting, value) in [
             ("gossip_nodes", SettingValue::Whole(settings.gossip_nodes as u64 * 2)),
             ("gossip_interval", SettingValue::Duration(settings.gossip_interval / 2)),
@@ -212,7 +216,8 @@ impl Search<'_> {
 
     /// The limits that can be kept instead of the requested ones. Empty if these settings keep those.
     fn nearest(&mut self, now: &Outcome, number: usize) -> Result<Vec<String>, Failure> {
-        let (limits, reached) = (self.limits, self.tested[&number].clone());
+        let limits = self.limits;
+        let reached = self.tested[&number].clone();
         let within = |seconds: f64| format!("--detect-within {}s", (seconds * ROOM).ceil());
         let is_slow = reached.slowest_detection > limits.detection;
         if reached.deaths_per_run() <= limits.false_deaths {
@@ -276,7 +281,8 @@ impl Search<'_> {
     fn prevents(&mut self, number: usize) -> Result<bool, Failure> {
         let incidents = self.incidents() / 2;
         let accepted = self.limits.false_deaths * incidents as f64;
-        let (mut results, mut false_deaths) = (Vec::new(), 0.0);
+        let mut results = Vec::new();
+        let mut false_deaths = 0.0;
         // The kept results have the first seed. If a value has too many false deaths soon, the other incidents are left out.
         for seed in [1, 2] {
             results.extend(self.measure(self.node(number)?, seed, incidents / 2, None)?);

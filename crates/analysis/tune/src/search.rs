@@ -160,7 +160,8 @@ impl Search<'_> {
     /// Shows the figures of settings, and the limits that they break.
     fn say(&mut self, what: &str, choice: Choice) {
         let Some(measured) = self.formula.measured(choice) else { return };
-        let (detection, hours) = (measured.detection(0.99), measured.hours());
+        let detection = measured.detection(0.99);
+        let hours = measured.hours();
         let mut text = format!(
             "{what}, {}: {} per node, all nodes know of a dead node after {} (p99), {} false deaths in {} h",
             choice.words(self.current),

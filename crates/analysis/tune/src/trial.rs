@@ -67,7 +67,8 @@ impl Measured {
         if !*has_added_crashes {
             let causes = &run.bandwidth.by_cause_bytes_per_node_per_second;
             let of = |cause: &str| causes.get(cause).copied().unwrap_or_default();
-            let (probes, news) = (of("probe") + of("ack") + of("indirect"), of("news"));
+            let probes = of("probe") + of("ack") + of("indirect");
+            let news = of("news");
             // Most packets are probes or news, so these share the headers.
             let headers = 1.0 + of("ip-udp-headers") / (probes + news).max(1.0);
             let wire = run.bandwidth.wire_bytes_per_node_per_second.mean;
@@ -188,7 +189,8 @@ impl Laboratory<'_> {
         simulate_all(&variants, &self.progress.interruption(), |at, measured| {
             results[at] = Some(Measured::of(&runs[at], &measured));
             work.done += runs[at].work();
-            let (share, elapsed) = ((work.done / work.planned).min(1.0), work.begun.elapsed());
+            let share = (work.done / work.planned).min(1.0);
+            let elapsed = work.begun.elapsed();
             self.progress.share(share, Some(elapsed.mul_f64(1.0 / share - 1.0)), elapsed);
         })?;
         self.progress.check_interruption()?;

@@ -5,7 +5,7 @@ use rumormill_metrics::{Figure, Level, Section, Spread, Summary, Variant, cause_
 use crate::answers::is_mostly_handshakes;
 
 /// Marks a figure that is not valid.
-pub(crate) const MARK: &str = " !";
+pub const MARK: &str = " !";
 
 /// Marks a lower bound, because the run ended before the event.
 pub(crate) const LONGER: &str = "> ";

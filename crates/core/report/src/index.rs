@@ -150,7 +150,7 @@ impl Entry {
     }
 
     /// The settings that identify the cell, as keys and values.
-    pub(crate) fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
         pairs(&self.cell)
     }
 }

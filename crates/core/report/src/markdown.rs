@@ -1,4 +1,4 @@
-//! `result.md`: a result as a Markdown table for a pull request comment.
+//! Markdown: lines of tables, and `result.md`, which has a result as a table for a pull request comment.
 
 use rumormill_metrics::{Figure, RunResult, Variant};
 use rumormill_protocol::is_hidden;
@@ -53,12 +53,12 @@ fn table(title: &str, figures: &[Figure], variants: &[Variant]) -> String {
 }
 
 /// A line of a table.
-pub(crate) fn line(first: &str, cells: Vec<String>) -> String {
+pub fn line(first: &str, cells: Vec<String>) -> String {
     format!("| {first} | {} |\n", cells.join(" | "))
 }
 
 /// Escapes a text for Markdown. It stays on one line and cannot mention users.
-pub(crate) fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         match c {

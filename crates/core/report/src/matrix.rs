@@ -1,3 +1,5 @@
+//! The runs of an [`Index`] by cell and variant, with the means of their figures.
+
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
@@ -37,7 +39,7 @@ pub(crate) fn explained(columns: &[Figure]) -> String {
 
 /// The finished runs of one variant in one cell.
 #[derive(Debug)]
-pub(crate) struct Row<'a> {
+pub struct Row<'a> {
     pub(crate) variant: &'a str,
     /// Contains at least one run.
     pub(crate) runs: Vec<(&'a Entry, &'a Outline)>,
@@ -45,33 +47,34 @@ pub(crate) struct Row<'a> {
 
 /// The mean of a figure over the runs of a row, and how much the runs differ.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Estimate {
+pub struct Estimate {
     /// The number of runs that have the figure.
     pub(crate) runs: usize,
-    pub(crate) interval: Interval,
+    /// The mean with its 95 % confidence interval.
+    pub interval: Interval,
     /// Whether there are several values. The interval of a single one says nothing.
     pub(crate) is_repeated: bool,
     /// The smallest and the largest value.
     pub(crate) range: [f64; 2],
     pub(crate) median: f64,
     /// Whether the mean is a lower bound, because a run ended before the events.
-    pub(crate) is_bound: bool,
+    pub is_bound: bool,
 }
 
 impl Estimate {
     /// Formats the mean.
-    pub(crate) fn shown(&self, unit: Unit) -> String {
+    pub fn shown(&self, unit: Unit) -> String {
         format!("{}{}", if self.is_bound { LONGER } else { "" }, unit.show(self.interval.mean))
     }
 
     /// Formats the ends of the interval. `None` for a single run.
-    pub(crate) fn ends(&self, unit: Unit) -> Option<String> {
+    pub fn ends(&self, unit: Unit) -> Option<String> {
         let Interval { low, high, .. } = self.interval;
         self.is_repeated.then(|| format!("{} to {}", unit.show(low), unit.show(high)))
     }
 
     /// The mean of the estimates of several cells. `None` without any.
-    pub(crate) fn mean(estimates: &[Self]) -> Option<Self> {
+    pub fn mean(estimates: &[Self]) -> Option<Self> {
         let [first, others @ ..] = estimates else { return None };
         let (mut sum, mut squares) = (*first, (first.interval.high - first.interval.mean).powi(2));
         for other in others {
@@ -89,7 +92,7 @@ impl Estimate {
     }
 
     /// This estimate as a multiple of another. The relative errors of both are independent.
-    pub(crate) fn relative_to(&self, base: &Self) -> Option<Self> {
+    pub fn relative_to(&self, base: &Self) -> Option<Self> {
         let (own, other) = (self.interval, base.interval);
         if other.mean <= 0.0 {
             return None;
@@ -107,14 +110,14 @@ impl Estimate {
     }
 
     /// The distance from the mean to the upper end of the interval, as a share of the mean. `None` if all values are equal.
-    pub(crate) fn margin(&self) -> Option<f64> {
+    pub fn margin(&self) -> Option<f64> {
         let Interval { mean, high, .. } = self.interval;
         (high > mean && mean > 0.0).then(|| high / mean - 1.0)
     }
 }
 
 /// The rows of each cell. A cell without a finished run has no rows.
-pub(crate) fn cells(index: &Index) -> Vec<Vec<Row<'_>>> {
+pub fn cells(index: &Index) -> Vec<Vec<Row<'_>>> {
     let (mut places, mut cells) = (BTreeMap::new(), Vec::<Vec<Row<'_>>>::new());
     for run in &index.runs {
         let index = *places.entry(run.cell.as_str()).or_insert(cells.len());
@@ -133,7 +136,7 @@ pub(crate) fn cells(index: &Index) -> Vec<Vec<Row<'_>>> {
 
 impl Row<'_> {
     /// The settings that identify the cell, as keys and values.
-    pub(crate) fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.runs[0].0.cell_settings()
     }
 
@@ -162,7 +165,7 @@ impl Row<'_> {
     }
 
     /// Whether at least one run is valid.
-    pub(crate) fn is_valid(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         self.valid() > 0
     }
 
@@ -173,7 +176,7 @@ impl Row<'_> {
     }
 
     /// A figure over the valid runs. If no run is valid, over all runs.
-    pub(crate) fn estimate(&self, path: &str) -> Option<Estimate> {
+    pub fn estimate(&self, path: &str) -> Option<Estimate> {
         let any_valid = self.is_valid();
         let runs = self.runs.iter().map(|(_, outline)| outline);
         let runs = runs.filter(|outline| outline.verdict.is_valid() || !any_valid);
@@ -325,7 +328,7 @@ pub(crate) fn keys(index: &Index) -> impl Iterator<Item = &str> {
 }
 
 /// The last part of a key, for column headings.
-pub(crate) fn last(key: &str) -> &str {
+pub fn last(key: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
 }
 

@@ -10,7 +10,7 @@ use crate::markdown::{self, escape};
 const GAP: usize = 2;
 
 /// Figures in rows, with one column per variant.
-pub(crate) struct Table {
+pub struct Table {
     columns: Vec<String>,
     /// Number of leading columns that identify a row together with the label.
     keys: usize,
@@ -20,7 +20,7 @@ pub(crate) struct Table {
 
 impl Table {
     /// Creates a table without rows.
-    pub(crate) fn new(columns: Vec<String>) -> Self {
+    pub fn new(columns: Vec<String>) -> Self {
         Self::keyed(columns, 0)
     }
 
@@ -32,12 +32,12 @@ impl Table {
     }
 
     /// Appends a section heading.
-    pub(crate) fn heading(&mut self, heading: &str) {
+    pub fn heading(&mut self, heading: &str) {
         self.rows.push((heading.to_owned(), Vec::new()));
     }
 
     /// Appends a row with a cell for each column.
-    pub(crate) fn row(&mut self, label: String, cells: Vec<String>) {
+    pub fn row(&mut self, label: String, cells: Vec<String>) {
         assert_eq!(cells.len(), self.columns.len(), "a row has a cell for each column");
         let cells = cells.iter().map(|cell| printable(cell)).collect();
         self.rows.push((printable(&label), cells));
@@ -45,7 +45,7 @@ impl Table {
 
     /// The table as text. Columns that do not fit into 100 characters follow below, with labels and keys
     /// repeated.
-    pub(crate) fn render(&self) -> String {
+    pub fn render(&self) -> String {
         let widths: Vec<_> = (0..self.columns.len()).map(|column| GAP + self.column_width(column)).collect();
         let label_width = self.rows.iter().map(|(label, _)| width(label)).max().unwrap_or(0);
         let fixed = label_width + widths[..self.keys].iter().sum::<usize>();
@@ -65,7 +65,7 @@ impl Table {
     }
 
     /// The table for a Markdown page. `title` stands above the labels.
-    pub(crate) fn markdown(&self, title: &str) -> String {
+    pub fn markdown(&self, title: &str) -> String {
         let escaped = |cells: &[String]| cells.iter().map(|cell| escape(cell)).collect();
         let mut text = markdown::line(&escape(title), escaped(&self.columns));
         text += &markdown::line("---", vec!["---:".to_owned(); self.columns.len()]);

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use rumormill_harness::{Failure, Registry};
 use rumormill_protocol::text::paragraph;
-use rumormill_report::{Agreement, agreeing};
-use rumormill_reproduce::{Store, found, league, papers};
+use rumormill_reproduce::{Agreement, Store, agreeing, found, league, papers};
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},

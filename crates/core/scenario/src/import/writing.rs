@@ -62,7 +62,8 @@ pub fn changes(scenario: &Scenario, protocols: &Protocols) -> Result<String, Sce
 
 /// The difference between two settings of the nodes, with the lines that make it. Without a product, these are lines of a scenario.
 pub fn change(before: &ProtocolSettings, after: &ProtocolSettings, product: Option<&Product>) -> Change {
-    let (mut values, mut new_values) = (Vec::new(), Vec::new());
+    let mut values = Vec::new();
+    let mut new_values = Vec::new();
     let presets = [before.preset, after.preset].map(|preset| SettingValue::Name(preset.unwrap_or_default()));
     let changed = match product.is_some_and(Product::has_only_presets) && presets[0] != presets[1] {
         true => vec![("preset", presets)],
@@ -84,7 +85,8 @@ pub fn change(before: &ProtocolSettings, after: &ProtocolSettings, product: Opti
         return Change { values, lines, place, ..Change::default() };
     };
     let (lines, rest) = lines(product, after, &new_values);
-    let (place, applied) = (place(product, &lines), format!("Restart each {} to apply them.", product.node));
+    let place = place(product, &lines);
+    let applied = format!("Restart each {} to apply them.", product.node);
     let lines = if rest.is_empty() { lines } else { lines + &paragraph("", &rest) };
     Change { values, lines, place, applied, node: product.node }
 }
@@ -113,7 +115,9 @@ pub fn shown(value: SettingValue) -> String {
 /// The lines of the product's configuration file, command line or environment with these settings of `node`, and sentences about those that the
 /// lines cannot set.
 fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingValue)]) -> (String, String) {
-    let (mut tables, mut missing, mut rest) = (Map::new(), Vec::new(), String::new());
+    let mut tables = Map::new();
+    let mut missing = Vec::new();
+    let mut rest = String::new();
     let mut options = String::new();
     for (name, value) in settings {
         let selects = |key: &&ProductKey| match key.notation {

@@ -5,7 +5,8 @@ use super::hcl::{self, Entry, Value};
 
 /// The last value with a dotted path, at any depth.
 pub(super) fn find(text: &str, path: &str) -> Option<Entry> {
-    let (mut open, mut found) = (Vec::<(usize, &str)>::new(), None);
+    let mut open = Vec::<(usize, &str)>::new();
+    let mut found = None;
     for (line, text) in (1..).zip(text.lines()) {
         let content = text.trim_start_matches([' ', '-']);
         let Some((name, value)) = content.split_once(':').filter(|_| !content.starts_with('#')) else {

@@ -233,7 +233,8 @@ fn cannot_make(path: &Path, error: &io::Error) -> Failure {
 fn move_all(from: &Path, to: &Path) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        let (source, target) = (entry.path(), to.join(entry.file_name()));
+        let source = entry.path();
+        let target = to.join(entry.file_name());
         // Renaming does not replace a directory that contains files.
         match fs::rename(&source, &target) {
             Err(_) if source.is_dir() && target.is_dir() => move_all(&source, &target)?,

@@ -24,7 +24,8 @@ const DEPTH_MAX: usize = 3;
 /// The paths of all files that belong to the results in a directory and below it. Empty if there is no readable
 /// result.
 pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
-    let (mut files, mut visited) = (BTreeSet::new(), BTreeSet::new());
+    let mut files = BTreeSet::new();
+    let mut visited = BTreeSet::new();
     let mut waiting = vec![(directory.path().to_owned(), 0)];
     while let Some((path, depth)) = waiting.pop() {
         // An index of others can name a directory that another index names too.
