@@ -2,7 +2,7 @@
 
 use rumormill_harness::{Failure, Registry};
 use rumormill_report::Index;
-use rumormill_scenario::PAPERS;
+use rumormill_scenario::{PAPERS, RUMORMILL};
 use rumormill_sweep::{Plan, SweepProgress};
 use serde::Deserialize;
 
@@ -124,7 +124,7 @@ pub fn reproduce(
         let is_epidemic = index.is_epidemic();
         let protocol = protocol.filter(|_| !is_epidemic);
         let protocol =
-            protocol.unwrap_or_else(|| if is_epidemic { "epidemic" } else { "rumormill" }.to_owned());
+            protocol.unwrap_or_else(|| if is_epidemic { "epidemic" } else { RUMORMILL }.to_owned());
         let comparisons = paper.compare(&index).map_err(Failure::BadInput)?;
         let result = Reproduction { name, protocol, paper, comparisons };
         each(&result)?;

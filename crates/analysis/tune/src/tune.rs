@@ -1,6 +1,8 @@
 //! Chooses the search that fits a scenario.
 
 use rumormill_harness::Failure;
+use rumormill_models::{Memberlist, Valkey};
+use rumormill_protocol::ProtocolSpec;
 use rumormill_sweep::SweepProgress;
 
 use crate::{Recommendation, Tune, failover, incident, steady};
@@ -23,8 +25,8 @@ impl Tune<'_> {
             return Err(Failure::BadInput(problem.into()));
         }
         match scenario.protocol.as_str() {
-            "memberlist" => {}
-            "valkey" => return failover::recommend(self, progress),
+            Memberlist::NAME => {}
+            Valkey::NAME => return failover::recommend(self, progress),
             protocol => {
                 return Err(Failure::BadInput(format!(
                     "protocol is {protocol}, and tune supports only products that use memberlist, Redis and Valkey: add --protocol consul, swarm, loki or redis"
