@@ -67,11 +67,11 @@ fn sentences(fault: &PlannedFault, node: NodeId, others: usize) -> [String; 2] {
         ];
     }
     let FaultWords { begins, ends, .. } = fault.kind.words();
-    [begins, ends].map(|[one, many]| match (one, others) {
-        ("", _) => String::new(),
-        (_, 0) => format!("{node} {one}"),
-        (_, 1) => format!("{node} and another node {many}"),
-        _ => format!("{node} and {others} other nodes {many}"),
+    [Some(begins), ends].map(|verb| match (verb, others) {
+        (None, _) => String::new(),
+        (Some(verb), 0) => format!("{node} {}", verb.one),
+        (Some(verb), 1) => format!("{node} and another node {}", verb.many),
+        (Some(verb), _) => format!("{node} and {others} other nodes {}", verb.many),
     })
 }
 

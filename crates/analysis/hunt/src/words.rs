@@ -70,12 +70,11 @@ fn clause(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String 
         FaultKind::Leave if fault.lasts.is_some() => {
             return format!("{who} leave{does} and return{does} after {after}");
         }
-        FaultKind::Pause | FaultKind::Leave | FaultKind::Crash | FaultKind::JoinStorm => {
-            format!("{who} {}", fault.kind.words().begins[usize::from(hit != 1)])
-        }
         FaultKind::Filter => format!("the long packets of {who} get lost"),
         FaultKind::Rekey => format!("{who} get{does} a new key"),
         FaultKind::Skew => format!("the clock of {who} drifts by {:.0} %", fault.settings.drift * 100.0),
+        kind if hit == 1 => format!("{who} {}", kind.words().begins.one),
+        kind => format!("{who} {}", kind.words().begins.many),
     };
     what + &lasts
 }

@@ -2,8 +2,6 @@
 
 mod keys;
 mod kind;
-mod kinds;
-mod words;
 
 use std::time::Duration;
 
@@ -11,13 +9,12 @@ use humantime::{format_duration, parse_duration};
 use rumormill_protocol::{Declared, NodeId};
 use toml::{Table, Value};
 
-pub use self::{kind::FaultKind, words::FaultWords};
 use crate::{ScenarioError, Victims, settings::read, values};
 
-use kinds::{Need, keys_of};
+use kind::{Need, keys_of};
 
 pub(crate) use keys::{FaultKey, Takes, key, keys, kinds_with};
-pub use kinds::{Direction, FaultSettings, RestartAddress, Timing};
+pub use kind::{Direction, FaultKind, FaultSettings, FaultWords, RestartAddress, Timing, Verb};
 
 /// One `[[fault]]` of a scenario.
 #[derive(Clone, Debug, PartialEq)]

@@ -45,7 +45,7 @@ pub use draft::{Draft, ReadText};
 pub use effect::without_effect;
 pub use epidemic::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
 pub use error::ScenarioError;
-pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, RestartAddress, Timing};
+pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, RestartAddress, Timing, Verb};
 pub use group::Group;
 pub use keys::{Key, keys};
 pub use matrix::{MatrixCell, Series};

@@ -5,7 +5,7 @@ use toml::Value;
 
 use super::{
     FaultKind, FaultSettings,
-    kinds::{DAY, HOUR, MOMENT, Need, duration, keys_of},
+    kind::{DAY, HOUR, MOMENT, Need, duration, keys_of},
     sides,
 };
 use crate::{Victims, values};

@@ -1,6 +1,8 @@
-//! The kinds of faults.
+//! The kinds of faults. A kind is a value of [`FaultKind`] and a row in `FaultKind::spec`. Its own keys are in [`FaultSettings`].
 
-use rumormill_protocol::choices;
+use std::time::Duration;
+
+use rumormill_protocol::{Range, choices, settings};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 choices! {
@@ -35,6 +37,135 @@ choices! {
     }
 }
 
+/// All facts about one kind of fault.
+struct FaultSpec {
+    target: Target,
+    drops: Drops,
+    /// The keys that only this kind and similar ones have. The target decides about the others.
+    keys: &'static [(&'static str, Need)],
+    words: FaultWords,
+}
+
+/// The things that a fault can disturb.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Target {
+    /// The nodes stop.
+    Life,
+    /// The nodes are up, but held up.
+    Activity,
+    /// Packets between two groups of nodes.
+    Links,
+    /// The encryption keys of the nodes.
+    Keys,
+    /// The clocks of the nodes.
+    Clocks,
+    /// New nodes join. The others do not change.
+    Members,
+}
+
+/// The packets between two groups of nodes that a fault drops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Drops {
+    Nothing,
+    Part,
+    All,
+}
+
+/// Whether a fault needs a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// The key must be set.
+    Required,
+    /// Without the key, the default in `FaultSettings` applies, if there is one.
+    Optional,
+    /// Without the key, this value applies.
+    Default(&'static str),
+}
+
+/// The words for a kind of fault, after the name or the number of its nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultWords {
+    /// After the run, as in "3 nodes were paused".
+    pub past: &'static str,
+    /// When it begins, as in "n1 stands still".
+    pub begins: Verb,
+    /// When it ends. `None` if the nodes are up again, or never return.
+    pub ends: Option<Verb>,
+}
+
+/// The words that follow the subject of a sentence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Verb {
+    /// After one node.
+    pub one: &'static str,
+    /// After several nodes.
+    pub many: &'static str,
+}
+
+impl FaultKind {
+    /// The row of this kind.
+    #[inline]
+    const fn spec(self) -> &'static FaultSpec {
+        use Need::{Optional, Required};
+        match self {
+Self::Crash => &FaultSpec { target: Target::Life, drops: Drops::Nothing, keys: &[], words: FaultWords { past: "crashed", begins: Verb { one: "crashes", many: "crash" }, ends: None } },
+Self::Leave => &FaultSpec { target: Target::Life, drops: Drops::Nothing, keys: &[("for", Optional)], words: FaultWords { past: "left", begins: Verb { one: "leaves", many: "leave" }, ends: None } },
+Self::Restart => &FaultSpec { target: Target::Life, drops: Drops::Nothing, keys: &[("for", Need::Default("1s")), ("address", Optional)], words: FaultWords { past: "were down", begins: Verb { one: "crashes", many: "crash" }, ends: None } },
+Self::Pause => &FaultSpec { target: Target::Activity, drops: Drops::Nothing, keys: &[("for", Required)], words: FaultWords { past: "were paused", begins: Verb { one: "stands still", many: "stand still" }, ends: Some(Verb { one: "continues", many: "continue" }) } },
+Self::Block => &FaultSpec { target: Target::Activity, drops: Drops::Nothing, keys: &[("for", Required), ("reading", Optional)], words: FaultWords { past: "were blocked", begins: Verb { one: "is blocked: its packets wait", many: "are blocked: their packets wait" }, ends: Some(Verb { one: "is released: its packets leave", many: "are released: their packets leave" }) } },
+Self::Partition => &FaultSpec { target: Target::Links, drops: Drops::All, keys: &[("for", Required), ("direction", Optional)], words: FaultWords { past: "were cut off from the others", begins: Verb { one: "is cut off from the others", many: "are cut off from the others" }, ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }) } },
+Self::Loss => &FaultSpec { target: Target::Links, drops: Drops::Part, keys: &[("for", Required), ("direction", Optional), ("loss", Required)], words: FaultWords { past: "lost packets", begins: Verb { one: "begins to lose packets", many: "begin to lose packets" }, ends: Some(Verb { one: "has a good network again", many: "have a good network again" }) } },
+Self::Slow => &FaultSpec { target: Target::Links, drops: Drops::Nothing, keys: &[("for", Required), ("direction", Optional), ("delay", Required)], words: FaultWords { past: "had a slow network", begins: Verb { one: "has a slow network from now on", many: "have a slow network from now on" }, ends: Some(Verb { one: "has a good network again", many: "have a good network again" }) } },
+Self::Filter => &FaultSpec { target: Target::Links, drops: Drops::Part, keys: &[("for", Required), ("direction", Optional), ("longest", Required)], words: FaultWords { past: "had a broken network path", begins: Verb { one: "cannot exchange long packets", many: "cannot exchange long packets with others" }, ends: Some(Verb { one: "has a good network again", many: "have a good network again" }) } },
+Self::Rekey => &FaultSpec { target: Target::Keys, drops: Drops::All, keys: &[("over", Required)], words: FaultWords { past: "had a different key", begins: Verb { one: "has a new key, and the others drop its packets", many: "have a new key, and the others drop their packets" }, ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }) } },
+Self::Skew => &FaultSpec { target: Target::Clocks, drops: Drops::Nothing, keys: &[("for", Required), ("drift", Required)], words: FaultWords { past: "had a wrong clock", begins: Verb { one: "has a wrong clock from now on", many: "have a wrong clock from now on" }, ends: Some(Verb { one: "has a normal clock again", many: "have normal clocks again" }) } },
+Self::JoinStorm => &FaultSpec { target: Target::Members, drops: Drops::Nothing, keys: &[], words: FaultWords { past: "joined together", begins: Verb { one: "joins", many: "join" }, ends: None } },
+        }
+    }
+
+    /// The words for this kind of fault.
+    pub const fn words(self) -> FaultWords {
+        self.spec().words
+    }
+
+    /// Whether the fault stops its nodes. A node can be stopped at most once in a run, except by a recurring
+    /// fault.
+    #[inline]
+    pub const fn ends_life(self) -> bool {
+        matches!(self.spec().target, Target::Life)
+    }
+
+    /// Whether the fault holds up its nodes. It has no effect on a node that is down.
+    #[inline]
+    pub const fn holds_up(self) -> bool {
+        matches!(self.spec().target, Target::Activity)
+    }
+
+    /// Whether the fault concerns packets between two groups of nodes.
+    #[inline]
+    pub const fn concerns_links(self) -> bool {
+        matches!(self.spec().target, Target::Links)
+    }
+
+    /// Whether the fault concerns the clocks of the nodes.
+    #[inline]
+    pub const fn concerns_clocks(self) -> bool {
+        matches!(self.spec().target, Target::Clocks)
+    }
+
+    /// Whether the fault drops all packets between two groups of nodes.
+    #[inline]
+    pub const fn cuts_off(self) -> bool {
+        matches!(self.spec().drops, Drops::All)
+    }
+
+    /// Whether the fault can divide the cluster into groups that do not reach each other.
+    #[inline]
+    pub const fn divides(self) -> bool {
+        !matches!(self.spec().drops, Drops::Nothing)
+    }
+}
+
 impl Default for FaultKind {
     fn default() -> Self {
         Self::ALL[0]
@@ -55,70 +186,87 @@ impl<'de> Deserialize<'de> for FaultKind {
     }
 }
 
-/// The things that a fault can disturb.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Target {
-    /// The nodes stop.
-    Life,
-    /// The nodes are up, but held up.
-    Activity,
-    /// Packets between two groups of nodes.
-    Links,
-    /// The encryption keys of the nodes.
-    Keys,
-    /// The clocks of the nodes.
-    Clocks,
-    /// New nodes join. The others do not change.
-    Members,
+/// All keys of this kind, besides `at`, `kind` and `nodes`.
+pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Need)> {
+    let own = kind.spec().keys;
+    let mut keys = own.to_vec();
+    if kind.ends_life() || kind == FaultKind::JoinStorm {
+        keys.push(("over", Need::Optional));
+    }
+    // The nodes can go through these faults several times.
+    let always_ends = own.iter().any(|(name, need)| *name == "for" && *need != Need::Optional);
+    if kind.holds_up() || kind.ends_life() && always_ends {
+        keys.extend(["every", "during", "timing"].map(|name| (name, Need::Optional)));
+    }
+    if kind.concerns_links() {
+        keys.push(("between", Need::Optional));
+    }
+    keys
 }
 
-impl FaultKind {
-    #[inline]
-    const fn target(self) -> Target {
-        match self {
-            Self::Crash | Self::Leave | Self::Restart => Target::Life,
-            Self::Pause | Self::Block => Target::Activity,
-            Self::Partition | Self::Loss | Self::Slow | Self::Filter => Target::Links,
-            Self::Rekey => Target::Keys,
-            Self::Skew => Target::Clocks,
-            Self::JoinStorm => Target::Members,
-        }
-    }
+pub(super) const HOUR: Duration = Duration::from_secs(3_600);
+pub(super) const DAY: Duration = Duration::from_secs(24 * 3_600);
+pub(super) const MOMENT: Duration = Duration::from_millis(1);
 
-    /// Whether the fault stops its nodes. A node can be stopped at most once in a run, except by a recurring
-    /// fault.
-    #[inline]
-    pub const fn ends_life(self) -> bool {
-        matches!(self.target(), Target::Life)
-    }
+pub(super) const fn duration(least: Duration, most: Duration) -> Range {
+    Range::Duration { least, most }
+}
 
-    /// Whether the fault holds up its nodes. It has no effect on a node that is down.
-    #[inline]
-    pub const fn holds_up(self) -> bool {
-        matches!(self.target(), Target::Activity)
+settings! {
+    /// The settings of a fault that only some kinds have.
+    pub struct FaultSettings {
+        /// Address of the nodes after a restart.
+        address: RestartAddress = RestartAddress::Same, RestartAddress::RANGE;
+        /// Time that a released node needs for each packet that waited. Only used in virtual time.
+        reading: Duration = Duration::from_micros(50), duration(Duration::ZERO, Duration::from_millis(100));
+        /// Time from one start of the fault to the next at the same node.
+        every: Duration = Duration::ZERO, duration(MOMENT, HOUR);
+        /// Time after which a recurring fault ends completely.
+        during: Duration = Duration::ZERO, duration(MOMENT, DAY);
+        /// Whether a recurring fault hits its nodes at the same time.
+        timing: Timing = Timing::Apart, Timing::RANGE;
+        /// The packets that are affected. With `between`, the nodes of the fault are those of the first group. So
+        /// `between = [[1], [2]]` with "out" cuts only the way from node 1 to node 2.
+        direction: Direction = Direction::Both, Direction::RANGE;
+        /// Share of packets that are lost.
+        loss: f64 = 0.0, Range::number(0.0, 1.0);
+        /// Additional time that each packet takes.
+        delay: Duration = Duration::ZERO, duration(Duration::ZERO, Duration::from_secs(60));
+        /// Longest UDP payload that passes, in bytes. With 0, only TCP passes.
+        longest: usize = 0, Range::whole(0, 65_535);
+        /// Relative speed difference of the clocks: 0.1 means 1.1 s per second, and -0.5 means 0.5 s per second.
+        drift: f64 = 0.0, Range::number(-0.9, 1.0);
     }
+}
 
-    /// Whether the fault concerns packets between two groups of nodes.
-    #[inline]
-    pub const fn concerns_links(self) -> bool {
-        matches!(self.target(), Target::Links)
+choices! {
+    /// The address of a node after a restart.
+    pub enum RestartAddress {
+        /// At the same address, like a server.
+        Same = "same",
+        /// At a new address, like a pod of Kubernetes. Only our own node and memberlist can do this, in virtual time.
+        New = "new",
     }
+}
 
-    /// Whether the fault concerns the clocks of the nodes.
-    #[inline]
-    pub const fn concerns_clocks(self) -> bool {
-        matches!(self.target(), Target::Clocks)
+choices! {
+    /// When a recurring fault hits each of its nodes.
+    pub enum Timing {
+        /// Each node has its own random phase.
+        Apart = "apart",
+        /// All nodes are hit at the same time.
+        Together = "together",
     }
+}
 
-    /// Whether the fault drops all packets between two groups of nodes.
-    #[inline]
-    pub const fn cuts_off(self) -> bool {
-        matches!(self, Self::Partition | Self::Rekey)
-    }
-
-    /// Whether the fault can divide the cluster into groups that do not reach each other.
-    #[inline]
-    pub const fn divides(self) -> bool {
-        self.cuts_off() || matches!(self, Self::Loss | Self::Filter)
+choices! {
+    /// The packets that a network fault affects.
+    pub enum Direction {
+        /// Packets in both directions.
+        Both = "both",
+        /// Only packets that the nodes of the fault send. They still receive.
+        Out = "out",
+        /// Only packets to the nodes of the fault. They still send.
+        In = "in",
     }
 }
