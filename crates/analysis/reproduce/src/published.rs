@@ -10,8 +10,8 @@ use rumormill_protocol::{
 };
 use rumormill_report::{
     Index, Table,
-    markdown::{escape, line},
-    matrix::{Estimate, Row, cells, last},
+    markup::{escape, line},
+    estimates::{Estimate, Row, cells}, matrix::last,
 };
 use serde::Deserialize;
 use serde_json::Value;

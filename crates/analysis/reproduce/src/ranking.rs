@@ -6,8 +6,8 @@ use rumormill_metrics::{Better, Figure};
 use rumormill_protocol::text::paragraph;
 use rumormill_report::{
     Index, MARK, Table,
-    markdown::{escape, line},
-    matrix::{Row, cells},
+    markup::{escape, line},
+    estimates::{Row, cells},
 };
 use serde::Deserialize;
 

@@ -11,8 +11,11 @@ use rumormill_metrics::{Basis, ConcernKind, Figure, Measured, Record, RunResult,
 
 use crate::{
     Index,
-    figures::{LONGER, SLOW_WRITES, busiest, has_slow_writes, plus_minus},
-    matrix::{Row, cells},
+    bars::{Bar, bar},
+    estimates::{Row, cells},
+    figures::{
+        LONGER, SLOW_WRITES, busiest, has_slow_writes, is_mostly_handshakes, plus_minus, share_of_handshakes,
+    },
     outcome::deaths as mean_deaths,
     purposes::purposes,
     story::duration,
@@ -53,18 +56,6 @@ pub(crate) enum Shown {
     Bars(Vec<Bar>),
     /// The traffic of the only variant over time.
     Traffic,
-}
-
-/// A bar with its name and value as text.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Bar {
-    pub(crate) name: String,
-    pub(crate) value: f64,
-    pub(crate) text: String,
-    /// Whether it has the strong colour.
-    pub(crate) is_main: bool,
-    /// The position of the variant whose colour it has. `None` if the bars are parts of one variant.
-    pub(crate) variant: Option<usize>,
 }
 
 impl Answer {
@@ -411,10 +402,6 @@ fn times(question: &Times, variants: &[Variant]) -> Option<Answer> {
     Some(Answer { question: question.question, figure, meaning, sentence, shown: informative(bars) })
 }
 
-pub(crate) fn bar(name: &str, value: f64, text: String) -> Bar {
-    Bar { name: name.to_owned(), value, text, is_main: false, variant: None }
-}
-
 /// The least and the largest value as text. `None` without bars.
 fn range(bars: &[Bar]) -> Option<String> {
     let least = bars.iter().min_by(|one, two| one.value.total_cmp(&two.value))?;
@@ -492,14 +479,4 @@ fn cost(variants: &[Variant], records: &[Record]) -> Option<Answer> {
         sentence += &set_up;
     }
     Some(Answer { question: BANDWIDTH, figure, meaning, sentence: Some(sentence), shown })
-}
-
-fn share_of_handshakes(variants: &[Variant]) -> f64 {
-    variants.iter().map(|variant| variant.bandwidth.handshake_share()).fold(0.0, f64::max)
-}
-
-/// Whether most bytes of a variant set up connections. A system with permanent connections or with UDP does not have this
-/// cost.
-pub(crate) fn is_mostly_handshakes(variants: &[Variant]) -> bool {
-    share_of_handshakes(variants) > 0.5
 }

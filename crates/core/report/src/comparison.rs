@@ -14,20 +14,11 @@ use crate::{
     epidemic,
     figures::{MARK, PLUS_MINUS, key_figures, plus_minus, sections, shown},
     histograms::histograms,
-    notes::notes,
+    notes::{Detail, notes},
     strategies::{explanations, warm_ups},
     table::Table,
     zones,
 };
-
-/// The figures of a result that the terminal shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Detail {
-    /// The main figures.
-    Main,
-    /// All figures, the machine and the kernel's counters.
-    Full,
-}
 
 /// A result as text for the terminal: a summary in words, a table with one column per variant, and the
 /// verdict. A single variant also has its three histograms, from `records`. Lines have at most 100 characters unless names are long.

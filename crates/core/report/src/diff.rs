@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rumormill_metrics::{Better, Diff, Figure, Finding, Level, Method, Row};
 use rumormill_protocol::{Unit, printable, text::paragraph, units};
 
-use crate::{figures::LONGER, markdown, table::Table};
+use crate::{figures::LONGER, markup, table::Table};
 
 /// Formats the comparison of two results for the terminal. If the user set limits, they decide, and `broken` explains those
 /// that are not kept.
@@ -111,7 +111,7 @@ pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
         (None, several) => format!("{several} figures are worse"),
     };
     let broken: String =
-        broken.into_iter().flatten().map(|line| format!("- {}\n", markdown::escape(line))).collect();
+        broken.into_iter().flatten().map(|line| format!("- {}\n", markup::escape(line))).collect();
     let broken = if broken.is_empty() { broken } else { broken + "\n" };
     let mut changed: Vec<_> = diff.rows.iter().collect();
     changed.retain(|row| matches!(row.finding, Finding::Worse | Finding::Better | Finding::CannotTell));
@@ -119,7 +119,7 @@ pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
     let changed = if changed.is_empty() { String::new() } else { markdown_table(&changed) + "\n" };
     format!(
         "### rumormill: {title}\n\n{broken}{}\n\n{changed}<details><summary>All figures</summary>\n\n{}\n</details>\n",
-        markdown::escape(&method(diff)),
+        markup::escape(&method(diff)),
         markdown_table(&all)
     )
 }

@@ -1,7 +1,8 @@
 use rumormill_metrics::{Histogram, Metric, Record, RunResult, Summary};
 
 use crate::{
-    curve, epidemic, events, files::stems, hgrm, hlog, html, markdown, nodes, over_time, prometheus, series,
+    Index, curve, epidemic, events, files::stems, hgrm, hlog, html, intervals, markdown, matrix, nodes,
+    over_time, prometheus, runs, series,
 };
 
 /// A file beside `result.json`.
@@ -194,4 +195,20 @@ pub fn kept(
         }
     }
     Ok(kept)
+}
+
+impl Index {
+    /// The index and all files that are created from it.
+    pub fn exports(&self) -> Vec<Export> {
+        let [summary, figures, intervals, page] = Self::MADE;
+        [
+            (Self::NAME, self.json()),
+            (summary, matrix(self)),
+            (figures, runs::write(self)),
+            (intervals, intervals::write(self)),
+            (page, html::matrix(self)),
+        ]
+        .map(|(name, text)| Export { name: name.to_owned(), content: text.into_bytes() })
+        .into()
+    }
 }

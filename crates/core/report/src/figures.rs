@@ -2,8 +2,6 @@
 
 use rumormill_metrics::{Figure, Level, Section, Spread, Summary, Variant, cause_path};
 
-use crate::answers::is_mostly_handshakes;
-
 /// Marks a figure that is not valid.
 pub const MARK: &str = " !";
 
@@ -148,4 +146,15 @@ pub(crate) fn key_figures(variants: &[Variant]) -> Vec<Figure> {
         is_main && has_cases && !(no_false_deaths && OF_FALSE_DEATHS.contains(&figure.path.as_str()))
     });
     figures
+}
+
+/// The largest share of bytes that set up connections in any variant.
+pub(crate) fn share_of_handshakes(variants: &[Variant]) -> f64 {
+    variants.iter().map(|variant| variant.bandwidth.handshake_share()).fold(0.0, f64::max)
+}
+
+/// Whether most bytes of a variant set up connections. A system with permanent connections or with UDP does not have this
+/// cost.
+pub(crate) fn is_mostly_handshakes(variants: &[Variant]) -> bool {
+    share_of_handshakes(variants) > 0.5
 }

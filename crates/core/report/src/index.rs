@@ -5,8 +5,6 @@ use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
 
-use crate::{Export, html, intervals, matrix, runs};
-
 /// The content of `index.json`, which describes the runs in a directory. The other files beside it are
 /// created from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,20 +106,6 @@ impl Index {
         let is_epidemic = self.is_epidemic();
         let all = figures().iter().filter(move |figure| figure.level >= least);
         all.filter(move |figure| figure.path.starts_with("epidemic.") == is_epidemic)
-    }
-
-    /// The index and all files that are created from it.
-    pub fn exports(&self) -> Vec<Export> {
-        let [summary, figures, intervals, page] = Self::MADE;
-        [
-            (Self::NAME, self.json()),
-            (summary, matrix(self)),
-            (figures, runs::write(self)),
-            (intervals, intervals::write(self)),
-            (page, html::matrix(self)),
-        ]
-        .map(|(name, text)| Export { name: name.to_owned(), content: text.into_bytes() })
-        .into()
     }
 }
 

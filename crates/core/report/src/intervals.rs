@@ -9,7 +9,8 @@ use rumormill_metrics::{Level, statistics::Interval};
 use crate::{
     Index,
     csv::field,
-    matrix::{Estimate, cells, keys_in_full},
+    estimates::{Estimate, cells},
+    matrix::keys_in_full,
 };
 
 pub(crate) fn write(index: &Index) -> String {

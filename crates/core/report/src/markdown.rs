@@ -1,12 +1,12 @@
-//! Markdown: lines of tables, and `result.md`, which has a result as a table for a pull request comment.
+//! `result.md`: a result as a Markdown table for a pull request comment.
 
 use rumormill_metrics::{Figure, RunResult, Variant};
-use rumormill_protocol::is_hidden;
 
 use crate::{
     answers::in_words,
     comparison::{facts, machine, settings},
     figures::{key_figures, sections, shown},
+    markup::escape,
     notes::said_once,
     strategies::explanations,
     table::Table,
@@ -50,26 +50,4 @@ fn table(title: &str, figures: &[Figure], variants: &[Variant]) -> String {
         table.row(figure.label.clone(), variants.iter().map(|variant| shown(variant, figure)).collect());
     }
     table.markdown(title)
-}
-
-/// A line of a table.
-pub fn line(first: &str, cells: Vec<String>) -> String {
-    format!("| {first} | {} |\n", cells.join(" | "))
-}
-
-/// Escapes a text for Markdown. It stays on one line and cannot mention users.
-pub fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '\\' | '|' | '*' | '_' | '`' | '[' | ']' | '#' | '~' => escaped.extend(['\\', c]),
-            '<' => escaped += "&lt;",
-            '>' => escaped += "&gt;",
-            '&' => escaped += "&amp;",
-            '@' => escaped += "&#64;",
-            c if is_hidden(c) => escaped.push(' '),
-            c => escaped.push(c),
-        }
-    }
-    escaped
 }

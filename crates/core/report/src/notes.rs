@@ -7,8 +7,6 @@ use rumormill_protocol::{
 };
 use rumormill_scenario::FaultKind;
 
-use crate::Detail;
-
 /// The verdict with its reasons and warnings, and errors in the member lists at the end. The full text also
 /// compares the bytes with the kernel's counters.
 pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
@@ -246,6 +244,15 @@ fn gathered<'a>(sentences: impl Iterator<Item = (Option<&'a str>, String)>) -> V
         }
     }
     gathered.into_iter().map(|(_, text)| text).collect()
+}
+
+/// The figures of a result that the terminal shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// The main figures.
+    Main,
+    /// All figures, the machine and the kernel's counters.
+    Full,
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use rumormill_protocol::{
     text::{WIDTH, width},
 };
 
-use crate::markdown::{self, escape};
+use crate::{markup, markup::escape};
 
 /// Spaces between two columns.
 const GAP: usize = 2;
@@ -67,10 +67,10 @@ impl Table {
     /// The table for a Markdown page. `title` stands above the labels.
     pub fn markdown(&self, title: &str) -> String {
         let escaped = |cells: &[String]| cells.iter().map(|cell| escape(cell)).collect();
-        let mut text = markdown::line(&escape(title), escaped(&self.columns));
-        text += &markdown::line("---", vec!["---:".to_owned(); self.columns.len()]);
+        let mut text = markup::line(&escape(title), escaped(&self.columns));
+        text += &markup::line("---", vec!["---:".to_owned(); self.columns.len()]);
         for (label, cells) in &self.rows {
-            text += &markdown::line(&escape(label), escaped(cells));
+            text += &markup::line(&escape(label), escaped(cells));
         }
         text
     }

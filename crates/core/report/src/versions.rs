@@ -7,7 +7,7 @@ use rumormill_protocol::{
     units,
 };
 
-use crate::{chart::growths_picture, figures::LONGER, markdown, table::Table};
+use crate::{chart::growths_picture, figures::LONGER, markup, table::Table};
 
 const COLUMNS: [&str; 6] = ["old", "new", "change", "chance", "limit", "answer"];
 
@@ -48,7 +48,7 @@ impl Versions<'_> {
         let see = if self.has_grown() { format!(" See why: `{}`", self.command) } else { String::new() };
         format!(
             "**rumormill:** {}{see}\n\n{table}{chart}\nRuns of each version: {}. A change up to \"chance\" can be random.\n",
-            markdown::escape(&self.verdict()),
+            markup::escape(&self.verdict()),
             self.runs
         )
     }

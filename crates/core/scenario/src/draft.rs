@@ -7,16 +7,7 @@ use humantime::format_duration;
 use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, Product};
 use toml::{Table, Value};
 
-use crate::{
-    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, former_detector, group,
-    keys, location,
-    matrix::{self, Axis},
-    preset,
-    protocols::PRESET,
-    regions, rules,
-    table::TextFile,
-    topology, trace, values, writes, zones,
-};
+use crate::{DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, former_detector, keys, lists, location, matrix::{self, Axis}, preset, protocols::PRESET, regions, rules, table::TextFile, topology, trace, values, writes, zones};
 
 /// Maximum number of parts in a key's path. Without a limit, very deep tables would overflow the stack.
 const DEPTH_MAX: usize = 8;
@@ -169,8 +160,8 @@ impl Draft {
         former_detector::remove(&mut layer, &self.protocols)?;
         let matrix = layer.remove("matrix");
         let mut topology = layer.get("topology").map(topology::keys).transpose()?;
-        if let Some(matrix) = taken(&mut layer, keys::MATRIX) {
-            let (name, text) = self.file(keys::MATRIX, &matrix)?;
+        if let Some(matrix) = taken(&mut layer, regions::KEY) {
+            let (name, text) = self.file(regions::KEY, &matrix)?;
             topology = Some(Some(regions::read(TextFile { name: &name, text: &text })?));
         }
         if let Some(trace) = taken(&mut layer, trace::KEY) {
@@ -219,7 +210,7 @@ impl Draft {
         }
         if path.split('.').count() > DEPTH_MAX {
             let nearest = keys::nearest(path, &self.protocols);
-            return Err(ScenarioError::UnknownKey { nearest, key: path.to_owned() });
+            return Err(keys::unknown(path.to_owned(), nearest));
         }
         let value = text.parse().unwrap_or_else(|_| Value::String(text.to_owned()));
         self.lay_value(path, value)
@@ -454,9 +445,9 @@ fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) ->
         } else if path == "zones" {
             zones::accept(value)?
         } else if path == "network.between" {
-            zones::accept_between(value, protocols)?
+            lists::pairs(value, protocols)?
         } else if path == "group" {
-            group::accept(value, protocols)?
+            lists::groups(value, protocols)?
         } else if keys::is_table(&path) {
             let Value::Table(layer) = value else {
                 return Err(ScenarioError::unfit(&path, &value, "a table".to_owned()));
@@ -516,7 +507,7 @@ pub(crate) fn join(prefix: &str, name: &str) -> String {
 fn unknown(path: String, value: &Value, protocols: &Protocols) -> ScenarioError {
     match value.as_table().map(|table| (table.len(), table.iter().next())) {
         Some((1, Some((name, inner)))) => unknown(join(&path, name), inner, protocols),
-        _ => ScenarioError::UnknownKey { nearest: keys::nearest_at_top(&path, protocols), key: path },
+        _ => keys::unknown(path.clone(), keys::nearest_at_top(&path, protocols)),
     }
 }
 

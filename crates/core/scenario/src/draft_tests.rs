@@ -82,7 +82,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     known.retain(is_of_own_node);
     // A topology or a table of regions is printed as its zones. The keys of pairs are those of [network]. One run has no matrix.
     let is_left_out = |key: &String| {
-        ["topology", "matrix", keys::MATRIX].contains(&key.as_str())
+        ["topology", "matrix", regions::KEY].contains(&key.as_str())
             || ["network.between.", "group."].iter().any(|table| key.starts_with(table))
     };
     known.retain(|key| !is_left_out(key));

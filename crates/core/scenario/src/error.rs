@@ -16,20 +16,24 @@ pub enum ScenarioError {
     #[error("`{0}` is not a setting of the form key=value, such as node.fanout=4")]
     NotASetting(String),
     /// A preset that does not exist.
-    #[error("unknown preset `{name}`, the nearest is `{nearest}`; there are {presets}", presets = crate::preset::names())]
+    #[error("unknown preset `{name}`, the nearest is `{nearest}`; there are {presets}")]
     UnknownPreset {
         /// The name as given.
         name: String,
         /// The most similar name that exists.
         nearest: &'static str,
+        /// The names of all presets, as a list for people.
+        presets: String,
     },
     /// A key that does not exist.
-    #[error("unknown key `{key}`, the nearest is `{nearest}`{}", crate::keys::neighbours(nearest))]
+    #[error("unknown key `{key}`, the nearest is `{nearest}`{neighbours}")]
     UnknownKey {
         /// Dotted path of the key, as given.
         key: String,
         /// The most similar key that exists.
         nearest: String,
+        /// The end of the sentence, with all keys of the nearest table. Empty if that table is large.
+        neighbours: String,
     },
     /// A value of the wrong type or out of range.
     #[error("{key} is {found}, but must be {wanted}")]

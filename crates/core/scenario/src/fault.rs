@@ -9,7 +9,7 @@ use humantime::{format_duration, parse_duration};
 use rumormill_protocol::{Declared, NodeId};
 use toml::{Table, Value};
 
-use crate::{ScenarioError, Victims, settings::read, values};
+use crate::{ScenarioError, Victims, values};
 
 use kind::{Need, keys_of};
 
@@ -69,7 +69,7 @@ impl Fault {
             apart_from,
             over: duration(table, "over").unwrap_or_default(),
             lasts: duration(table, "for").or(default),
-            settings: read(Some(table)),
+            settings: values::declared(Some(table)),
         }
     }
 

@@ -3,13 +3,13 @@
 use rumormill_protocol::{NodeId, Scope};
 use toml::{Table, Value};
 
-use crate::{DeclaredProtocol, ProtocolSettings, Protocols, Rate, ScenarioError, Victims, keys};
+use crate::{DeclaredProtocol, ProtocolSettings, Rate, ScenarioError, Victims};
 
 /// The maximum number of groups in a scenario.
-const GROUPS_MAX: usize = 16;
+pub(crate) const GROUPS_MAX: usize = 16;
 
 /// The keys of a group, each with the key that holds for all other nodes.
-const KEYS: [(&str, &str); 4] = [
+pub(crate) const KEYS: [(&str, &str); 4] = [
     ("up", "network.rate"),
     ("down", "network.down"),
     ("connections", "cluster.connections"),
@@ -33,56 +33,6 @@ pub struct Group {
     pub connections: Option<usize>,
     /// Share of all topics to which a member subscribes. `None` means that of the workload.
     pub subscribers: Option<f64>,
-}
-
-/// Checks the list of groups in a layer.
-pub(crate) fn accept(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
-    const WANTED: &str =
-        "a list of tables such as [{nodes = \"50%\", node = {fanout = 4}}] or [{nodes = 5, up = \"50mbit\"}]";
-    let Value::Array(list) = value else { return Err(ScenarioError::unfit("group", &value, WANTED)) };
-    if list.len() > GROUPS_MAX {
-        let problem = format!("is a list of {}, over the limit of {GROUPS_MAX}", list.len());
-        return Err(ScenarioError::conflict("group", problem, "leave some out"));
-    }
-    let mut groups = Vec::new();
-    for value in list {
-        let Value::Table(mut own) = value.clone() else {
-            return Err(ScenarioError::unfit("group", &value, WANTED));
-        };
-        let (nodes, node) = (own.remove("nodes"), own.remove("node"));
-        let mut group = Table::new();
-        for (name, common) in KEYS {
-            if let Some(value) = own.remove(name) {
-                let path = format!("group.{name}");
-                group.insert(name.to_owned(), keys::accept(common, &path, value, protocols)?);
-            }
-        }
-        let has_changes = node.is_some() || !group.is_empty();
-        let node = node.unwrap_or_else(|| Value::Table(Table::new()));
-        let (Some(nodes), Value::Table(node), true, true) = (nodes, node, has_changes, own.is_empty()) else {
-            return Err(ScenarioError::unfit("group", &value, WANTED));
-        };
-        if !matches!(Victims::try_from(nodes.clone()), Ok(victims) if victims != Victims::Leader) {
-            let wanted = "a count, a percentage or a list of node numbers";
-            return Err(ScenarioError::unfit("group.nodes", &nodes, wanted.to_owned()));
-        }
-        let mut accepted = Table::new();
-        for (name, value) in node {
-            let path = format!("node.{name}");
-            if !keys::is_key(&path, protocols) {
-                return Err(ScenarioError::UnknownKey {
-                    nearest: keys::nearest(&path, protocols),
-                    key: format!("group.{path}"),
-                });
-            }
-            let value = keys::accept(&path, &format!("group.{path}"), value.clone(), protocols)?;
-            accepted.insert(name.clone(), value);
-        }
-        group.insert("nodes".to_owned(), nodes);
-        group.insert("node".to_owned(), Value::Table(accepted));
-        groups.push(Value::Table(group));
-    }
-    Ok(Value::Array(groups))
 }
 
 impl Group {

@@ -10,13 +10,10 @@ use crate::{
     fault::{self, Takes},
     former_detector,
     protocols::PRESET,
-    seeds,
+    regions, seeds,
     settings::RunSettings,
     topology, trace, values, writes, zones,
 };
-
-/// Maximum length of a scenario's name, which is part of a directory name.
-const NAME_BYTES_MAX: usize = 64;
 
 const NAME: &str = "1 to 64 letters, digits, dots, hyphens and underscores, a letter or digit first";
 
@@ -28,9 +25,6 @@ const OTHER_TABLE: f64 = 0.75;
 
 /// Lists of tables whose keys have a path, such as `fault.nodes`. A matrix can vary them.
 const LISTED: [&str; 2] = ["fault", "write"];
-
-/// The key with the network between regions.
-pub(crate) const MATRIX: &str = "network.matrix";
 
 /// The allowed values of keys that name a file.
 pub(crate) const FILE: &str =
@@ -109,7 +103,10 @@ pub(crate) fn is_key(path: &str, protocols: &Protocols) -> bool {
         Some(("node", name)) => protocols.declares(name) || name == PRESET,
         Some(("fault", name)) => fault::key(name).is_some(),
         Some(("write", name)) => writes::range(name).is_some(),
-        _ => ["name", "protocol", "topology", MATRIX, trace::KEY].contains(&path) || setting(path).is_some(),
+        _ => {
+            ["name", "protocol", "topology", regions::KEY, trace::KEY].contains(&path)
+                || setting(path).is_some()
+        }
     }
 }
 
@@ -134,11 +131,11 @@ pub(crate) fn accept(
             (writes::accept(name, &range, &value), writes::wanted(name, &range))
         }
         _ if path == "name" => {
-            (value.as_str().filter(|text| is_name(text)).map(Value::from), NAME.to_owned())
+            (value.as_str().filter(|text| values::is_name(text)).map(Value::from), NAME.to_owned())
         }
         _ if path == "topology" => return topology::keys(&value).map(|_| value),
         // The draft has checked the table when it read the file.
-        _ if [MATRIX, trace::KEY].contains(&path) => return Ok(value),
+        _ if [regions::KEY, trace::KEY].contains(&path) => return Ok(value),
         _ if path == "protocol" => {
             return protocols.find(value.as_str().unwrap_or_default()).map(|_| value.clone());
         }
@@ -169,13 +166,6 @@ pub(crate) fn in_list(path: &str) -> Option<(&'static str, Option<usize>, &str)>
 /// The allowed values of a key, for an error message.
 pub(crate) fn wanted(path: &str, protocols: &Protocols) -> String {
     keys(protocols).into_iter().find(|key| key.path == path).map(|key| key.takes).unwrap_or_default()
-}
-
-pub(crate) fn is_name(text: &str) -> bool {
-    let bytes = text.as_bytes();
-    bytes.first().is_some_and(u8::is_ascii_alphanumeric)
-        && bytes.len() <= NAME_BYTES_MAX
-        && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(byte))
 }
 
 /// The paths of all keys.
@@ -225,8 +215,13 @@ pub(crate) fn nearest_at_top(path: &str, protocols: &Protocols) -> String {
     nearest
 }
 
+/// The error for a key that does not exist.
+pub(crate) fn unknown(key: String, nearest: String) -> ScenarioError {
+    ScenarioError::UnknownKey { key, neighbours: neighbours(&nearest), nearest }
+}
+
 /// Lists all keys of a small table, for an error message. Users often guess synonyms of these keys.
-pub(crate) fn neighbours(nearest: &str) -> String {
+fn neighbours(nearest: &str) -> String {
     let (what, names): (_, Vec<&str>) = match table(nearest) {
         "fault" => ("a fault", fault::keys().iter().map(|key| key.name).collect()),
         "write" => ("a write", writes::KEYS.iter().map(|(name, ..)| *name).collect()),
@@ -297,7 +292,7 @@ pub fn keys(protocols: &Protocols) -> Vec<Key> {
             all.extend(of_groups());
         }
         if table == "network" {
-            all.push(Key::new(MATRIX, OF_MATRIX, FILE));
+            all.push(Key::new(regions::KEY, OF_MATRIX, FILE));
             all.extend(of_pairs());
         }
         if table == "workload" {

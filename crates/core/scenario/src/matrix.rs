@@ -4,7 +4,7 @@
 use rumormill_protocol::mix;
 use toml::{Table, Value};
 
-use crate::{Draft, Protocols, Scenario, ScenarioError, draft::join, epidemic, keys, trace};
+use crate::{Draft, Protocols, Scenario, ScenarioError, draft::join, epidemic, keys, regions, trace};
 
 /// The maximum number of values per key.
 const VALUES_MAX: usize = 100;
@@ -186,11 +186,11 @@ fn lay_table(
 fn axis(path: &str, value: Value, protocols: &Protocols) -> Result<Axis, ScenarioError> {
     let key = key(path, protocols)?;
     let shown = join("matrix", path);
-    if ["name", "seed", "repetitions", "on", keys::MATRIX, trace::KEY].contains(&key.as_str()) {
+    if ["name", "seed", "repetitions", "on", regions::KEY, trace::KEY].contains(&key.as_str()) {
         let fix = match key.as_str() {
             "seed" | "repetitions" => "set repetitions = 5 at the top level to use different seeds",
             "on" => "use compare --worlds",
-            keys::MATRIX => "use topology, or one scenario for each file",
+            regions::KEY => "use topology, or one scenario for each file",
             _ => "leave it out",
         };
         return Err(ScenarioError::InMatrix { key: shown, problem: "cannot vary".into(), fix: fix.into() });
@@ -247,7 +247,7 @@ fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
     fitting.dedup();
     let shown = join("matrix", path);
     match fitting.as_slice() {
-        [] => Err(ScenarioError::UnknownKey { key: shown, nearest: keys::nearest(path, protocols) }),
+        [] => Err(keys::unknown(shown, keys::nearest(path, protocols))),
         [only] => Ok(only.clone()),
         [one, two, ..] => Err(ScenarioError::InMatrix {
             key: shown,

@@ -50,10 +50,6 @@ pub(crate) fn text(name: &str) -> Result<&'static str, ScenarioError> {
     }
     let nearest = presets().min_by_key(|preset| strsim::osa_distance(name, preset));
     let nearest = nearest.expect("there are presets");
-    Err(ScenarioError::UnknownPreset { name: name.escape_debug().to_string(), nearest })
-}
-
-/// The names of all presets, as a list for people.
-pub(crate) fn names() -> String {
-    presets().collect::<Vec<_>>().join(", ")
+    let presets = presets().collect::<Vec<_>>().join(", ");
+    Err(ScenarioError::UnknownPreset { name: name.escape_debug().to_string(), nearest, presets })
 }

@@ -6,10 +6,13 @@ use rumormill_protocol::{Declared, ZONES_MAX};
 use toml::{Table, Value};
 
 use crate::{
-    NetworkSettings, Rate, ScenarioError, keys,
+    NetworkSettings, Rate, ScenarioError,
     table::{Cell, TextFile},
     values,
 };
+
+/// The key with the network between regions.
+pub(crate) const KEY: &str = "network.matrix";
 
 /// The first cells that a table can have.
 const QUANTITIES: &str = "\"ms\" for one way, \"ms round trip\", \"ms jitter\", \"% loss\" or \"mbit/s\"";
@@ -163,7 +166,7 @@ impl Regions {
         if name.to_lowercase().split('-').any(|word| SIZES.contains(&word)) {
             return Ok(Line::Sizes);
         }
-        if !keys::is_name(&name) {
+        if !values::is_name(&name) {
             let problem =
                 format!("{:?} is no name of a region, which needs Latin letters or digits", cell.text);
             return Err(file.error(cell, problem));
@@ -282,7 +285,7 @@ mod tests {
 
     fn scenario(text: &str) -> Result<Scenario, ScenarioError> {
         let mut draft = testing::draft();
-        draft.lay_value(keys::MATRIX, text.into())?;
+        draft.lay_value(KEY, text.into())?;
         draft.finish()
     }
 

@@ -227,20 +227,13 @@ pub(crate) const SIMULATED_LATENCY: Duration = Duration::from_millis(1);
 
 /// Reads a table with valid keys. Missing keys get their defaults.
 pub(crate) fn read_table<S: Declared>(table: Option<&Value>) -> S {
-    read(table.and_then(Value::as_table))
-}
-
-pub(crate) fn read<S: Declared>(table: Option<&Table>) -> S {
-    S::read(|setting| {
-        let set = table.and_then(|table| table.get(setting.name));
-        set.and_then(|value| values::read(&setting.range, value)).unwrap_or_else(setting.default)
-    })
+    values::declared(table.and_then(Value::as_table))
 }
 
 impl Scenario {
     /// Creates a scenario from a table with valid keys.
     pub(crate) fn read(asked: &Table, protocols: &Protocols) -> Result<Self, ScenarioError> {
-        let run: RunSettings = read(Some(asked));
+        let run: RunSettings = values::declared(Some(asked));
         let mut network: NetworkSettings = read_table(asked.get("network"));
         let sets_latency = asked.get("network").is_some_and(|network| network.get("latency").is_some());
         if run.on.has_virtual_time() && !sets_latency {
@@ -259,7 +252,7 @@ impl Scenario {
         let between = asked.get("network").and_then(|network| network.get("between"));
         let mut scenario = Self {
             name,
-            epidemic: asked.contains_key(crate::epidemic::MARK).then(|| read(Some(asked))),
+            epidemic: asked.contains_key(crate::epidemic::MARK).then(|| values::declared(Some(asked))),
             cluster: read_table(asked.get("cluster")),
             seeds: Vec::new(),
             node: declared.settings(node)?,

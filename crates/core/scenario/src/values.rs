@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, sync::Mutex};
 
 use humantime::{format_duration, parse_duration};
-use rumormill_protocol::{Range, SettingValue, units};
-use toml::Value;
+use rumormill_protocol::{Declared, Range, SettingValue, units};
+use toml::{Table, Value};
 
 use crate::Rate;
 
@@ -91,4 +91,22 @@ pub(crate) fn wanted(range: &Range) -> String {
         }
         Range::Text { most } => format!("a text of 1 to {most} letters, digits and signs without spaces"),
     }
+}
+
+/// Maximum length of a scenario's name, which is part of a directory name.
+const NAME_BYTES_MAX: usize = 64;
+
+/// Whether a text can be the name of a scenario or a zone.
+pub(crate) fn is_name(text: &str) -> bool {
+    let bytes = text.as_bytes();
+    bytes.first().is_some_and(u8::is_ascii_alphanumeric)
+        && bytes.len() <= NAME_BYTES_MAX
+        && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(byte))
+}
+
+pub(crate) fn declared<S: Declared>(table: Option<&Table>) -> S {
+    S::read(|setting| {
+        let set = table.and_then(|table| table.get(setting.name));
+        set.and_then(|value| read(&setting.range, value)).unwrap_or_else(setting.default)
+    })
 }

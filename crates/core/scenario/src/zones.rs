@@ -6,7 +6,7 @@ use humantime::parse_duration;
 use rumormill_protocol::{Declared, NodeId, ZONES_MAX};
 use toml::{Table, Value};
 
-use crate::{NetworkSettings, Protocols, Scenario, ScenarioError, Victims, keys, values};
+use crate::{NetworkSettings, Scenario, ScenarioError, Victims, values};
 
 /// The sum of all percentages can differ from 100 % by this much, because a third has no exact percentage.
 const ROUNDING: f64 = 0.05;
@@ -29,7 +29,7 @@ pub struct Between {
     /// The names of the zones.
     pub zones: [String; 2],
     /// The keys of `[network]` that are set for this pair.
-    set: Table,
+    pub(crate) set: Table,
 }
 
 /// Checks the value of `zones` in a scenario file or option.
@@ -39,31 +39,6 @@ pub(crate) fn accept(value: Value) -> Result<Value, ScenarioError> {
         Some(list) if list.len() <= ZONES_MAX && list.iter().all(Zone::is_fit) => Ok(value),
         _ => Err(ScenarioError::unfit("zones", &value, WANTED)),
     }
-}
-
-/// Checks the value of `network.between` in a scenario file or option.
-pub(crate) fn accept_between(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
-    const WANTED: &str = "a list of tables such as [{zones = [\"a\", \"b\"], latency = \"40ms\"}]";
-    let Value::Array(list) = value else {
-        return Err(ScenarioError::unfit("network.between", &value, WANTED));
-    };
-    let mut pairs = Vec::new();
-    for pair in list {
-        let Some(Between { set, .. }) = Between::read(&pair) else {
-            return Err(ScenarioError::unfit("network.between", &pair, WANTED));
-        };
-        let mut accepted = Table::from_iter([("zones".to_owned(), pair["zones"].clone())]);
-        for (name, value) in set {
-            let (path, shown) = (format!("network.{name}"), format!("network.between.{name}"));
-            if !OF_PAIR.contains(&name.as_str()) {
-                let nearest = keys::nearest(&shown, protocols);
-                return Err(ScenarioError::UnknownKey { key: shown, nearest });
-            }
-            accepted.insert(name, keys::accept(&path, &shown, value, protocols)?);
-        }
-        pairs.push(Value::Table(accepted));
-    }
-    Ok(Value::Array(pairs))
 }
 
 /// Leaves only the zones of a topology that a layer names in its own list, which sets their sizes.
@@ -88,7 +63,7 @@ impl Zone {
     fn is_fit(value: &Value) -> bool {
         let Some(Self { name, nodes }) = Self::read(value) else { return false };
         let is_size = matches!(nodes, Victims::Count(_) | Victims::Percent(_));
-        keys::is_name(&name) && is_size && value.as_table().is_some_and(|table| table.len() == 2)
+        values::is_name(&name) && is_size && value.as_table().is_some_and(|table| table.len() == 2)
     }
 
     fn read(value: &Value) -> Option<Self> {
@@ -109,7 +84,7 @@ impl Zone {
 }
 
 impl Between {
-    fn read(value: &Value) -> Option<Self> {
+    pub(crate) fn read(value: &Value) -> Option<Self> {
         let mut set = value.as_table()?.clone();
         let names = set.remove("zones")?;
         let names = names.as_array()?.iter().map(|name| name.as_str().map(str::to_owned));

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     Outcome,
-    answers::{Bar, bar},
+    bars::{Bar, bar},
     before_after::before_after,
     outcome::deaths,
 };

@@ -8,7 +8,7 @@ use super::{
     matrix::in_unit,
     rows::{self, rows},
 };
-use crate::matrix::Row;
+use crate::estimates::Row;
 
 /// A bar for each valid row among the first [`VARIANTS_MAX`] rows. `None` if the figure is 0 in all of them.
 pub(crate) fn interval_bars(cells: &[Vec<Row<'_>>], figure: &Figure) -> Option<Chart> {

@@ -13,7 +13,7 @@ use super::{
     svg::{Anchor, Svg, text_width},
     titles::{Written, is_size, number, title, titled},
 };
-use crate::matrix::{Estimate, Row};
+use crate::estimates::{Estimate, Row};
 
 /// From this ratio of the largest to the smallest value on, the axis of a figure is logarithmic.
 const FAR_APART: f64 = 100.0;

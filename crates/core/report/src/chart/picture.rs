@@ -12,7 +12,7 @@ use crate::{
     Distribution, Index,
     answers::{Answer, answers, in_words, of_index, strong_colour},
     comparison::facts,
-    matrix::cells,
+    estimates::cells,
     story::story,
     strategies,
 };

@@ -2,6 +2,7 @@ use rumormill_metrics::{FaultReport, Record, Span, Variant, causes};
 
 use super::{
     Chart, Drawn, POINTS_MAX, VARIANTS_MAX,
+    answer::thinned,
     bytes::{OTHERS, cause_colour, legend_of_causes},
     colour, drawn,
     frame::{Axis, Frame, bytes, count, percent, seconds, time},
@@ -253,38 +254,6 @@ fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
             free = at + text_width(&label) / 2.0 + 4.0;
         }
     }
-}
-
-/// Merges neighbouring spans into at most `most` spans. Rates become means, the lag becomes the maximum, and
-/// other values are those at the end.
-pub(super) fn thinned(spans: &[Span], most: usize) -> Vec<Span> {
-    let each = spans.len().div_ceil(most.max(2)).max(1);
-    let mut began = spans.first().map_or(0.0, |span| span.run_seconds);
-    spans
-        .chunks(each)
-        .filter_map(|chunk| {
-            let mut thin = chunk.last()?.clone();
-            let whole = thin.run_seconds - began;
-            if chunk.len() > 1 && whole > 0.0 {
-                thin.wire_bytes_per_second = 0.0;
-                thin.by_cause_bytes_per_second.clear();
-                thin.lag_p99_us = chunk.iter().map(|span| span.lag_p99_us).max()?;
-                for span in chunk {
-                    let share = (span.run_seconds - began) / whole;
-                    began = span.run_seconds;
-                    thin.wire_bytes_per_second += span.wire_bytes_per_second * share;
-                    for (cause, rate) in &span.by_cause_bytes_per_second {
-                        match thin.by_cause_bytes_per_second.iter_mut().find(|(name, _)| name == cause) {
-                            Some((_, sum)) => *sum += rate * share,
-                            None => thin.by_cause_bytes_per_second.push((cause.clone(), rate * share)),
-                        }
-                    }
-                }
-            }
-            began = thin.run_seconds;
-            Some(thin)
-        })
-        .collect()
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use crate::{
     Index,
     answers::of_index,
     chart::{BOUND, Lines, VARIANTS_MAX, escape, interval_bars},
-    matrix::{RULE, Row, cells, columns, explained, keys, ranges, unfinished},
+    estimates::{Row, cells},
+    matrix::{RULE, columns, explained, keys, ranges, unfinished},
 };
 
 pub(crate) fn write(index: &Index) -> String {

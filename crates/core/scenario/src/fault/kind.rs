@@ -108,18 +108,140 @@ impl FaultKind {
     const fn spec(self) -> &'static FaultSpec {
         use Need::{Optional, Required};
         match self {
-Self::Crash => &FaultSpec { target: Target::Life, drops: Drops::Nothing, keys: &[], words: FaultWords { past: "crashed", begins: Verb { one: "crashes", many: "crash" }, ends: None } },
-Self::Leave => &FaultSpec { target: Target::Life, drops: Drops::Nothing, keys: &[("for", Optional)], words: FaultWords { past: "left", begins: Verb { one: "leaves", many: "leave" }, ends: None } },
-Self::Restart => &FaultSpec { target: Target::Life, drops: Drops::Nothing, keys: &[("for", Need::Default("1s")), ("address", Optional)], words: FaultWords { past: "were down", begins: Verb { one: "crashes", many: "crash" }, ends: None } },
-Self::Pause => &FaultSpec { target: Target::Activity, drops: Drops::Nothing, keys: &[("for", Required)], words: FaultWords { past: "were paused", begins: Verb { one: "stands still", many: "stand still" }, ends: Some(Verb { one: "continues", many: "continue" }) } },
-Self::Block => &FaultSpec { target: Target::Activity, drops: Drops::Nothing, keys: &[("for", Required), ("reading", Optional)], words: FaultWords { past: "were blocked", begins: Verb { one: "is blocked: its packets wait", many: "are blocked: their packets wait" }, ends: Some(Verb { one: "is released: its packets leave", many: "are released: their packets leave" }) } },
-Self::Partition => &FaultSpec { target: Target::Links, drops: Drops::All, keys: &[("for", Required), ("direction", Optional)], words: FaultWords { past: "were cut off from the others", begins: Verb { one: "is cut off from the others", many: "are cut off from the others" }, ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }) } },
-Self::Loss => &FaultSpec { target: Target::Links, drops: Drops::Part, keys: &[("for", Required), ("direction", Optional), ("loss", Required)], words: FaultWords { past: "lost packets", begins: Verb { one: "begins to lose packets", many: "begin to lose packets" }, ends: Some(Verb { one: "has a good network again", many: "have a good network again" }) } },
-Self::Slow => &FaultSpec { target: Target::Links, drops: Drops::Nothing, keys: &[("for", Required), ("direction", Optional), ("delay", Required)], words: FaultWords { past: "had a slow network", begins: Verb { one: "has a slow network from now on", many: "have a slow network from now on" }, ends: Some(Verb { one: "has a good network again", many: "have a good network again" }) } },
-Self::Filter => &FaultSpec { target: Target::Links, drops: Drops::Part, keys: &[("for", Required), ("direction", Optional), ("longest", Required)], words: FaultWords { past: "had a broken network path", begins: Verb { one: "cannot exchange long packets", many: "cannot exchange long packets with others" }, ends: Some(Verb { one: "has a good network again", many: "have a good network again" }) } },
-Self::Rekey => &FaultSpec { target: Target::Keys, drops: Drops::All, keys: &[("over", Required)], words: FaultWords { past: "had a different key", begins: Verb { one: "has a new key, and the others drop its packets", many: "have a new key, and the others drop their packets" }, ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }) } },
-Self::Skew => &FaultSpec { target: Target::Clocks, drops: Drops::Nothing, keys: &[("for", Required), ("drift", Required)], words: FaultWords { past: "had a wrong clock", begins: Verb { one: "has a wrong clock from now on", many: "have a wrong clock from now on" }, ends: Some(Verb { one: "has a normal clock again", many: "have normal clocks again" }) } },
-Self::JoinStorm => &FaultSpec { target: Target::Members, drops: Drops::Nothing, keys: &[], words: FaultWords { past: "joined together", begins: Verb { one: "joins", many: "join" }, ends: None } },
+            Self::Crash => &FaultSpec {
+                target: Target::Life,
+                drops: Drops::Nothing,
+                keys: &[],
+                words: FaultWords {
+                    past: "crashed",
+                    begins: Verb { one: "crashes", many: "crash" },
+                    ends: None,
+                },
+            },
+            Self::Leave => &FaultSpec {
+                target: Target::Life,
+                drops: Drops::Nothing,
+                keys: &[("for", Optional)],
+                words: FaultWords { past: "left", begins: Verb { one: "leaves", many: "leave" }, ends: None },
+            },
+            Self::Restart => &FaultSpec {
+                target: Target::Life,
+                drops: Drops::Nothing,
+                keys: &[("for", Need::Default("1s")), ("address", Optional)],
+                words: FaultWords {
+                    past: "were down",
+                    begins: Verb { one: "crashes", many: "crash" },
+                    ends: None,
+                },
+            },
+            Self::Pause => &FaultSpec {
+                target: Target::Activity,
+                drops: Drops::Nothing,
+                keys: &[("for", Required)],
+                words: FaultWords {
+                    past: "were paused",
+                    begins: Verb { one: "stands still", many: "stand still" },
+                    ends: Some(Verb { one: "continues", many: "continue" }),
+                },
+            },
+            Self::Block => &FaultSpec {
+                target: Target::Activity,
+                drops: Drops::Nothing,
+                keys: &[("for", Required), ("reading", Optional)],
+                words: FaultWords {
+                    past: "were blocked",
+                    begins: Verb {
+                        one: "is blocked: its packets wait",
+                        many: "are blocked: their packets wait",
+                    },
+                    ends: Some(Verb {
+                        one: "is released: its packets leave",
+                        many: "are released: their packets leave",
+                    }),
+                },
+            },
+            Self::Partition => &FaultSpec {
+                target: Target::Links,
+                drops: Drops::All,
+                keys: &[("for", Required), ("direction", Optional)],
+                words: FaultWords {
+                    past: "were cut off from the others",
+                    begins: Verb { one: "is cut off from the others", many: "are cut off from the others" },
+                    ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }),
+                },
+            },
+            Self::Loss => &FaultSpec {
+                target: Target::Links,
+                drops: Drops::Part,
+                keys: &[("for", Required), ("direction", Optional), ("loss", Required)],
+                words: FaultWords {
+                    past: "lost packets",
+                    begins: Verb { one: "begins to lose packets", many: "begin to lose packets" },
+                    ends: Some(Verb { one: "has a good network again", many: "have a good network again" }),
+                },
+            },
+            Self::Slow => &FaultSpec {
+                target: Target::Links,
+                drops: Drops::Nothing,
+                keys: &[("for", Required), ("direction", Optional), ("delay", Required)],
+                words: FaultWords {
+                    past: "had a slow network",
+                    begins: Verb {
+                        one: "has a slow network from now on",
+                        many: "have a slow network from now on",
+                    },
+                    ends: Some(Verb { one: "has a good network again", many: "have a good network again" }),
+                },
+            },
+            Self::Filter => &FaultSpec {
+                target: Target::Links,
+                drops: Drops::Part,
+                keys: &[("for", Required), ("direction", Optional), ("longest", Required)],
+                words: FaultWords {
+                    past: "had a broken network path",
+                    begins: Verb {
+                        one: "cannot exchange long packets",
+                        many: "cannot exchange long packets with others",
+                    },
+                    ends: Some(Verb { one: "has a good network again", many: "have a good network again" }),
+                },
+            },
+            Self::Rekey => &FaultSpec {
+                target: Target::Keys,
+                drops: Drops::All,
+                keys: &[("over", Required)],
+                words: FaultWords {
+                    past: "had a different key",
+                    begins: Verb {
+                        one: "has a new key, and the others drop its packets",
+                        many: "have a new key, and the others drop their packets",
+                    },
+                    ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }),
+                },
+            },
+            Self::Skew => &FaultSpec {
+                target: Target::Clocks,
+                drops: Drops::Nothing,
+                keys: &[("for", Required), ("drift", Required)],
+                words: FaultWords {
+                    past: "had a wrong clock",
+                    begins: Verb {
+                        one: "has a wrong clock from now on",
+                        many: "have a wrong clock from now on",
+                    },
+                    ends: Some(Verb { one: "has a normal clock again", many: "have normal clocks again" }),
+                },
+            },
+            Self::JoinStorm => &FaultSpec {
+                target: Target::Members,
+                drops: Drops::Nothing,
+                keys: &[],
+                words: FaultWords {
+                    past: "joined together",
+                    begins: Verb { one: "joins", many: "join" },
+                    ends: None,
+                },
+            },
         }
     }
 

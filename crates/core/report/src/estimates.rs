@@ -1,0 +1,226 @@
+//! The finished runs of an index by cell and variant, and the means of their figures.
+
+use std::collections::BTreeMap;
+
+use rumormill_metrics::{
+    Figure, Status,
+    statistics::{Interval, median},
+};
+use rumormill_protocol::Unit;
+
+use crate::{
+    Entry, Index, Outline,
+    chart::escape,
+    figures::{LONGER, MARK},
+};
+
+/// The finished runs of one variant in one cell.
+#[derive(Debug)]
+pub struct Row<'a> {
+    pub(crate) variant: &'a str,
+    /// Contains at least one run.
+    pub(crate) runs: Vec<(&'a Entry, &'a Outline)>,
+}
+
+/// The mean of a figure over the runs of a row, and how much the runs differ.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Estimate {
+    /// The number of runs that have the figure.
+    pub(crate) runs: usize,
+    /// The mean with its 95 % confidence interval.
+    pub interval: Interval,
+    /// Whether there are several values. The interval of a single one says nothing.
+    pub(crate) is_repeated: bool,
+    /// The smallest and the largest value.
+    pub(crate) range: [f64; 2],
+    pub(crate) median: f64,
+    /// Whether the mean is a lower bound, because a run ended before the events.
+    pub is_bound: bool,
+}
+
+impl Estimate {
+    /// Formats the mean.
+    pub fn shown(&self, unit: Unit) -> String {
+        format!("{}{}", if self.is_bound { LONGER } else { "" }, unit.show(self.interval.mean))
+    }
+
+    /// Formats the ends of the interval. `None` for a single run.
+    pub fn ends(&self, unit: Unit) -> Option<String> {
+        let Interval { low, high, .. } = self.interval;
+        self.is_repeated.then(|| format!("{} to {}", unit.show(low), unit.show(high)))
+    }
+
+    /// The mean of the estimates of several cells. `None` without any.
+    pub fn mean(estimates: &[Self]) -> Option<Self> {
+        let [first, others @ ..] = estimates else { return None };
+        let (mut sum, mut squares) = (*first, (first.interval.high - first.interval.mean).powi(2));
+        for other in others {
+            sum.interval.mean += other.interval.mean;
+            squares += (other.interval.high - other.interval.mean).powi(2);
+            sum.is_repeated &= other.is_repeated;
+            sum.is_bound |= other.is_bound;
+        }
+        if !others.is_empty() {
+            let count = estimates.len() as f64;
+            let (mean, error) = (sum.interval.mean / count, squares.sqrt() / count);
+            sum.interval = Interval { mean, low: (mean - error).max(0.0), high: mean + error };
+        }
+        Some(sum)
+    }
+
+    /// This estimate as a multiple of another. The relative errors of both are independent.
+    pub fn relative_to(&self, base: &Self) -> Option<Self> {
+        let (own, other) = (self.interval, base.interval);
+        if other.mean <= 0.0 {
+            return None;
+        }
+        let mean = own.mean / other.mean;
+        let error = (own.high - own.mean).hypot((other.high - other.mean) * mean) / other.mean;
+        Some(Self {
+            runs: self.runs.min(base.runs),
+            interval: Interval { mean, low: (mean - error).max(0.0), high: mean + error },
+            is_repeated: self.is_repeated && base.is_repeated,
+            range: [mean; 2],
+            median: mean,
+            is_bound: self.is_bound || base.is_bound,
+        })
+    }
+
+    /// The distance from the mean to the upper end of the interval, as a share of the mean. `None` if all values are equal.
+    pub fn margin(&self) -> Option<f64> {
+        let Interval { mean, high, .. } = self.interval;
+        (high > mean && mean > 0.0).then(|| high / mean - 1.0)
+    }
+}
+
+/// The rows of each cell. A cell without a finished run has no rows.
+pub fn cells(index: &Index) -> Vec<Vec<Row<'_>>> {
+    let (mut places, mut cells) = (BTreeMap::new(), Vec::<Vec<Row<'_>>>::new());
+    for run in &index.runs {
+        let index = *places.entry(run.cell.as_str()).or_insert(cells.len());
+        if index == cells.len() {
+            cells.push(Vec::new());
+        }
+        for outline in &run.variants {
+            match cells[index].iter_mut().find(|row| row.variant == outline.name) {
+                Some(row) => row.runs.push((run, outline)),
+                None => cells[index].push(Row { variant: &outline.name, runs: vec![(run, outline)] }),
+            }
+        }
+    }
+    cells
+}
+
+impl Row<'_> {
+    /// The settings that identify the cell, as keys and values.
+    pub fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.runs[0].0.cell_settings()
+    }
+
+    /// The cell, and the variant if the cell has several.
+    pub(crate) fn name(&self) -> String {
+        let (entry, _) = self.runs[0];
+        match (entry.cell.as_str(), entry.variants.len()) {
+            ("", _) => self.variant.to_owned(),
+            (cell, 1) => cell.to_owned(),
+            (cell, _) => format!("{cell}, {}", self.variant),
+        }
+    }
+
+    /// A short name for charts: the values of the cell without their keys, and the variant if the cell has several.
+    pub(crate) fn short_name(&self) -> String {
+        let mut name: Vec<_> = self.cell_settings().map(|(_, value)| value).collect();
+        if name.is_empty() || self.runs[0].0.variants.len() > 1 {
+            name.push(self.variant);
+        }
+        name.join(", ")
+    }
+
+    /// The number of valid runs.
+    pub(crate) fn valid(&self) -> usize {
+        self.runs.iter().filter(|(_, outline)| outline.verdict.is_valid()).count()
+    }
+
+    /// Whether at least one run is valid.
+    pub fn is_valid(&self) -> bool {
+        self.valid() > 0
+    }
+
+    /// Whether the estimate of a figure comes only from runs in which it is valid.
+    pub(crate) fn trusts(&self, figure: &Figure) -> bool {
+        self.is_valid()
+            || self.runs.iter().all(|(_, outline)| figure.basis.is_valid(outline.verdict, outline.only_times))
+    }
+
+    /// A figure over the valid runs. If no run is valid, over all runs.
+    pub fn estimate(&self, path: &str) -> Option<Estimate> {
+        let any_valid = self.is_valid();
+        let runs = self.runs.iter().map(|(_, outline)| outline);
+        let runs = runs.filter(|outline| outline.verdict.is_valid() || !any_valid);
+        let is_bound = runs.clone().any(|outline| outline.bounds.contains(path));
+        // The run of an epidemic contains many repetitions.
+        let error = runs.clone().find_map(|outline| outline.errors.get(path)?.as_f64());
+        let values: Vec<f64> = runs.filter_map(|outline| outline.at(path)).collect();
+        let range =
+            [values.iter().copied().fold(f64::MAX, f64::min), values.iter().copied().fold(0.0, f64::max)];
+        let interval = match (&values[..], error) {
+            (&[mean], Some(error)) => Interval::with_error(mean, error),
+            _ => Interval::of(&values)?,
+        };
+        Some(Estimate {
+            runs: values.len(),
+            interval,
+            is_repeated: values.len() > 1 || error.is_some(),
+            range,
+            median: median(&values)?,
+            is_bound,
+        })
+    }
+
+    /// Whether the row has a value for a figure that says something. Without writes or failures, no number of missing ones does.
+    pub(crate) fn has(&self, path: &str) -> bool {
+        let cases = match path {
+            "convergence.unconverged_writes" => "convergence.writes",
+            "detection.undetected" => "detection.failures",
+            _ => return self.estimate(path).is_some(),
+        };
+        // Indexes of earlier versions lack the number of cases.
+        self.estimate(path).is_some() && self.estimate(cases).is_none_or(|cases| cases.range[1] > 0.0)
+    }
+
+    /// The mean of a figure with its confidence interval.
+    pub(crate) fn shown(&self, figure: &Figure) -> String {
+        let Some(estimate) = self.estimate(&figure.path) else { return "–".to_owned() };
+        let mark = if self.trusts(figure) { "" } else { MARK };
+        let margin = estimate.margin().filter(|_| figure.is_compared());
+        let margin = margin.map_or_else(String::new, |share| format!(" ±{:.0} %", (share * 100.0).ceil()));
+        estimate.shown(figure.unit) + mark + &margin + &self.worst_shown(figure)
+    }
+
+    /// The longest time of several runs as text. Empty for other figures than times without service.
+    pub(crate) fn worst_shown(&self, figure: &Figure) -> String {
+        self.worst(&figure.path).map_or_else(String::new, |worst| {
+            let bound = if worst.is_bound { LONGER } else { "" };
+            format!(", worst {bound}{}", figure.unit.show(worst.range[1]))
+        })
+    }
+
+    /// The longest times of several runs, beside their median. Only times without service have them in the index.
+    pub(crate) fn worst(&self, path: &str) -> Option<Estimate> {
+        let times = path.strip_suffix(".p50")?;
+        self.estimate(&format!("{times}.max")).filter(|worst| worst.is_repeated)
+    }
+
+    /// HTML attributes that name the source of a figure.
+    pub(crate) fn data(&self, path: &str, value: f64) -> String {
+        let (cell, variant, path) = (escape(&self.runs[0].0.cell), escape(self.variant), escape(path));
+        format!(r#"data-cell="{cell}" data-variant="{variant}" data-path="{path}" data-value="{value}""#)
+    }
+
+    /// The worst verdict, and the number of runs that are not valid.
+    pub(crate) fn verdict(&self) -> String {
+        let worst = self.runs.iter().map(|(_, outline)| outline.verdict).max().unwrap_or(Status::Invalid);
+        let (all, other) = (self.runs.len(), self.runs.len() - self.valid());
+        if other > 0 && all > 1 { format!("{worst}, {other} of {all}") } else { worst.to_string() }
+    }
+}

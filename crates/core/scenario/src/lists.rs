@@ -1,0 +1,82 @@
+//! Checks the lists of tables whose keys are also keys of other tables: `[[network.between]]` and `[[group]]`.
+
+use toml::{Table, Value};
+
+use crate::{
+    Between, Protocols, ScenarioError, Victims,
+    group::{GROUPS_MAX, KEYS},
+    keys,
+    zones::OF_PAIR,
+};
+
+/// Checks the value of `network.between` in a scenario file or option.
+pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
+    const WANTED: &str = "a list of tables such as [{zones = [\"a\", \"b\"], latency = \"40ms\"}]";
+    let Value::Array(list) = value else {
+        return Err(ScenarioError::unfit("network.between", &value, WANTED));
+    };
+    let mut pairs = Vec::new();
+    for pair in list {
+        let Some(Between { set, .. }) = Between::read(&pair) else {
+            return Err(ScenarioError::unfit("network.between", &pair, WANTED));
+        };
+        let mut accepted = Table::from_iter([("zones".to_owned(), pair["zones"].clone())]);
+        for (name, value) in set {
+            let (path, shown) = (format!("network.{name}"), format!("network.between.{name}"));
+            if !OF_PAIR.contains(&name.as_str()) {
+                let nearest = keys::nearest(&shown, protocols);
+                return Err(keys::unknown(shown, nearest));
+            }
+            accepted.insert(name, keys::accept(&path, &shown, value, protocols)?);
+        }
+        pairs.push(Value::Table(accepted));
+    }
+    Ok(Value::Array(pairs))
+}
+
+/// Checks the list of groups in a layer.
+pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
+    const WANTED: &str =
+        "a list of tables such as [{nodes = \"50%\", node = {fanout = 4}}] or [{nodes = 5, up = \"50mbit\"}]";
+    let Value::Array(list) = value else { return Err(ScenarioError::unfit("group", &value, WANTED)) };
+    if list.len() > GROUPS_MAX {
+        let problem = format!("is a list of {}, over the limit of {GROUPS_MAX}", list.len());
+        return Err(ScenarioError::conflict("group", problem, "leave some out"));
+    }
+    let mut groups = Vec::new();
+    for value in list {
+        let Value::Table(mut own) = value.clone() else {
+            return Err(ScenarioError::unfit("group", &value, WANTED));
+        };
+        let (nodes, node) = (own.remove("nodes"), own.remove("node"));
+        let mut group = Table::new();
+        for (name, common) in KEYS {
+            if let Some(value) = own.remove(name) {
+                let path = format!("group.{name}");
+                group.insert(name.to_owned(), keys::accept(common, &path, value, protocols)?);
+            }
+        }
+        let has_changes = node.is_some() || !group.is_empty();
+        let node = node.unwrap_or_else(|| Value::Table(Table::new()));
+        let (Some(nodes), Value::Table(node), true, true) = (nodes, node, has_changes, own.is_empty()) else {
+            return Err(ScenarioError::unfit("group", &value, WANTED));
+        };
+        if !matches!(Victims::try_from(nodes.clone()), Ok(victims) if victims != Victims::Leader) {
+            let wanted = "a count, a percentage or a list of node numbers";
+            return Err(ScenarioError::unfit("group.nodes", &nodes, wanted.to_owned()));
+        }
+        let mut accepted = Table::new();
+        for (name, value) in node {
+            let path = format!("node.{name}");
+            if !keys::is_key(&path, protocols) {
+                return Err(keys::unknown(format!("group.{path}"), keys::nearest(&path, protocols)));
+            }
+            let value = keys::accept(&path, &format!("group.{path}"), value.clone(), protocols)?;
+            accepted.insert(name.clone(), value);
+        }
+        group.insert("nodes".to_owned(), nodes);
+        group.insert("node".to_owned(), Value::Table(accepted));
+        groups.push(Value::Table(group));
+    }
+    Ok(Value::Array(groups))
+}
