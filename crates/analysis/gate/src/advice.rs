@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_metrics::{Answer, ConcernKind, Growth, RunResult};
+use rumormill_metrics::{Answer, ConcernKind, Family, Growth, RunResult, detection};
 use rumormill_protocol::Unit;
 
 use crate::{
@@ -56,14 +56,14 @@ fn new_mistake(old: &[RunResult], new: &[RunResult]) -> Option<(usize, String)> 
 /// The crash that was noticed last, or the write that took longest.
 fn slowest(found: &[Growth], run: &RunResult) -> Option<String> {
     let variant = run.variants.first()?;
-    let is_worse = |block: &str| {
-        found.iter().any(|one| one.answer == Answer::Worse && one.figure.path.starts_with(block))
-    };
-    if is_worse("detection.all_dead") {
+    let mut worse = found.iter().filter(|one| one.answer == Answer::Worse).map(|one| &one.figure);
+    if worse.clone().any(|figure| figure.is_one_of(detection::ALL_DEAD)) {
         let crashes = variant.detection.each.iter();
         let last = crashes.max_by_key(|crash| crash.all_dead_us.unwrap_or(u64::MAX))?;
         return Some(format!("--node {}", last.node));
     }
     let slowest = variant.concerns.iter().find(|concern| concern.kind == ConcernKind::SlowestWrite)?;
-    is_worse("convergence.").then(|| format!("--write {}", slowest.write.unwrap_or_default()))
+    worse
+        .any(|figure| figure.family == Family::Convergence)
+        .then(|| format!("--write {}", slowest.write.unwrap_or_default()))
 }

@@ -1,6 +1,7 @@
 use std::fmt;
 
 use rumormill_metrics::{ConcernKind, Limit, Variant};
+use rumormill_protocol::Unreported;
 
 use crate::{
     Written,
@@ -51,9 +52,11 @@ impl Promise {
     /// Whether the protocol of a run makes this promise. Nodes without a failure detector can be silent.
     pub fn applies(&self, run: &Variant) -> bool {
         match self {
-            Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalseDeaths => !run.lacks("detection"),
+            Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalseDeaths => {
+                !run.lacks(Unreported::Deaths)
+            }
             Self::Shards => run.shards.is_some(),
-            Self::Writes => !run.lacks("convergence"),
+            Self::Writes => !run.lacks(Unreported::Writes),
             Self::Values => run.convergence.disappeared.is_some(),
             Self::Limit(_) => true,
         }

@@ -10,8 +10,9 @@ use rumormill_protocol::{
 };
 use rumormill_report::{
     Index, Table,
+    estimates::{Estimate, Row, cells},
     markup::{escape, line},
-    estimates::{Estimate, Row, cells}, matrix::last,
+    matrix::last,
 };
 use serde::Deserialize;
 use serde_json::Value;

@@ -2,12 +2,12 @@
 
 use std::cmp::{Ordering, Reverse};
 
-use rumormill_metrics::{Better, Figure};
+use rumormill_metrics::{Better, Figure, detection::FALSE_POSITIVES};
 use rumormill_protocol::text::paragraph;
 use rumormill_report::{
     Index, MARK, Table,
-    markup::{escape, line},
     estimates::{Row, cells},
+    markup::{escape, line},
 };
 use serde::Deserialize;
 
@@ -16,9 +16,6 @@ pub(crate) const LIBRARY: &str = "library";
 
 /// The key of a cell that names the number of nodes.
 pub(crate) const NODES: &str = "nodes";
-
-/// A figure of all protocols that detect failures.
-const FALSE_DEATHS: &str = "detection.false_positives";
 
 /// Shown if a library has no such figure.
 const NOTHING: &str = "–";
@@ -142,7 +139,7 @@ impl Entrant {
                 places.push(row.and_then(|row| Place::of(row, figure)));
             }
         }
-        let is_blind = own.iter().all(|row| row.estimate(FALSE_DEATHS).is_none());
+        let is_blind = own.iter().all(|row| row.estimate(&FALSE_POSITIVES.path()).is_none());
         Self { library, is_blind, places }
     }
 

@@ -5,8 +5,8 @@ use std::{fmt, sync::Arc, time::Duration};
 use rumormill_harness::{
     Backend, Failure, Measured, NEW_LOGS, Observer, Resources, Variant, network, raise_descriptor_limit,
 };
-use rumormill_metrics::{self as measure, Problem, Status};
-use rumormill_protocol::IpVersion;
+use rumormill_metrics::{self as measure, Family, Gap, Problem, Status, turnover};
+use rumormill_protocol::{IpVersion, Unreported};
 use rumormill_scenario::{Boot, Fault, FaultKind, Scenario, WorldKind};
 
 use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch};
@@ -94,39 +94,46 @@ enum Unsupported {
 }
 
 impl Unsupported {
-    /// The name, and the missing figures as prefixes of their paths in a variant.
-    const fn about(self) -> (&'static str, &'static [&'static str]) {
+    /// The name in a warning.
+    const fn name(self) -> &'static str {
         match self {
-            Self::Writes => ("writes", measure::OF_WRITES),
-            Self::SharedKeys => ("shared keys and deletes", &["conflicts"]),
-            Self::Consensus => ("proposals", &["consensus"]),
-            Self::Joins => ("nodes that join later", &["turnover"]),
-            Self::Leaves => ("nodes that leave", &["turnover"]),
-            Self::Clocks => ("faults of clocks", &[]),
-            Self::Blocks => ("the fault block", &[]),
-            Self::Suspicions => ("suspicions", measure::OF_SUSPICIONS),
-            Self::Deaths => {
-                ("dead nodes", &["detection", "turnover.restarts_declared_dead", "turnover.restart_dead_us"])
-            }
+            Self::Writes => "writes",
+            Self::SharedKeys => "shared keys and deletes",
+            Self::Consensus => "proposals",
+            Self::Joins => "nodes that join later",
+            Self::Leaves => "nodes that leave",
+            Self::Clocks => "faults of clocks",
+            Self::Blocks => "the fault block",
+            Self::Suspicions => "suspicions",
+            Self::Deaths => "dead nodes",
+        }
+    }
+
+    /// The parts that the result lacks.
+    fn gaps(self) -> Vec<Gap> {
+        match self {
+            Self::Writes => Gap::of_unreported(Unreported::Writes),
+            Self::SharedKeys => vec![Gap::Family(Family::Conflicts)],
+            Self::Consensus => vec![Gap::Family(Family::Consensus)],
+            Self::Joins | Self::Leaves => vec![Gap::Family(Family::Turnover)],
+            Self::Clocks | Self::Blocks => Vec::new(),
+            Self::Suspicions => Gap::of_unreported(Unreported::Suspicions),
+            Self::Deaths => vec![
+                Gap::Family(Family::Detection),
+                turnover::RESTARTS_DECLARED_DEAD.gap(),
+                turnover::RESTART_DEAD.gap(),
+            ],
         }
     }
 }
 
-/// Figures about messages. Programs do not report their messages, and the switch sees only UDP and TCP packets.
-const UNKNOWN: [&str; 5] = [
-    "bandwidth.messages_per_node_per_second",
-    "bandwidth.layers_bytes_per_node_per_second.payload",
-    "bandwidth.layers_bytes_per_node_per_second.compressed",
-    "checks_per_period",
-    "transport.messages_dropped",
-];
-
 impl Programs {
     /// Adds the list of missing figures to a result.
     fn complete(&self, measured: &mut measure::Variant) {
-        let figures = self.unsupported.iter().flat_map(|what| what.about().1).chain(&UNKNOWN);
-        measured.unsupported.extend(figures.map(|path| (*path).to_owned()));
-        let what: Vec<_> = self.unsupported.iter().map(|what| what.about().0).collect();
+        measured.unsupported.extend(self.unsupported.iter().flat_map(|what| what.gaps()));
+        // Programs do not report their messages, and the switch sees only UDP and TCP packets.
+        measured.unsupported.extend(Gap::of_unknown_messages());
+        let what: Vec<_> = self.unsupported.iter().map(|what| what.name()).collect();
         if !what.is_empty() {
             measured.verdict.add(Problem::unsupported(&what));
         }

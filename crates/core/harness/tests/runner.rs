@@ -6,7 +6,7 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use clockwork::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
 use rumormill_harness::{Phase, Progress, Snapshot, Stall, run_variant};
-use rumormill_metrics::{Metric, Recording, Status, Variant};
+use rumormill_metrics::{Family, Gap, Metric, Recording, Status, Variant};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
 use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario};
@@ -95,7 +95,7 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
     let variant = run_with(&scenario, cluster, &mut Seen::default());
     assert_eq!((variant.verdict.status, variant.boot.nodes_up), (Status::Valid, 10), "{:?}", variant.verdict);
     assert_eq!((variant.detection.failures, variant.detection.undetected), (1, 0));
-    assert!(variant.unsupported.iter().any(|figures| figures == "detection"));
+    assert!(variant.unsupported.contains(&Gap::Family(Family::Detection)));
     assert_eq!(variant.convergence.unconverged_writes, 0);
 }
 

@@ -1,11 +1,27 @@
+//! Metrics about sent bytes and packets: their block of `result.json` and their rows of the catalogue.
+
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Cause, IpVersion};
+use rumormill_protocol::{
+    Cause, IpVersion,
+    Unit::{Bytes, Count, Plain, Precise, Rate, Share},
+};
 
 use rumormill_net::Ledger;
 use serde::{Deserialize, Serialize};
 
-use crate::{Reduction, Spread, Summary};
+use crate::{
+    Basis,
+    Better::{Higher, Lower, Neither},
+    Family, Figure, FigureSpec, Item,
+    Level::{Compared, Exported, Full, Listed, Main, Matrix, Subject},
+    Percentiles, Reduction, Section, Spread,
+    Statistic::{Max, Mean, P50, P99},
+    Summary, Variant,
+    field::{Readable, field},
+    figure::Cases,
+    figure_spec::{Group, ItemSpec},
+};
 
 /// Bytes and packets **sent** in the measured phase. Each byte counts once, at its sender.
 ///
@@ -242,6 +258,149 @@ pub fn wire_bytes_by_cause(ledger: &Ledger, ip: IpVersion) -> impl Iterator<Item
         ("ip-udp-headers", (packets - segments) * header - missing_headers),
     ];
     messages.into_iter().chain(of_transport).chain(remainder).collect::<Vec<_>>().into_iter()
+}
+
+const ROW: Group = Group::new(Family::Bandwidth, Basis::Bytes, Cases::None);
+
+/// The row of `bandwidth.wire_bytes_per_node_per_second.mean`.
+#[rustfmt::skip]
+pub const WIRE: FigureSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Mean), "bandwidth", "Bandwidth (sent per node), mean", Rate, Lower, Matrix);
+/// The row of `bandwidth.tcp_bytes_per_node_per_second`.
+#[rustfmt::skip]
+pub const TCP: FigureSpec = ROW.one(field!(bandwidth.tcp_bytes_per_node_per_second), "tcp", "Sent over TCP, the rest over UDP", Rate, Lower, Main);
+/// The row of `bandwidth.wire_bytes_per_node_per_second.max`.
+#[rustfmt::skip]
+pub const BUSIEST_NODE: FigureSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full);
+/// The row of `bandwidth.sent_bytes_per_second`.
+#[rustfmt::skip]
+pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).of_rates();
+/// The row of `bandwidth.cluster_wire_bytes_per_second`.
+#[rustfmt::skip]
+pub const CLUSTER: FigureSpec = ROW.one(field!(bandwidth.cluster_wire_bytes_per_second), "bandwidth-cluster", "Bandwidth of the whole cluster", Rate, Lower, Full);
+/// The row of `bandwidth.zstd_saved_share`.
+#[rustfmt::skip]
+pub const ZSTD_SAVED: FigureSpec = ROW.one(field!(bandwidth.zstd_saved_share), "zstd-saved", "Bandwidth that zstd saves", Share, Higher, Full);
+/// The row of `bandwidth.packets_per_node_per_second`.
+#[rustfmt::skip]
+pub const PACKETS: FigureSpec = ROW.one(field!(bandwidth.packets_per_node_per_second), "packets", "IP packets per node and second", Plain, Lower, Matrix);
+/// The row of `bandwidth.messages_per_node_per_second`.
+#[rustfmt::skip]
+pub const MESSAGES: FigureSpec = ROW.one(field!(bandwidth.messages_per_node_per_second), "messages", "Messages per node and second", Plain, Lower, Listed);
+/// The row of `bandwidth.control_messages_per_write`.
+#[rustfmt::skip]
+pub const CONTROL_MESSAGES: FigureSpec = ROW.one(field!(bandwidth.control_messages_per_write), "control", "Messages per write that carry no write", Plain, Lower, Listed);
+/// The row of `transport.messages_dropped`.
+#[rustfmt::skip]
+pub const DROPPED: FigureSpec = Group { family: Family::Transport, ..ROW }.one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full);
+/// The row of `checks_per_period`.
+#[rustfmt::skip]
+pub const CHECKS: FigureSpec = Group { family: Family::Machine, ..ROW }.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
+/// The row of `bandwidth.layers_bytes_per_node_per_second.payload`.
+#[rustfmt::skip]
+pub const PAYLOAD: FigureSpec = ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.payload), "payload", "Messages", Rate, Lower, Full);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Bandwidth, sent per node and second")
+        .with(WIRE)
+        .with(ROW.one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), "bandwidth-undisturbed", "Bandwidth without faults, mean", Rate, Lower, Subject))
+        .with(TCP)
+        .with(ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(P50), "bandwidth-node-p50", "Bandwidth (sent per node), p50 of nodes", Rate, Lower, Full))
+        .with(ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(P99), "bandwidth-node-p99", "Bandwidth (sent per node), p99 of nodes", Rate, Lower, Main))
+        .with(BUSIEST_NODE)
+        .with(PER_SECOND)
+        .with(CLUSTER)
+        .with(ZSTD_SAVED)
+        .with(PACKETS)
+        .with(MESSAGES)
+        .with(ROW.one(field!(bandwidth.copies_per_write), "write-copies", "Copies of a write for each node", Precise, Lower, Main))
+        .with(ROW.one(field!(bandwidth.mesh_peers), "mesh", "Peers in the mesh of a node, mean", Precise, Neither, Matrix))
+        .with(ROW.one(field!(bandwidth.duplicates_per_write), "duplicates", "Copies of a write for each node, beyond the first", Precise, Lower, Listed))
+        .with(CONTROL_MESSAGES)
+        .with(ROW.one(field!(bandwidth.wire_bytes_per_write_byte), "write-multiple", "Sent per node for a write, as a multiple of its size", Precise, Lower, Main))
+        .with(ROW.one(field!(bandwidth.reported_wire_bytes), "bandwidth-total", "Sent by all nodes in the measured phase", Bytes, Lower, Full))
+        .with(ROW.one(field!(bandwidth.across_zones_wire_bytes), "bandwidth-across", "Sent to other zones in the measured phase, all nodes", Bytes, Lower, Main))
+        .with(ROW.one(field!(bandwidth.across_zones_cost_per_month), "cost-across", "Monthly cost between zones, in your currency", Precise, Lower, Matrix))
+        .with(ROW.one(field!(bandwidth.across_zones_cost), "cost-across-phase", "Cost between zones in the measured phase, in your currency", Precise, Lower, Subject))
+        .with(ROW.one(field!(bandwidth.kernel_wire_bytes), "kernel-total", "Sent by all nodes in the measured phase, as the kernel counted", Bytes, Neither, Full))
+        .with(DROPPED)
+        .with(CHECKS)
+}
+
+/// The rows of the bytes by layer.
+#[rustfmt::skip]
+pub(crate) fn by_layer() -> Section {
+    Section::new("The same bytes by layer")
+        .with(PAYLOAD)
+        .with(ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.quic), "quic", "With headers of QUIC or TCP", Rate, Lower, Full))
+        .with(ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.wire), "layer-wire", "With UDP and IP headers", Rate, Lower, Full))
+}
+
+/// The rows of the causes that these variants have.
+#[rustfmt::skip]
+pub(crate) fn by_cause(variants: &[Variant]) -> Section {
+    Section::new("The same bytes by cause")
+        .with(each_cause(variants))
+}
+
+/// The path of the bytes by cause.
+const BY_CAUSE: &str = "bandwidth.by_cause_bytes_per_node_per_second";
+
+/// Prefix of the short names of bytes by cause, as in `bandwidth-for-delta`.
+pub(crate) const OF_CAUSE: &str = "bandwidth-for-";
+
+/// The causes that disseminate writes. Their bytes grow with the number of writes.
+pub(crate) const CAUSES_OF_WRITES: [&str; 3] = ["delta", "announce", "pull"];
+
+/// Tables and comparisons leave out a cause below this share of the wire bytes of every variant.
+const SMALL_SHARE: f64 = 0.005;
+
+/// The path of the bytes that are sent for a cause.
+pub fn cause_path(cause: &str) -> String {
+    format!("{BY_CAUSE}.{cause}")
+}
+
+/// The causes with at least 0.5 % of the wire bytes of a variant, the largest first.
+pub fn causes(variants: &[Variant]) -> Vec<String> {
+    let large = shares(variants).into_iter().take_while(|&(_, share)| share >= SMALL_SHARE);
+    large.map(|(cause, _)| cause.to_owned()).collect()
+}
+
+/// Each cause with its largest share of the wire bytes of any variant. The largest share comes first.
+fn shares(variants: &[Variant]) -> Vec<(&str, f64)> {
+    let mut shares = BTreeMap::<&str, f64>::new();
+    for Variant { bandwidth, .. } in variants {
+        let wire = bandwidth.wire_bytes_per_node_per_second.mean;
+        let wire = if wire > 0.0 { wire } else { f64::INFINITY };
+        for (cause, bytes) in &bandwidth.by_cause_bytes_per_node_per_second {
+            let largest = shares.entry(cause).or_default();
+            *largest = largest.max(bytes.abs() / wire);
+        }
+    }
+    let mut shares: Vec<_> = shares.into_iter().collect();
+    shares.sort_by(|one, two| two.1.total_cmp(&one.1));
+    shares
+}
+
+fn each_cause(variants: &[Variant]) -> Vec<Figure> {
+    shares(variants).into_iter().map(|(cause, share)| of_cause(cause, share)).collect()
+}
+
+/// The bytes for a cause. Tables leave out a cause with a small share.
+pub(crate) fn of_cause(cause: &str, share: f64) -> Figure {
+    let row = ItemSpec {
+        item: Item::Cause(cause.to_owned()),
+        field: BY_CAUSE,
+        key: cause.to_owned(),
+        name: format!("{OF_CAUSE}{cause}"),
+        label: format!("Sent for {cause}"),
+        unit: Rate,
+        better: Lower,
+        level: if share < SMALL_SHARE { Exported } else { Compared },
+    };
+    let cause = cause.to_owned();
+    row.figure(ROW, move |of| of.bandwidth.by_cause_bytes_per_node_per_second.get(&cause)?.read(None))
 }
 
 #[cfg(test)]

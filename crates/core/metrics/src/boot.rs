@@ -1,8 +1,20 @@
+//! Metrics about the start of a cluster: their block of `result.json` and their rows of the catalogue.
+
 use std::collections::BTreeMap;
 
+use rumormill_protocol::Unit::{Bytes, Count, Seconds};
 use serde::{Deserialize, Serialize};
 
-use crate::Summary;
+use crate::{
+    Basis,
+    Better::{Higher, Lower},
+    Family, FigureSpec,
+    Level::{Full, Subject},
+    Percentiles, Section, Summary, Variant,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// The start of the cluster, before the measured phase.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -32,4 +44,33 @@ pub struct Boot {
     /// The relative difference of the traffic in the last two time windows before the warm-up. Missing if
     /// there were no two windows.
     pub last_change: Option<f64>,
+}
+
+/// An interrupted run does not measure the block.
+const ROW: Group = Group {
+    is_measured: |of| !of.boot.mode.is_empty(),
+    ..Group::new(Family::Boot, Basis::Times, Cases::None)
+};
+
+/// The row of `boot.seconds`.
+#[rustfmt::skip]
+pub const ALL_UP: FigureSpec = ROW.one(field!(boot.seconds), "boot", "All nodes are up after their start", Seconds, Lower, Full);
+/// The row of `boot.know_all_us`.
+#[rustfmt::skip]
+pub const KNOW_ALL: Percentiles = ROW.times(field!(boot.know_all_us), "boot-known", "A node knows all nodes after its start", Full, Full);
+/// The row of `boot.wire_bytes_per_node`.
+#[rustfmt::skip]
+pub const WIRE_BYTES: FigureSpec = ROW.one(field!(boot.wire_bytes_per_node), "boot-bytes", "Sent per node until all are up", Bytes, Lower, Full);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section(variants: &[Variant]) -> Section {
+    // With a warm boot, all nodes know each other from the start.
+    let joins = if variants.iter().any(|variant| variant.boot.mode == "join") { Subject } else { Full };
+    Section::new("Boot")
+        .with(ALL_UP.level(joins))
+        .with(KNOW_ALL.level(joins))
+        .with(ROW.one(field!(boot.nodes_up), "boot-nodes", "Nodes up", Count, Higher, Full))
+        .with(WIRE_BYTES.level(joins))
+        .with(ROW.one(field!(boot.settle_seconds), "settle", "Traffic is steady", Seconds, Lower, Full))
 }

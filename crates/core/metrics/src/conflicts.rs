@@ -1,4 +1,18 @@
+//! Metrics about concurrent writes to shared keys: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
+
+use crate::{
+    Basis,
+    Better::{Lower, Neither},
+    Family,
+    Level::{Full, Subject},
+    Section,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// Concurrent writes to shared keys, and whether nodes reported them as conflicts.
 ///
@@ -19,4 +33,17 @@ pub struct Conflicts {
     pub missed_pairs: u64,
     /// Reported conflicts between writes that were not concurrent.
     pub invented_pairs: u64,
+}
+
+const ROW: Group = Group::new(Family::Conflicts, Basis::Times, Cases::None);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Conflicts on shared keys")
+        .with(ROW.one(field!(conflicts?.writes), "shared-writes", "Writes to shared keys", Count, Neither, Full))
+        .with(ROW.one(field!(conflicts?.concurrent_pairs), "conflicts", "Pairs of concurrent writes to a shared key", Count, Neither, Subject))
+        .with(ROW.one(field!(conflicts?.reported_pairs), "conflicts-reported", "Pairs reported as a conflict", Count, Neither, Full))
+        .with(ROW.one(field!(conflicts?.missed_pairs), "conflicts-missed", "Pairs that no node reported as a conflict", Count, Lower, Subject))
+        .with(ROW.one(field!(conflicts?.invented_pairs), "conflicts-invented", "Conflicts reported between writes in sequence", Count, Lower, Full))
 }

@@ -1,6 +1,18 @@
+//! Metrics about agreement on proposed values: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
-use crate::Summary;
+use crate::{
+    Basis,
+    Better::{Higher, Lower, Neither},
+    Family,
+    Level::{Full, Main, Subject},
+    Percentiles, Section, Summary,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// Whether nodes agreed on one of the proposed values in each slot. A slot is one numbered decision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,4 +56,28 @@ pub enum OpenReason {
     VotesLost,
     /// The run ended before the slot settled.
     RunEnded,
+}
+
+const ROW: Group = Group::new(
+    Family::Consensus,
+    Basis::Times,
+    Cases::Counted(|of| Some(of.consensus.as_ref()?.proposals as f64)),
+);
+
+/// The row of `consensus.agreement_us`.
+#[rustfmt::skip]
+pub const AGREEMENT: Percentiles = ROW.times(field!(consensus?.agreement_us), "agree", "All nodes act on a value", Subject, Full);
+/// The row of `consensus.first_us`.
+#[rustfmt::skip]
+pub const FIRST: Percentiles = ROW.times(field!(consensus?.first_us), "agree-first", "First node acts on a value", Full, Full);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Consensus")
+        .with(ROW.one(field!(consensus?.proposals), "proposals", "Slots (numbered decisions) with proposals", Count, Neither, Subject))
+        .with(ROW.one(field!(consensus?.settled), "settled", "Slots that all nodes settled", Count, Higher, Main))
+        .with(AGREEMENT)
+        .with(FIRST)
+        .with(ROW.one(field!(consensus?.acted_on_two), "acted-on-two", "Slots in which nodes acted on different values", Count, Lower, Full))
 }

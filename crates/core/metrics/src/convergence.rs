@@ -1,8 +1,22 @@
+//! Metrics about the dissemination of writes: their block of `result.json` and their rows of the catalogue.
+
 use std::collections::BTreeMap;
 
+use rumormill_protocol::Unit::{Count, Micros, Precise, Share};
 use serde::{Deserialize, Serialize};
 
-use crate::{Summary, ZoneConvergence};
+use crate::{
+    Basis,
+    Better::{Higher, Lower, Neither},
+    Family, FigureSpec,
+    Level::{Compared, Full, Listed, Main, Matrix, Subject},
+    Percentiles, Section,
+    Statistic::Mean,
+    Summary, Variant, ZoneConvergence,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// A part of the measured phase in which writes reached a smaller share of the live nodes is an outage.
 const RELIABLE: f64 = 0.999;
@@ -115,4 +129,79 @@ pub struct WritesAt {
     /// `control_messages_per_write` of `bandwidth`, for the tenth of the measured phase that contains this part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_messages_per_write: Option<f64>,
+}
+
+const ROW: Group = Group::new(Family::Convergence, Basis::Times, Cases::Counted(made_writes));
+
+/// The row of `convergence.writes`.
+#[rustfmt::skip]
+pub const WRITES: FigureSpec = ROW.one(field!(convergence.writes), "writes", "Writes", Count, Neither, Main).basis(Basis::Facts);
+/// The row of `convergence.pairs_us`.
+#[rustfmt::skip]
+pub const DELIVERY: Percentiles = ROW.times(field!(convergence.pairs_us), "delivery", "Delivery (one node has a write)", Main, Main);
+/// The row of `convergence.lowest_reliability`.
+#[rustfmt::skip]
+pub const LOWEST_RELIABILITY: FigureSpec = ROW.one(field!(convergence.lowest_reliability), "reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth", Share, Higher, Subject);
+/// The row of `convergence.t50_us`.
+#[rustfmt::skip]
+pub const T50: Percentiles = ROW.times(field!(convergence.t50_us), "convergence-50", "A write reaches 50 % of the nodes", Compared, Full);
+/// The row of `convergence.t90_us`.
+#[rustfmt::skip]
+pub const T90: Percentiles = ROW.times(field!(convergence.t90_us), "convergence-90", "A write reaches 90 % of the nodes", Full, Full);
+/// The row of `convergence.t95_us`.
+#[rustfmt::skip]
+pub const T95: Percentiles = ROW.times(field!(convergence.t95_us), "convergence-95", "A write reaches 95 % of the nodes", Listed, Listed);
+/// The row of `convergence.t99_us`.
+#[rustfmt::skip]
+pub const T99: Percentiles = ROW.times(field!(convergence.t99_us), "convergence-99", "A write reaches 99 % of the nodes", Compared, Full);
+/// The row of `convergence.t100_us`.
+#[rustfmt::skip]
+pub const T100: Percentiles = ROW.times(field!(convergence.t100_us), "convergence", "Convergence (all nodes have a write)", Matrix, Compared);
+/// The row of `convergence.unconverged_writes`.
+#[rustfmt::skip]
+pub const UNCONVERGED: FigureSpec = ROW.one(field!(convergence.unconverged_writes), "missing", "Writes that some node lacked at the end", Count, Lower, Matrix);
+/// The row of `convergence.unmade_writes`.
+#[rustfmt::skip]
+pub const UNMADE: FigureSpec = ROW.one(field!(convergence.unmade_writes), "unmade", "Writes that were never made", Count, Lower, Compared).cases(Cases::Counted(planned_writes));
+/// The row of `staleness.share`.
+#[rustfmt::skip]
+pub const STALE_READS: FigureSpec = Group { family: Family::Staleness, ..ROW }.one(field!(staleness?.share), "stale", "Stale reads", Share, Lower, Main);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Convergence of writes")
+        .with(WRITES)
+        .with(DELIVERY)
+        .with(ROW.one(field!(convergence.pairs_us).at(Mean), "delivery-mean", "Delivery (one node has a write), mean", Micros, Lower, Listed))
+        .with(ROW.one(field!(convergence.reliability), "reliability", "Share of live nodes that a write reaches", Share, Higher, Listed))
+        .with(LOWEST_RELIABILITY)
+        .with(T50)
+        .with(T90)
+        .with(T95)
+        .with(T99)
+        .with(T100)
+        .with(ROW.one(field!(convergence.last_hops), "hops", "Hops of the last delivery of a write, mean", Precise, Lower, Main))
+        .with(ROW.one(field!(convergence.last_times?.distance_us), "last-distance", "Last delivery of a write: latency of the paths, mean", Micros, Lower, Full))
+        .with(ROW.one(field!(convergence.last_times?.links_us), "last-links", "Last delivery of a write: limited uplinks and downlinks, mean", Micros, Lower, Full))
+        .with(ROW.one(field!(convergence.last_times?.windows_us), "last-windows", "Last delivery of a write: TCP's windows, mean", Micros, Lower, Full))
+        .with(ROW.one(field!(convergence.last_times?.losses_us), "last-losses", "Last delivery of a write: lost packets, mean", Micros, Lower, Full))
+        .with(ROW.one(field!(convergence.last_times?.nodes_us), "last-nodes", "Last delivery of a write: in the nodes, mean", Micros, Lower, Full))
+        .with(UNCONVERGED)
+        .with(ROW.one(field!(convergence.missed_by_new_nodes), "missing-new", "Writes that new nodes missed, each node counted", Count, Lower, Main))
+        .with(ROW.one(field!(convergence.disappeared), "disappeared", "Writes that disappeared again, each node counted", Count, Lower, Main))
+        .with(ROW.one(field!(convergence.disappeared_of_healthy), "disappeared-healthy", "The same, without writers and nodes with a fault", Count, Lower, Full))
+        .with(ROW.one(field!(convergence.refused_writes), "refused", "Writes that nodes refused", Count, Lower, Full))
+        .with(UNMADE)
+        .with(STALE_READS)
+}
+
+/// The number of writes that nodes made. `None` if they do not report writes.
+fn made_writes(of: &Variant) -> Option<f64> {
+    (!WRITES.figure().is_unreported(of)).then_some(of.convergence.writes as f64)
+}
+
+/// The number of writes, including those that were never made.
+fn planned_writes(of: &Variant) -> Option<f64> {
+    Some(made_writes(of)? + UNMADE.figure().value(of)?)
 }

@@ -1,8 +1,20 @@
+//! Metrics about the detection of failures, and about false alarms: their block of `result.json` and their rows of the catalogue.
+
 use std::collections::BTreeMap;
 
+use rumormill_protocol::Unit::{Count, Micros, Plain};
 use serde::{Deserialize, Serialize};
 
-use crate::{Summary, ZoneDetection};
+use crate::{
+    Basis,
+    Better::{Lower, Neither},
+    Family, Figure, FigureSpec, Item, Level,
+    Level::{Compared, Full, Listed, Main, Matrix, Subject},
+    Measured, Percentiles, Section, Summary, Variant, ZoneDetection,
+    field::{Readable, field},
+    figure::Cases,
+    figure_spec::{Group, ItemSpec},
+};
 
 /// How fast failures were detected, and how many false alarms there were. Times are in microseconds since the
 /// failure.
@@ -174,4 +186,160 @@ pub struct FailureTimes {
     /// Time until all live nodes had declared the failed node dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub all_dead_us: Option<u64>,
+}
+
+const OF_FAILURES: Group =
+    Group::new(Family::Detection, Basis::Times, Cases::Counted(|of| Some(of.detection.failures as f64)));
+/// The times of nodes that notice a partition or recover together are not independent.
+const OF_CLUSTER: Group = Group::new(Family::Detection, Basis::Times, Cases::One);
+/// False alarms that count once for each accused node.
+const OF_NODES: Group = Group::new(Family::Detection, Basis::Times, Cases::NodeSeconds);
+/// False alarms that count once for each observer.
+const OF_PAIRS: Group = Group::new(Family::Detection, Basis::Times, Cases::PairSeconds);
+
+/// The row of `detection.failures`.
+#[rustfmt::skip]
+pub const FAILURES: FigureSpec = OF_FAILURES.one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main).basis(Basis::Facts);
+/// The row of `detection.first_suspect_us`.
+#[rustfmt::skip]
+pub const FIRST_SUSPECT: Percentiles = OF_FAILURES.times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", Compared, Full);
+/// The row of `detection.first_dead_us`.
+#[rustfmt::skip]
+pub const FIRST_DEAD: Percentiles = OF_FAILURES.times(field!(detection.first_dead_us), "first-dead", "First node declares it dead", Main, Full);
+/// The row of `detection.half_dead_us`.
+#[rustfmt::skip]
+pub const HALF_DEAD: Percentiles = OF_FAILURES.times(field!(detection.half_dead_us), "detection-50", "Half of the nodes know that it is dead", Subject, Full);
+/// The row of `detection.most_dead_us`.
+#[rustfmt::skip]
+pub const MOST_DEAD: Percentiles = OF_FAILURES.times(field!(detection.most_dead_us), "detection-99", "99 % of the nodes know that it is dead", Subject, Full);
+/// The row of `detection.all_dead_us`.
+#[rustfmt::skip]
+pub const ALL_DEAD: Percentiles = OF_FAILURES.times(field!(detection.all_dead_us), "detection", "Detection (all nodes know of a death)", Matrix, Full);
+/// The row of `detection.pairs_us`.
+#[rustfmt::skip]
+pub const PAIRS: Percentiles = OF_FAILURES.times(field!(detection.pairs_us), "detection-one", "Detection by one node", Compared, Compared);
+/// The row of `detection.undetected`.
+#[rustfmt::skip]
+pub const UNDETECTED: FigureSpec = OF_FAILURES.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);
+/// The row of `detection.partition_50_us`.
+#[rustfmt::skip]
+pub const PARTITION_50: FigureSpec = OF_CLUSTER.one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject);
+/// The row of `detection.partition_99_us`.
+#[rustfmt::skip]
+pub const PARTITION_99: FigureSpec = OF_CLUSTER.one(field!(detection.partition_99_us), "partition-99", "99 % of the views show a partition", Micros, Lower, Subject);
+/// The row of `detection.partition_us`.
+#[rustfmt::skip]
+pub const PARTITION: FigureSpec = OF_CLUSTER.one(field!(detection.partition_us), "partition", "All nodes know of a partition", Micros, Lower, Subject);
+/// The row of `detection.false_suspicions`.
+#[rustfmt::skip]
+pub const FALSE_SUSPICIONS: FigureSpec = OF_NODES.one(field!(detection.false_suspicions), "false-suspect", "False suspicions of live nodes", Count, Lower, Main);
+/// The row of `detection.false_positives`.
+#[rustfmt::skip]
+pub const FALSE_POSITIVES: FigureSpec = OF_NODES.one(field!(detection.false_positives), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
+/// The row of `detection.false_positives_by_majority`.
+#[rustfmt::skip]
+pub const FALSE_POSITIVES_BY_MAJORITY: FigureSpec = OF_NODES.one(field!(detection.false_positives_by_majority), "false-dead-majority", "False deaths of live nodes by a majority", Count, Lower, Subject);
+/// The row of `detection.false_positive_observers_max`.
+#[rustfmt::skip]
+pub const FALSE_POSITIVE_OBSERVERS_MAX: FigureSpec = OF_NODES.one(field!(detection.false_positive_observers_max), "false-dead-observers", "Nodes that believed the same false death, max", Count, Lower, Subject);
+/// The row of `detection.deaths_in_reach.nodes`.
+#[rustfmt::skip]
+pub const DEATHS_IN_REACH: FigureSpec = OF_FAILURES.one(field!(detection.deaths_in_reach?.nodes), "false-dead-in-reach", "False deaths of live nodes, as in the first sentence", Count, Lower, Listed);
+/// The row of `detection.false_deaths_of_healthy`.
+#[rustfmt::skip]
+pub const FALSE_DEATHS_OF_HEALTHY: FigureSpec = OF_PAIRS.one(field!(detection.false_deaths_of_healthy), "false-dead-healthy", "False deaths of nodes without a fault, each observer counted", Count, Lower, Main);
+/// The row of `detection.recovery_us`.
+#[rustfmt::skip]
+pub const RECOVERY: FigureSpec = OF_CLUSTER.one(field!(detection.recovery_us), "recovery-100", "Recovery of all views", Micros, Lower, Subject);
+/// The row of `detection.no_false_death_us`.
+#[rustfmt::skip]
+pub const NO_FALSE_DEATH: FigureSpec = OF_CLUSTER.one(field!(detection.no_false_death_us).read_by(|of, _| of.detection.recovery()), "recovery", "Recovery after the end of a fault", Micros, Lower, Matrix);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section(variants: &[Variant]) -> Section {
+    Section::new("Detection of failures")
+        .with(FAILURES)
+        .with(FIRST_SUSPECT)
+        .with(FIRST_DEAD)
+        .with(HALF_DEAD)
+        .with(MOST_DEAD)
+        .with(ALL_DEAD)
+        .with(PAIRS)
+        .with(each_failure(variants))
+        .with(UNDETECTED)
+        .with(PARTITION_50)
+        .with(PARTITION_99)
+        .with(PARTITION)
+        .with(FALSE_SUSPICIONS)
+        .with(FALSE_POSITIVES)
+        .with(OF_NODES.one(field!(detection.false_positives_by_several), "false-dead-several", "False deaths of live nodes by several nodes", Count, Lower, Full))
+        .with(OF_NODES.one(field!(detection.false_positives_by_tenth), "false-dead-tenth", "False deaths of live nodes by more than 10 % of the nodes", Count, Lower, Full))
+        .with(FALSE_POSITIVES_BY_MAJORITY)
+        .with(FALSE_POSITIVE_OBSERVERS_MAX)
+        .with(DEATHS_IN_REACH)
+        .with(FALSE_DEATHS_OF_HEALTHY)
+        .with(OF_NODES.one(field!(detection.false_deaths_per_outage), "false-dead-per-outage", "False deaths of healthy nodes per outage", Plain, Lower, Subject))
+        .with(OF_CLUSTER.one(field!(detection.recovery_95_us), "recovery-95", "Recovery of 95 % of the views", Micros, Lower, Subject))
+        .with(OF_CLUSTER.one(field!(detection.recovery_99_us), "recovery-99", "Recovery of 99 % of the views", Micros, Lower, Subject))
+        .with(RECOVERY)
+        .with(NO_FALSE_DEATH)
+        .with(OF_NODES.one(field!(detection.false_positives_per_node_hour), "false-dead-rate", "False deaths of live nodes, per node and hour", Plain, Lower, Full))
+        .with(OF_PAIRS.one(field!(detection.false_dead_pairs), "false-dead-pairs", "Live nodes declared dead, each observer counted", Count, Lower, Full))
+        .with(OF_PAIRS.one(field!(detection.false_dead_pairs_at_healthy), "false-dead-pairs-healthy", "The same, observers without a fault", Count, Lower, Full))
+        .with(OF_PAIRS.one(field!(detection.false_deaths_of_healthy_at_healthy), "false-dead-both-healthy", "The same, at observers without a fault", Count, Lower, Full))
+}
+
+/// Maximum number of failures that the main table lists one by one.
+const FAILURES_LISTED: usize = 5;
+
+/// The times of single failures. Results have them if there are too few failures for percentiles.
+fn each_failure(variants: &[Variant]) -> Vec<Figure> {
+    let all = variants.iter().map(|variant| &variant.detection.each).max_by_key(|all| all.len());
+    let all = all.map_or(&[][..], Vec::as_slice);
+    let main = if (2..=FAILURES_LISTED).contains(&all.len()) { Main } else { Full };
+    let mut figures = Vec::new();
+    for (index, FailureTimes { node, .. }) in all.iter().enumerate() {
+        let label = format!("First node suspects node {node}");
+        figures.push(of_failure(index, "first_suspect_us", label, Full, |times| times.first_suspect_us));
+        let label = format!("First node declares node {node} dead");
+        figures.push(of_failure(index, "first_dead_us", label, Full, |times| times.first_dead_us));
+        let label = format!("All nodes know that node {node} is dead");
+        figures.push(of_failure(index, "all_dead_us", label, main, |times| times.all_dead_us));
+    }
+    figures
+}
+
+/// One time of the failure with this index.
+fn of_failure(
+    index: usize,
+    key: &str,
+    label: String,
+    level: Level,
+    time: fn(&FailureTimes) -> Option<u64>,
+) -> Figure {
+    let row = ItemSpec {
+        item: Item::Failure,
+        field: "detection.each",
+        key: format!("{index}.{key}"),
+        name: String::new(),
+        label,
+        unit: Micros,
+        better: Neither,
+        level,
+    };
+    row.figure(OF_FAILURES, move |of| time(of.detection.each.get(index)?).read(None))
+}
+
+impl Detection {
+    /// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a lower bound.
+    fn recovery(&self) -> Option<Measured> {
+        match &self.at_least {
+            // A live node that is considered dead at the end keeps the views from healing.
+            Some(all) if self.no_false_death_us.is_none() => {
+                Some(Measured { value: all.recovery_us as f64, is_bound: true, is_of_all: true })
+            }
+            _ => self.no_false_death_us.read(None),
+        }
+    }
 }

@@ -1,6 +1,18 @@
+//! Metrics about the election of a leader: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::{Count, Micros};
 use serde::{Deserialize, Serialize};
 
-use crate::Summary;
+use crate::{
+    Basis,
+    Better::{Lower, Neither},
+    Family, FigureSpec,
+    Level::{Full, Subject},
+    Percentiles, Section, Summary,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// Whether there was exactly one leader. A node leads from its own announcement until it steps down or
 /// crashes, except while it is paused. Times cover the measured phase and the cool-down.
@@ -18,4 +30,24 @@ pub struct Election {
     pub two_leaders_us: u64,
     /// Live nodes that did not follow the leader at the end. Without a leader, these are all live nodes.
     pub not_following: u64,
+}
+
+const ROW: Group = Group::new(Family::Election, Basis::Times, Cases::None);
+
+/// The row of `election.agreement_us`.
+#[rustfmt::skip]
+pub const AGREEMENT: Percentiles = ROW.times(field!(election?.agreement_us), "leader-known", "All nodes follow a new leader", Subject, Full);
+/// The row of `election.without_leader_us`.
+#[rustfmt::skip]
+pub const WITHOUT_LEADER: FigureSpec = ROW.one(field!(election?.without_leader_us), "leaderless", "Time without a leader", Micros, Lower, Subject);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Election")
+        .with(ROW.one(field!(election?.elections), "elections", "Elections", Count, Neither, Subject))
+        .with(AGREEMENT)
+        .with(WITHOUT_LEADER)
+        .with(ROW.one(field!(election?.two_leaders_us), "two-leaders", "Time with two leaders", Micros, Lower, Subject))
+        .with(ROW.one(field!(election?.not_following), "not-following", "Nodes that did not follow the leader at the end", Count, Lower, Full))
 }

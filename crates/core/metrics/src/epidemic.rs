@@ -1,9 +1,24 @@
+//! Metrics about a rumor in the epidemic model: their block of `result.json` and their rows of the catalogue.
+
 use serde::{Deserializer, Serializer};
 
+use rumormill_protocol::Unit::{Count, Precise, Share};
 use rumormill_scenario::WorldKind;
 use serde::{Deserialize, Serialize};
 
-use crate::{Variant, Verdict};
+use crate::{
+    Basis,
+    Better::{Higher, Lower, Neither},
+    Family, FigureSpec,
+    Level::{Full, Matrix},
+    Measured, Section, Statistic,
+    Statistic::Mean,
+    Variant, Verdict,
+    field::{Readable, field},
+    figure::{Cases, ErrorEstimate::OfRepetitions},
+    figure_spec::Group,
+    statistics::BATCHES,
+};
 
 /// Statistics over the repetitions of an epidemic, with the values that the literature predicts. Times are in
 /// rounds. A round is one period of a node's clock.
@@ -186,6 +201,62 @@ impl Serialize for Variant {
 impl<'de> Deserialize<'de> for Variant {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Self::deserialize(deserializer)
+    }
+}
+
+const ROW: Group = Group::new(Family::Epidemic, Basis::Times, Cases::None);
+
+/// The row of `epidemic.rounds_to_50.mean`.
+#[rustfmt::skip]
+pub const ROUNDS_TO_50: FigureSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_50.error()));
+/// The row of `epidemic.rounds_to_90.mean`.
+#[rustfmt::skip]
+pub const ROUNDS_TO_90: FigureSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(OfRepetitions(|of| of.rounds_to_90.error()));
+/// The row of `epidemic.rounds_to_99.mean`.
+#[rustfmt::skip]
+pub const ROUNDS_TO_99: FigureSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_99.error()));
+/// The row of `epidemic.rounds_to_100.mean`.
+#[rustfmt::skip]
+pub const ROUNDS_TO_100: FigureSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_100.error()));
+/// The row of `epidemic.traffic`.
+#[rustfmt::skip]
+pub const TRAFFIC: FigureSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.traffic, of.repetitions)));
+/// The row of `epidemic.residue`.
+#[rustfmt::skip]
+pub const RESIDUE: FigureSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.residue, of.repetitions)));
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Epidemic, in rounds")
+        .with(ROUNDS_TO_50)
+        .with(ROUNDS_TO_90)
+        .with(ROUNDS_TO_99)
+        .with(ROUNDS_TO_100)
+        .with(ROW.one(field!(epidemic?.rounds_to_100.reached), "reached", "Repetitions in which all knew", Count, Neither, Full))
+        .with(ROW.one(field!(epidemic?.complete), "complete", "Share of repetitions in which all knew", Share, Higher, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.complete, of.repetitions))))
+        .with(ROW.one(field!(epidemic?.rounds_to_learn).at(Mean), "delay", "Rounds until a node knew, mean over nodes", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_learn.error())))
+        .with(ROW.one(field!(epidemic?.rounds_to_last).at(Mean), "delay-last", "Rounds until the last informed node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_last.error())))
+        .with(ROW.one(field!(epidemic?.repetitions), "repetitions", "Repetitions", Count, Neither, Full))
+        .with(ROW.one(field!(epidemic?.copies_per_node), "copies", "Copies per node until the last node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.copies_per_node, of.repetitions))))
+        .with(TRAFFIC)
+        .with(RESIDUE)
+}
+
+impl Rounds {
+    fn error(&self) -> Option<f64> {
+        credible(self.standard_error, self.reached)
+    }
+}
+
+/// The standard error of a mean. `None` for fewer than 10 repetitions, because the estimate is then too inaccurate.
+fn credible(error: f64, repetitions: u64) -> Option<f64> {
+    (repetitions >= BATCHES as u64).then_some(error)
+}
+
+impl Readable for Rounds {
+    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+        self.mean.read(None).filter(|_| statistic == Some(Mean) && self.reached > 0)
     }
 }
 

@@ -1,7 +1,19 @@
+//! Metrics about the faults of a scenario: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::{Unit::Micros, units};
 use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
-use crate::RecoveryAtLeast;
+use crate::{
+    Basis,
+    Better::Neither,
+    Family, Figure, Item,
+    Level::Full,
+    RecoveryAtLeast, Section, Variant,
+    field::Readable,
+    figure::Cases,
+    figure_spec::{Group, ItemSpec},
+};
 
 /// A fault of the scenario, and how long its effects lasted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,4 +97,44 @@ impl FaultReport {
         let recovery_us = ends.map(|until| end_us.saturating_add_signed(until.saturating_neg())).max()?;
         Some(RecoveryAtLeast { recovery_us })
     }
+}
+
+const ROW: Group = Group::new(Family::Faults, Basis::Times, Cases::None);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section(variants: &[Variant]) -> Section {
+    Section::new("Faults, and the time from their end until they healed")
+        .with(each_fault(variants))
+}
+
+/// Maximum number of faults that have figures. Later faults have none.
+const FAULTS_MAX: usize = 40;
+
+/// One figure for each of the first faults. Charts mark a fault with its number.
+fn each_fault(variants: &[Variant]) -> Vec<Figure> {
+    let all = variants.iter().map(|variant| &variant.faults).max_by_key(|all| all.len());
+    let mut figures = Vec::new();
+    for (index, fault) in all.into_iter().flatten().take(FAULTS_MAX).enumerate() {
+        let FaultReport { kind, nodes, at_us, until_us, .. } = fault;
+        let until = until_us.map_or_else(String::new, |until| format!(" to {}", moment(until)));
+        let row = ItemSpec {
+            item: Item::Fault,
+            field: "faults",
+            key: format!("{index}.healed_us"),
+            name: String::new(),
+            label: format!("{}: {kind} of {nodes} nodes, {}{until}", index + 1, moment(*at_us)),
+            unit: Micros,
+            better: Neither,
+            level: Full,
+        };
+        figures.push(row.figure(ROW, move |of| of.faults.get(index)?.healed_us.read(None)));
+    }
+    figures
+}
+
+/// A time relative to the start of the measured phase.
+fn moment(us: i64) -> String {
+    let sign = if us < 0 { "−" } else { "" };
+    sign.to_owned() + &units::duration_us(us.unsigned_abs())
 }

@@ -4,8 +4,9 @@ use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    FEW_FAILURES, Figure, Variant,
-    catalogue::{PACKETS, WIRE, sections},
+    FEW_FAILURES, Family, Figure, Statistic, Variant,
+    bandwidth::{PACKETS, WIRE},
+    catalogue::sections,
 };
 
 /// Allowed relative difference of bytes on the wire.
@@ -61,7 +62,7 @@ pub fn differences(variants: &[Variant], gossip_interval_us: u64) -> Vec<Differe
     let mut figures: Vec<_> = sections(variants).into_iter().flat_map(|section| section.figures).collect();
     // Percentiles above the median vary too much between runs, and the machine's own costs differ between
     // worlds.
-    figures.retain(|one| one.is_compared() && !one.is_of_machine() && !one.path.ends_with(".p99"));
+    figures.retain(|one| one.is_compared() && !one.is_of_machine() && one.statistic != Some(Statistic::P99));
     let mut all = Vec::new();
     for variant in others {
         all.extend(
@@ -78,11 +79,10 @@ fn difference(
     gossip_interval_us: f64,
 ) -> Option<Difference> {
     let (value, expected) = (figure.compared(variant)?, figure.compared(reference)?);
-    let path = figure.path.as_str();
     let band = match figure.unit {
-        _ if path == WIRE => Some(WIRE_BAND),
-        _ if path == PACKETS => Some(PACKETS_BAND),
-        Unit::Micros if path.starts_with("convergence.") => {
+        _ if figure.is(WIRE) => Some(WIRE_BAND),
+        _ if figure.is(PACKETS) => Some(PACKETS_BAND),
+        Unit::Micros if figure.family == Family::Convergence => {
             Some(TIMES_BAND.max(gossip_interval_us / expected.max(1.0)))
         }
         Unit::Micros => Some(TIMES_BAND),

@@ -1,11 +1,11 @@
+//! A figure is a number that people compare. `figure_spec` has the rows from which figures are made.
+
 use std::sync::Arc;
 
 use derive_more::Debug;
 use rumormill_protocol::Unit;
 
-use crate::{
-    Basis, Epidemic, Rounds, Variant, catalogue::BY_CAUSE, noise::DIFFERENCE_95, statistics::BATCHES,
-};
+use crate::{Basis, Epidemic, Family, Gap, Measured, Statistic, Variant, statistics::DIFFERENCE_95};
 
 /// A number that the variants of a result may have.
 #[derive(Clone, Debug)]
@@ -25,20 +25,30 @@ pub struct Figure {
     pub level: Level,
     /// The kind of measurement behind it.
     pub basis: Basis,
-    read: Arc<Read>,
+    /// Its family.
+    pub family: Family,
+    /// The statistic that it is, if it describes many samples.
+    pub statistic: Option<Statistic>,
+    /// The item that it is about, if results have one such figure for each item.
+    pub item: Option<Item>,
+    /// The path without the statistic and the item.
+    pub field: &'static str,
+    pub(crate) cases: Cases,
+    pub(crate) error: ErrorEstimate,
+    pub(crate) read: Arc<Read>,
 }
 
 type Read = dyn Fn(&Variant) -> Option<Measured> + Send + Sync;
 
-/// The value of a figure in a variant.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Measured {
-    /// The number, in the unit of the figure.
-    pub value: f64,
-    /// Whether the number is a lower bound, because the run ended first.
-    pub is_bound: bool,
-    /// Whether the number includes events that had not happened when the run ended. It is then in the block `at_least` of `result.json`.
-    pub is_of_all: bool,
+/// One of several things in a result that have their own figures.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Item {
+    /// The cause of bytes with this name.
+    Cause(String),
+    /// A dead node.
+    Failure,
+    /// A fault of the scenario.
+    Fault,
 }
 
 /// The direction in which a figure improves.
@@ -71,6 +81,32 @@ pub enum Level {
     Matrix,
 }
 
+/// The number of independent cases behind a figure. Statistical tests need it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Cases {
+    /// The figure does not consist of cases.
+    None,
+    /// The run has one case, for example because all nodes recover together.
+    One,
+    /// The figure counts its cases.
+    Itself,
+    /// The function returns the number, such as that of writes or failures.
+    Counted(fn(&Variant) -> Option<f64>),
+    /// A false alarm can happen to each node in each second.
+    NodeSeconds,
+    /// Like `NodeSeconds`, but each observer counts.
+    PairSeconds,
+}
+
+/// The source of the standard error of a figure.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ErrorEstimate {
+    /// [`Variant::standard_errors`], if the collector of the family estimates it.
+    Recorded,
+    /// The function returns the error of a mean over the repetitions of an epidemic.
+    OfRepetitions(fn(&Epidemic) -> Option<f64>),
+}
+
 /// Figures under one heading.
 #[derive(Clone, Debug)]
 pub struct Section {
@@ -80,56 +116,30 @@ pub struct Section {
     pub figures: Vec<Figure>,
 }
 
-/// The path of a field in `result.json`, and a function that reads the field. It returns `None` if a block above the field is missing.
-pub(crate) type Field<T> = (&'static str, fn(&Variant) -> Option<&T>);
+impl Section {
+    pub(crate) const fn new(title: &'static str) -> Self {
+        Self { title, figures: Vec::new() }
+    }
 
-/// A field that contains a number.
-pub(crate) trait Number: 'static {
-    /// The number, if there is one.
-    fn measured(&self) -> Option<Measured>;
-}
-
-impl Number for f64 {
-    fn measured(&self) -> Option<Measured> {
-        self.is_finite().then_some(Measured { value: *self, is_bound: false, is_of_all: false })
+    /// Appends the figures of a row.
+    pub(crate) fn with(mut self, row: impl Into<Vec<Figure>>) -> Self {
+        self.figures.append(&mut row.into());
+        self
     }
 }
 
-impl Number for u64 {
-    fn measured(&self) -> Option<Measured> {
-        (*self as f64).measured()
-    }
-}
-
-impl<N: Number> Number for Option<N> {
-    fn measured(&self) -> Option<Measured> {
-        self.as_ref()?.measured()
+/// Figures are equal if they have the same place in a result.
+impl PartialEq for Figure {
+    fn eq(&self, other: &Self) -> bool {
+        self.path == other.path
     }
 }
 
 impl Figure {
-    pub(crate) fn new(
-        path: &str,
-        name: &str,
-        label: &str,
-        (unit, better, level): (Unit, Better, Level),
-        read: impl Fn(&Variant) -> Option<Measured> + Send + Sync + 'static,
-    ) -> Self {
-        let [path, name, label] = [path, name, label].map(str::to_owned);
-        Self { path, name, label, unit, better, level, basis: Basis::Times, read: Arc::new(read) }
-    }
-
     /// Reads the figure. `None` if the variant does not have it.
     pub fn get(&self, of: &Variant) -> Option<Measured> {
-        let is_missing = match self.path.split_once('.') {
-            Some(("epidemic", _)) => of.epidemic.is_none(),
-            _ if of.epidemic.is_some() => true,
-            // An interrupted run does not measure these blocks.
-            Some(("boot", _)) => of.boot.mode.is_empty(),
-            Some(("membership", _)) => of.membership.observers == 0,
-            _ => false,
-        };
-        if is_missing || of.lacks(&self.path) || of.missing.contains(&self.path) {
+        let fits = (self.family == Family::Epidemic) == of.epidemic.is_some();
+        if !fits || self.is_unreported(of) || of.missing.contains(&self.path) {
             None
         } else {
             (self.read)(of)
@@ -141,9 +151,31 @@ impl Figure {
         self.get(of).map(|measured| measured.value)
     }
 
+    /// The path of the value that includes events which had not happened when the run ended. See [`Measured::is_of_all`].
+    pub fn path_of_all(&self) -> String {
+        let (block, key) = self.path.rsplit_once('.').unwrap_or(("", &self.path));
+        format!("{block}.at_least.{key}")
+    }
+
+    /// Whether the nodes of the variant do not report the figure.
+    pub fn is_unreported(&self, of: &Variant) -> bool {
+        of.unsupported.iter().any(|gap| match gap {
+            Gap::Family(family) => *family == self.family,
+            Gap::Field(field) => field == self.field,
+        })
+    }
+
+    /// The name of the cause, if the figure counts the bytes of one.
+    pub fn cause(&self) -> Option<&str> {
+        match &self.item {
+            Some(Item::Cause(cause)) => Some(cause),
+            _ => None,
+        }
+    }
+
     /// The value for comparisons. A cause without bytes has the value 0.
     pub(crate) fn compared(&self, of: &Variant) -> Option<f64> {
-        self.value(of).or_else(|| self.path.starts_with(BY_CAUSE).then_some(0.0))
+        self.value(of).or_else(|| self.cause().map(|_| 0.0))
     }
 
     /// Whether comparisons judge it.
@@ -153,61 +185,40 @@ impl Figure {
 
     /// Whether the figure is a cost of the machine, such as CPU time, and not of the protocol.
     pub fn is_of_machine(&self) -> bool {
-        !self.path.contains('.')
+        self.family == Family::Machine
+    }
+
+    /// Whether the figure counts false suspicions or false deaths.
+    pub(crate) const fn is_false_alarm(&self) -> bool {
+        matches!(self.cases, Cases::NodeSeconds | Cases::PairSeconds)
     }
 
     /// The number of cases behind the figure, such as writes or failures. False alarms have as many cases as the run has
     /// node-seconds. `None` for other figures.
     pub fn cases(&self, of: &Variant) -> Option<f64> {
-        match self.path.split_once('.')? {
-            ("convergence" | "staleness", _) if of.lacks("convergence.writes") => None,
-            ("convergence", "unmade_writes") => Some(of.convergence.writes as f64 + self.value(of)?),
-            ("convergence" | "staleness", _) => Some(of.convergence.writes as f64),
-            ("detection", key) if key.starts_with("false") => {
-                let nodes = of.nodes as f64;
-                // These figures count each observer.
-                let of_pairs = key.starts_with("false_dead_pairs") || key.starts_with("false_deaths_of");
-                let observers = if of_pairs { nodes - 1.0 } else { 1.0 };
-                Some((nodes * observers * of.measured_seconds).floor())
-            }
-            ("turnover", "joined" | "left") => self.value(of),
-            // The times of nodes that recover, join or leave together are not independent, so they count as one case.
-            ("detection", "no_false_death_us") => Some(1.0),
-            ("detection", key) if key.starts_with("recovery") || key.starts_with("partition") => Some(1.0),
-            ("turnover", _) => Some(1.0),
-            ("detection", _) => Some(of.detection.failures as f64),
-            ("consensus", _) => Some(of.consensus.as_ref()?.proposals as f64),
-            _ => None,
+        let nodes = of.nodes as f64;
+        match self.cases {
+            Cases::None => None,
+            Cases::One => Some(1.0),
+            Cases::Itself => self.value(of),
+            Cases::Counted(count) => count(of),
+            Cases::NodeSeconds => Some((nodes * of.measured_seconds).floor()),
+            Cases::PairSeconds => Some((nodes * (nodes - 1.0) * of.measured_seconds).floor()),
         }
     }
 
     /// The standard error, as far as the run itself knows it.
     pub(crate) fn standard_error(&self, of: &Variant) -> Option<f64> {
-        match of.epidemic {
-            Some(_) => self.error_of_repetitions(of),
-            None => of.standard_errors.get(&self.path).copied(),
+        match self.error {
+            ErrorEstimate::Recorded => of.standard_errors.get(&self.path).copied(),
+            ErrorEstimate::OfRepetitions(error) => error(of.epidemic.as_ref()?),
         }
     }
 
     /// The standard error of a mean over the repetitions of an epidemic. `None` for other figures, and for fewer than 10
     /// repetitions, because the estimate is then too inaccurate.
     pub fn error_of_repetitions(&self, of: &Variant) -> Option<f64> {
-        let epidemic = of.epidemic.as_ref()?;
-        let Epidemic { repetitions, standard_errors, .. } = epidemic;
-        let of_rounds = |rounds: &Rounds| (rounds.standard_error, rounds.reached);
-        let (error, repetitions) = match self.path.strip_prefix("epidemic.")? {
-            "copies_per_node" => (standard_errors.copies_per_node, *repetitions),
-            "residue" => (standard_errors.residue, *repetitions),
-            "traffic" => (standard_errors.traffic, *repetitions),
-            "complete" => (standard_errors.complete, *repetitions),
-            "rounds_to_last.mean" => of_rounds(&epidemic.rounds_to_last),
-            "rounds_to_learn.mean" => of_rounds(&epidemic.rounds_to_learn),
-            key => {
-                let milestones = epidemic.milestones();
-                of_rounds(milestones.iter().find(|one| key.strip_suffix(".mean") == Some(one.key))?.rounds)
-            }
-        };
-        (repetitions >= BATCHES as u64).then_some(error)
+        self.standard_error(of).filter(|_| self.family == Family::Epidemic)
     }
 
     /// How much the figure can differ with another seed, as a share of it. `None` if the run does not show it.
@@ -216,7 +227,7 @@ impl Figure {
             return Some(*share);
         }
         // The errors of bytes belong to a fixed number of writes.
-        let is_time = self.path.rsplit_once('.').is_some_and(|(summary, _)| summary.ends_with("_us"));
+        let is_time = self.unit == Unit::Micros && self.statistic.is_some();
         let Measured { value, is_bound, .. } = self.get(of)?;
         let error = self.standard_error(of)?;
         (is_time && !is_bound && value > 0.0).then(|| DIFFERENCE_95 * error / value)

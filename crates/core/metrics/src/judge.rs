@@ -6,11 +6,11 @@ mod unfinished;
 use std::fmt;
 
 use rumormill_protocol::{
-    Refusal,
+    Refusal, Unreported,
     units::{bytes, count, duration_us, percent},
 };
 
-use crate::{Leaderless, OF_REPEATABLE_RUNS, OF_WRITES, Problem, QueueDepths, Split, Variant, Verdict};
+use crate::{Leaderless, Problem, QueueDepths, Split, Variant, Verdict};
 
 pub use machine::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, LAG_SATURATED_US, LAG_WARNING_US,
@@ -202,7 +202,7 @@ fn completeness(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
     }
     if of.measured_seconds <= 0.0 || of.transport.packets_sent == 0 && !seen.can_be_silent {
         verdict.add(Problem::nothing_measured());
-    } else if seen.writes_asked && of.lacks(OF_WRITES[0]) {
+    } else if seen.writes_asked && of.lacks(Unreported::Writes) {
         verdict.add(Problem::unsupported(&["writes"]));
     } else if seen.writes_asked && of.convergence.writes == 0 {
         verdict.add(Problem::invalid(no_writes(seen.writes_due, seen.refusal)));
@@ -348,7 +348,7 @@ fn circumstances(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
             percent(change)
         )));
     }
-    if of.lacks(OF_REPEATABLE_RUNS[0]) {
+    if of.lacks(Unreported::Hashes) {
         let text = "The same seed can give slightly different figures with this library. To see the difference, run it again, and \
                     compare both directories with rumormill diff.";
         verdict.add(Problem::warning(text.to_owned()));

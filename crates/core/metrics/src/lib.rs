@@ -4,52 +4,60 @@
 //! trusted.
 
 mod awaited;
-mod bandwidth;
-mod boot;
+pub mod bandwidth;
+pub mod boot;
 mod catalogue;
-mod conflicts;
-mod consensus;
-mod convergence;
-mod detection;
-mod election;
-mod epidemic;
-mod fault;
+pub mod conflicts;
+pub mod consensus;
+pub mod convergence;
+pub mod detection;
+pub mod election;
+pub mod epidemic;
+mod family;
+pub mod fault;
 mod fidelity;
+mod field;
 mod figure;
+mod figure_spec;
 mod histogram;
 mod judge;
 mod limit;
-mod load;
+pub mod load;
 mod log;
-mod membership;
+pub mod membership;
 mod metric;
 mod noise;
 mod problem;
-mod queues;
+pub mod queues;
+mod reading;
 mod record;
 mod recording;
 mod regression;
 mod result;
 mod schema;
 mod series;
-mod shards;
+pub mod shards;
 mod split;
 pub mod statistics;
-mod turnover;
+pub mod turnover;
+mod unreported;
 
 pub use awaited::Awaited;
-pub use bandwidth::*;
-pub use boot::*;
-pub use catalogue::{all_sections, cause_path, causes, figures, sections};
-pub use conflicts::*;
-pub use consensus::*;
-pub use convergence::*;
-pub use detection::*;
-pub use election::*;
-pub use epidemic::*;
-pub use fault::*;
+pub use bandwidth::{Bandwidth, Layers, bytes_by_cause, cause_path, causes, wire_bytes_by_cause};
+pub use boot::Boot;
+pub use catalogue::{all_sections, figures, sections};
+pub use conflicts::Conflicts;
+pub use consensus::{Consensus, OpenReason, OpenSlots};
+pub use convergence::{Convergence, LastTimes, WritesAt};
+pub use detection::{DeathsInReach, Detection, FailureTimes, FalseDeathSpan, RecoveryAtLeast};
+pub use election::Election;
+pub use epidemic::{Epidemic, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
+pub use family::{Family, Gap};
+pub use fault::FaultReport;
 pub use fidelity::{Difference, differences};
-pub use figure::{Better, Figure, Level, Measured, Section};
+pub use field::{Measured, Statistic};
+pub use figure::{Better, Figure, Item, Level, Section};
+pub use figure_spec::{FigureSpec, Percentiles};
 pub use histogram::Histogram;
 pub use judge::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Conditions, DROPS_SATURATED_SHARE, FEW_FAILURES, Handshaking,
@@ -57,15 +65,15 @@ pub use judge::{
     STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, StallEffect, judge,
 };
 pub use limit::Limit;
-pub use load::*;
+pub use load::LoadReport;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
-pub use membership::*;
+pub use membership::Membership;
 pub use metric::{Histograms, Metric};
 pub use noise::{
     Part, alarm_errors, bandwidth_errors, error_of_count, seed_differences, time_errors, wire_parts,
 };
 pub use problem::Problem;
-pub use queues::*;
+pub use queues::{QueueDepth, QueueDepths};
 pub use record::Record;
 pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
 pub use regression::{
@@ -74,6 +82,6 @@ pub use regression::{
 pub use result::*;
 pub use schema::RESULT_SCHEMA;
 pub use series::{SAMPLES_MAX, Sample, Series, Span};
-pub use shards::*;
+pub use shards::{Shards, UnservedAt};
 pub use split::{Leaderless, Split};
-pub use turnover::*;
+pub use turnover::Turnover;

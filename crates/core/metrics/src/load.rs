@@ -1,4 +1,18 @@
+//! Metrics about the load of the machine: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::{Bytes, Seconds, Share};
 use serde::{Deserialize, Serialize};
+
+use crate::{
+    Basis,
+    Better::{Lower, Neither},
+    Family,
+    Level::{Compared, Exported, Full},
+    Percentiles, Section,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// The load that the measured phase put on this process and its machine. Shares of CPU refer to all cores
 /// that this process may use, from 0 to 1.
@@ -24,4 +38,23 @@ pub struct LoadReport {
     pub memory_available_bytes: Option<u64>,
     /// Peak memory of this process in the phase. 0 if it cannot be read.
     pub peak_rss_bytes: u64,
+}
+
+const ROW: Group = Group::new(Family::Machine, Basis::Facts, Cases::None);
+
+/// The row of `scheduler_lag_us`.
+#[rustfmt::skip]
+pub const SCHEDULER_LAG: Percentiles = ROW.times(field!(scheduler_lag_us), "lag", "Nodes woken late by", Exported, Full);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("This machine")
+        .with(SCHEDULER_LAG)
+        .with(ROW.one(field!(measured_seconds), "measured", "Measured", Seconds, Neither, Full))
+        .with(ROW.one(field!(@ [wall_seconds], |of| of.load.wall_seconds), "wall", "Measured, on the wall clock", Seconds, Neither, Full))
+        .with(ROW.one(field!(@ [cpu_seconds], |of| of.load.cpu_seconds), "cpu", "CPU time", Seconds, Lower, Compared))
+        .with(ROW.one(field!(@ [machine_busy_share], |of| of.load.machine_busy_share), "busy", "Cores busy", Share, Neither, Full))
+        .with(ROW.one(field!(@ [foreign_share], |of| of.load.foreign_share), "foreign", "Cores busy with other programs", Share, Neither, Full))
+        .with(ROW.one(field!(@ [peak_rss_bytes], |of| of.load.peak_rss_bytes), "memory", "Peak memory", Bytes, Lower, Compared))
 }

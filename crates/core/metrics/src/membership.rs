@@ -1,4 +1,18 @@
+//! Metrics about the member lists at the end of a run: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
+
+use crate::{
+    Basis,
+    Better::{Higher, Lower},
+    Family, FigureSpec,
+    Level::Full,
+    Section,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// The member lists of live nodes at the end of the run. Counts pairs of an observer and a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,4 +34,26 @@ pub struct Membership {
     pub phantom_pairs: u64,
     /// Restarted members that the observer knows only from before their restart.
     pub old_life_pairs: u64,
+}
+
+/// An interrupted run does not measure the block.
+const ROW: Group = Group {
+    is_measured: |of| of.membership.observers > 0,
+    ..Group::new(Family::Membership, Basis::Times, Cases::None)
+};
+
+/// The row of `membership.suspect_pairs`.
+#[rustfmt::skip]
+pub const SUSPECT_PAIRS: FigureSpec = ROW.one(field!(membership.suspect_pairs), "pairs-suspected", "Live, and suspected", Count, Lower, Full);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("What nodes believed at the end, in pairs")
+        .with(ROW.one(field!(membership.alive_pairs), "pairs-right", "Live, and believed to be alive", Count, Higher, Full))
+        .with(SUSPECT_PAIRS)
+        .with(ROW.one(field!(membership.wrongly_gone_pairs), "pairs-gone", "Live, and believed to be dead or gone", Count, Lower, Full))
+        .with(ROW.one(field!(membership.unknown_pairs), "pairs-unknown", "Live, and not known", Count, Lower, Full))
+        .with(ROW.one(field!(membership.phantom_pairs), "pairs-phantom", "Gone, and believed to be alive", Count, Lower, Full))
+        .with(ROW.one(field!(membership.old_life_pairs), "pairs-outdated", "Restarted, and not known to be", Count, Lower, Full))
 }

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use derive_more::Display;
 
-use crate::{Awaited, Histogram, Summary, Variant};
+use crate::{Awaited, Histogram, Percentiles, Summary, Variant, bandwidth, convergence, detection, load};
 
 /// The values whose complete distributions are stored beside a result.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -53,6 +53,11 @@ impl Metric {
 
     /// The path of the metric's summary in a variant.
     pub const fn path(self) -> &'static str {
+        self.row().path()
+    }
+
+    /// The row of the metric's percentiles.
+    pub const fn row(self) -> Percentiles {
         self.entry().0
     }
 
@@ -61,20 +66,20 @@ impl Metric {
         (self.entry().1)(variant)
     }
 
-    const fn entry(self) -> (&'static str, fn(&Variant) -> &Summary) {
+    const fn entry(self) -> (Percentiles, fn(&Variant) -> &Summary) {
         match self {
-            Self::Bandwidth => ("bandwidth.sent_bytes_per_second", |of| &of.bandwidth.sent_bytes_per_second),
-            Self::ConvergencePairs => ("convergence.pairs_us", |of| &of.convergence.pairs_us),
-            Self::ConvergenceT50 => ("convergence.t50_us", |of| &of.convergence.t50_us),
-            Self::ConvergenceT90 => ("convergence.t90_us", |of| &of.convergence.t90_us),
-            Self::ConvergenceT95 => ("convergence.t95_us", |of| &of.convergence.t95_us),
-            Self::ConvergenceT99 => ("convergence.t99_us", |of| &of.convergence.t99_us),
-            Self::ConvergenceT100 => ("convergence.t100_us", |of| &of.convergence.t100_us),
-            Self::FirstSuspect => ("detection.first_suspect_us", |of| &of.detection.first_suspect_us),
-            Self::FirstDead => ("detection.first_dead_us", |of| &of.detection.first_dead_us),
-            Self::AllDead => ("detection.all_dead_us", |of| &of.detection.all_dead_us),
-            Self::DetectionPairs => ("detection.pairs_us", |of| &of.detection.pairs_us),
-            Self::SchedulerLag => ("scheduler_lag_us", |of| &of.scheduler_lag_us),
+            Self::Bandwidth => (bandwidth::PER_SECOND, |of| &of.bandwidth.sent_bytes_per_second),
+            Self::ConvergencePairs => (convergence::DELIVERY, |of| &of.convergence.pairs_us),
+            Self::ConvergenceT50 => (convergence::T50, |of| &of.convergence.t50_us),
+            Self::ConvergenceT90 => (convergence::T90, |of| &of.convergence.t90_us),
+            Self::ConvergenceT95 => (convergence::T95, |of| &of.convergence.t95_us),
+            Self::ConvergenceT99 => (convergence::T99, |of| &of.convergence.t99_us),
+            Self::ConvergenceT100 => (convergence::T100, |of| &of.convergence.t100_us),
+            Self::FirstSuspect => (detection::FIRST_SUSPECT, |of| &of.detection.first_suspect_us),
+            Self::FirstDead => (detection::FIRST_DEAD, |of| &of.detection.first_dead_us),
+            Self::AllDead => (detection::ALL_DEAD, |of| &of.detection.all_dead_us),
+            Self::DetectionPairs => (detection::PAIRS, |of| &of.detection.pairs_us),
+            Self::SchedulerLag => (load::SCHEDULER_LAG, |of| &of.scheduler_lag_us),
         }
     }
 }

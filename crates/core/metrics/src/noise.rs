@@ -6,10 +6,10 @@ use rumormill_net::Ledger;
 use rumormill_protocol::{Cause, IpVersion};
 
 use crate::{
-    Histogram,
-    catalogue::{FALSE_DEATHS_OF_HEALTHY, FALSE_POSITIVES, FALSE_SUSPICIONS, PACKETS, TCP, WIRE, cause_path},
-    regression::OF_WRITES,
-    statistics::{Batch, error_of_sum, quantile_error, standard_error, without_writes},
+    Histogram, Percentiles, Statistic,
+    bandwidth::{CAUSES_OF_WRITES, PACKETS, TCP, WIRE, cause_path},
+    detection::{FALSE_DEATHS_OF_HEALTHY, FALSE_POSITIVES, FALSE_SUSPICIONS},
+    statistics::{Batch, DIFFERENCE_95, error_of_sum, quantile_error, standard_error, without_writes},
     wire_bytes_by_cause,
 };
 
@@ -45,14 +45,14 @@ pub fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion) -> BTr
         let writes = part.applied as f64;
         for (cause, bytes) in wire_bytes_by_cause(&part.ledger, ip) {
             let amount = bytes as f64;
-            let of_writes = if OF_WRITES.contains(&cause) { amount } else { 0.0 };
+            let of_writes = if CAUSES_OF_WRITES.contains(&cause) { amount } else { 0.0 };
             batches.entry(cause_path(cause)).or_default().push(Batch { amount, of_writes, writes });
         }
         let packets = Batch { amount: part.ledger.packets as f64, of_writes: 0.0, writes };
-        batches.entry(PACKETS.to_owned()).or_default().push(packets);
+        batches.entry(PACKETS.path()).or_default().push(packets);
     }
     batches.retain(|_, batches| batches.iter().any(|batch| batch.amount != 0.0));
-    let of_wire = error_of_sum(&wire_parts(parts, node_seconds, ip)).map(|error| (WIRE.to_owned(), error));
+    let of_wire = error_of_sum(&wire_parts(parts, node_seconds, ip)).map(|error| (WIRE.path(), error));
     let others = batches.into_iter();
     others
         .filter_map(|(path, batches)| Some((path, standard_error(&batches)? / node_seconds)))
@@ -64,7 +64,8 @@ pub fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion) -> BTr
 pub fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> {
     let mut batches = Vec::new();
     for part in parts {
-        let by_cause = wire_bytes_by_cause(&part.ledger, ip).filter(|(cause, _)| OF_WRITES.contains(cause));
+        let by_cause =
+            wire_bytes_by_cause(&part.ledger, ip).filter(|(cause, _)| CAUSES_OF_WRITES.contains(cause));
         batches.push(Batch {
             amount: part.ledger.wire_bytes(ip) as f64,
             of_writes: by_cause.map(|(_, bytes)| bytes as f64).sum(),
@@ -73,10 +74,6 @@ pub fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> 
     }
     without_writes(&batches).into_iter().map(|bytes| bytes / node_seconds).collect()
 }
-
-/// 95 % of the differences between two seeds are below this many standard errors. The errors are estimated from ten parts of the measured
-/// phase, so this is a quantile of Student's t with 9 degrees of freedom.
-pub(crate) const DIFFERENCE_95: f64 = 2.262 * std::f64::consts::SQRT_2;
 
 /// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `ledgers` and
 /// `seconds` have a value for each node. `of_suspicions` is the relative standard error of the number of false suspicions, which depends on
@@ -95,7 +92,7 @@ pub fn seed_differences(
     let of_wire = relative_error(&wire, seconds, &wire_parts(parts, 1.0, ip));
     let of_tcp = relative_error(&tcp, seconds, &tcp_parts);
     let errors = [(WIRE, of_wire.map(|error| error.hypot(of_news))), (TCP, of_tcp)];
-    errors.into_iter().filter_map(|(path, error)| Some((path.to_owned(), DIFFERENCE_95 * error?))).collect()
+    errors.into_iter().filter_map(|(row, error)| Some((row.path(), DIFFERENCE_95 * error?))).collect()
 }
 
 /// The relative standard error of the sum of all bytes.
@@ -141,7 +138,7 @@ pub fn alarm_errors(parts: &[Part]) -> BTreeMap<String, f64> {
     let of_healthy = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
     [(FALSE_SUSPICIONS, suspicions), (FALSE_POSITIVES, positives), (FALSE_DEATHS_OF_HEALTHY, of_healthy)]
         .into_iter()
-        .filter_map(|(path, error)| Some((path.to_owned(), error?)))
+        .filter_map(|(row, error)| Some((row.path(), error?)))
         .collect()
 }
 
@@ -150,11 +147,15 @@ fn error_of_counts(counts: impl Iterator<Item = u64>) -> Option<f64> {
     standard_error(&batches)
 }
 
-/// The standard errors of a histogram's median and 99th percentile, by their paths below `path`. `samples` is
+/// The standard errors of a histogram's median and 99th percentile, by their paths. `samples` is
 /// the number of independent samples. A percentile with too few samples is left out.
-pub fn time_errors(path: &str, histogram: &Histogram, samples: u64) -> impl Iterator<Item = (String, f64)> {
-    [("p50", 0.5), ("p99", 0.99)].into_iter().filter_map(move |(name, share)| {
-        Some((format!("{path}.{name}"), quantile_error(histogram, share, samples)?))
+pub fn time_errors(
+    row: Percentiles,
+    histogram: &Histogram,
+    samples: u64,
+) -> impl Iterator<Item = (String, f64)> {
+    [Statistic::P50, Statistic::P99].into_iter().filter_map(move |statistic| {
+        Some((row.at(statistic).path(), quantile_error(histogram, statistic.quantile()?, samples)?))
     })
 }
 
@@ -192,7 +193,7 @@ mod tests {
         let ledgers: Vec<_> = nodes.iter().map(sent).collect();
         let parts: Vec<_> = parts.iter().map(|sum| Part { ledger: sent(sum), ..Part::default() }).collect();
         let seconds = vec![1.0; nodes.len()];
-        seed_differences(&ledgers, &seconds, &parts, 0.0, IpVersion::V4)[WIRE]
+        seed_differences(&ledgers, &seconds, &parts, 0.0, IpVersion::V4)[&WIRE.path()]
     }
 
     #[test]
@@ -210,7 +211,7 @@ mod tests {
         let part = |false_suspicions| Part { false_suspicions, ..Part::default() };
         let burst: Vec<_> = [0, 0, 40, 0, 0].map(part).into();
         let errors = alarm_errors(&burst);
-        assert!((errors[FALSE_SUSPICIONS] - 40.0).abs() < 1e-9, "{errors:?}");
-        assert!(errors[FALSE_POSITIVES].abs() < 1e-9, "{errors:?}");
+        assert!((errors[&FALSE_SUSPICIONS.path()] - 40.0).abs() < 1e-9, "{errors:?}");
+        assert!(errors[&FALSE_POSITIVES.path()].abs() < 1e-9, "{errors:?}");
     }
 }

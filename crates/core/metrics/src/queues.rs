@@ -1,4 +1,19 @@
+//! Metrics about messages that wait for gossip: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::{Count, Precise};
 use serde::{Deserialize, Serialize};
+
+use crate::{
+    Basis,
+    Better::Lower,
+    Family,
+    Level::Full,
+    Measured, Section, Statistic,
+    Statistic::{Max, Mean},
+    field::{Readable, field},
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// The queues in which messages wait for gossip, read once per second in the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -24,4 +39,30 @@ pub struct QueueDepth {
     pub mean: f64,
     /// Largest number of messages at any node.
     pub max: u64,
+}
+
+const ROW: Group = Group::new(Family::Queues, Basis::Times, Cases::None);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Messages that wait for gossip")
+        .with(ROW.one(field!(queues?.members).at(Mean), "queue-members", "Waiting messages about members, mean", Precise, Lower, Full))
+        .with(ROW.one(field!(queues?.members).at(Max), "queue-members-max", "Waiting messages about members, max", Count, Lower, Full))
+        .with(ROW.one(field!(queues?.intents).at(Mean), "queue-intents", "Waiting joins and leaves, mean", Precise, Lower, Full))
+        .with(ROW.one(field!(queues?.intents).at(Max), "queue-intents-max", "Waiting joins and leaves, max", Count, Lower, Full))
+        .with(ROW.one(field!(queues?.writes).at(Mean), "queue-writes", "Waiting writes, mean", Precise, Lower, Full))
+        .with(ROW.one(field!(queues?.writes).at(Max), "queue-writes-max", "Waiting writes, max", Count, Lower, Full))
+        .with(ROW.one(field!(queues?.dropped), "queue-dropped", "Messages dropped from long queues", Count, Lower, Full))
+        .with(ROW.one(field!(queues?.warnings), "queue-warnings", "Log lines about long queues, all nodes", Count, Lower, Full))
+}
+
+impl Readable for QueueDepth {
+    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+        match statistic? {
+            Mean => self.mean.read(None),
+            Max => self.max.read(None),
+            _ => None,
+        }
+    }
 }

@@ -13,14 +13,15 @@ use std::collections::BTreeSet;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use figure::OF_WRITES;
 pub use versions::{Answer, Counted, Growth, can_answer, growths};
 
 use crate::{
-    Better, RunResult, Variant,
-    catalogue::{BY_CAUSE, WIRE, sections},
-    mean,
+    Better, Figure, RunResult, Statistic, Variant,
+    bandwidth::WIRE,
+    catalogue::sections,
+    detection, mean,
     statistics::{Moderated, fisher, holm, mann_whitney, median, repetitions_needed, smallest},
+    turnover,
 };
 use figure::{Kind, OWN_FREEDOM, Samples, Value, is_bound};
 
@@ -41,16 +42,18 @@ const FAMILIES: f64 = 2.0;
 /// by a large factor is found, and a factor of 2 is not.
 const ASSUMED_ERROR: f64 = 0.2;
 
-/// The times that a run has only once: until the cluster has recovered from all faults, and until nodes that joined together are known.
-const ONCE: [&str; 2] = ["detection.no_false_death_us", "turnover.known_us.p50"];
+/// Whether a run has the time only once: until the cluster has recovered from all faults, and until nodes that joined together are known.
+fn is_once_per_run(figure: &Figure) -> bool {
+    figure.is(detection::NO_FALSE_DEATH) || figure.is(turnover::KNOWN.at(Statistic::P50))
+}
 
 /// When a change counts.
 struct Rules<'a> {
     method: Method,
     /// The probability that a comparison of equal programs finds at least one change.
     level: f64,
-    /// The smallest change of a figure, relative to the old value. The argument is its path.
-    min_effect: &'a dyn Fn(&str) -> f64,
+    /// The smallest change of a figure, relative to the old value.
+    min_effect: &'a dyn Fn(&Figure) -> f64,
 }
 
 /// The runs of one cell of a matrix, or of a scenario without a matrix.
@@ -113,8 +116,8 @@ pub struct Row {
     pub cell: String,
     /// Name of the variant.
     pub variant: String,
-    /// Path of the figure in a variant of `result.json`.
-    pub figure: String,
+    /// The figure. Files contain its path in a variant of `result.json`.
+    pub figure: Figure,
     /// The median of the old repetitions, or the mean for counts. Bytes for writes are corrected to the mean
     /// number of writes of both sides.
     pub old: f64,
@@ -188,7 +191,7 @@ impl Diff {
 
     /// Whether all figures are equal. Costs of the machine are ignored.
     pub fn is_same(&self) -> bool {
-        self.rows.iter().all(|row| row.finding == Finding::Same || !row.figure.contains('.'))
+        self.rows.iter().all(|row| row.finding == Finding::Same || row.figure.is_of_machine())
     }
 }
 
@@ -322,8 +325,8 @@ impl Test {
             Kind::Unreached(_) => Finding::NotJudged,
             _ if olds == news => Finding::Same,
             // False alarms have one case per node and second, so all cases can never be hits.
-            Kind::Count(cases) if !figure.path.starts_with("detection.false") => turned(cases, figure.better),
-            _ if ONCE.contains(&&*figure.path) => turned(&unreached(values), figure.better),
+            Kind::Count(cases) if !figure.is_false_alarm() => turned(cases, figure.better),
+            _ if is_once_per_run(figure) => turned(&unreached(values), figure.better),
             _ => Finding::NotJudged,
         };
         let middles = values.each_ref().map(|side| middle(kind, side));
@@ -352,7 +355,7 @@ impl Test {
     /// most.
     fn exactly(mut self, rules: &Rules<'_>) -> Row {
         let Samples { figure, values, kind, .. } = &self.samples;
-        let min_effect = (rules.min_effect)(&figure.path);
+        let min_effect = (rules.min_effect)(figure);
         let sign = if figure.better == Better::Higher { -1.0 } else { 1.0 };
         // Each run has a counterpart. An improvement in one run does not offset a regression in another.
         let pairs = values[0].iter().zip(&values[1]);
@@ -384,7 +387,7 @@ impl Test {
         Row {
             cell: self.cell,
             variant: self.variant,
-            figure: self.samples.figure.path,
+            figure: self.samples.figure,
             old: old.adjusted,
             new: new.adjusted,
             old_measured: old.measured,
@@ -419,8 +422,7 @@ fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<Row
     judged.retain(|&at| {
         tests[at].probability.is_some() && tests[at].middles.iter().any(|middle| middle.adjusted != 0.0)
     });
-    let (wire, others) =
-        judged.into_iter().partition::<Vec<_>, _>(|&at| tests[at].samples.figure.path == WIRE);
+    let (wire, others) = judged.into_iter().partition::<Vec<_>, _>(|&at| tests[at].samples.figure.is(WIRE));
     for places in [wire, others] {
         let family: Vec<_> = places.iter().map(|&at| &tests[at]).collect();
         for (at, decision) in places.into_iter().zip(decide(&family, rules, repetitions)) {
@@ -442,7 +444,7 @@ fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<
     let mut decisions = Vec::new();
     for ((test, &probability), corrected) in family.iter().zip(&probabilities).zip(holm(&probabilities)) {
         let (figure, corrected) = (&test.samples.figure, (FAMILIES * corrected).min(1.0));
-        let enough = test.change().is_none_or(|change| change.abs() >= (rules.min_effect)(&figure.path));
+        let enough = test.change().is_none_or(|change| change.abs() >= (rules.min_effect)(figure));
         let beyond_noise = match test.change().zip(test.noise) {
             Some((change, noise)) => change.abs() > noise,
             // Counts, and figures that were 0, have no confidence interval.
@@ -530,10 +532,10 @@ fn assumed_noise(olds: &[f64], news: &[f64]) -> Option<(f64, f64)> {
 /// If total bytes went down, growth in a single category is not a regression.
 fn outweigh(rows: &mut [Row]) {
     let mut shrank = BTreeSet::new();
-    for row in rows.iter().filter(|row| row.figure == WIRE && row.finding == Finding::Better) {
+    for row in rows.iter().filter(|row| row.figure.is(WIRE) && row.finding == Finding::Better) {
         shrank.insert((row.cell.clone(), row.variant.clone()));
     }
-    for row in rows.iter_mut().filter(|row| row.figure.starts_with(BY_CAUSE)) {
+    for row in rows.iter_mut().filter(|row| row.figure.cause().is_some()) {
         if row.finding == Finding::Worse && shrank.contains(&(row.cell.clone(), row.variant.clone())) {
             row.finding = Finding::Outweighed;
         }

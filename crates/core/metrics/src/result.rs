@@ -14,10 +14,9 @@ mod zones;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{IpVersion, Unreported};
+use rumormill_protocol::IpVersion;
 use rumormill_scenario::WorldKind;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 pub use self::{
     concern::*, environment::*, fleet::*, reduction::*, replication::*, spread::*, staleness::*, summary::*,
@@ -25,7 +24,7 @@ pub use self::{
 };
 use crate::{
     Bandwidth, Boot, Conflicts, Consensus, Convergence, Detection, Difference, Election, Epidemic,
-    FaultReport, LoadReport, Membership, QueueDepths, Shards, Turnover, figures,
+    FaultReport, Gap, LoadReport, Membership, QueueDepths, Shards, Turnover,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -71,59 +70,6 @@ impl RunResult {
     /// Whether the run completed with all variants.
     pub const fn is_finished(&self) -> bool {
         !self.verdict.unfinished
-    }
-
-    /// Reads the content of `result.json`.
-    ///
-    /// # Errors
-    /// If the input is no result, has a later schema version, or contains an impossible figure.
-    pub fn read(json: &Value) -> Result<Self, String> {
-        let mut result = Self::deserialize(json).map_err(|error| error.to_string())?;
-        if result.schema_version > SCHEMA_VERSION {
-            return Err(format!(
-                "schema_version is {}, but this program reads only versions up to {SCHEMA_VERSION}. Use a newer rumormill",
-                result.schema_version
-            ));
-        }
-        for &Variant { ref name, measured_seconds, ref bandwidth, .. } in &result.variants {
-            let wire = bandwidth.wire_bytes_per_node_per_second.mean;
-            for (path, figure) in [
-                ("measured_seconds", measured_seconds),
-                ("bandwidth.wire_bytes_per_node_per_second.mean", wire),
-            ] {
-                if figure < 0.0 {
-                    return Err(format!("{path} of \"{name}\" is {figure:e}, below 0"));
-                }
-            }
-        }
-        let written = serde_json::to_value(&result).map_err(|error| error.to_string())?;
-        match huge_number(&written, "") {
-            Some((path, figure)) => Err(format!("{path} is {figure:e}, which no run can measure")),
-            None => {
-                for (index, variant) in result.variants.iter_mut().enumerate() {
-                    variant.missing = missing(variant, &json["variants"][index]);
-                }
-                Ok(result)
-            }
-        }
-    }
-}
-
-/// The largest fraction that a result may contain. No figure comes near it in its base unit.
-const FRACTION_MAX: f64 = 1e18;
-
-/// The first number beyond [`FRACTION_MAX`], with its path.
-fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
-    match json {
-        Value::Number(number) => {
-            let figure = number.as_f64().filter(|figure| number.is_f64() && figure.abs() > FRACTION_MAX)?;
-            Some((path.trim_start_matches('.').to_owned(), figure))
-        }
-        Value::Array(all) => {
-            all.iter().enumerate().find_map(|(index, one)| huge_number(one, &format!("{path}.{index}")))
-        }
-        Value::Object(all) => all.iter().find_map(|(key, one)| huge_number(one, &format!("{path}.{key}"))),
-        _ => None,
     }
 }
 
@@ -243,7 +189,8 @@ pub struct Variant {
     pub packet_hash: Option<String>,
     /// Figures that the nodes of this variant do not report, as prefixes of their paths. Their values are 0 and have no meaning.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unsupported: Vec<String>,
+    #[cfg_attr(test, schemars(with = "Vec<String>"))]
+    pub unsupported: Vec<Gap>,
     /// Paths of figures that the file lacks, because an early version wrote it. Their values are 0 and have no meaning.
     #[serde(skip)]
     pub missing: Vec<String>,
@@ -255,59 +202,17 @@ pub struct Variant {
     pub fleet: Option<Fleet>,
 }
 
-/// The figures about writes, as prefixes of their paths in a variant.
-pub const OF_WRITES: &[&str] = &["convergence", "staleness"];
-
-/// The figures about dead nodes, as prefixes of their paths in a variant. Protocols without a failure detector lack them.
-pub const OF_DEATHS: &[&str] = &["detection"];
-
-/// The figures about suspicions, as prefixes of their paths in a variant.
-pub const OF_SUSPICIONS: &[&str] =
-    &["detection.first_suspect_us", "detection.false_suspicions", "membership.suspect_pairs"];
-
-/// The hashes of a run, as prefixes of their paths in a variant. They have no meaning if the same seed can give another run.
-pub const OF_REPEATABLE_RUNS: &[&str] = &["event_hash", "packet_hash"];
-
-/// The figures that depend on something that nodes do not report, as prefixes of their paths in a variant.
-pub const fn unreported_paths(unreported: Unreported) -> &'static [&'static str] {
-    match unreported {
-        Unreported::Writes => OF_WRITES,
-        Unreported::Deaths => OF_DEATHS,
-        Unreported::Suspicions => OF_SUSPICIONS,
-        Unreported::Hashes => OF_REPEATABLE_RUNS,
-        Unreported::MessageDetails => {
-            &["transport.messages_dropped", "bandwidth.control_messages_per_write", "checks_per_period"]
-        }
-    }
-}
-
 impl Variant {
     /// The mean number of bytes on the wire per node and second.
     pub const fn wire_rate(&self) -> f64 {
         self.bandwidth.wire_bytes_per_node_per_second.mean
     }
-
-    /// Whether the nodes of the variant do not report the figure with this path.
-    pub fn lacks(&self, path: &str) -> bool {
-        self.unsupported.iter().any(|prefix| path.starts_with(prefix))
-    }
-}
-
-/// The figures that a variant has only because the type has defaults for missing keys.
-fn missing(variant: &Variant, json: &Value) -> Vec<String> {
-    let mut missing = Vec::new();
-    for figure in figures() {
-        let is_there = figure.path.split('.').try_fold(json, |block, key| block.get(key)).is_some();
-        // The time of a fault that never healed is only in `at_least`.
-        if !is_there && figure.get(variant).is_some_and(|measured| !measured.is_of_all) {
-            missing.push(figure.path.clone());
-        }
-    }
-    missing
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
     use crate::{Figure, Layers, RecoveryAtLeast};
 

@@ -1,6 +1,20 @@
+//! Metrics about the primaries of shards: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::{Count, Micros};
 use serde::{Deserialize, Serialize};
 
-use crate::Summary;
+use crate::{
+    Basis,
+    Better::{Lower, Neither},
+    Family, FigureSpec,
+    Level::{Full, Listed, Main, Matrix},
+    Percentiles, Section,
+    Statistic::{Max, P50},
+    Summary,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// Whether each shard had a primary that served its slots, and whether any of them answered queries. A shard lacks a primary from its crash,
 /// pause or partition until a node serves it. Clients reach the nodes that a partition leaves together with most primaries. Times cover the
@@ -40,4 +54,28 @@ pub struct UnservedAt {
     pub from_us: u64,
     /// Shards without a primary.
     pub shards: u64,
+}
+
+const ROW: Group = Group::new(Family::Shards, Basis::Times, Cases::None);
+
+/// The row of `shards.unserved_us`.
+#[rustfmt::skip]
+pub const UNSERVED: Percentiles = ROW.times(field!(shards?.unserved_us), "unserved", "A shard without a primary is served again", Matrix, Main).of_outages();
+/// The row of `shards.refused_us.p50`.
+#[rustfmt::skip]
+pub const REFUSED: FigureSpec = ROW.one(field!(shards?.refused_us).at(P50), "queries-refused", "All queries were refused for", Micros, Lower, Matrix);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Shards")
+        .with(ROW.one(field!(shards?.failovers), "failovers", "Failovers", Count, Neither, Main))
+        .with(UNSERVED)
+        .with(ROW.times(field!(shards?.recovery_us), "recovery-shards", "First suspicion until all shards are served", Main, Full))
+        .with(ROW.one(field!(shards?.unserved_at_end), "unserved-at-end", "Shards without a primary at the end", Count, Lower, Matrix))
+        .with(REFUSED)
+        .with(ROW.one(field!(shards?.refused_us).at(Max), "queries-refused-max", "All queries were refused for, longest", Micros, Lower, Listed))
+        .with(ROW.one(field!(shards?.lost_writes_us).at(P50), "lost-writes", "A cut-off primary accepted writes that are lost, for", Micros, Lower, Main))
+        .with(ROW.one(field!(shards?.lost_writes_us).at(Max), "lost-writes-max", "A cut-off primary accepted writes that are lost, for, longest", Micros, Lower, Listed))
+        .with(ROW.one(field!(shards?.shards), "shards", "Shards", Count, Neither, Full))
 }

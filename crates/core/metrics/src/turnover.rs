@@ -1,6 +1,18 @@
+//! Metrics about nodes that join, leave or restart: their block of `result.json` and their rows of the catalogue.
+
+use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
-use crate::Summary;
+use crate::{
+    Basis,
+    Better::Neither,
+    Family, FigureSpec,
+    Level::{Full, Main, Matrix, Subject},
+    Percentiles, Section, Summary,
+    field::field,
+    figure::Cases,
+    figure_spec::Group,
+};
 
 /// Nodes that joined, left or restarted during the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -43,4 +55,48 @@ impl Turnover {
         let no_data = self.data_us.count == 0 && self.data_us.at_least.is_none();
         self.joined == 0 && self.left == 0 && self.restarts == 0 && no_data
     }
+}
+
+/// The times of nodes that join or leave together are not independent.
+const ROW: Group = Group::new(Family::Turnover, Basis::Times, Cases::One);
+const OF_MOVES: Group =
+    Group { is_measured: |of| of.turnover.joined + of.turnover.left > 0, cases: Cases::Itself, ..ROW };
+const OF_RESTARTS: Group = Group { is_measured: |of| of.turnover.restarts > 0, ..ROW };
+
+/// The row of `turnover.restarts_declared_dead`.
+#[rustfmt::skip]
+pub const RESTARTS_DECLARED_DEAD: FigureSpec = OF_RESTARTS.one(field!(turnover.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
+/// The row of `turnover.restart_dead_us`.
+#[rustfmt::skip]
+pub const RESTART_DEAD: Percentiles = ROW.times(field!(turnover.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
+/// The row of `turnover.restart_missing_us`.
+#[rustfmt::skip]
+pub const RESTART_MISSING: Percentiles = ROW.times(field!(turnover.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).of_outages().not_compared();
+/// The row of `turnover.known_us`.
+#[rustfmt::skip]
+pub const KNOWN: Percentiles = ROW.times(field!(turnover.known_us), "join-known", "All nodes know a new node", Main, Full);
+/// The row of `turnover.knows_us`.
+#[rustfmt::skip]
+pub const KNOWS: Percentiles = ROW.times(field!(turnover.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
+/// The row of `turnover.data_us`.
+#[rustfmt::skip]
+pub const DATA: Percentiles = ROW.times(field!(turnover.data_us), "data", "A new or restarted node has all data", Main, Main);
+/// The row of `turnover.missed_us`.
+#[rustfmt::skip]
+pub const MISSED: Percentiles = ROW.times(field!(turnover.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Nodes that came and went")
+        .with(OF_MOVES.one(field!(turnover.joined), "joined", "Nodes that joined", Count, Neither, Subject))
+        .with(OF_MOVES.one(field!(turnover.left), "left", "Nodes that left", Count, Neither, Subject))
+        .with(OF_RESTARTS.one(field!(turnover.restarts), "restarts", "Restarts", Count, Neither, Full))
+        .with(RESTARTS_DECLARED_DEAD)
+        .with(RESTART_DEAD)
+        .with(RESTART_MISSING)
+        .with(KNOWN)
+        .with(KNOWS)
+        .with(DATA)
+        .with(MISSED)
 }

@@ -7,11 +7,19 @@ mod false_deaths;
 mod missed;
 mod questions;
 
-use rumormill_metrics::{Basis, ConcernKind, Figure, Measured, Record, RunResult, Status, Variant};
+use rumormill_metrics::{
+    Basis, ConcernKind, Family, FigureSpec, Measured, Record, RunResult,
+    Statistic::P50,
+    Status, Variant,
+    bandwidth::WIRE,
+    convergence::UNCONVERGED,
+    detection::{DEATHS_IN_REACH, UNDETECTED},
+    shards,
+};
 
 use crate::{
     Index,
-    bars::{Bar, bar},
+    chart_bar::{Bar, bar},
     estimates::{Row, cells},
     figures::{
         LONGER, SLOW_WRITES, busiest, has_slow_writes, is_mostly_handshakes, plus_minus, share_of_handshakes,
@@ -30,10 +38,8 @@ use rumormill_protocol::{Unit, text::list, units};
 use rumormill_scenario::FaultKind;
 
 const BANDWIDTH: &str = "Bandwidth";
-const DEATHS_IN_REACH: &str = "detection.deaths_in_reach.nodes";
 const NOTICED_US: f64 = 100_000.0;
-const UNSERVED: &str = "shards.unserved_us.p50";
-const WIRE: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
+const UNSERVED: FigureSpec = shards::UNSERVED.at(P50);
 
 /// The answer to one question.
 #[derive(Clone, Debug, PartialEq)]
@@ -151,7 +157,7 @@ pub(crate) fn of_index(index: &Index) -> String {
         [] => return runs,
         [only] => repeated(only),
         _ => {
-            rows.retain(|row| row.estimate(WIRE).is_some());
+            rows.retain(|row| row.estimate(&WIRE.path()).is_some());
             costs(&rows)
         }
     };
@@ -169,7 +175,7 @@ pub(crate) fn of_index(index: &Index) -> String {
 /// Sentences about the repetitions of one scenario.
 fn repeated(row: &Row<'_>) -> String {
     let mut sentences = Vec::new();
-    let deaths: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(DEATHS_IN_REACH)).collect();
+    let deaths: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(&DEATHS_IN_REACH.path())).collect();
     let with_deaths = deaths.iter().filter(|deaths| **deaths > 0.0).count();
     if with_deaths > 0 {
         let mean = mean_deaths(deaths.iter().sum::<f64>() / deaths.len() as f64);
@@ -178,40 +184,38 @@ fn repeated(row: &Row<'_>) -> String {
             "Live nodes were declared dead in {with_deaths} of {runs} runs, {mean} nodes per run on average."
         ));
     }
-    // The last path counts events that never happened. If there are any, the time can be a lower bound.
-    for (path, sentence, missed, never) in [
-        (WIRE, "Each node sends {}", "", ""),
-        (
-            "detection.all_dead_us.p50",
-            DETECTION.sentence,
-            "detection.undetected",
-            "Some node missed a dead one in {} runs",
-        ),
-        (
-            "convergence.t100_us.p50",
-            WRITES.sentence,
-            "convergence.unconverged_writes",
-            "Some node lacked a write at the end of {} runs",
-        ),
-    ] {
-        let figure = Figure::find(path).expect("the catalogue has all figures of answers");
-        if let Some(estimate) = row.estimate(path).filter(|estimate| !estimate.is_bound) {
-            sentences.push(sentence.replace("{}", &estimate.shown(figure.unit)) + ".");
-        }
-        let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(missed)).collect();
-        let with_missed = counts.iter().filter(|missed| **missed > 0.0).count();
-        if with_missed > 0 {
-            sentences.push(never.replace("{}", &format!("{with_missed} of {}", counts.len())) + ".");
-        }
-    }
+    sentences.extend(mean_sentence(row, WIRE, "Each node sends {}"));
+    sentences.extend(mean_sentence(row, DETECTION.main(), DETECTION.sentence));
+    sentences.extend(
+        runs_with(row, UNDETECTED).map(|runs| format!("Some node missed a dead one in {runs} runs.")),
+    );
+    sentences.extend(mean_sentence(row, WRITES.main(), WRITES.sentence));
+    sentences.extend(
+        runs_with(row, UNCONVERGED)
+            .map(|runs| format!("Some node lacked a write at the end of {runs} runs.")),
+    );
     sentences.extend(outage(row));
     sentences.join(" ")
 }
 
+/// A sentence with the mean of a figure in place of `{}`. `None` if the mean is only a lower bound.
+fn mean_sentence(row: &Row<'_>, figure: FigureSpec, sentence: &str) -> Option<String> {
+    let figure = figure.figure();
+    let estimate = row.estimate(&figure.path).filter(|estimate| !estimate.is_bound)?;
+    Some(sentence.replace("{}", &estimate.shown(figure.unit)) + ".")
+}
+
+/// The runs in which a count is above 0, such as `2 of 5`. `None` if there are none.
+fn runs_with(row: &Row<'_>, count: FigureSpec) -> Option<String> {
+    let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(&count.path())).collect();
+    let above_zero = counts.iter().filter(|count| **count > 0.0).count();
+    (above_zero > 0).then(|| format!("{above_zero} of {}", counts.len()))
+}
+
 /// How long shards had no primary. The worst run counts, because users of the shard then have no service.
 fn outage(row: &Row<'_>) -> Option<String> {
-    let usual = row.estimate(UNSERVED).filter(|usual| !usual.is_bound)?;
-    let worst = row.worst(UNSERVED).filter(|worst| !worst.is_bound)?;
+    let usual = row.estimate(&UNSERVED.path()).filter(|usual| !usual.is_bound)?;
+    let worst = row.worst(&UNSERVED.figure()).filter(|worst| !worst.is_bound)?;
     let [usual, worst] = [usual.interval.mean, worst.range[1]].map(|us| units::duration_us(us as u64));
     Some(format!(
         "A shard without a primary is served again after {usual}, and after {worst} in the worst case."
@@ -220,7 +224,7 @@ fn outage(row: &Row<'_>) -> Option<String> {
 
 /// The cheapest and the most expensive of several settings or protocols.
 fn costs(rows: &[Row<'_>]) -> String {
-    let mean = |row: &&Row<'_>| row.estimate(WIRE).map_or(0.0, |wire| wire.interval.mean);
+    let mean = |row: &&Row<'_>| row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean);
     let order = |one: &&Row<'_>, two: &&Row<'_>| mean(one).total_cmp(&mean(two));
     let (Some(cheap), Some(dear)) = (rows.iter().min_by(order), rows.iter().max_by(order)) else {
         return String::new();
@@ -324,15 +328,11 @@ fn is_about_the_start(variant: &Variant) -> bool {
     variant.boot.mode == "join" && variant.convergence.writes == 0 && variant.faults.is_empty()
 }
 
-fn measured(variant: &Variant, path: &str) -> Option<(Unit, Measured)> {
+fn measured(variant: &Variant, row: FigureSpec) -> Option<(Unit, Measured)> {
     // With few failures, tables have the longest time instead of the median.
-    let path = match path.strip_suffix(".p50") {
-        Some(times) if path.starts_with("detection.") && !variant.detection.each.is_empty() => {
-            format!("{times}.max")
-        }
-        _ => path.to_owned(),
-    };
-    let figure = Figure::find(&path).expect("the catalogue has all figures of answers");
+    let figure = row.figure();
+    let are_few = figure.family == Family::Detection && !variant.detection.each.is_empty();
+    let figure = figure.maximum().filter(|_| are_few).unwrap_or(&figure);
     Some((figure.unit, figure.get(variant)?))
 }
 
@@ -379,11 +379,11 @@ fn times(question: &Times, variants: &[Variant]) -> Option<Answer> {
     let mut meaning = question.meaning.to_owned();
     if let [only] = variants {
         bars.clear();
-        for (name, path) in question.steps {
-            bars.extend(measured(only, path).map(|found| bar_of(name, found)));
+        for &(name, row) in question.steps {
+            bars.extend(measured(only, row).map(|found| bar_of(name, found)));
         }
-        if let Some((sentence, path)) = question.also
-            && let Some(also) = measured(only, path).filter(|(_, also)| !also.is_bound)
+        if let Some((sentence, row)) = question.also
+            && let Some(also) = measured(only, row).filter(|(_, also)| !also.is_bound)
             && text(also) != figure
         {
             meaning += &format!(". {}", sentence.replace("{}", &text(also)));
@@ -441,7 +441,7 @@ fn cost(variants: &[Variant], records: &[Record]) -> Option<Answer> {
     let mut sent = list(&named);
     let mut shown = informative(bars);
     if let [only] = variants {
-        figure += &plus_minus(only.seed_differences.get(WIRE).copied());
+        figure += &plus_minus(only.seed_differences.get(&WIRE.path()).copied());
         sent.clone_from(&figure);
         if let Some(rate) = only.bandwidth.undisturbed_wire_bytes_per_node_per_second {
             meaning += &format!(" without faults, and {figure} with them");

@@ -36,22 +36,6 @@ pub(crate) fn bar(share: f64) -> String {
     "█".repeat(eighths / 8) + EIGHTHS[eighths % 8]
 }
 
-/// A bar with its name and value as text.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Bar {
-    pub(crate) name: String,
-    pub(crate) value: f64,
-    pub(crate) text: String,
-    /// Whether it has the strong colour.
-    pub(crate) is_main: bool,
-    /// The position of the variant whose colour it has. `None` if the bars are parts of one variant.
-    pub(crate) variant: Option<usize>,
-}
-
-pub(crate) fn bar(name: &str, value: f64, text: String) -> Bar {
-    Bar { name: name.to_owned(), value, text, is_main: false, variant: None }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

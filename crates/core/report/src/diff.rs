@@ -17,7 +17,7 @@ pub fn settings_diff(diff: &Diff) -> String {
     let mut changes = String::new();
     for row in &diff.rows {
         let has_changed = matches!(row.finding, Finding::Worse | Finding::Better);
-        if has_changed && of(row).level == Level::Matrix {
+        if has_changed && row.figure.level == Level::Matrix {
             let place = if has_several { format!("{}: ", run_name(row)) } else { String::new() };
             changes += &paragraph("  ", &format!("{place}{}", change_in_words(row)));
         }
@@ -30,7 +30,7 @@ pub fn settings_diff(diff: &Diff) -> String {
 
 /// A change in words, such as `99 % fewer false deaths of live nodes (8 → 0.1)`.
 fn change_in_words(row: &Row) -> String {
-    let Figure { label, unit, .. } = of(row);
+    let Figure { label, unit, .. } = &row.figure;
     let values = format!("({} → {})", unit.show(row.old), unit.show(row.new));
     let is_less = row.new < row.old;
     match (unit, row.change) {
@@ -127,7 +127,7 @@ pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
 fn markdown_table(rows: &[&Row]) -> String {
     let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
     for row in rows {
-        table.row(format!("{}: {}", run_name(row), of(row).label), cells(row).to_vec());
+        table.row(format!("{}: {}", run_name(row), row.figure.label), cells(row).to_vec());
     }
     table.markdown("")
 }
@@ -138,13 +138,13 @@ const COLUMNS: [&str; 5] = ["old", "new", "change", "noise ±", "finding"];
 fn figures(rows: &[Row]) -> String {
     let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
     for row in rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
-        table.row(format!("  {}", of(row).label), cells(row).to_vec());
+        table.row(format!("  {}", row.figure.label), cells(row).to_vec());
     }
     printable(&run_name(&rows[0])) + "\n" + &table.render()
 }
 
 fn cells(row: &Row) -> [String; COLUMNS.len()] {
-    let unit = of(row).unit;
+    let unit = row.figure.unit;
     [
         marked(row.old_is_bound, unit.show(row.old)),
         marked(row.new_is_bound, unit.show(row.new)),
@@ -159,11 +159,6 @@ fn run_name(Row { cell, variant, .. }: &Row) -> String {
     if cell.is_empty() { variant.clone() } else { format!("{cell}, {variant}") }
 }
 
-/// The figure of a row.
-fn of(row: &Row) -> Figure {
-    Figure::find(&row.figure).expect("a row has a figure of the catalogue")
-}
-
 /// Marks a value that is a lower bound.
 fn marked(is_bound: bool, time: String) -> String {
     if is_bound { LONGER.to_owned() + &time } else { time }
@@ -174,7 +169,7 @@ fn notes(diff: &Diff) -> String {
     let mut reasons = BTreeMap::<&str, BTreeSet<String>>::new();
     for row in diff.rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
         if let Some(reason) = &row.reason {
-            reasons.entry(reason).or_default().insert(of(row).label);
+            reasons.entry(reason).or_default().insert(row.figure.label.clone());
         }
     }
     for (reason, names) in reasons {
@@ -220,13 +215,8 @@ fn is_unclear(diff: &Diff) -> bool {
 /// are no such figures.
 fn repetitions_needed(diff: &Diff) -> Option<usize> {
     let doubtful = diff.rows.iter().filter(|row| row.repetitions_needed.is_some());
-    let may_be_worse = doubtful.filter(|row| (row.new > row.old) != (of(row).better == Better::Higher));
+    let may_be_worse = doubtful.filter(|row| (row.new > row.old) != (row.figure.better == Better::Higher));
     may_be_worse.filter_map(|row| row.repetitions_needed).max()
-}
-
-/// The block of `result.json` that contains the figure.
-fn kind(row: &Row) -> &str {
-    row.figure.split_once('.').map_or("machine", |(block, _)| block)
 }
 
 fn verdict(diff: &Diff) -> String {
@@ -236,10 +226,10 @@ fn verdict(diff: &Diff) -> String {
     let worse: Vec<String> = diff
         .regressions()
         .map(|row| {
-            let Figure { label, unit, .. } = of(row);
+            let Figure { label, unit, .. } = &row.figure;
             let change =
                 row.change.map_or_else(|| format!("from 0 to {}", unit.show(row.new)), units::change);
-            format!("{}: {}: {label}: {change}", kind(row), run_name(row))
+            format!("{}: {}: {label}: {change}", row.figure.family, run_name(row))
         })
         .collect();
     if worse.is_empty() {
@@ -251,9 +241,10 @@ fn verdict(diff: &Diff) -> String {
         }
         // Costs of the machine are usually not judged, so they need no note.
         let open = diff.rows.iter().filter(|row| row.finding == Finding::NotJudged && row.old != row.new);
-        let kinds: BTreeSet<&str> = open.filter(|row| row.figure.contains('.')).map(kind).collect();
+        let kinds: BTreeSet<String> =
+            open.filter(|row| !row.figure.is_of_machine()).map(|row| row.figure.family.to_string()).collect();
         if !kinds.is_empty() {
-            let kinds: Vec<&str> = kinds.into_iter().collect();
+            let kinds: Vec<String> = kinds.into_iter().collect();
             doubts.push(format!(
                 "Figures of {} differ, but could not be judged. The notes above explain why.",
                 kinds.join(" and ")

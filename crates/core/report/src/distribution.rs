@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use rumormill_metrics::{Figure, Histogram, Metric, Record, Variant};
+use rumormill_metrics::{Histogram, Metric, Record, Statistic, Variant};
 use rumormill_protocol::Unit;
 
 use crate::{chart::Scale, figures::shown};
@@ -74,11 +74,10 @@ impl Distribution {
     /// The median, p90, p99 and the maximum as text. They include events that the run did not wait for. `None` without any events.
     pub(crate) fn percentiles(self, variant: &Variant) -> Option<Vec<String>> {
         let mut texts = Vec::new();
-        for key in ["p50", "p90", "p99", "max"] {
-            let figure =
-                Figure::find(&format!("{}.{key}", self.metric())).expect("each metric has percentiles");
+        for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
+            let figure = self.metric().row().at(statistic).figure();
             figure.get(variant)?;
-            texts.push(format!("{key} {}", shown(variant, &figure)));
+            texts.push(format!("{} {}", statistic.key(), shown(variant, &figure)));
         }
         Some(texts)
     }

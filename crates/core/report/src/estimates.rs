@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
-    Figure, Status,
+    Figure, Status, convergence, detection,
     statistics::{Interval, median},
 };
 use rumormill_protocol::Unit;
@@ -178,14 +178,17 @@ impl Row<'_> {
     }
 
     /// Whether the row has a value for a figure that says something. Without writes or failures, no number of missing ones does.
-    pub(crate) fn has(&self, path: &str) -> bool {
-        let cases = match path {
-            "convergence.unconverged_writes" => "convergence.writes",
-            "detection.undetected" => "detection.failures",
-            _ => return self.estimate(path).is_some(),
+    pub(crate) fn has(&self, figure: &Figure) -> bool {
+        let has_value = self.estimate(&figure.path).is_some();
+        let cases = if figure.is(convergence::UNCONVERGED) {
+            convergence::WRITES
+        } else if figure.is(detection::UNDETECTED) {
+            detection::FAILURES
+        } else {
+            return has_value;
         };
         // Indexes of earlier versions lack the number of cases.
-        self.estimate(path).is_some() && self.estimate(cases).is_none_or(|cases| cases.range[1] > 0.0)
+        has_value && self.estimate(&cases.path()).is_none_or(|cases| cases.range[1] > 0.0)
     }
 
     /// The mean of a figure with its confidence interval.
@@ -199,16 +202,15 @@ impl Row<'_> {
 
     /// The longest time of several runs as text. Empty for other figures than times without service.
     pub(crate) fn worst_shown(&self, figure: &Figure) -> String {
-        self.worst(&figure.path).map_or_else(String::new, |worst| {
+        self.worst(figure).map_or_else(String::new, |worst| {
             let bound = if worst.is_bound { LONGER } else { "" };
             format!(", worst {bound}{}", figure.unit.show(worst.range[1]))
         })
     }
 
     /// The longest times of several runs, beside their median. Only times without service have them in the index.
-    pub(crate) fn worst(&self, path: &str) -> Option<Estimate> {
-        let times = path.strip_suffix(".p50")?;
-        self.estimate(&format!("{times}.max")).filter(|worst| worst.is_repeated)
+    pub(crate) fn worst(&self, median: &Figure) -> Option<Estimate> {
+        self.estimate(&median.maximum()?.path).filter(|worst| worst.is_repeated)
     }
 
     /// HTML attributes that name the source of a figure.

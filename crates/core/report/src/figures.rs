@@ -1,6 +1,11 @@
 //! Selects the figures for the tables of one result, and formats them.
 
-use rumormill_metrics::{Figure, Level, Section, Spread, Summary, Variant, cause_path};
+use rumormill_metrics::{
+    Family, Figure, FigureSpec, Item, Level, Section, Spread,
+    Statistic::{Max, P50, P90, P99, P999},
+    Summary, Variant, bandwidth, convergence, detection,
+};
+use rumormill_protocol::Unreported;
 
 /// Marks a figure that is not valid.
 pub const MARK: &str = " !";
@@ -9,28 +14,24 @@ pub const MARK: &str = " !";
 pub(crate) const LONGER: &str = "> ";
 
 /// The longest time until all nodes knew of a dead node.
-const SLOWEST: &str = "detection.all_dead_us.max";
+const SLOWEST: FigureSpec = detection::ALL_DEAD.at(Max);
 
 /// The longest times until half and 99 % of the nodes knew of a dead node. They replace the medians if there were few failures.
-const SLOWEST_SHARES: [&str; 2] = ["detection.half_dead_us.max", "detection.most_dead_us.max"];
+const SLOWEST_SHARES: [FigureSpec; 2] = [detection::HALF_DEAD.at(Max), detection::MOST_DEAD.at(Max)];
 
 /// The lowest share of nodes that writes reached. Only outages need a row.
-const OUTAGE: &str = "convergence.lowest_reliability";
+const OUTAGE: FigureSpec = convergence::LOWEST_RELIABILITY;
 
 /// Parts of all false deaths, which have their own row.
-const OF_FALSE_DEATHS: [&str; 3] = [
-    "detection.false_deaths_of_healthy",
-    "detection.false_positives_by_majority",
-    "detection.false_positive_observers_max",
+const OF_FALSE_DEATHS: [FigureSpec; 3] = [
+    detection::FALSE_DEATHS_OF_HEALTHY,
+    detection::FALSE_POSITIVES_BY_MAJORITY,
+    detection::FALSE_POSITIVE_OBSERVERS_MAX,
 ];
 
 /// Further main figures in a comparison of full state with deltas.
-const OF_STRATEGIES: [&str; 4] = [
-    "bandwidth.sent_bytes_per_second.p99",
-    "bandwidth.cluster_wire_bytes_per_second",
-    "bandwidth.zstd_saved_share",
-    SLOW_WRITES,
-];
+const OF_STRATEGIES: [FigureSpec; 4] =
+    [bandwidth::PER_SECOND.at(P99), bandwidth::CLUSTER, bandwidth::ZSTD_SAVED, SLOW_WRITES];
 
 /// A figure shows how much it can differ with another seed, if this is more than this share.
 const SMALL_DIFFERENCE: f64 = 0.05;
@@ -60,11 +61,8 @@ pub(crate) fn busiest(variant: &Variant) -> Option<f64> {
     (max > BUSY * mean).then_some(max)
 }
 
-/// The bytes of the busiest node.
-const BUSIEST: &str = "bandwidth.wire_bytes_per_node_per_second.max";
-
 /// The time until 99 % of the writes have reached all nodes.
-pub(crate) const SLOW_WRITES: &str = "convergence.t100_us.p99";
+pub(crate) const SLOW_WRITES: FigureSpec = convergence::T100.at(P99);
 
 /// Whether a few writes took much longer than the others.
 pub(crate) fn has_slow_writes(variant: &Variant) -> bool {
@@ -74,8 +72,8 @@ pub(crate) fn has_slow_writes(variant: &Variant) -> bool {
 
 /// Formats a figure. A variant without the figure has a dash.
 pub(crate) fn shown(variant: &Variant, figure: &Figure) -> String {
-    if variant.lacks(&figure.path) {
-        let is_blind = figure.path.starts_with("detection.") && variant.lacks("detection");
+    if figure.is_unreported(variant) {
+        let is_blind = figure.family == Family::Detection && variant.lacks(Unreported::Deaths);
         return if is_blind { "does not detect" } else { "not reported" }.to_owned();
     }
     let Some(measured) = figure.get(variant) else { return "–".to_owned() };
@@ -89,16 +87,20 @@ pub(crate) fn sections(variants: &[Variant]) -> Vec<Section> {
     let mut sections = rumormill_metrics::sections(variants);
     let are_few = sections.iter().flat_map(|section| &section.figures).any(is_of_one_failure);
     for section in &mut sections {
-        section.figures.retain(|Figure { path, level, .. }| {
-            let is_percentile = path.starts_with("detection.") && path.contains("_us.p");
-            *level >= Level::Full && !(are_few && is_percentile)
+        section.figures.retain(|figure| {
+            let is_percentile = matches!(figure.statistic, Some(P50 | P90 | P99 | P999));
+            figure.level >= Level::Full && !(are_few && figure.family == Family::Detection && is_percentile)
         });
     }
     sections
 }
 
 fn is_of_one_failure(figure: &Figure) -> bool {
-    figure.path.starts_with("detection.each.")
+    figure.item == Some(Item::Failure)
+}
+
+fn is_among(figure: &Figure, rows: &[FigureSpec]) -> bool {
+    rows.iter().any(|row| figure.is(*row))
 }
 
 /// The main figures. Figures about writes, failures and false deaths are left out if there were none.
@@ -109,7 +111,7 @@ pub(crate) fn key_figures(variants: &[Variant]) -> Vec<Figure> {
         figures.retain(|figure| !is_of_one_failure(figure));
     }
     for figure in &mut figures {
-        if are_few && (SLOWEST_SHARES.contains(&figure.path.as_str()) || figure.path == SLOWEST) {
+        if are_few && (is_among(figure, &SLOWEST_SHARES) || figure.is(SLOWEST)) {
             figure.level = Level::Main;
             if variants.iter().all(|variant| variant.detection.failures <= 1) {
                 figure.label = figure.label.replace(", max", "");
@@ -117,33 +119,31 @@ pub(crate) fn key_figures(variants: &[Variant]) -> Vec<Figure> {
         }
     }
     // The first sentence of a result quotes these rows.
-    let handshakes = cause_path("quic-handshake");
     for figure in &mut figures {
-        let is_quoted = match figure.path.as_str() {
-            path if path == handshakes => is_mostly_handshakes(variants),
-            BUSIEST => matches!(variants, [only] if busiest(only).is_some()),
-            path if OF_STRATEGIES.contains(&path) => {
-                variants.iter().any(|variant| variant.replication.is_some())
-            }
-            _ => false,
+        let is_quoted = if figure.cause() == Some("quic-handshake") {
+            is_mostly_handshakes(variants)
+        } else if figure.is(bandwidth::BUSIEST_NODE) {
+            matches!(variants, [only] if busiest(only).is_some())
+        } else {
+            is_among(figure, &OF_STRATEGIES) && variants.iter().any(|variant| variant.replication.is_some())
         };
         if is_quoted {
             figure.level = Level::Main;
         }
     }
-    if let ([only], Some(slow)) = (variants, figures.iter_mut().find(|figure| figure.path == SLOW_WRITES))
+    if let ([only], Some(slow)) = (variants, figures.iter_mut().find(|figure| figure.is(SLOW_WRITES)))
         && has_slow_writes(only)
     {
         slow.level = Level::Main;
     }
     if !variants.iter().any(|variant| variant.convergence.has_outage()) {
-        figures.retain(|figure| figure.path != OUTAGE);
+        figures.retain(|figure| !figure.is(OUTAGE));
     }
     let no_false_deaths = variants.iter().all(|variant| variant.detection.false_positives == 0);
     figures.retain(|figure| {
         let is_main = figure.level >= Level::Main || figure.level == Level::Subject;
         let has_cases = variants.iter().any(|variant| figure.cases(variant).is_none_or(|cases| cases > 0.0));
-        is_main && has_cases && !(no_false_deaths && OF_FALSE_DEATHS.contains(&figure.path.as_str()))
+        is_main && has_cases && !(no_false_deaths && is_among(figure, &OF_FALSE_DEATHS))
     });
     figures
 }

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Figure, Level, RunResult, Status, Variant, figures};
+use rumormill_metrics::{Family, Figure, Level, RunResult, Status, Variant, figures};
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
@@ -84,9 +84,7 @@ impl Index {
 
     /// Whether the runs are epidemics, which have no cluster.
     pub fn is_epidemic(&self) -> bool {
-        let mut paths =
-            self.runs.iter().flat_map(|run| &run.variants).flat_map(|variant| variant.figures.keys());
-        paths.any(|path| path.starts_with("epidemic."))
+        figures().iter().any(|figure| figure.family == Family::Epidemic && self.has(figure))
     }
 
     /// Whether a finished run has this figure.
@@ -105,7 +103,7 @@ impl Index {
     pub(crate) fn figures(&self, least: Level) -> impl Iterator<Item = &'static Figure> {
         let is_epidemic = self.is_epidemic();
         let all = figures().iter().filter(move |figure| figure.level >= least);
-        all.filter(move |figure| figure.path.starts_with("epidemic.") == is_epidemic)
+        all.filter(move |figure| (figure.family == Family::Epidemic) == is_epidemic)
     }
 }
 

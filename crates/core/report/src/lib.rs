@@ -7,6 +7,7 @@ mod answers;
 mod bars;
 mod before_after;
 mod chart;
+mod chart_bar;
 mod comparison;
 mod csv;
 mod curve;

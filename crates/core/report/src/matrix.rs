@@ -1,4 +1,6 @@
-use rumormill_metrics::{Figure, Level, statistics::median};
+//! The table of many runs in the terminal.
+
+use rumormill_metrics::{Figure, Level};
 use rumormill_protocol::text::paragraph;
 
 use crate::{
@@ -20,7 +22,7 @@ pub(crate) fn columns(index: &Index, cells: &[Vec<Row<'_>>]) -> Vec<Figure> {
             figures.extend(Figure::find(path));
         }
     }
-    figures.retain(|figure| cells.iter().flatten().any(|row| row.has(&figure.path)));
+    figures.retain(|figure| cells.iter().flatten().any(|row| row.has(figure)));
     figures
 }
 

@@ -1,7 +1,7 @@
 //! Prometheus text exposition format, version 0.0.4. It is used for `metrics.prom` and for the live metrics
 //! of a run.
 
-use rumormill_metrics::{RunResult, Status, cause_path, sections};
+use rumormill_metrics::{Figure, RunResult, Statistic, Status, sections};
 use rumormill_protocol::printable_lines;
 
 /// Samples grouped by metric. Each metric has its help text and type once, before all its samples.
@@ -68,7 +68,8 @@ pub(crate) fn write(result: &RunResult) -> String {
             // Figures of single nodes and faults have no short name.
             for figure in section.figures.iter().filter(|figure| !figure.name.is_empty()) {
                 let Some(value) = figure.value(variant) else { continue };
-                let (path, label) = family(&figure.path);
+                let quantile = figure.statistic.and_then(Statistic::quantile).map(|share| share.to_string());
+                let (path, label) = family(figure, quantile.as_deref());
                 let (name, value) = match path.strip_suffix("_us") {
                     Some(times) => (format!("{times}_seconds"), value / 1e6),
                     None => (path.to_owned(), value),
@@ -82,21 +83,11 @@ pub(crate) fn write(result: &RunResult) -> String {
     exposition.text()
 }
 
-/// Splits the dotted path of a figure in the result into the name of its metric and a label.
-fn family(path: &str) -> (&str, Option<(&str, &str)>) {
-    // A result can have any text as a cause.
-    let causes = cause_path("");
-    if let Some(cause) = path.strip_prefix(&causes) {
-        return (&path[..causes.len() - 1], Some(("cause", cause)));
+/// Splits the path of a figure into the name of its metric and a label. Causes and quantiles are labels.
+fn family<'a>(figure: &'a Figure, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
+    match (figure.cause(), quantile) {
+        (Some(cause), _) => (figure.field, Some(("cause", cause))),
+        (_, Some(quantile)) => (figure.field, Some(("quantile", quantile))),
+        _ => (&figure.path, None),
     }
-    let (parent, key) = path.rsplit_once('.').unwrap_or(("", path));
-    let label = match key {
-        "p50" => ("quantile", "0.5"),
-        "p90" => ("quantile", "0.9"),
-        "p99" => ("quantile", "0.99"),
-        "p999" => ("quantile", "0.999"),
-        "max" => ("quantile", "1"),
-        _ => return (path, None),
-    };
-    (parent, Some(label))
 }

@@ -1,7 +1,7 @@
 use rumormill_metrics::Variant;
 use rumormill_protocol::units;
 
-use crate::bars::{Bar, bar};
+use crate::chart_bar::{Bar, bar};
 
 /// The purposes of messages with their causes. Headers and connections are the rest.
 const PURPOSES: [(&str, &[&str]); 4] = [

@@ -1,6 +1,10 @@
 //! The answer of a comparison of full state with deltas.
 
-use rumormill_metrics::{Basis, Figure, Replication, RunResult, Strategy, Variant};
+use rumormill_metrics::{
+    Basis, FigureSpec, Replication, RunResult, Statistic, Strategy, Variant,
+    bandwidth::{CLUSTER, WIRE},
+    convergence,
+};
 use rumormill_protocol::{text::list, units};
 
 use crate::{chart::time, figures::shown};
@@ -9,6 +13,9 @@ use crate::{chart::time, figures::shown};
 const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
 /// The same for convergence. Its noise is larger than a run shows, because the writes of one run share their exchanges.
 const CONVERGENCE_NOISE_SHARE: f64 = 0.2;
+
+/// The median time until all nodes have a write.
+const CONVERGENCE: FigureSpec = convergence::T100.at(Statistic::P50);
 
 /// A variant with its strategy.
 #[derive(Clone, Copy)]
@@ -35,8 +42,8 @@ impl Column<'_> {
         format!("{}{rest} {verb}{ending}", first.to_uppercase())
     }
 
-    fn shown(&self, metric: &str) -> String {
-        shown(self.variant, &figure(metric))
+    fn shown(&self, metric: FigureSpec) -> String {
+        shown(self.variant, &metric.figure())
     }
 
     /// Whether all writes reached all nodes, and the times are valid.
@@ -46,10 +53,6 @@ impl Column<'_> {
             && convergence.unconverged_writes == 0
             && self.variant.verdict.trusts(Basis::Times)
     }
-}
-
-fn figure(metric: &str) -> Figure {
-    Figure::find(metric).expect("the catalogue has all figures of answers")
 }
 
 fn columns(result: &RunResult) -> Vec<Column<'_>> {
@@ -104,24 +107,24 @@ pub(crate) fn answer(result: &RunResult) -> Option<String> {
     let mut sentences = vec![ratio(more, less), conditions(more)];
     sentences.push(format!(
         "The whole cluster sends {} against {}.",
-        more.shown("bandwidth-cluster"),
-        less.shown("bandwidth-cluster")
+        more.shown(CLUSTER),
+        less.shown(CLUSTER)
     ));
     sentences.extend(longer_interval(result));
     sentences.extend(convergence(more, less));
     for other in others {
         let converges = if other.has_converged() {
-            format!(", with convergence after {}", other.shown("convergence"))
+            format!(", with convergence after {}", other.shown(CONVERGENCE))
         } else {
             String::new()
         };
-        sentences.push(format!("{} {}{converges}.", other.subject("need"), other.shown("bandwidth")));
+        sentences.push(format!("{} {}{converges}.", other.subject("need"), other.shown(WIRE)));
     }
     Some(sentences.join(" "))
 }
 
 fn ratio(more: Column<'_>, less: Column<'_>) -> String {
-    let relation = if is_same("bandwidth", BANDWIDTH_NOISE_SHARE, more, less) {
+    let relation = if is_same(WIRE, BANDWIDTH_NOISE_SHARE, more, less) {
         "about the same bandwidth as".to_owned()
     } else {
         format!(
@@ -133,8 +136,8 @@ fn ratio(more: Column<'_>, less: Column<'_>) -> String {
         "{} {relation} {}: {} against {} per node.",
         more.subject("need"),
         less.noun(),
-        more.shown("bandwidth"),
-        less.shown("bandwidth")
+        more.shown(WIRE),
+        less.shown(WIRE)
     )
 }
 
@@ -163,9 +166,9 @@ fn convergence(one: Column<'_>, two: Column<'_>) -> Option<String> {
     if !one.has_converged() || !two.has_converged() {
         return None;
     }
-    let first = one.shown("convergence");
-    let second = two.shown("convergence");
-    let times = if is_same("convergence", CONVERGENCE_NOISE_SHARE, one, two) {
+    let first = one.shown(CONVERGENCE);
+    let second = two.shown(CONVERGENCE);
+    let times = if is_same(CONVERGENCE, CONVERGENCE_NOISE_SHARE, one, two) {
         format!("is about the same: {first} and {second}")
     } else {
         format!("is {first} with {} and {second} with {}", one.noun(), two.noun())
@@ -174,8 +177,8 @@ fn convergence(one: Column<'_>, two: Column<'_>) -> Option<String> {
 }
 
 /// Whether chance can explain the difference between two variants.
-fn is_same(metric: &str, least_noise: f64, one: Column<'_>, two: Column<'_>) -> bool {
-    let figure = figure(metric);
+fn is_same(metric: FigureSpec, least_noise: f64, one: Column<'_>, two: Column<'_>) -> bool {
+    let figure = metric.figure();
     let noise = [one, two]
         .iter()
         .filter_map(|column| figure.seed_difference(column.variant))

@@ -2,7 +2,7 @@
 
 use rumormill_protocol::units;
 
-use crate::{chart::{escape}, outcome::deaths};
+use crate::{chart::escape, outcome::deaths};
 
 /// The answer of `tune` as a page.
 #[derive(Clone, Debug)]
@@ -70,7 +70,7 @@ impl Role {
 
 impl Tried {
     /// The row of the table. `~` marks an estimate.
-    fn row(&self) -> String {
+    pub(crate) fn row(&self) -> String {
         let about = if self.is_estimate { "~" } else { "" };
         let role = self.role.map_or_else(String::new, |role| format!("<strong>{}</strong>: ", role.name()));
         format!(
@@ -82,4 +82,3 @@ impl Tried {
         )
     }
 }
-

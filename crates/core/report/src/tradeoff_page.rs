@@ -1,7 +1,10 @@
 //! The page of the command `tune`: the recommended settings, and what other settings cost.
 
-
-use crate::{Per, Tradeoff, Tried, chart::{escape, tradeoff}, html::{escape_lines, figure, section_of, simple_page}};
+use crate::{
+    Per, Tradeoff, Tried,
+    chart::{escape, tradeoff},
+    html::{escape_lines, figure, section_of, simple_page},
+};
 
 /// The page with the settings first, then a chart and a table of the best alternatives.
 pub fn tradeoff_page(page: &Tradeoff) -> String {
@@ -43,4 +46,3 @@ pub fn tradeoff_page(page: &Tradeoff) -> String {
     );
     simple_page(&page.title, &body)
 }
-

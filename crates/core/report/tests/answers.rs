@@ -1,8 +1,8 @@
 //! The answers at the top of `report.html` and in pictures, for hand-made results.
 
 use rumormill_metrics::{
-    DeathsInReach, Environment, FaultReport, METHOD_VERSION, Record, RunResult, SCHEMA_VERSION, Spread,
-    Summary, Variant, Verdict,
+    DeathsInReach, Environment, Family, FaultReport, Gap, METHOD_VERSION, Record, RunResult, SCHEMA_VERSION,
+    Spread, Summary, Variant, Verdict,
 };
 use rumormill_report::{Detail, PAGE, comparison, exports, picture};
 use rumormill_scenario::{FaultKind, WorldKind};
@@ -126,7 +126,7 @@ fn a_result_begins_with_the_healthy_nodes_that_were_declared_dead() {
 #[test]
 fn a_protocol_that_misses_all_crashes_has_an_answer_too() {
     let mut blind = cut_off();
-    blind.unsupported = vec!["detection".into()];
+    blind.unsupported = vec![Gap::Family(Family::Detection)];
     blind.detection.failures = 1;
     let page = page(vec![blind]);
     assert!(answers(&page).contains(&("Detection".into(), "never".into(), 0)), "{page}");

@@ -115,7 +115,7 @@ fn each_figure_appears_in_all_tables_and_files_of_its_level() {
             let head = csv.lines().next().expect("a head");
             assert_eq!(head.split(',').any(|name| name == path), *level >= Level::Listed, "{path}");
             let is_in_diff =
-                found.rows.iter().any(|row| row.figure == *path) && table.contains(label.as_str());
+                found.rows.iter().any(|row| row.figure == *figure) && table.contains(label.as_str());
             assert_eq!(is_in_diff, figure.is_compared(), "{path} in diff");
         }
     }

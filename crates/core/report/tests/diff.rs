@@ -1,6 +1,6 @@
 //! Tests of the comparison of two results as text.
 
-use rumormill_metrics::{Diff, Finding, Method, Row};
+use rumormill_metrics::{Diff, Figure, Finding, Method, Row};
 use rumormill_report::{diff, diff_markdown, settings_diff};
 
 fn row(figure: &str, old: f64, new: f64, finding: Finding) -> Row {
@@ -8,7 +8,7 @@ fn row(figure: &str, old: f64, new: f64, finding: Finding) -> Row {
     Row {
         cell: String::new(),
         variant: "delta".into(),
-        figure: figure.into(),
+        figure: Figure::find(figure).expect("a figure"),
         old,
         new,
         old_measured: old,

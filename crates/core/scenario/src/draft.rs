@@ -7,7 +7,16 @@ use humantime::format_duration;
 use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, Product};
 use toml::{Table, Value};
 
-use crate::{DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, former_detector, keys, lists, location, matrix::{self, Axis}, preset, protocols::PRESET, regions, rules, table::TextFile, topology, trace, values, writes, zones};
+use crate::{
+    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, former_detector, keys,
+    lists, location,
+    matrix::{self, Axis},
+    preset,
+    protocols::PRESET,
+    regions, rules,
+    table::TextFile,
+    topology, trace, values, writes, zones,
+};
 
 /// Maximum number of parts in a key's path. Without a limit, very deep tables would overflow the stack.
 const DEPTH_MAX: usize = 8;

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain};
 use rumormill_harness::{Experiment, Failure, Interrupted, Registry, Silent};
-use rumormill_metrics::{ConcernKind, Figure, Variant};
+use rumormill_metrics::{ConcernKind, Family, Figure, Gap, Variant};
+use rumormill_protocol::Unreported;
 
 /// Simulates three nodes of a library for 10 s, with one write.
 fn simulate(command: &str) -> Result<Variant, Failure> {
@@ -68,7 +69,11 @@ fn a_library_without_a_failure_detector_can_be_silent_and_misses_no_crash() {
     let silent =
         r#"sh -c 'echo lacks dead; while read -r what time; do [ "$what" = run ] && echo "at $time"; done'"#;
     let variant = simulate(silent).expect("it runs");
-    assert!(variant.lacks("detection") && variant.lacks("membership"), "{:?}", variant.unsupported);
+    assert!(
+        variant.lacks(Unreported::Deaths) && variant.unsupported.contains(&Gap::Family(Family::Membership)),
+        "{:?}",
+        variant.unsupported
+    );
     let kinds: Vec<_> = variant.concerns.iter().map(|concern| concern.kind).collect();
     assert_eq!(kinds, [ConcernKind::MissingWrite], "only the write reaches nobody");
 }

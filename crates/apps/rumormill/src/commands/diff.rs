@@ -184,7 +184,7 @@ fn print_json(
 fn without_limit(counted: &[Counted], found: &rumormill_metrics::Diff) -> Vec<String> {
     let mut worse = Vec::new();
     for figure in counted.iter().filter_map(Counted::without_limit) {
-        for row in found.regressions().filter(|row| row.figure == figure.path) {
+        for row in found.regressions().filter(|row| row.figure == *figure) {
             let [old, new] = [row.old, row.new].map(|value| figure.unit.show(value));
             worse.push(format!("{}: {} became worse, from {old} to {new}.", row.variant, figure.label));
         }
@@ -201,7 +201,7 @@ fn broken(limit: &Limit, found: &rumormill_metrics::Diff, [olds, news]: &[Vec<Ce
         for Variant { name, .. } in cell.runs.iter().take(1).flat_map(|run| &run.variants) {
             let place = if cell.name.is_empty() { name.clone() } else { format!("{}, {name}", cell.name) };
             let mut rows = found.rows.iter().filter(|row| row.cell == cell.name && row.variant == *name);
-            let (new, old) = if let Some(row) = rows.find(|row| row.figure == figure.path) {
+            let (new, old) = if let Some(row) = rows.find(|row| row.figure == *figure) {
                 // Only changes need the correction for the number of writes.
                 let new = if limit.is_change() { row.new } else { row.new_measured };
                 (Some((new, row.new_is_bound)), Some(row.old))

@@ -10,8 +10,8 @@ use std::{
 use clap::Args;
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
 use rumormill_harness::{Failure, Registry};
-use rumormill_metrics::{Concern, OF_REPEATABLE_RUNS, RunResult, Variant};
-use rumormill_protocol::NodeId;
+use rumormill_metrics::{Concern, RunResult, Variant};
+use rumormill_protocol::{NodeId, Unreported};
 use rumormill_sweep::{
     SweepProgress,
     files::{
@@ -85,8 +85,7 @@ pub(crate) fn carry_out(asked: &Explain, registry: &Registry) -> Result<u8, Fail
     monitor.clear();
     interruption::check()?;
     if again.event_hash != variant.event_hash {
-        let who =
-            if variant.lacks(OF_REPEATABLE_RUNS[0]) { "the library" } else { "this version of rumormill" };
+        let who = if variant.lacks(Unreported::Hashes) { "the library" } else { "this version of rumormill" };
         output::complain(&format!("{who} runs differently this time, so the story can differ too"));
     }
     if let Some(file) = &asked.picture {

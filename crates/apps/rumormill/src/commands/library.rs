@@ -4,10 +4,8 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use rumormill_harness::{Failure, Registry};
-use rumormill_metrics::{
-    Concern, ConcernKind, OF_DEATHS, OF_REPEATABLE_RUNS, OF_SUSPICIONS, OF_WRITES, Variant,
-};
-use rumormill_protocol::{LIBRARY, units};
+use rumormill_metrics::{Concern, ConcernKind, Variant};
+use rumormill_protocol::{LIBRARY, Unreported, units};
 use rumormill_sweep::files::read_text;
 
 use crate::{
@@ -71,7 +69,7 @@ pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Failure> {
         let is_lost = |one: &Concern| one.kind == ConcernKind::RestartUnknown && one.node == node;
         !first.concerns.iter().any(is_lost)
     });
-    let (has_writes, has_deaths) = (!first.lacks(OF_WRITES[0]), !first.lacks(OF_DEATHS[0]));
+    let (has_writes, has_deaths) = (!first.lacks(Unreported::Writes), !first.lacks(Unreported::Deaths));
     // Each step begins with whether the library claims it at all.
     let steps = [
         (true, true, format!("{} starts, and answers", asked.command)),
@@ -88,7 +86,7 @@ pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Failure> {
         (has_deaths, first.detection.undetected == 0, "all nodes notice a crash (dead)".to_owned()),
         (
             has_deaths,
-            first.detection.first_suspect_us.count > 0 || first.lacks(OF_SUSPICIONS[0]),
+            first.detection.first_suspect_us.count > 0 || first.lacks(Unreported::Suspicions),
             "nodes report suspicions (suspected), or that they have none (lacks suspected)".to_owned(),
         ),
         (has_deaths, first.detection.false_positives == 0, "live nodes are not declared dead".to_owned()),
@@ -100,7 +98,7 @@ pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Failure> {
         (has_deaths, knows_short, "the same after 1 s".to_owned()),
         (
             true,
-            first.event_hash == again.event_hash || first.lacks(OF_REPEATABLE_RUNS[0]),
+            first.event_hash == again.event_hash || first.lacks(Unreported::Hashes),
             "the same seed gives the same run, or the library says that it can differ (lacks repeatability)"
                 .to_owned(),
         ),

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Awaited, Convergence, Histograms, Metric, time_errors};
+use rumormill_metrics::{Awaited, Convergence, Histograms, Metric, convergence, time_errors};
 use rumormill_protocol::Time;
 
 use super::{
@@ -95,10 +95,10 @@ impl<'a> Spread<'a> {
         kept: &mut Histograms,
         errors: &mut BTreeMap<String, f64>,
     ) -> Convergence {
-        errors.extend(time_errors("convergence.pairs_us", &self.pairs.at_least(), self.writes));
-        for (name, share) in [("t99_us", &self.shares[3]), ("t100_us", &self.shares[4])] {
+        errors.extend(time_errors(convergence::DELIVERY, &self.pairs.at_least(), self.writes));
+        for (row, share) in [(convergence::T99, &self.shares[3]), (convergence::T100, &self.shares[4])] {
             let times = share.at_least();
-            errors.extend(time_errors(&format!("convergence.{name}"), &times, times.count()));
+            errors.extend(time_errors(row, &times, times.count()));
         }
         let [t50, t90, t95, t99, t100] = self.shares;
         let (reliability, over_time) = (self.over_time.reliability(), self.over_time.report());

@@ -1,6 +1,8 @@
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Awaited, Detection, FEW_FAILURES, FailureTimes, Histograms, Metric, time_errors};
+use rumormill_metrics::{
+    Awaited, Detection, FEW_FAILURES, FailureTimes, Histograms, Metric, detection, time_errors,
+};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{ZoneTimes, Zones, micros};
@@ -147,12 +149,14 @@ impl Failures {
             });
         }
         let failures = self.count();
-        errors.extend(time_errors("detection.pairs_us", &pairs.at_least(), failures));
-        for (name, times) in
-            [("first_suspect_us", &first_suspect), ("first_dead_us", &first_dead), ("all_dead_us", &all_dead)]
-        {
+        errors.extend(time_errors(detection::PAIRS, &pairs.at_least(), failures));
+        for (row, times) in [
+            (detection::FIRST_SUSPECT, &first_suspect),
+            (detection::FIRST_DEAD, &first_dead),
+            (detection::ALL_DEAD, &all_dead),
+        ] {
             let times = times.at_least();
-            errors.extend(time_errors(&format!("detection.{name}"), &times, times.count()));
+            errors.extend(time_errors(row, &times, times.count()));
         }
         Detection {
             failures,

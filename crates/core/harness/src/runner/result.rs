@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
-    Concern, ConcernKind, Conditions, Detection, FaultReport, Fleet, Histograms, Leaderless, Learning,
-    Metric, RealTime, Recording, Split, Turnover, Variant, alarm_errors, judge, unreported_paths,
+    Concern, ConcernKind, Conditions, Detection, FaultReport, Fleet, Gap, Histograms, Leaderless, Learning,
+    Metric, RealTime, Recording, Split, Turnover, Variant, alarm_errors, judge,
 };
 use rumormill_protocol::{Cause, NodeId, Time};
 use rumormill_scenario::{FaultKind, PlannedFault, Scenario};
@@ -21,9 +21,6 @@ use crate::{
 /// The shortest lease in which an election can finish, in network latencies. Half of the lease must cover two
 /// broadcasts through the cluster and their answers.
 const LEASE_LATENCIES: u32 = 40;
-
-/// Prefixes of the paths of figures that a protocol with partial views does not have.
-const OF_FULL_VIEWS: [&str; 4] = ["detection", "membership", "turnover", "boot.known_pairs"];
 
 impl Run<'_> {
     /// Creates the result. An interrupted run ends its measured phase now. If the interruption came before
@@ -110,10 +107,10 @@ impl Run<'_> {
             // the error.
             errors.retain(|path, _| !path.starts_with("convergence."));
         }
-        let unreported = self.cluster.equipment().unreported.into_iter().flat_map(unreported_paths);
-        let mut unsupported: Vec<_> = unreported.map(|path| (*path).to_owned()).collect();
+        let unreported = self.cluster.equipment().unreported.into_iter().flat_map(Gap::of_unreported);
+        let mut unsupported: Vec<_> = unreported.collect();
         if has_partial_views {
-            unsupported.extend(OF_FULL_VIEWS.map(str::to_owned));
+            unsupported.extend(Gap::of_partial_views());
         }
         let (consensus, shards) = (recorder.consensus(*end_at), recorder.shards(*end_at));
         Variant {

@@ -6,8 +6,8 @@ use rumormill_protocol::Unit;
 use rumormill_scenario::WorldKind;
 
 use crate::{
-    FEW_FAILURES, Figure, RunResult, Variant,
-    catalogue::{WIRE, cause_path},
+    FEW_FAILURES, Family, Figure, RunResult, Statistic, Variant,
+    bandwidth::{CAUSES_OF_WRITES, WIRE},
     statistics::{BATCHES, error_of_sum, median, total_without},
 };
 
@@ -20,9 +20,6 @@ const REPETITIONS_LEAST: usize = 3;
 
 /// The smallest number of pairs whose differences show more than the runs by themselves.
 const PAIRS_LEAST: usize = 5;
-
-/// The causes that disseminate writes. Their bytes grow with the number of writes.
-pub(crate) const OF_WRITES: [&str; 3] = ["delta", "announce", "pull"];
 
 /// The degrees of freedom of a run's own error estimate.
 pub(super) const OWN_FREEDOM: f64 = (BATCHES - 1) as f64;
@@ -84,7 +81,7 @@ impl Samples {
             Some(why) if figure.is_of_machine() => Kind::Machine(why.to_owned()),
             _ => kind(&figure, sides, &mut values),
         };
-        let of_parts = if figure.path == WIRE { variance_of_parts(sides) } else { None };
+        let of_parts = if figure.is(WIRE) { variance_of_parts(sides) } else { None };
         Some(Self { figure, values, kind, of_parts, in_pairs: are_pairs(runs) })
     }
 }
@@ -110,15 +107,15 @@ fn values(figure: &Figure, side: &[&Variant], usual_writes: f64) -> Option<Vec<V
 }
 
 fn value(figure: &Figure, of: &Variant, usual_writes: f64) -> Option<Value> {
-    let (measured, path) = (figure.compared(of)?, figure.path.as_str());
+    let measured = figure.compared(of)?;
     let mut of_writes = 0.0;
-    for cause in OF_WRITES {
-        if path == WIRE || path == cause_path(cause) {
+    for cause in CAUSES_OF_WRITES {
+        if figure.is(WIRE) || figure.cause() == Some(cause) {
             of_writes += of.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);
         }
     }
     // Bytes that are never sent have the error 0. Results of earlier versions have no errors at all.
-    let never = measured == 0.0 && path.starts_with("bandwidth.") && !of.standard_errors.is_empty();
+    let never = measured == 0.0 && figure.family == Family::Bandwidth && !of.standard_errors.is_empty();
     Some(Value {
         measured,
         adjusted: total_without(measured, of_writes, writes_per_node(of), usual_writes),
@@ -160,9 +157,9 @@ fn kind(figure: &Figure, sides: [&[&Variant]; 2], values: &mut [Vec<Value>; 2]) 
         return Kind::Count([hits(&values[0], &olds), hits(&values[1], &news)]);
     }
     // The 99th percentile depends only on the slowest cases. Medians and means depend on all.
-    let share = if figure.path.ends_with(".p99") { 0.02 } else { 1.0 };
+    let share = if figure.statistic == Some(Statistic::P99) { 0.02 } else { 1.0 };
     // Writes that wait for the same new nodes have dependent times.
-    let waits = figure.path.starts_with("convergence.")
+    let waits = figure.family == Family::Convergence
         && sides.iter().copied().flatten().any(|of| of.turnover.joined > 0);
     let few =
         waits || [olds, news].iter().any(|cases| cases.iter().sum::<f64>() * share < FEW_FAILURES as f64);

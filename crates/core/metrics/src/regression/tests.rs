@@ -5,7 +5,7 @@ use rumormill_scenario::WorldKind;
 use super::*;
 use crate::{
     Awaited, Environment, FaultReport, METHOD_VERSION, SCHEMA_VERSION, Staleness, Status, Summary, Verdict,
-    catalogue::{PACKETS, cause_path},
+    bandwidth::{PACKETS, cause_path},
 };
 
 /// A run of 10 nodes with these rates of bytes for the causes `delta` and `probe`. `error` is the standard
@@ -25,7 +25,7 @@ fn run(seed: u64, delta: f64, probe: f64, error: f64, applied: u64) -> RunResult
     variant.bandwidth.writes_applied = applied;
     // Runs with different seeds send different numbers of messages.
     variant.bandwidth.messages_per_node_per_second = seed as f64;
-    for path in [WIRE.to_owned(), PACKETS.to_owned(), cause_path("delta"), cause_path("probe")] {
+    for path in [WIRE.path(), PACKETS.path(), cause_path("delta"), cause_path("probe")] {
         variant.standard_errors.insert(path, error);
     }
     RunResult {
@@ -58,7 +58,7 @@ fn done(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Di
 fn find<'a>(diff: &'a Diff, figure: &str) -> &'a Row {
     diff.rows
         .iter()
-        .find(|row| row.figure == figure)
+        .find(|row| row.figure.path == figure)
         .unwrap_or_else(|| panic!("{figure} in {:#?}", diff.rows))
 }
 
@@ -76,8 +76,8 @@ fn one_more_byte_is_a_regression_only_with_the_same_seed() {
     let mut new = run(1, 501.0, 100.0, 5.0, 900);
     let exact = done(vec![old.clone()], vec![new.clone()], None);
     assert_eq!(exact.method, Method::Exact);
-    let worse: Vec<_> = exact.regressions().map(|row| row.figure.as_str()).collect();
-    assert_eq!(worse, [WIRE, &cause_path("delta")]);
+    let worse: Vec<_> = exact.regressions().map(|row| row.figure.path.as_str()).collect();
+    assert_eq!(worse, [WIRE.path(), cause_path("delta")]);
     let lenient = done(vec![old.clone()], vec![new.clone()], Some(0.01));
     assert_eq!(find(&lenient, &cause_path("delta")).finding, Finding::Small);
     new.seed = 2;
@@ -95,10 +95,10 @@ fn bytes_for_writes_are_corrected_for_the_number_of_writes() {
     let row = find(&busier, &cause_path("delta"));
     assert!(row.change.is_some_and(|change| change.abs() < 1e-9), "{row:?}");
     assert_eq!((row.old_measured, row.new_measured), (500.0, 600.0));
-    assert_eq!(find(&busier, WIRE).old, find(&busier, WIRE).new);
+    assert_eq!(find(&busier, &WIRE.path()).old, find(&busier, &WIRE.path()).new);
     let heavier = done(vec![old], vec![run(2, 600.0, 100.0, 2.0, 900)], None);
     assert_eq!(find(&heavier, &cause_path("delta")).finding, Finding::Worse);
-    assert_eq!(find(&heavier, WIRE).finding, Finding::Worse);
+    assert_eq!(find(&heavier, &WIRE.path()).finding, Finding::Worse);
     let lighter = done(vec![run(1, 600.0, 100.0, 2.0, 900)], vec![run(2, 500.0, 100.0, 2.0, 900)], None);
     assert_eq!(find(&lighter, &cause_path("delta")).finding, Finding::Better);
 }
@@ -110,7 +110,7 @@ fn a_larger_cluster_applies_more_writes_and_needs_no_correction() {
     let Compared::Done(found) = across(&cell(vec![small]), &cell(vec![large]), None) else {
         panic!("both are valid")
     };
-    assert_eq!((find(&found, WIRE).old, find(&found, WIRE).new), (600.0, 600.0));
+    assert_eq!((find(&found, &WIRE.path()).old, find(&found, &WIRE.path()).new), (600.0, 600.0));
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn bursts_at_the_same_time_in_both_runs_do_not_hide_a_change() {
         result.variants[0].wire_parts = parts.map(|part| part * factor).into();
         result
     };
-    let finding = |factor| find(&done(vec![of(1, 1.0)], vec![of(2, factor)], None), WIRE).finding;
+    let finding = |factor| find(&done(vec![of(1, 1.0)], vec![of(2, factor)], None), &WIRE.path()).finding;
     assert_eq!(finding(1.0), Finding::Same);
     assert_eq!(finding(1.1), Finding::Worse);
     assert_eq!(finding(1.06), Finding::Worse);
@@ -135,7 +135,7 @@ fn causes_with_a_tiny_share_are_not_compared() {
     let (old, mut new) = (run(1, 500.0, 100.0, 2.0, 900), run(2, 500.0, 100.0, 2.0, 900));
     new.variants[0].bandwidth.by_cause_bytes_per_node_per_second.insert("news".into(), 1.0);
     let diff = done(vec![old], vec![new], None);
-    assert!(diff.rows.iter().all(|row| !row.figure.ends_with(".news")), "it has 0.2 % of the bytes");
+    assert!(diff.rows.iter().all(|row| !row.figure.path.ends_with(".news")), "it has 0.2 % of the bytes");
 }
 
 #[test]
@@ -277,14 +277,14 @@ fn an_improved_run_does_not_offset_a_regression_in_another() {
     let old = [1, 2, 3].map(|seed| run(seed, 500.0, 100.0, 5.0, 900));
     let new = [(1, 510.0), (2, 510.0), (3, 450.0)].map(|(seed, delta)| run(seed, delta, 100.0, 5.0, 900));
     let diff = done(old.into(), new.into(), None);
-    assert_eq!((diff.method, find(&diff, WIRE).finding), (Method::Exact, Finding::Worse));
+    assert_eq!((diff.method, find(&diff, &WIRE.path()).finding), (Method::Exact, Finding::Worse));
 }
 
 #[test]
 fn growth_of_one_cause_is_no_regression_if_the_total_went_down() {
     let old = run(1, 0.0, 1_000.0, 2.0, 900);
     let diff = done(vec![old.clone()], vec![run(2, 300.0, 100.0, 2.0, 900)], None);
-    assert_eq!(find(&diff, WIRE).finding, Finding::Better);
+    assert_eq!(find(&diff, &WIRE.path()).finding, Finding::Better);
     assert_eq!(find(&diff, &cause_path("delta")).finding, Finding::Outweighed);
     assert_eq!(diff.regressions().count(), 0);
     let heavier = done(vec![old], vec![run(2, 300.0, 1_000.0, 2.0, 900)], None);

@@ -6,17 +6,28 @@
 use rumormill_protocol::Unit;
 
 use super::{
-    FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, ONCE, Row, Rules, Samples, Test, independent, rows,
-    same_course,
+    FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, Row, Rules, Samples, Test, independent, is_once_per_run,
+    rows, same_course,
 };
-use crate::{Figure, LAG_SATURATED_US, Limit, Measured, RunResult, Status, Variant};
+use crate::{
+    Figure, FigureSpec, LAG_SATURATED_US, Limit, Measured, RunResult, Statistic::P50, Status, Variant,
+    bandwidth, convergence, detection, turnover,
+};
 
 /// A time does not count if the nodes woke up late (p99) by more than this share of it.
 const LAG_SHARE_MAX: f64 = 0.05;
 
 /// The figures that count unless the user chooses others.
-const COUNTED: [&str; 8] =
-    ["bandwidth", "convergence", "detection", "recovery", "join-known", "missing", "unnoticed", "false-dead"];
+const COUNTED: [FigureSpec; 8] = [
+    bandwidth::WIRE,
+    convergence::T100.at(P50),
+    detection::ALL_DEAD.at(P50),
+    detection::NO_FALSE_DEATH,
+    turnover::KNOWN.at(P50),
+    convergence::UNCONVERGED,
+    detection::UNDETECTED,
+    detection::FALSE_POSITIVES,
+];
 
 /// The runs continue until a growth of a time by this share would have been noticed. Times vary more than bytes.
 const TIME_GROWTH_NOTICED: f64 = 0.25;
@@ -70,10 +81,10 @@ pub enum Answer {
 impl Counted {
     /// The figures that count. Without `only`, these are the usual ones and those of `limits`.
     pub fn new(limits: &[Limit], only: &[Figure]) -> Vec<Self> {
-        let usual = COUNTED.iter().filter_map(|name| Figure::find(name));
+        let usual = COUNTED.into_iter().map(FigureSpec::figure);
         let mut figures: Vec<Figure> = if only.is_empty() { usual.collect() } else { only.to_vec() };
         for limit in limits {
-            figures.retain(|figure| figure.path != limit.figure().path);
+            figures.retain(|figure| figure != limit.figure());
         }
         let mut counted: Vec<Self> = Vec::new();
         for limit in limits {
@@ -93,7 +104,7 @@ impl Counted {
     /// The growth that the runs must be able to notice.
     fn noticed(&self) -> f64 {
         self.limit.unwrap_or(match self.figure.unit {
-            Unit::Micros if ONCE.contains(&&*self.figure.path) => GROWTH_OF_ONE_NOTICED,
+            Unit::Micros if is_once_per_run(&self.figure) => GROWTH_OF_ONE_NOTICED,
             Unit::Micros => TIME_GROWTH_NOTICED,
             _ => MIN_EFFECT,
         })
@@ -104,8 +115,8 @@ impl Counted {
 /// run has.
 pub fn growths(counted: &[Counted], old: &[RunResult], new: &[RunResult], look: usize) -> Vec<Growth> {
     let method = if same_course(old, new) { Method::Exact } else { Method::Statistical };
-    let allowed = |path: &str| {
-        let limits = counted.iter().filter(|one| one.figure.path == path).filter_map(|one| one.limit);
+    let allowed = |figure: &Figure| {
+        let limits = counted.iter().filter(|one| one.figure == *figure).filter_map(|one| one.limit);
         limits.min_by(f64::total_cmp).unwrap_or(MIN_EFFECT)
     };
     let (mut growths, mut places, mut tests) = (Vec::new(), Vec::new(), Vec::new());
@@ -124,7 +135,7 @@ pub fn growths(counted: &[Counted], old: &[RunResult], new: &[RunResult], look: 
         }
         growths.push(Growth {
             figure: figure.clone(),
-            limit: allowed(&figure.path),
+            limit: allowed(figure),
             values: [None; 2],
             growth: None,
             noise: None,
@@ -136,7 +147,7 @@ pub fn growths(counted: &[Counted], old: &[RunResult], new: &[RunResult], look: 
     let rows = rows(tests, &rules, [old.len(), new.len()]);
     for ((place, is_suspicious), row) in places.into_iter().zip(rows) {
         let noticed =
-            counted.iter().find(|one| one.figure.path == row.figure).map_or(MIN_EFFECT, Counted::noticed);
+            counted.iter().find(|one| one.figure == row.figure).map_or(MIN_EFFECT, Counted::noticed);
         growths[place].fill(&row, noticed, is_suspicious);
     }
     growths
@@ -200,7 +211,7 @@ fn is_disturbed(figure: &Figure, variant: &Variant) -> bool {
     let lag = variant.scheduler_lag_us.p99;
     match figure.unit {
         Unit::Micros => figure.value(variant).is_some_and(|time| lag as f64 > LAG_SHARE_MAX * time),
-        _ => figure.path.starts_with("detection.false") && lag > LAG_SATURATED_US,
+        _ => figure.is_false_alarm() && lag > LAG_SATURATED_US,
     }
 }
 

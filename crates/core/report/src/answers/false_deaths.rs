@@ -1,14 +1,15 @@
 //! Live nodes that were declared dead, and how many nodes believed it.
 
 use rumormill_metrics::{DeathsInReach, FaultReport, Variant};
-use rumormill_protocol::units;
+use rumormill_protocol::{Unreported, units};
 use rumormill_scenario::FaultKind;
 
 use super::{Answer, Bar, Shown, bar, informative, range};
 
 /// Live nodes that were declared dead. `None` if a run without faults has none.
 pub(crate) fn false_deaths(variants: &[Variant]) -> Option<Answer> {
-    let detecting: Vec<&Variant> = variants.iter().filter(|variant| !variant.lacks("detection")).collect();
+    let detecting: Vec<&Variant> =
+        variants.iter().filter(|variant| !variant.lacks(Unreported::Deaths)).collect();
     let mut bars = Vec::new();
     for variant in &detecting {
         bars.push(bar(&variant.name, count(variant) as f64, units::count(count(variant))));

@@ -1,7 +1,7 @@
 //! Sentences about events that never happened. Each returns `None` if all events happened.
 
 use rumormill_metrics::{Consensus, OpenReason, Variant};
-use rumormill_protocol::units;
+use rumormill_protocol::{Unreported, units};
 use rumormill_scenario::FaultKind;
 
 /// Writes that did not reach all nodes.
@@ -14,7 +14,7 @@ pub(super) fn writes(variant: &Variant) -> Option<String> {
 /// Dead nodes that not all nodes noticed.
 pub(super) fn deaths(variant: &Variant) -> Option<String> {
     let (missed, failures) = (variant.detection.undetected, variant.detection.failures);
-    if variant.lacks("detection") {
+    if variant.lacks(Unreported::Deaths) {
         return (failures > 0).then(|| format!("{} does not detect dead nodes", variant.name));
     }
     let [shown, failures] = [missed, failures].map(units::count);

@@ -1,6 +1,10 @@
 //! The questions about times, with the figures that answer them.
 
-use rumormill_metrics::{Measured, Variant};
+use rumormill_metrics::{
+    FigureSpec, Measured,
+    Statistic::{Max, P50, P99},
+    Variant, boot, consensus, convergence, detection, election, epidemic, shards, turnover,
+};
 
 use super::{measured, missed, text};
 
@@ -14,16 +18,16 @@ pub(super) struct Times {
     pub(super) unfinished: Option<&'static str>,
     /// A better sentence about events that never happened. It returns `None` if all happened.
     pub(super) missed: Option<fn(&Variant) -> Option<String>>,
-    /// Names with the paths of figures.
-    pub(super) steps: &'static [(&'static str, &'static str)],
-    /// Another sentence, with the path of the figure that replaces `{}`.
-    pub(super) also: Option<(&'static str, &'static str)>,
+    /// Names with their figures. There is at least one.
+    pub(super) steps: &'static [(&'static str, FigureSpec)],
+    /// Another sentence, with the figure that replaces `{}`.
+    pub(super) also: Option<(&'static str, FigureSpec)>,
 }
 
 impl Times {
-    /// The path of the figure that answers the question.
-    pub(super) fn main(&self) -> &'static str {
-        self.steps.last().map_or("", |(_, path)| path)
+    /// The figure that answers the question.
+    pub(super) const fn main(&self) -> FigureSpec {
+        self.steps[self.steps.len() - 1].1
     }
 
     /// The sentence about an event that had not happened when the run ended. `None` if everything had happened.
@@ -43,8 +47,8 @@ pub(super) const START: Times = Times {
     sentence: "All nodes are up {} after their start",
     unfinished: None,
     missed: None,
-    steps: &[("half of the nodes know all", "boot.know_all_us.p50"), ("all nodes are up", "boot.seconds")],
-    also: Some(("Until then, each node sends {}", "boot.wire_bytes_per_node")),
+    steps: &[("half of the nodes know all", boot::KNOW_ALL.at(P50)), ("all nodes are up", boot::ALL_UP)],
+    also: Some(("Until then, each node sends {}", boot::WIRE_BYTES)),
 };
 
 pub(super) const DETECTION: Times = Times {
@@ -54,12 +58,12 @@ pub(super) const DETECTION: Times = Times {
     unfinished: Some("Some node did not know {} after a crash that a node was dead"),
     missed: Some(missed::deaths),
     steps: &[
-        ("first node suspects the dead one", "detection.first_suspect_us.p50"),
-        ("half of the nodes know", "detection.half_dead_us.p50"),
-        ("99 % know", "detection.most_dead_us.p50"),
-        ("all nodes know", "detection.all_dead_us.p50"),
+        ("first node suspects the dead one", detection::FIRST_SUSPECT.at(P50)),
+        ("half of the nodes know", detection::HALF_DEAD.at(P50)),
+        ("99 % know", detection::MOST_DEAD.at(P50)),
+        ("all nodes know", detection::ALL_DEAD.at(P50)),
     ],
-    also: Some(("The slowest detection takes {}", "detection.all_dead_us.max")),
+    also: Some(("The slowest detection takes {}", detection::ALL_DEAD.at(Max))),
 };
 
 pub(super) const PARTITION: Times = Times {
@@ -69,9 +73,9 @@ pub(super) const PARTITION: Times = Times {
     unfinished: None,
     missed: None,
     steps: &[
-        ("half of the views", "detection.partition_50_us"),
-        ("99 % of the views", "detection.partition_99_us"),
-        ("all views", "detection.partition_us"),
+        ("half of the views", detection::PARTITION_50),
+        ("99 % of the views", detection::PARTITION_99),
+        ("all views", detection::PARTITION),
     ],
     also: None,
 };
@@ -83,10 +87,7 @@ pub(super) const SHORT_PARTITION: Times = Times {
     sentence: "99 % of the views show a partition after {}",
     unfinished: None,
     missed: None,
-    steps: &[
-        ("half of the views", "detection.partition_50_us"),
-        ("99 % of the views", "detection.partition_99_us"),
-    ],
+    steps: &[("half of the views", detection::PARTITION_50), ("99 % of the views", detection::PARTITION_99)],
     also: None,
 };
 
@@ -96,8 +97,8 @@ pub(super) const RECOVERY: Times = Times {
     sentence: "The cluster had healed {} after the fault",
     unfinished: Some("The cluster had not healed at the end, {} after the fault"),
     missed: Some(missed::recovery),
-    steps: &[("no live node is considered dead", "detection.no_false_death_us")],
-    also: Some(("Suspicions that did no harm lasted until {}", "detection.recovery_us")),
+    steps: &[("no live node is considered dead", detection::NO_FALSE_DEATH)],
+    also: Some(("Suspicions that did no harm lasted until {}", detection::RECOVERY)),
 };
 
 pub(super) const WRITES: Times = Times {
@@ -107,11 +108,11 @@ pub(super) const WRITES: Times = Times {
     unfinished: Some("Some node lacked a write at the end, {} after it was made"),
     missed: Some(missed::writes),
     steps: &[
-        ("half of the nodes", "convergence.t50_us.p50"),
-        ("99 % of the nodes", "convergence.t99_us.p50"),
-        ("all nodes", "convergence.t100_us.p50"),
+        ("half of the nodes", convergence::T50.at(P50)),
+        ("99 % of the nodes", convergence::T99.at(P50)),
+        ("all nodes", convergence::T100.at(P50)),
     ],
-    also: Some(("99 % of the writes need at most {}", "convergence.t100_us.p99")),
+    also: Some(("99 % of the writes need at most {}", convergence::T100.at(P99))),
 };
 
 pub(super) const REFUSED: Times = Times {
@@ -120,7 +121,7 @@ pub(super) const REFUSED: Times = Times {
     sentence: "All queries were refused for {}",
     unfinished: None,
     missed: Some(missed::refused),
-    steps: &[("all queries are refused", "shards.refused_us.p50")],
+    steps: &[("all queries are refused", shards::REFUSED)],
     also: None,
 };
 
@@ -133,11 +134,11 @@ pub(super) const OTHERS: [Times; 6] = [
         unfinished: Some("Some node did not know a new one {} after its join"),
         missed: None,
         steps: &[
-            ("the new node knows all", "turnover.knows_us.p50"),
-            ("it has all data", "turnover.data_us.p50"),
-            ("all nodes know it", "turnover.known_us.p50"),
+            ("the new node knows all", turnover::KNOWS.at(P50)),
+            ("it has all data", turnover::DATA.at(P50)),
+            ("all nodes know it", turnover::KNOWN.at(P50)),
         ],
-        also: Some(("The slowest needs {}", "turnover.known_us.max")),
+        also: Some(("The slowest needs {}", turnover::KNOWN.at(Max))),
     },
     Times {
         question: "Nodes that leave",
@@ -145,8 +146,8 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes know that a node left after {}",
         unfinished: Some("Some node did not know {} later that a node had left"),
         missed: None,
-        steps: &[("all nodes know", "turnover.missed_us.p50")],
-        also: Some(("The slowest needs {}", "turnover.missed_us.max")),
+        steps: &[("all nodes know", turnover::MISSED.at(P50))],
+        also: Some(("The slowest needs {}", turnover::MISSED.at(Max))),
     },
     Times {
         question: "Restarted nodes",
@@ -155,10 +156,10 @@ pub(super) const OTHERS: [Times; 6] = [
         unfinished: Some("Restarted nodes were still missing at the end, after {}"),
         missed: None,
         steps: &[
-            ("declared dead after", "turnover.restart_dead_us.p50"),
-            ("missing for", "turnover.restart_missing_us.p50"),
+            ("declared dead after", turnover::RESTART_DEAD.at(P50)),
+            ("missing for", turnover::RESTART_MISSING.at(P50)),
         ],
-        also: Some(("The longest time is {}", "turnover.restart_missing_us.max")),
+        also: Some(("The longest time is {}", turnover::RESTART_MISSING.at(Max))),
     },
     Times {
         question: "Leader",
@@ -166,8 +167,8 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes follow a new leader after {}",
         unfinished: Some("Some node did not follow a new leader within {}"),
         missed: None,
-        steps: &[("all nodes follow it", "election.agreement_us.p50")],
-        also: Some(("The time without a leader is {}", "election.without_leader_us")),
+        steps: &[("all nodes follow it", election::AGREEMENT.at(P50))],
+        also: Some(("The time without a leader is {}", election::WITHOUT_LEADER)),
     },
     Times {
         question: "Failover",
@@ -176,11 +177,11 @@ pub(super) const OTHERS: [Times; 6] = [
         unfinished: Some("Some shard had no primary at the end, after {}"),
         missed: Some(missed::failovers),
         steps: &[
-            ("first node suspects a dead node", "detection.first_suspect_us.p50"),
-            ("all nodes know that it is dead", "detection.all_dead_us.p50"),
-            ("a node serves the shard", "shards.unserved_us.p50"),
+            ("first node suspects a dead node", detection::FIRST_SUSPECT.at(P50)),
+            ("all nodes know that it is dead", detection::ALL_DEAD.at(P50)),
+            ("a node serves the shard", shards::UNSERVED.at(P50)),
         ],
-        also: Some(("The slowest shard waits for {}", "shards.unserved_us.max")),
+        also: Some(("The slowest shard waits for {}", shards::UNSERVED.at(Max))),
     },
     Times {
         question: "Agreement",
@@ -189,8 +190,8 @@ pub(super) const OTHERS: [Times; 6] = [
         unfinished: Some("Some node had not acted on a proposed value {} later"),
         missed: Some(missed::agreement),
         steps: &[
-            ("the first node acts", "consensus.first_us.p50"),
-            ("all nodes act", "consensus.agreement_us.p50"),
+            ("the first node acts", consensus::FIRST.at(P50)),
+            ("all nodes act", consensus::AGREEMENT.at(P50)),
         ],
         also: None,
     },
@@ -203,12 +204,12 @@ pub(super) const RUMOR: Times = Times {
     unfinished: None,
     missed: None,
     steps: &[
-        ("half of the nodes know it", "epidemic.rounds_to_50.mean"),
-        ("90 % know it", "epidemic.rounds_to_90.mean"),
-        ("99 % know it", "epidemic.rounds_to_99.mean"),
-        ("all nodes know it", "epidemic.rounds_to_100.mean"),
+        ("half of the nodes know it", epidemic::ROUNDS_TO_50),
+        ("90 % know it", epidemic::ROUNDS_TO_90),
+        ("99 % know it", epidemic::ROUNDS_TO_99),
+        ("all nodes know it", epidemic::ROUNDS_TO_100),
     ],
-    also: Some(("Each node sends {} copies", "epidemic.traffic")),
+    also: Some(("Each node sends {} copies", epidemic::TRAFFIC)),
 };
 
 /// For rumors that do not always reach all nodes.
@@ -218,6 +219,6 @@ pub(super) const RESIDUE: Times = Times {
     sentence: "On average, {} of the nodes never know the rumor",
     unfinished: None,
     missed: None,
-    steps: &[("never know it", "epidemic.residue")],
+    steps: &[("never know it", epidemic::RESIDUE)],
     also: RUMOR.also,
 };

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     answers::{Answer, Shown},
-    bars::Bar,
+    chart_bar::Bar,
     story::duration,
 };
 

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     Outcome,
-    bars::{Bar, bar},
     before_after::before_after,
+    chart_bar::{Bar, bar},
     outcome::deaths,
 };
 

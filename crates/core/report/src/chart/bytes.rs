@@ -8,7 +8,7 @@ use super::{
     rows::{BAR, ROW, Row, rows, words},
     svg::{Anchor, Svg},
 };
-use crate::bars::{Bar, bar};
+use crate::chart_bar::{Bar, bar};
 
 /// Number of colours for causes. Further causes share the last colour.
 const CAUSES: usize = 8;

@@ -1,6 +1,6 @@
 //! The large chart of one of the three histograms. Each variant has a row, and all rows have the same axis.
 
-use rumormill_metrics::{Figure, Histogram, Record, Variant};
+use rumormill_metrics::{Figure, Histogram, Record, Statistic, Variant, bandwidth, convergence, detection};
 use rumormill_protocol::{Unit, units};
 
 use super::{
@@ -39,20 +39,24 @@ struct Headline {
 
 impl Headline {
     fn new(distribution: Distribution) -> Self {
-        let (name, words, caption) = match distribution {
-            Distribution::Bandwidth => {
-                ("bandwidth", "mean", "One sample for each node and second. The vertical line is the mean.")
-            }
-            Distribution::Convergence => {
-                ("convergence", "median", "One sample for each write. The vertical line is the median.")
-            }
+        let (row, words, caption) = match distribution {
+            Distribution::Bandwidth => (
+                bandwidth::WIRE,
+                "mean",
+                "One sample for each node and second. The vertical line is the mean.",
+            ),
+            Distribution::Convergence => (
+                convergence::T100.at(Statistic::P50),
+                "median",
+                "One sample for each write. The vertical line is the median.",
+            ),
             Distribution::Detection => (
-                "detection-max",
+                detection::ALL_DEAD.at(Statistic::Max),
                 "all know after",
                 "One sample for each pair of a live and a dead node. At the vertical line, all nodes know of all deaths.",
             ),
         };
-        Self { figure: Figure::find(name).expect("the catalogue has the three main figures"), words, caption }
+        Self { figure: row.figure(), words, caption }
     }
 }
 

@@ -1,4 +1,4 @@
-use rumormill_metrics::{Figure, Metric, Record, Variant};
+use rumormill_metrics::{Metric, Record, Statistic, Variant};
 use rumormill_protocol::units;
 
 use super::{
@@ -22,7 +22,7 @@ pub(crate) fn percentiles(metric: Metric, variants: &[Variant], records: &[Recor
     let smallest =
         lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
-    let figure = Figure::find(&format!("{}.p50", metric.path())).expect("a metric has a figure");
+    let figure = metric.row().at(Statistic::P50).figure();
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, 20.0), label: time, name: "at most" };
     let mut frame = Frame::new(&x, &y);

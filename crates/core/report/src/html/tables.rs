@@ -48,8 +48,7 @@ fn rows(figures: &[Figure], variants: &[Variant]) -> String {
 fn cell(figure: &Figure, index: usize, variant: &Variant) -> String {
     let text = escape(&shown(variant, figure)).replace(MARK, "<span class=\"mark\"> !</span>");
     let Some(measured) = figure.get(variant) else { return format!("<td>{text}</td>") };
-    let (block, key) = figure.path.rsplit_once('.').unwrap_or(("", &figure.path));
-    let path = if measured.is_of_all { format!("{block}.at_least.{key}") } else { figure.path.clone() };
+    let path = if measured.is_of_all { figure.path_of_all() } else { figure.path.clone() };
     let (path, unit, value) = (escape(&path), format!("{:?}", figure.unit).to_lowercase(), measured.value);
     format!(
         "<td data-variant=\"{index}\" data-path=\"{path}\" data-unit=\"{unit}\" data-value=\"{value}\">{text}</td>"

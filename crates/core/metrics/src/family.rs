@@ -1,0 +1,53 @@
+//! The families of metrics, and the parts of them that a variant can lack.
+
+use derive_more::Display;
+use serde::{Deserialize, Serialize};
+
+/// A family of metrics. Its name is that of its block in `result.json`.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display(rename_all = "lowercase")]
+#[serde(rename_all = "lowercase")]
+pub enum Family {
+    /// Sent bytes and packets.
+    Bandwidth,
+    /// Connections and their queues.
+    Transport,
+    /// The dissemination of writes.
+    Convergence,
+    /// Stale reads.
+    Staleness,
+    /// Messages that wait for gossip.
+    Queues,
+    /// The detection of failures, and false alarms.
+    Detection,
+    /// The faults of the scenario.
+    Faults,
+    /// Nodes that joined, left or restarted.
+    Turnover,
+    /// The member lists at the end.
+    Membership,
+    /// The election of a leader.
+    Election,
+    /// The primaries of shards.
+    Shards,
+    /// Agreement on proposed values.
+    Consensus,
+    /// Concurrent writes to shared keys.
+    Conflicts,
+    /// A rumor in the epidemic model.
+    Epidemic,
+    /// The start of the cluster.
+    Boot,
+    /// Costs of the machine, such as CPU time. They have no block of their own.
+    Machine,
+}
+
+/// A part of a variant that its nodes do not report. Files contain its path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Gap {
+    /// All metrics of a family.
+    Family(Family),
+    /// The field with this path, with all its statistics.
+    Field(String),
+}

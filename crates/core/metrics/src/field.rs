@@ -1,0 +1,158 @@
+//! Reads the numbers of a variant, and names their places in `result.json`.
+
+use crate::{Spread, Summary, Variant};
+
+/// The value of a figure in a variant.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Measured {
+    /// The number, in the unit of the figure.
+    pub value: f64,
+    /// Whether the number is a lower bound, because the run ended first.
+    pub is_bound: bool,
+    /// Whether the number includes events that had not happened when the run ended. It is then in the block `at_least` of `result.json`.
+    pub is_of_all: bool,
+}
+
+/// A number that describes many samples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statistic {
+    /// The arithmetic mean.
+    Mean,
+    /// The median.
+    P50,
+    /// The 90th percentile.
+    P90,
+    /// The 99th percentile.
+    P99,
+    /// The 99.9th percentile.
+    P999,
+    /// The maximum.
+    Max,
+}
+
+impl Statistic {
+    /// Its key in `result.json`.
+    pub const fn key(self) -> &'static str {
+        match self {
+            Self::Mean => "mean",
+            Self::P50 => "p50",
+            Self::P90 => "p90",
+            Self::P99 => "p99",
+            Self::P999 => "p999",
+            Self::Max => "max",
+        }
+    }
+
+    /// The share of the samples that do not exceed it. `None` for the mean.
+    pub const fn quantile(self) -> Option<f64> {
+        match self {
+            Self::Mean => None,
+            Self::P50 => Some(0.5),
+            Self::P90 => Some(0.9),
+            Self::P99 => Some(0.99),
+            Self::P999 => Some(0.999),
+            Self::Max => Some(1.0),
+        }
+    }
+}
+
+/// A field of a variant. The macro `field!` creates it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Field {
+    /// The path in a variant of `result.json`.
+    pub(crate) path: &'static str,
+    /// The statistic to read, if the field describes many samples.
+    pub(crate) statistic: Option<Statistic>,
+    pub(crate) read: fn(&Variant, Option<Statistic>) -> Option<Measured>,
+}
+
+impl Field {
+    /// Selects one statistic of a field that describes many samples.
+    pub(crate) const fn at(self, statistic: Statistic) -> Self {
+        Self { statistic: Some(statistic), ..self }
+    }
+
+    /// Replaces the function that reads the field.
+    pub(crate) const fn read_by(self, read: fn(&Variant, Option<Statistic>) -> Option<Measured>) -> Self {
+        Self { read, ..self }
+    }
+}
+
+/// Names a [`Field`] by its path, as in `field!(detection.undetected)`. A `?` follows a block that may be missing.
+macro_rules! field {
+    ($block:ident? $(.$key:ident)+) => {
+        field!(@ [$block $($key)+], |of| of.$block.as_ref()?$(.$key)+)
+    };
+    ($block:ident.$inner:ident? $(.$key:ident)+) => {
+        field!(@ [$block $inner $($key)+], |of| of.$block.$inner.as_ref()?$(.$key)+)
+    };
+    ($block:ident $(.$key:ident)*) => {
+        field!(@ [$block $($key)*], |of| of.$block$(.$key)*)
+    };
+    (@ [$block:ident $($key:ident)*], |$of:ident| $place:expr) => {
+        $crate::field::Field {
+            path: concat!(stringify!($block) $(, ".", stringify!($key))*),
+            statistic: None,
+            read: |$of, statistic| $crate::field::Readable::read(&$place, statistic),
+        }
+    };
+}
+pub(crate) use field;
+
+/// The type of a field that figures can read.
+pub(crate) trait Readable {
+    /// The number, or the statistic of many samples. `None` if there is none.
+    fn read(&self, statistic: Option<Statistic>) -> Option<Measured>;
+}
+
+impl Readable for f64 {
+    fn read(&self, _: Option<Statistic>) -> Option<Measured> {
+        self.is_finite().then_some(Measured { value: *self, is_bound: false, is_of_all: false })
+    }
+}
+
+impl Readable for u64 {
+    fn read(&self, _: Option<Statistic>) -> Option<Measured> {
+        (*self as f64).read(None)
+    }
+}
+
+impl<T: Readable> Readable for Option<T> {
+    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+        self.as_ref()?.read(statistic)
+    }
+}
+
+impl Readable for Spread {
+    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+        match statistic? {
+            Statistic::Mean => self.mean.read(None),
+            Statistic::P50 => self.p50.read(None),
+            Statistic::P99 => self.p99.read(None),
+            Statistic::Max => self.max.read(None),
+            Statistic::P90 | Statistic::P999 => None,
+        }
+    }
+}
+
+/// Percentiles include events that had not happened when the run ended. The mean does not, so such events make it a lower bound.
+impl Readable for Summary {
+    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+        let all = self.of_all();
+        let is_incomplete = self.at_least.is_some();
+        let value = match statistic? {
+            Statistic::Mean => {
+                let mean = Measured { value: self.mean as f64, is_bound: is_incomplete, is_of_all: false };
+                return (self.count > 0).then_some(mean);
+            }
+            Statistic::P50 => all.p50,
+            Statistic::P90 => all.p90,
+            Statistic::P99 => all.p99,
+            Statistic::P999 => all.p999,
+            Statistic::Max => all.max,
+        };
+        let measured =
+            Measured { value: value as f64, is_bound: self.is_bound(value), is_of_all: is_incomplete };
+        (self.count > 0 || is_incomplete).then_some(measured)
+    }
+}

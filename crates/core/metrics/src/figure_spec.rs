@@ -1,0 +1,257 @@
+//! The rows of the catalogue. Each family makes its rows from a [`Group`], and names those that other code needs.
+
+use std::sync::Arc;
+
+use rumormill_protocol::Unit;
+
+use crate::{
+    Basis, Better, Family, Figure, Gap, Item, Level, Measured, Statistic, Variant,
+    field::Field,
+    figure::{Cases, ErrorEstimate},
+};
+
+/// The properties that several rows of a family share.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Group {
+    pub(crate) family: Family,
+    pub(crate) basis: Basis,
+    pub(crate) cases: Cases,
+    /// Whether the variant has the figures. Otherwise their fields only have defaults.
+    pub(crate) is_measured: fn(&Variant) -> bool,
+}
+
+impl Group {
+    pub(crate) const fn new(family: Family, basis: Basis, cases: Cases) -> Self {
+        Self { family, basis, cases, is_measured: |_| true }
+    }
+
+    /// A row with one figure. `name` is for command lines, and `label` is for tables.
+    pub(crate) const fn one(
+        self,
+        field: Field,
+        name: &'static str,
+        label: &'static str,
+        unit: Unit,
+        better: Better,
+        level: Level,
+    ) -> FigureSpec {
+        let error = ErrorEstimate::Recorded;
+        FigureSpec { group: self, field, name, label, suffix: Suffix::None, unit, better, level, error }
+    }
+
+    /// A row with the percentiles of times, and the levels of the median and of the 99th percentile. The short name alone means the median.
+    pub(crate) const fn times(
+        self,
+        field: Field,
+        name: &'static str,
+        label: &'static str,
+        p50: Level,
+        p99: Level,
+    ) -> Percentiles {
+        let mut median = self.one(field.at(Statistic::P50), name, label, Unit::Micros, Better::Lower, p50);
+        median.suffix = Suffix::Label;
+        Percentiles { median, p99, max: Level::Full }
+    }
+}
+
+/// The row of one figure, such as [`bandwidth::WIRE`](crate::bandwidth::WIRE).
+#[derive(Clone, Copy, Debug)]
+pub struct FigureSpec {
+    group: Group,
+    field: Field,
+    name: &'static str,
+    label: &'static str,
+    suffix: Suffix,
+    unit: Unit,
+    better: Better,
+    level: Level,
+    error: ErrorEstimate,
+}
+
+/// The texts of a figure that end with the key of its statistic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Suffix {
+    None,
+    Label,
+    NameAndLabel,
+}
+
+impl FigureSpec {
+    /// The path in a variant of `result.json`.
+    pub fn path(self) -> String {
+        match self.field.statistic {
+            Some(statistic) => format!("{}.{}", self.field.path, statistic.key()),
+            None => self.field.path.to_owned(),
+        }
+    }
+
+    /// The figure.
+    pub fn figure(self) -> Figure {
+        let Self { group, field, name, label, suffix, unit, better, level, error } = self;
+        let key = field.statistic.map_or("", Statistic::key);
+        Figure {
+            path: self.path(),
+            name: if suffix == Suffix::NameAndLabel { format!("{name}-{key}") } else { name.to_owned() },
+            label: if suffix == Suffix::None { label.to_owned() } else { format!("{label}, {key}") },
+            unit,
+            better,
+            level,
+            basis: group.basis,
+            family: group.family,
+            statistic: field.statistic,
+            item: None,
+            field: field.path,
+            cases: group.cases,
+            error,
+            read: Arc::new(move |of| (field.read)(of, field.statistic).filter(|_| (group.is_measured)(of))),
+        }
+    }
+
+    /// The gap of nodes that do not report the figure.
+    pub fn gap(self) -> Gap {
+        Gap::Field(self.field.path.to_owned())
+    }
+
+    /// Replaces the level.
+    pub(crate) const fn level(self, level: Level) -> Self {
+        Self { level, ..self }
+    }
+
+    /// Replaces the basis of the group.
+    pub(crate) const fn basis(mut self, basis: Basis) -> Self {
+        self.group.basis = basis;
+        self
+    }
+
+    /// Replaces the cases of the group.
+    pub(crate) const fn cases(mut self, cases: Cases) -> Self {
+        self.group.cases = cases;
+        self
+    }
+
+    /// Sets the source of the standard error. The default is [`ErrorEstimate::Recorded`].
+    pub(crate) const fn error(self, error: ErrorEstimate) -> Self {
+        Self { error, ..self }
+    }
+}
+
+impl Figure {
+    /// Whether this is the figure of a row.
+    pub fn is(&self, row: FigureSpec) -> bool {
+        self.field == row.field.path && self.statistic == row.field.statistic
+    }
+
+    /// Whether this is one of the percentiles of a row.
+    pub fn is_one_of(&self, row: Percentiles) -> bool {
+        self.field == row.path()
+    }
+}
+
+impl From<FigureSpec> for Vec<Figure> {
+    fn from(row: FigureSpec) -> Self {
+        vec![row.figure()]
+    }
+}
+
+/// The row of the percentiles of a [`Summary`](crate::Summary), such as [`detection::ALL_DEAD`](crate::detection::ALL_DEAD).
+#[derive(Clone, Copy, Debug)]
+pub struct Percentiles {
+    median: FigureSpec,
+    p99: Level,
+    max: Level,
+}
+
+impl Percentiles {
+    /// The path of the summary in a variant of `result.json`.
+    pub const fn path(self) -> &'static str {
+        self.median.field.path
+    }
+
+    /// The row of one percentile.
+    pub const fn at(self, statistic: Statistic) -> FigureSpec {
+        let level = match statistic {
+            Statistic::P50 => return self.median,
+            Statistic::P99 => self.p99,
+            Statistic::Max => self.max,
+            Statistic::Mean | Statistic::P90 | Statistic::P999 => Level::Exported,
+        };
+        let field = self.median.field.at(statistic);
+        FigureSpec { field, suffix: Suffix::NameAndLabel, level, ..self.median }
+    }
+
+    /// The gap of nodes that do not report these times.
+    pub fn gap(self) -> Gap {
+        self.median.gap()
+    }
+
+    /// Replaces the level of the median.
+    pub(crate) const fn level(self, level: Level) -> Self {
+        Self { median: self.median.level(level), ..self }
+    }
+
+    /// Makes the samples rates in bytes per second. The short name of the median then ends in `-p50`.
+    pub(crate) const fn of_rates(mut self) -> Self {
+        self.median.unit = Unit::Rate;
+        self.median.suffix = Suffix::NameAndLabel;
+        self
+    }
+
+    /// Marks times without service. The table of several runs also shows the longest one.
+    pub(crate) const fn of_outages(self) -> Self {
+        Self { max: Level::Listed, ..self }
+    }
+
+    /// Removes the direction of improvement. Comparisons then leave the times out.
+    pub(crate) const fn not_compared(mut self) -> Self {
+        self.median.better = Better::Neither;
+        self
+    }
+}
+
+impl From<Percentiles> for Vec<Figure> {
+    fn from(row: Percentiles) -> Self {
+        let all = [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::P999, Statistic::Max];
+        all.map(|statistic| row.at(statistic).figure()).into()
+    }
+}
+
+/// The row of a figure that results have once for each item, such as each cause of bytes.
+pub(crate) struct ItemSpec {
+    pub(crate) item: Item,
+    /// The path of the list or map of all items.
+    pub(crate) field: &'static str,
+    /// The rest of the path.
+    pub(crate) key: String,
+    pub(crate) name: String,
+    pub(crate) label: String,
+    pub(crate) unit: Unit,
+    pub(crate) better: Better,
+    pub(crate) level: Level,
+}
+
+impl ItemSpec {
+    /// The figure, which `read` finds in a variant.
+    pub(crate) fn figure(
+        self,
+        group: Group,
+        read: impl Fn(&Variant) -> Option<Measured> + Send + Sync + 'static,
+    ) -> Figure {
+        let Self { item, field, key, name, label, unit, better, level } = self;
+        Figure {
+            path: format!("{field}.{key}"),
+            name,
+            label,
+            unit,
+            better,
+            level,
+            basis: group.basis,
+            family: group.family,
+            statistic: None,
+            item: Some(item),
+            field,
+            cases: group.cases,
+            error: ErrorEstimate::Recorded,
+            read: Arc::new(read),
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The gaps in the result of nodes that do not report everything.
+
+use rumormill_protocol::Unreported;
+
+use crate::{Family, Gap, Variant, bandwidth, detection, membership};
+
+impl Gap {
+    /// The gaps of nodes that do not report something. The first one shows that they do not.
+    pub fn of_unreported(unreported: Unreported) -> Vec<Self> {
+        match unreported {
+            Unreported::Writes => vec![Self::Family(Family::Convergence), Self::Family(Family::Staleness)],
+            Unreported::Deaths => vec![Self::Family(Family::Detection)],
+            Unreported::Suspicions => vec![
+                detection::FIRST_SUSPECT.gap(),
+                detection::FALSE_SUSPICIONS.gap(),
+                membership::SUSPECT_PAIRS.gap(),
+            ],
+            Unreported::Hashes => vec![Self::Field("event_hash".into()), Self::Field("packet_hash".into())],
+            Unreported::MessageDetails => {
+                vec![bandwidth::DROPPED.gap(), bandwidth::CONTROL_MESSAGES.gap(), bandwidth::CHECKS.gap()]
+            }
+        }
+    }
+
+    /// The gaps of a protocol whose nodes know only some of the members.
+    pub fn of_partial_views() -> Vec<Self> {
+        vec![
+            Self::Family(Family::Detection),
+            Self::Family(Family::Membership),
+            Self::Family(Family::Turnover),
+            Self::Field("boot.known_pairs".into()),
+        ]
+    }
+
+    /// The gaps of nodes whose packets are visible, but whose messages are not.
+    pub fn of_unknown_messages() -> Vec<Self> {
+        vec![
+            bandwidth::MESSAGES.gap(),
+            bandwidth::PAYLOAD.gap(),
+            Self::Field("bandwidth.layers_bytes_per_node_per_second.compressed".into()),
+            bandwidth::CHECKS.gap(),
+            bandwidth::DROPPED.gap(),
+        ]
+    }
+}
+
+impl Variant {
+    /// Whether the nodes of the variant do not report something. Nodes that report no deaths report no suspicions either.
+    pub fn lacks(&self, unreported: Unreported) -> bool {
+        self.unsupported.contains(&Gap::of_unreported(unreported)[0])
+            || unreported == Unreported::Suspicions && self.lacks(Unreported::Deaths)
+    }
+}

@@ -1,0 +1,17 @@
+//! The bars of answers and charts. `bars` draws those of the terminal.
+
+/// A bar with its name and value as text.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Bar {
+    pub(crate) name: String,
+    pub(crate) value: f64,
+    pub(crate) text: String,
+    /// Whether it has the strong colour.
+    pub(crate) is_main: bool,
+    /// The position of the variant whose colour it has. `None` if the bars are parts of one variant.
+    pub(crate) variant: Option<usize>,
+}
+
+pub(crate) fn bar(name: &str, value: f64, text: String) -> Bar {
+    Bar { name: name.to_owned(), value, text, is_main: false, variant: None }
+}
