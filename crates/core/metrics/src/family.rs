@@ -3,7 +3,7 @@
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-/// A family of metrics. Its name is that of its block in `result.json`.
+/// A family of metrics. Most have a block with their name in `result.json`.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
@@ -38,6 +38,8 @@ pub enum Family {
     Epidemic,
     /// The start of the cluster.
     Boot,
+    /// How late nodes woke up for their timers.
+    Scheduler,
     /// Costs of the machine, such as CPU time. They have no block of their own.
     Machine,
 }

@@ -51,3 +51,26 @@ impl Variant {
             || unreported == Unreported::Suspicions && self.lacks(Unreported::Deaths)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Statistic;
+
+    #[test]
+    fn files_contain_the_paths_of_gaps() {
+        let gaps = Gap::of_partial_views();
+        let text = serde_json::to_string(&gaps).expect("gaps are plain data");
+        assert_eq!(text, r#"["detection","membership","turnover","boot.known_pairs"]"#);
+        assert_eq!(serde_json::from_str::<Vec<Gap>>(&text).expect("written above"), gaps);
+    }
+
+    #[test]
+    fn a_gap_covers_all_percentiles_of_its_field_and_no_other_field() {
+        let variant =
+            Variant { unsupported: Gap::of_unreported(Unreported::Suspicions), ..Variant::default() };
+        assert!(variant.lacks(Unreported::Suspicions) && !variant.lacks(Unreported::Deaths));
+        assert!(detection::FIRST_SUSPECT.at(Statistic::P99).figure().is_unreported(&variant));
+        assert!(!detection::FIRST_DEAD.at(Statistic::P99).figure().is_unreported(&variant));
+    }
+}

@@ -14,6 +14,7 @@ mod former_detector;
 mod group;
 pub mod import;
 mod keys;
+mod limits;
 mod lists;
 mod location;
 mod matrix;

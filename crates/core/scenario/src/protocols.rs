@@ -8,7 +8,7 @@ use rumormill_protocol::{
 };
 use toml::{Table, Value};
 
-use crate::{ScenarioError, settings::WRITE_BYTES_MAX, values};
+use crate::{ScenarioError, limits::WRITE_BYTES_MAX, values};
 
 /// The protocol of this project.
 pub const RUMORMILL: &str = "rumormill";

@@ -4,10 +4,10 @@ mod faults;
 
 use humantime::format_duration;
 
-use crate::{Boot, FaultKind, Scenario, ScenarioError, Victims, epidemic, group};
-
-/// Maximum number of nodes in a cluster.
-pub(crate) const NODES_MAX: usize = 1_000_000;
+use crate::{
+    Boot, FaultKind, Scenario, ScenarioError, Victims, epidemic, group,
+    limits::{NEWCOMERS_MAX, NODES_MAX},
+};
 
 /// The maximum size of all values in a cluster, 1 GiB. Each value is stored once per process.
 const STATE_BYTES_MAX: usize = 1 << 30;
@@ -19,10 +19,6 @@ const WRITES_MAX: f64 = 1e6;
 const PROPOSALS_MAX: f64 = 1e4;
 /// The maximum number of writes in a run with shared keys. The recorder compares each pair of writes.
 const SHARED_WRITES_MAX: f64 = 20_000.0;
-
-/// The maximum number of nodes that join after the boot. The recorder tracks each pair of a new node and
-/// another node.
-pub(crate) const NEWCOMERS_MAX: f64 = 10_000.0;
 
 /// Checks the scenario and plans its faults, joins and leaves.
 pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {

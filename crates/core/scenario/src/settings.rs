@@ -8,6 +8,7 @@ use toml::{Table, Value};
 use crate::{
     Between, EpidemicSettings, Fault, FixedWrites, Group, Move, NODES_MAX, Plan, ProtocolSettings, Protocols,
     Rate, ScenarioError, WorldKind, Zone, group,
+    limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
     trace, values, writes,
 };
@@ -59,8 +60,6 @@ pub(crate) const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: D
 /// The maximum is low because packets in flight are stored in memory.
 const DELAY: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(60) };
 const RATE: Range = Range::number(0.0, 1_000.0);
-/// Only some protocols accept writes above [`MAX_VALUE_BYTES`].
-pub(crate) const WRITE_BYTES_MAX: usize = 10 << 20;
 const VALUE_BYTES: Range = Range::whole(1, MAX_VALUE_BYTES as u64);
 
 settings! {

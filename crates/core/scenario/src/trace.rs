@@ -7,7 +7,7 @@ use rand::RngExt;
 use rumormill_protocol::{NodeId, Random};
 use toml::Value;
 
-use crate::{Plan, Scenario, ScenarioError, rules::NEWCOMERS_MAX, table::TextFile};
+use crate::{Plan, Scenario, ScenarioError, limits::NEWCOMERS_MAX, table::TextFile};
 
 /// The key that names the file.
 pub(crate) const KEY: &str = "workload.trace";

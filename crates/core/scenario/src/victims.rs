@@ -4,7 +4,7 @@ use rumormill_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-use crate::rules::NODES_MAX;
+use crate::limits::NODES_MAX;
 
 /// The nodes that a fault hits.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -7,10 +7,7 @@ use rumormill_protocol::{NodeId, Range, Topics};
 use toml::{Table, Value};
 
 use crate::{
-    Scenario, ScenarioError, group,
-    rules::NODES_MAX,
-    settings::{PAUSE, WRITE_BYTES_MAX},
-    values,
+    Scenario, ScenarioError, group, limits::NODES_MAX, limits::WRITE_BYTES_MAX, settings::PAUSE, values,
     victims::ZONE,
 };
 
