@@ -1,7 +1,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rand_distr::Poisson;
-use rumormill_metrics::{Boot as BootReport, Histogram, bytes_by_cause};
+use rumormill_metrics::{Boot as BootReport, Histogram, INITIAL_WRITE, bytes_by_cause, is_member};
 use rumormill_protocol::{
     Command, Contact, Dot, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time, WarmBoot,
     generator, stream,
@@ -114,9 +114,6 @@ pub(crate) fn replaced_writes(scenario: &Scenario, writer: NodeId) -> u64 {
     generator(stream(scenario.run.seed, Purpose::History, Some(writer))).sample(of_writer) as u64
 }
 
-/// The number of all initial writes, which do not count. Other writes have their own numbers.
-pub(crate) const INITIAL: u64 = 0;
-
 /// The number of writes with which each node starts.
 pub(crate) const fn initial_writes(scenario: &Scenario) -> usize {
     if scenario.node.traits.writes_are_events { 0 } else { scenario.cluster.keys_per_node }
@@ -138,7 +135,7 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
 fn join(scenario: &Scenario, cluster: &mut Tapped<'_>, node: NodeId, seeds: &[Contact]) -> Result<(), Stop> {
     cluster.act(node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
     for Entry { key, value, .. } in entries(scenario, node) {
-        cluster.act(node, Action::Command(Command::Put { number: INITIAL, key, value }))?;
+        cluster.act(node, Action::Command(Command::Put { number: INITIAL_WRITE, key, value }))?;
     }
     Ok(())
 }
@@ -171,12 +168,6 @@ pub(crate) fn random_members(
         }
     }
     Some(chosen)
-}
-
-/// Whether a node has joined the cluster. `alive` is the number of live members that it knows, and `nodes` the size of the
-/// cluster.
-pub(crate) const fn is_member(traits: &ProtocolTraits, alive: usize, nodes: usize) -> bool {
-    if traits.has_partial_view { alive > 1 || nodes == 1 } else { alive == nodes }
 }
 
 /// Progress of a booting cluster.

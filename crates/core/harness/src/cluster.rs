@@ -1,12 +1,10 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_metrics::{Fleet, Histogram, LoadReport};
-use rumormill_net::Ledger;
-use rumormill_protocol::{Contact, Event, IpVersion, NodeId, NodeSet, Time, Unreported};
-use serde::{Deserialize, Serialize};
+use rumormill_metrics::{Census, Equipment, Fleet, LoadReport, Look, Stamped};
+use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
 
-use crate::{Action, Inspection, NodeCensus, NodeLook, Stall};
+use crate::{Action, Inspection};
 
 /// A cluster of nodes in one of the worlds. The runner drives every world through this trait alone.
 ///
@@ -136,41 +134,6 @@ pub fn contacts(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<Contact>
 /// Tells whether the user interrupted the run.
 pub type Interrupted = Arc<dyn Fn() -> bool + Send + Sync>;
 
-/// An event with its time and node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stamped {
-    /// The time since the run began.
-    pub at: Time,
-    /// The node that reported the event.
-    pub node: NodeId,
-    /// The event.
-    pub event: Event,
-    /// The message that caused the event. `None` if a timeout or a command caused it, or if the world does not know.
-    pub delivery: Option<Delivery>,
-}
-
-/// How a message came to a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Delivery {
-    /// The node that sent it.
-    pub from: NodeId,
-    /// The parts of its time on the way.
-    pub times: TransitTimes,
-}
-
-/// The parts of a message's time between its sender and its receiver, in microseconds. All are 0 if the world does not know them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct TransitTimes {
-    /// The latency of the path.
-    pub distance_us: u32,
-    /// Waiting for limited uplinks and downlinks, and passing them.
-    pub links_us: u32,
-    /// Waiting for acknowledgements, because TCP's window was full.
-    pub windows_us: u32,
-    /// Waiting for packets that were lost, and for windows that losses have narrowed.
-    pub losses_us: u32,
-}
-
 /// A message, or several that leave together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transfer {
@@ -182,90 +145,6 @@ pub struct Transfer {
     pub sent: Time,
     /// When it arrives. `None` if packets were lost.
     pub arrives: Option<Time>,
-}
-
-/// The counters of a cluster at one moment.
-#[derive(Clone, Debug, Default)]
-pub struct Census {
-    /// By node number. The ledger of a crashed node does not change.
-    pub nodes: Vec<NodeCensus>,
-    /// How late nodes woke up for their timeouts, for all nodes since the run began.
-    pub lag: Histogram,
-    /// Stalls of the threads and processes that run the nodes. Empty in virtual time.
-    pub stalls: Vec<Stall>,
-    /// Packets that the kernel dropped since the run began, because a socket buffer was full. 0 in a
-    /// simulation.
-    pub kernel_drops: u64,
-    /// The kernel's counters of the network interface that carries all packets. `None` if there is none.
-    pub interface: Option<Interface>,
-    /// A hash of all events since the run began. `None` if the run is not deterministic.
-    pub event_hash: Option<String>,
-    /// A hash of the time, sender, receiver and size of all packets. `None` if the run is not deterministic
-    /// or does not simulate single packets.
-    pub packet_hash: Option<String>,
-}
-
-impl Census {
-    /// The bytes that each node has sent, with the headers of this IP version.
-    pub fn sent_wire_bytes(&self, ip: IpVersion) -> Vec<u64> {
-        self.nodes.iter().map(|node| node.ledger.wire_bytes(ip)).collect()
-    }
-}
-
-/// The state of a cluster at one moment, for progress reports.
-#[derive(Clone, Debug, Default)]
-pub struct Look {
-    /// Traffic that all nodes sent since the run began.
-    pub sent: Ledger,
-    /// By node number.
-    pub nodes: Vec<NodeLook>,
-    /// How late nodes woke up for their timeouts, for all nodes since the run began.
-    pub lag: Histogram,
-    /// Packets that the kernel dropped since the run began, because a socket buffer was full.
-    pub kernel_drops: u64,
-}
-
-impl From<Census> for Look {
-    fn from(census: Census) -> Self {
-        let mut sent = Ledger::default();
-        census.nodes.iter().for_each(|node| sent.add(&node.ledger));
-        let nodes = census.nodes.iter().map(NodeCensus::look).collect();
-        Self { sent, nodes, lag: census.lag, kernel_drops: census.kernel_drops }
-    }
-}
-
-/// Counters of a network interface since it came up.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Interface {
-    /// Bytes sent, IP and UDP headers included.
-    pub wire_bytes: u64,
-    /// Packets sent.
-    pub packets: u64,
-    /// Other possible users of the interface since the run began. The text completes "... may have used it
-    /// too". `None` if there are no others.
-    pub others: Option<String>,
-}
-
-/// Properties of a cluster that the result reports.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Equipment {
-    /// Whether the nodes run in real time. If so, a busy machine delays them.
-    pub real_time: bool,
-    /// Whether the nodes run only on the thread that calls the cluster. Several clusters can then share a process.
-    pub uses_one_thread: bool,
-    /// Whether the latency of a write starts when the first node has it, instead of at its scheduled time. True
-    /// for programs: each write starts a command, and its start must not count.
-    pub writes_count_from_origin: bool,
-    /// The things that the nodes have not reported until now, and never will.
-    pub unreported: Vec<Unreported>,
-    /// Whether the nodes report writes that disappear.
-    pub reports_losses: bool,
-    /// The receive buffer that the operating system granted each socket, in bytes.
-    pub socket_receive_buffer_bytes: Option<u64>,
-    /// The send buffer that the operating system granted each socket, in bytes.
-    pub socket_send_buffer_bytes: Option<u64>,
-    /// The crypto provider that QUIC uses.
-    pub crypto_provider: Option<String>,
 }
 
 /// Why a cluster cannot start or continue.

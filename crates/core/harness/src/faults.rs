@@ -1,10 +1,11 @@
 use std::{sync::Arc, time::Duration};
 
+use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Contact, NodeId, NodeSet};
 
 use crate::{
     Action, Impairment, Pace,
-    boot::{INITIAL, entries, random_members},
+    boot::{entries, random_members},
     moved,
 };
 use rumormill_scenario::{Direction, FaultKind, PlannedFault, Scenario};
@@ -49,7 +50,8 @@ impl<'a> FaultInjector<'a> {
     /// A new node joins at a time after the start of the measured phase, and writes its own keys.
     pub(crate) fn join(&self, node: NodeId, at: Duration) -> Vec<(NodeId, Action)> {
         let own = entries(self.scenario, node).into_iter();
-        let puts = own.map(|entry| Command::Put { number: INITIAL, key: entry.key, value: entry.value });
+        let puts =
+            own.map(|entry| Command::Put { number: INITIAL_WRITE, key: entry.key, value: entry.value });
         let join = Command::Join { seeds: self.seeds(node, at) };
         std::iter::once(join).chain(puts).map(|command| (node, Action::Command(command))).collect()
     }

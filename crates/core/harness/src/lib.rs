@@ -5,7 +5,6 @@
 //! writes and faults of the scenario. An [`Observer`] receives the progress.
 
 mod backend;
-mod bandwidth;
 mod boot;
 mod change;
 mod cluster;
@@ -19,8 +18,6 @@ mod network;
 mod observer;
 mod pool;
 mod progress;
-mod queues;
-mod recorder;
 mod registry;
 mod runner;
 mod schedule;
@@ -29,21 +26,17 @@ mod stop;
 mod tap;
 #[cfg(test)]
 mod testing;
-mod traffic;
 mod variant;
 
 pub use backend::Backend;
 pub use boot::warm_boot;
 pub use change::Change;
-pub use cluster::{
-    Census, Cluster, ClusterError, Delivery, Equipment, Interface, Interrupted, Look, Stamped, Transfer,
-    TransitTimes, contacts,
-};
+pub use cluster::{Cluster, ClusterError, Interrupted, Transfer, contacts};
 pub use experiment::Experiment;
 pub use factory::{NodeFactory, how_many};
 pub use failure::Failure;
 pub use machine::{
-    Load, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, Stall, busy_share, cores, environment,
+    Load, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
     interface_counters, room_for,
 };
 #[cfg(unix)]
@@ -51,10 +44,13 @@ pub use machine::{Lock, raise_descriptor_limit};
 pub use network::{idle_timeout, network};
 pub use observer::{NEW_LOGS, Observer, Silent};
 pub use pool::{at_once, pool, repeat};
-pub use progress::{Light, Phase, Progress, Snapshot, Strain};
+pub use progress::{Light, Progress, Snapshot, Strain};
 pub use registry::{Registry, SpecialNodes};
 pub use runner::run_variant;
 pub use tap::Tap;
 pub use variant::{Measured, Variant};
 
+pub use rumormill_metrics::{
+    Census, Delivery, Equipment, Interface, Look, Phase, Stall, Stamped, TransitTimes,
+};
 pub use rumormill_net::{Action, Impairment, Inspection, NodeCensus, NodeLook, Pace, moved};

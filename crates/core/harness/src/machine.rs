@@ -21,7 +21,6 @@ pub use load::{Load, busy_share};
 #[cfg(unix)]
 pub use lock::Lock;
 pub use proc::interface_counters;
-pub use pulse::{Pulse, Stall};
-pub(crate) use pulse::{longest_stall, merged, time_without};
+pub use pulse::Pulse;
 pub use resources::Resources;
 pub use room::{MEMORY_SHARE, SPARE_DESCRIPTORS, cores, room_for};

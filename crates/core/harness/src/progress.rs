@@ -1,8 +1,8 @@
-use std::{fmt, time::Duration};
+use std::time::Duration;
 
 use rumormill_metrics::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US,
-    LAG_WARNING_US, LoadReport, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, Series,
+    LAG_WARNING_US, LoadReport, Phase, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, Series,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 use web_time::Instant;
@@ -36,40 +36,6 @@ pub trait Progress {
     /// Whether the run must end now. The run keeps its measurements, but its result is invalid.
     fn interrupted(&self) -> bool {
         false
-    }
-}
-
-/// The phases of a run, in order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Phase {
-    /// Nodes form a cluster.
-    Boot,
-    /// Traffic becomes steady.
-    Settle,
-    /// The workload starts.
-    WarmUp,
-    /// The measured phase.
-    Measure,
-    /// The run waits for writes, failures and faults that are still in progress.
-    CoolDown,
-}
-
-impl Phase {
-    /// The name of the phase in results and metrics.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Boot => "boot",
-            Self::Settle => "settle",
-            Self::WarmUp => "warm-up",
-            Self::Measure => "measure",
-            Self::CoolDown => "cool-down",
-        }
-    }
-}
-
-impl fmt::Display for Phase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 

@@ -1,25 +1,21 @@
-mod result;
-
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
-use rumormill_metrics::{Boot, LoadReport, Part, Recording, Variant, statistics::BATCHES};
+use rumormill_metrics::{
+    Boot, Ending, LoadReport, Recorder, Recording, Start, TimedCensus, Variant, statistics::BATCHES,
+};
 use rumormill_protocol::{Command, Event, NodeId, Time};
+use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    Action, Census, Cluster, ClusterError, Load, Phase, Progress, Stamped, Tap,
-    bandwidth::BandwidthSamples,
-    boot::boot,
+    Action, Cluster, ClusterError, Load, Phase, Progress, Stamped, Tap,
+    boot::{boot, initial_writes, replaced_writes},
     faults::FaultInjector,
     progress::Ticker,
-    queues::QueueSamples,
-    recorder::{Recorder, Zones, has_partial_views},
     schedule::{Schedule, ScheduledStep},
     steady::settle,
     stop::Stop,
     tap::Tapped,
 };
-use rumormill_net::Ledger;
-use rumormill_scenario::{FaultKind, Scenario};
 
 /// Interval at which events are collected.
 const SLICE: Duration = Duration::from_millis(200);
@@ -44,14 +40,15 @@ pub fn run_variant(
     taps: &[Arc<dyn Tap>],
     progress: &mut dyn Progress,
 ) -> Result<(Variant, Recording), ClusterError> {
-    let result = run(scenario, [variant, protocol], Tapped::new(scenario, cluster.as_mut(), taps), progress);
+    let result = run(scenario, variant, protocol, Tapped::new(scenario, cluster.as_mut(), taps), progress);
     cluster.shut_down();
     result
 }
 
 fn run<'a>(
     scenario: &'a Scenario,
-    names: [&str; 2],
+    variant: &str,
+    protocol: &str,
     mut cluster: Tapped<'a>,
     progress: &'a mut dyn Progress,
 ) -> Result<(Variant, Recording), ClusterError> {
@@ -59,14 +56,13 @@ fn run<'a>(
     let mut formed = Formed::default();
     let mut ended = formed.form(scenario, &mut cluster, &mut ticker);
     let mut run = Run::new(scenario, cluster, ticker, &formed);
-    let mut measured = Measured::default();
     if ended.is_ok() {
-        ended = run.remaining_phases(&mut measured);
+        ended = run.remaining_phases();
     }
     match ended {
         Err(Stop::Failed(error)) => Err(error),
         // An interrupted run keeps what it has measured until now.
-        ended => run.into_variant(names, formed, measured, ended.is_err()),
+        ended => run.finish(variant, protocol, formed, ended.is_err()),
     }
 }
 
@@ -115,20 +111,6 @@ impl Formed {
     }
 }
 
-/// The traffic and the load of the measured phase. Parts are missing if the run was interrupted.
-#[derive(Default)]
-struct Measured {
-    /// Censuses at the start, in the middle and at the end.
-    before: Option<(Time, Census)>,
-    half: Option<Census>,
-    after: Option<(Time, Census)>,
-    /// Traffic in each part of the phase.
-    parts: Vec<Part>,
-    samples: Option<BandwidthSamples>,
-    load: Option<Load>,
-    load_report: LoadReport,
-}
-
 /// A run from the warm-up on.
 struct Run<'a> {
     scenario: &'a Scenario,
@@ -136,15 +118,10 @@ struct Run<'a> {
     ticker: Ticker<'a>,
     faults: FaultInjector<'a>,
     schedule: Schedule,
-    recorder: Recorder,
-    /// Whether this is the measured phase.
-    is_measuring: bool,
-    /// The gossip queues in the measured phase.
-    queues: QueueSamples,
-    /// Writes requested in the measured phase.
-    writes_due: u64,
-    /// Writes applied so far, summed over all nodes.
-    applied: u64,
+    recorder: Recorder<'a>,
+    /// Measures the load of the machine during the measured phase.
+    load: Option<Load>,
+    load_report: LoadReport,
     /// Events with a time in the future, because the clocks of several hosts differ.
     early: Vec<Stamped>,
 }
@@ -152,7 +129,15 @@ struct Run<'a> {
 impl<'a> Run<'a> {
     fn new(scenario: &'a Scenario, cluster: Tapped<'a>, ticker: Ticker<'a>, formed: &Formed) -> Self {
         let start = cluster.now();
-        let mut recorder = Recorder::of_run(scenario, &*cluster, start);
+        let residents = (0..scenario.cluster.nodes as u32).map(NodeId);
+        let state = Start {
+            at: start,
+            nodes: cluster.nodes(),
+            equipment: cluster.equipment(),
+            initial_writes: initial_writes(scenario) as u64,
+            replaced_writes: residents.map(|writer| replaced_writes(scenario, writer)).collect(),
+        };
+        let mut recorder = Recorder::new(scenario, &state);
         // The recorder must know which leader each node follows when it starts, the shard that it serves, and its last initial write.
         formed.events.iter().for_each(|event| recorder.event(*event));
         Self {
@@ -161,24 +146,21 @@ impl<'a> Run<'a> {
             faults: FaultInjector::new(scenario, cluster.contacts()),
             schedule: Schedule::new(scenario, &scenario.plan, start),
             recorder,
-            is_measuring: false,
-            queues: QueueSamples::default(),
-            writes_due: 0,
-            applied: 0,
+            load: None,
+            load_report: LoadReport::default(),
             early: Vec::new(),
             cluster,
         }
     }
 
-    fn remaining_phases(&mut self, measured: &mut Measured) -> Result<(), Stop> {
+    fn remaining_phases(&mut self) -> Result<(), Stop> {
         let (phases, start) = (&self.scenario.phases, self.cluster.now());
         let time = start + phases.warm_up..start + phases.warm_up + phases.measure;
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
         self.advance(time.start)?;
-        self.recorder.begin_measured();
 
         self.ticker.begin(Phase::Measure, time.start, Some(phases.measure));
-        self.measure(&time, measured)?;
+        self.measure(&time)?;
 
         self.ticker.begin(Phase::CoolDown, time.end, Some(phases.cool_down));
         self.cool_down(time.end + phases.cool_down)?;
@@ -186,53 +168,51 @@ impl<'a> Run<'a> {
     }
 
     /// Runs the measured phase, with a census after each part.
-    fn measure(&mut self, time: &Range<Time>, measured: &mut Measured) -> Result<(), Stop> {
-        let before = measured.before.insert(self.census()?);
-        let ip = self.scenario.network.ip;
-        let samples =
-            measured.samples.insert(BandwidthSamples::new(time.start, before.1.sent_wire_bytes(ip)));
+    fn measure(&mut self, time: &Range<Time>) -> Result<(), Stop> {
+        let census = self.census()?;
+        self.recorder.begin_measured(census);
         self.cluster.begin_load();
         let is_alone = self.cluster.equipment().uses_one_thread;
-        measured.load = Some(if is_alone { Load::of_thread() } else { Load::start() });
-        self.is_measuring = true;
+        self.load = Some(if is_alone { Load::of_thread() } else { Load::start() });
         let length = time.end - time.start;
-        let zones = Zones::of_scenario(self.scenario);
-        let (mut sent, mut applied) = (total(before), self.applied);
-        let mut sent_across = across_zones(before, &zones);
-        // Alarms that exist when the phase begins belong to its first part.
-        let mut alarms = [0; 3];
         for part in 1..=BATCHES {
             let began = self.cluster.now();
             let part_end = time.start + length * part as u32 / BATCHES as u32;
-            // The last census ends the last second, so that the samples add up to the bytes of the phase.
-            while samples.second().end <= part_end && samples.second().end < time.end {
-                self.advance(samples.second().end)?;
-                let sent = self.cluster.sent_wire_bytes(ip)?;
-                samples.end_second(&sent, &self.recorder.live_seconds(samples.second()));
+            while let Some(second_end) = self.recorder.end_of_second().filter(|&end| end <= part_end) {
+                self.advance(second_end)?;
+                self.recorder.end_second(&self.cluster.sent_wire_bytes(self.scenario.network.ip)?);
             }
             self.advance(part_end)?;
             let census = self.census()?;
-            let (now, alarms_now) = (total(&census), self.recorder.false_alarms());
-            let across = across_zones(&census, &zones);
-            measured.parts.push(Part {
-                ledger: now.since(&sent),
-                across_zones_bytes: across - sent_across,
-                node_seconds: self.recorder.live_seconds(began..self.cluster.now()).iter().sum(),
-                applied: self.applied - applied,
-                false_suspicions: alarms_now[0] - alarms[0],
-                false_positives: alarms_now[1] - alarms[1],
-                false_deaths_of_healthy: alarms_now[2] - alarms[2],
-            });
-            (sent, sent_across, applied, alarms) = (now, across, self.applied, alarms_now);
-            if part == BATCHES / 2 {
-                measured.half = Some(census.1);
-            } else if part == BATCHES {
-                measured.after = Some(census);
-            }
+            self.recorder.end_part(&(began..self.cluster.now()), census);
         }
-        self.is_measuring = false;
-        self.stop_load(measured);
+        self.stop_load();
         Ok(())
+    }
+
+    /// Ends the run now, and lets the recorder compute the result.
+    fn finish(
+        mut self,
+        name: &str,
+        protocol: &str,
+        formed: Formed,
+        is_interrupted: bool,
+    ) -> Result<(Variant, Recording), ClusterError> {
+        self.drain();
+        self.stop_load();
+        let ending = Ending {
+            name: name.to_owned(),
+            protocol: protocol.to_owned(),
+            boot: formed.boot,
+            is_steady: formed.is_steady,
+            is_interrupted,
+            census: self.census()?,
+            fleet: self.cluster.fleet(),
+            equipment: self.cluster.equipment(),
+            load: self.load_report,
+            timeline: self.ticker.timeline().to_vec(),
+        };
+        Ok(self.recorder.finish(&ending, self.ticker.into_series()))
     }
 
     /// Runs the cluster until `end` and carries out the scheduled actions before it.
@@ -262,7 +242,6 @@ impl<'a> Run<'a> {
             match step {
                 ScheduledStep::Write { writer, key, value } => {
                     let number = self.recorder.intend(writer, intended, &key);
-                    self.writes_due += u64::from(self.is_measuring);
                     let command = match value {
                         Some(value) => Command::Put { number, key, value },
                         None => Command::Delete { number, key },
@@ -270,8 +249,8 @@ impl<'a> Run<'a> {
                     self.cluster.act_at(intended, writer, Action::Command(command))?;
                 }
                 ScheduledStep::Propose { slot, values } => {
-                    let proposers = values.iter().map(|(proposer, _)| *proposer).collect();
-                    self.recorder.intend_to_settle(slot, intended, proposers);
+                    let proposers: Vec<_> = values.iter().map(|(proposer, _)| *proposer).collect();
+                    self.recorder.intend_to_settle(slot, intended, &proposers);
                     for (proposer, value) in values {
                         let propose = Action::Command(Command::Propose { slot, value });
                         self.cluster.act_at(intended, proposer, propose)?;
@@ -326,7 +305,7 @@ impl<'a> Run<'a> {
         &mut self,
         intended: Time,
         mut actions: Vec<(NodeId, Action)>,
-        record: impl FnOnce(&mut Recorder, Time),
+        record: impl FnOnce(&mut Recorder<'_>, Time),
     ) -> Result<(), Stop> {
         // A node that is down cannot be paused or blocked. A node that is about to leave still needs its
         // faults to end, because it has to say goodbye first.
@@ -370,13 +349,10 @@ impl<'a> Run<'a> {
     /// Waits until everything that was started has finished, or until `end`.
     fn cool_down(&mut self, end: Time) -> Result<(), Stop> {
         while self.cluster.now() < end {
-            let leaderless =
-                self.scenario.node.traits.election_lease.is_some() && !self.recorder.all_follow();
             let done = self.schedule.next_at().is_none()
                 && !self.recorder.can_alarm(self.cluster.now())
                 && self.recorder.settled()
-                && !self.cluster.has_open_suspicions()
-                && !leaderless;
+                && !self.cluster.has_open_suspicions();
             if done && self.all_agree()? {
                 return Ok(());
             }
@@ -389,7 +365,7 @@ impl<'a> Run<'a> {
     /// Whether all live nodes have the same number of members, and know the latest generation of restarted
     /// nodes. Events do not tell this about nodes that joined or restarted.
     fn all_agree(&mut self) -> Result<bool, ClusterError> {
-        if has_partial_views(self.scenario, &*self.cluster) {
+        if self.cluster.equipment().has_partial_views(self.scenario) {
             return Ok(true);
         }
         let look = self.ticker.look(&mut *self.cluster)?;
@@ -412,9 +388,7 @@ impl<'a> Run<'a> {
         if self.ticker.is_due(now) {
             let look = self.ticker.look(&mut *self.cluster)?;
             self.ticker.tick(now, &look);
-            if self.is_measuring {
-                self.queues.add(&look);
-            }
+            self.recorder.look(now, &look);
         }
         Ok(())
     }
@@ -432,25 +406,24 @@ impl<'a> Run<'a> {
         events.sort_by_key(|event| (event.at, event.node));
         self.early = events.split_off(events.partition_point(|event| event.at < end));
         for event in events {
-            self.applied += u64::from(matches!(event.event, Event::Applied(_) | Event::Received(_)));
             self.recorder.event(event);
         }
     }
 
-    fn census(&mut self) -> Result<(Time, Census), ClusterError> {
-        Ok((self.cluster.now(), self.cluster.census()?))
+    fn census(&mut self) -> Result<TimedCensus, ClusterError> {
+        Ok(TimedCensus { at: self.cluster.now(), census: self.cluster.census()? })
     }
 
-    fn stop_load(&mut self, measured: &mut Measured) {
-        if let Some(load) = measured.load.take() {
-            measured.load_report = self.cluster.load(load.stop());
+    fn stop_load(&mut self) {
+        if let Some(load) = self.load.take() {
+            self.load_report = self.cluster.load(load.stop());
         }
     }
 
     /// Asks all live nodes for their final view of members and data.
     fn inspect(&mut self) -> Result<(), Stop> {
         let (nodes, now) = (self.cluster.nodes(), self.cluster.now());
-        let members = if has_partial_views(self.scenario, &*self.cluster) {
+        let members = if self.cluster.equipment().has_partial_views(self.scenario) {
             Vec::new()
         } else if nodes <= ALL_PAIRS_NODES {
             (0..nodes as u32).map(NodeId).collect()
@@ -469,25 +442,6 @@ impl<'a> Run<'a> {
         }
         Ok(())
     }
-}
-
-/// Traffic of all nodes until a census.
-fn total((_, census): &(Time, Census)) -> Ledger {
-    let mut total = Ledger::default();
-    census.nodes.iter().for_each(|node| total.add(&node.ledger));
-    total
-}
-
-/// Traffic between nodes of different zones until a census.
-fn across_zones((_, census): &(Time, Census), zones: &Zones) -> u64 {
-    let mut bytes = 0;
-    for (id, node) in (0..).zip(&census.nodes) {
-        let own = zones.number(NodeId(id)).map(usize::from);
-        let to_others =
-            node.ledger.wire_bytes_to_zones.iter().enumerate().filter(|(zone, _)| Some(*zone) != own);
-        bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
-    }
-    bytes
 }
 
 fn before(time: Time, lead: Duration) -> Time {

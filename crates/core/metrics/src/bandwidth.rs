@@ -1,5 +1,7 @@
 //! Metrics about sent bytes and packets: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{
@@ -22,6 +24,8 @@ use crate::{
     figure::Cases,
     figure_spec::{Group, ItemSpec},
 };
+
+pub(crate) use collector::{finish, seed_differences, wire_parts};
 
 /// Bytes and packets **sent** in the measured phase. Each byte counts once, at its sender.
 ///

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::Unit::{Bytes, Count, Seconds};
+use rumormill_protocol::{
+    ProtocolTraits,
+    Unit::{Bytes, Count, Seconds},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -73,4 +76,9 @@ pub(crate) fn section(variants: &[Variant]) -> Section {
         .with(ROW.one(field!(boot.nodes_up), "boot-nodes", "Nodes up", Count, Higher, Full))
         .with(WIRE_BYTES.level(joins))
         .with(ROW.one(field!(boot.settle_seconds), "settle", "Traffic is steady", Seconds, Lower, Full))
+}
+
+/// Whether a node has joined the cluster. `alive` is the number of live members that it knows, and `nodes` the size of the cluster.
+pub const fn is_member(traits: &ProtocolTraits, alive: usize, nodes: usize) -> bool {
+    if traits.has_partial_view { alive > 1 || nodes == 1 } else { alive == nodes }
 }

@@ -1,5 +1,7 @@
 //! Metrics about concurrent writes to shared keys: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+
 use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +15,8 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::ConflictsCollector;
 
 /// Concurrent writes to shared keys, and whether nodes reported them as conflicts.
 ///

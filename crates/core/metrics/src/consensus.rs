@@ -1,5 +1,7 @@
 //! Metrics about agreement on proposed values: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+
 use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +15,8 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::ConsensusCollector;
 
 /// Whether nodes agreed on one of the proposed values in each slot. A slot is one numbered decision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

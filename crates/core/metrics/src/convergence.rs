@@ -1,5 +1,11 @@
 //! Metrics about the dissemination of writes: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+mod last_deliveries;
+mod over_time;
+mod spread;
+mod staleness;
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::Unit::{Count, Micros, Precise, Share};
@@ -17,6 +23,9 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::ConvergenceCollector;
+pub(crate) use staleness::StalenessCollector;
 
 /// A part of the measured phase in which writes reached a smaller share of the live nodes is an outage.
 const RELIABLE: f64 = 0.999;

@@ -1,5 +1,11 @@
 //! Metrics about the detection of failures, and about false alarms: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+mod failures;
+mod false_deaths;
+mod misjudged;
+mod sightings;
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::Unit::{Count, Micros, Plain};
@@ -15,6 +21,8 @@ use crate::{
     figure::Cases,
     figure_spec::{Group, ItemSpec},
 };
+
+pub(crate) use collector::DetectionCollector;
 
 /// How fast failures were detected, and how many false alarms there were. Times are in microseconds since the
 /// failure.

@@ -1,5 +1,7 @@
 //! Metrics about the election of a leader: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+
 use rumormill_protocol::Unit::{Count, Micros};
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +15,8 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::ElectionCollector;
 
 /// Whether there was exactly one leader. A node leads from its own announcement until it steps down or
 /// crashes, except while it is paused. Times cover the measured phase and the cool-down.

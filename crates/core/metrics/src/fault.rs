@@ -1,5 +1,7 @@
 //! Metrics about the faults of a scenario: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+
 use rumormill_protocol::{Unit::Micros, units};
 use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
@@ -14,6 +16,8 @@ use crate::{
     figure::Cases,
     figure_spec::{Group, ItemSpec},
 };
+
+pub(crate) use collector::RecoveryCollector;
 
 /// A fault of the scenario, and how long its effects lasted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

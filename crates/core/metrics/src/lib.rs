@@ -1,18 +1,22 @@
-//! Result schema, histograms, statistics and verdicts. This crate does no I/O.
+//! Turns the events of a run into metrics, statistics and a verdict. This crate does no I/O.
 //!
-//! Read [`RunResult`] first. It is the content of `result.json`. [`judge`] decides whether a result can be
-//! trusted.
+//! Read [`RunResult`] first. It is the content of `result.json`. [`Recorder`] turns a run into one of its variants, and [`judge`] decides
+//! whether that can be trusted. Each family of metrics is one module, such as [`detection`], with its block, its rows and its collector.
 
 mod awaited;
 pub mod bandwidth;
+mod bits;
 pub mod boot;
 mod catalogue;
+mod census;
+mod collector;
 pub mod conflicts;
 pub mod consensus;
 pub mod convergence;
 pub mod detection;
 pub mod election;
 pub mod epidemic;
+mod event;
 mod family;
 pub mod fault;
 mod fidelity;
@@ -27,10 +31,12 @@ mod log;
 pub mod membership;
 mod metric;
 mod noise;
+mod phase;
 mod problem;
 pub mod queues;
 mod reading;
 mod record;
+mod recorder;
 mod recording;
 mod regression;
 mod result;
@@ -38,20 +44,27 @@ mod schema;
 mod series;
 pub mod shards;
 mod split;
+mod stall;
 pub mod statistics;
+mod time;
+mod traffic;
+mod truth;
 pub mod turnover;
 mod unreported;
+mod zone_times;
 
 pub use awaited::Awaited;
 pub use bandwidth::{Bandwidth, Layers, bytes_by_cause, cause_path, causes, wire_bytes_by_cause};
-pub use boot::Boot;
+pub use boot::{Boot, is_member};
 pub use catalogue::{all_sections, figures, sections};
+pub use census::{Census, Equipment, Interface, Look, TimedCensus};
 pub use conflicts::Conflicts;
 pub use consensus::{Consensus, OpenReason, OpenSlots};
 pub use convergence::{Convergence, LastTimes, WritesAt};
 pub use detection::{DeathsInReach, Detection, FailureTimes, FalseDeathSpan, RecoveryAtLeast};
 pub use election::Election;
 pub use epidemic::{Epidemic, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
+pub use event::{Delivery, INITIAL_WRITE, Stamped, TransitTimes};
 pub use family::{Family, Gap};
 pub use fault::FaultReport;
 pub use fidelity::{Difference, differences};
@@ -69,12 +82,12 @@ pub use load::LoadReport;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::Membership;
 pub use metric::{Histograms, Metric};
-pub use noise::{
-    Part, alarm_errors, bandwidth_errors, error_of_count, seed_differences, time_errors, wire_parts,
-};
+pub(crate) use noise::{Part, alarm_errors, time_errors};
+pub use phase::Phase;
 pub use problem::Problem;
 pub use queues::{QueueDepth, QueueDepths};
 pub use record::Record;
+pub use recorder::{Ending, Recorder, Start};
 pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
 pub use regression::{
     Answer, Cell, Compared, Counted, Diff, Finding, Growth, Method, Row, across, can_answer, diff, growths,
@@ -84,4 +97,5 @@ pub use schema::RESULT_SCHEMA;
 pub use series::{SAMPLES_MAX, Sample, Series, Span};
 pub use shards::{Shards, UnservedAt};
 pub use split::{Leaderless, Split};
+pub use stall::Stall;
 pub use turnover::Turnover;

@@ -1,5 +1,7 @@
 //! Metrics about the member lists at the end of a run: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+
 use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +15,8 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::MembershipCollector;
 
 /// The member lists of live nodes at the end of the run. Counts pairs of an observer and a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

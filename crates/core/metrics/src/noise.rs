@@ -15,28 +15,28 @@ use crate::{
 
 /// The counts of one part of the measured phase, for all nodes together. All parts have the same length.
 #[derive(Clone, Debug, Default)]
-pub struct Part {
+pub(crate) struct Part {
     /// Traffic that was sent.
-    pub ledger: Ledger,
+    pub(crate) ledger: Ledger,
     /// The part of the traffic that was sent to other zones.
-    pub across_zones_bytes: u64,
+    pub(crate) across_zones_bytes: u64,
     /// How long the nodes were up, in seconds over all nodes.
-    pub node_seconds: f64,
+    pub(crate) node_seconds: f64,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.
-    pub applied: u64,
+    pub(crate) applied: u64,
     /// Live nodes that became suspected.
-    pub false_suspicions: u64,
+    pub(crate) false_suspicions: u64,
     /// Live nodes that were declared dead.
-    pub false_positives: u64,
+    pub(crate) false_positives: u64,
     /// Declarations about nodes without a fault.
-    pub false_deaths_of_healthy: u64,
+    pub(crate) false_deaths_of_healthy: u64,
 }
 
 /// The standard errors of the bandwidth figures, by their paths in a variant. They come from the differences
 /// between equally long parts of the measured phase. `node_seconds` is the total time that all nodes were up.
 ///
 /// Bytes that follow from the number of writes are not noise. [`diff`](crate::diff()) corrects for them too.
-pub fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion) -> BTreeMap<String, f64> {
+pub(crate) fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion) -> BTreeMap<String, f64> {
     if node_seconds <= 0.0 {
         return BTreeMap::new();
     }
@@ -61,7 +61,7 @@ pub fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion) -> BTr
 }
 
 /// The contribution of each part to the bytes per node and second, corrected for the number of writes.
-pub fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> {
+pub(crate) fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> {
     let mut batches = Vec::new();
     for part in parts {
         let by_cause =
@@ -78,7 +78,7 @@ pub fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> 
 /// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `ledgers` and
 /// `seconds` have a value for each node. `of_suspicions` is the relative standard error of the number of false suspicions, which depends on
 /// the seed too.
-pub fn seed_differences(
+pub(crate) fn seed_differences(
     ledgers: &[Ledger],
     seconds: &[f64],
     parts: &[Part],
@@ -113,7 +113,7 @@ fn relative_error(bytes: &[f64], seconds: &[f64], parts: &[f64]) -> Option<f64> 
 }
 
 /// The relative standard error of the number of events that come at random times. The number has a Poisson distribution.
-pub fn error_of_count(events: u64) -> f64 {
+pub(crate) fn error_of_count(events: u64) -> f64 {
     if events == 0 { 0.0 } else { 1.0 / (events as f64).sqrt() }
 }
 
@@ -132,7 +132,7 @@ fn share_of_causes(ledgers: &[Ledger], causes: &[&str]) -> f64 {
 
 /// The standard errors of the numbers of false alarms, by their paths in a variant. False alarms come in
 /// bursts, so the parts of a run differ strongly.
-pub fn alarm_errors(parts: &[Part]) -> BTreeMap<String, f64> {
+pub(crate) fn alarm_errors(parts: &[Part]) -> BTreeMap<String, f64> {
     let suspicions = error_of_counts(parts.iter().map(|part| part.false_suspicions));
     let positives = error_of_counts(parts.iter().map(|part| part.false_positives));
     let of_healthy = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
@@ -149,7 +149,7 @@ fn error_of_counts(counts: impl Iterator<Item = u64>) -> Option<f64> {
 
 /// The standard errors of a histogram's median and 99th percentile, by their paths. `samples` is
 /// the number of independent samples. A percentile with too few samples is left out.
-pub fn time_errors(
+pub(crate) fn time_errors(
     row: Percentiles,
     histogram: &Histogram,
     samples: u64,

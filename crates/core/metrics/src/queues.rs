@@ -1,5 +1,7 @@
 //! Metrics about messages that wait for gossip: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+
 use rumormill_protocol::Unit::{Count, Precise};
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +16,8 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::QueuesCollector;
 
 /// The queues in which messages wait for gossip, read once per second in the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]

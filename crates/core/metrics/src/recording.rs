@@ -1,4 +1,6 @@
-use crate::{Histograms, Series};
+use rumormill_protocol::{Event, Time};
+
+use crate::{Histograms, Series, collector::Observation, time::micros, truth::GroundTruth};
 
 /// The detailed data behind the figures of a variant. It is too large for `result.json`, so it is stored in
 /// separate files.
@@ -53,6 +55,27 @@ pub struct Opinion {
 }
 
 impl Opinions {
+    /// Adds an observation if it is a change of an opinion after the warm-up.
+    #[inline]
+    pub(crate) fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        let Observation::Reported { node, event } = *observation else { return };
+        let (believes, about) = match event {
+            Event::Alive(member) => ("alive", member),
+            Event::Suspected(member) => ("suspect", member),
+            Event::DeclaredDead(member) => ("dead", member),
+            Event::Left(member) => ("left", member),
+            _ => return,
+        };
+        if at >= truth.measured.start {
+            self.add(Opinion {
+                at_us: micros(at - truth.measured.start),
+                node: node.0,
+                believes,
+                about: about.0,
+            });
+        }
+    }
+
     /// Adds a change.
     pub fn add(&mut self, opinion: Opinion) {
         if self.changes.len() < OPINIONS_MAX {

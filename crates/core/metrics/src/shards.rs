@@ -1,5 +1,8 @@
 //! Metrics about the primaries of shards: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+mod cut_off;
+
 use rumormill_protocol::Unit::{Count, Micros};
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +18,8 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::ShardsCollector;
 
 /// Whether each shard had a primary that served its slots, and whether any of them answered queries. A shard lacks a primary from its crash,
 /// pause or partition until a node serves it. Clients reach the nodes that a partition leaves together with most primaries. Times cover the

@@ -1,11 +1,76 @@
-use rumormill_metrics::{Histogram, StallEffect};
-use rumormill_protocol::Time;
+//! Times in which a real cluster stood still, and their effect on the metrics.
 
-use crate::{Stall, machine::time_without};
+use std::time::Duration;
+
+use rumormill_protocol::Time;
+use serde::{Deserialize, Serialize};
+
+use crate::{Histogram, LongestStall, Phase, StallEffect};
+
+/// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a node
+/// that stalls for longer.
+const LONG_STALL_LEAST: Duration = Duration::from_millis(500);
+
+/// A time in which a thread should have run but did not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stall {
+    /// The last time at which the thread ran before the stall.
+    pub began: Time,
+    /// The duration of the stall.
+    pub lasted: Duration,
+}
+
+/// Joins overlapping stalls of several threads, and sorts them by time.
+pub(crate) fn merged(mut stalls: Vec<Stall>) -> Vec<Stall> {
+    stalls.sort_unstable_by_key(|stall| stall.began);
+    let mut merged: Vec<Stall> = Vec::new();
+    for stall in stalls {
+        match merged.last_mut().filter(|last| stall.began <= last.began + last.lasted) {
+            Some(last) => last.lasted = last.lasted.max(stall.began + stall.lasted - last.began),
+            None => merged.push(stall),
+        }
+    }
+    merged
+}
+
+/// The time between `began` and `end` in which no stall held up the cluster. `stalls` are [`merged`].
+fn time_without(stalls: &[Stall], began: Time, end: Time) -> Duration {
+    let mut time = end - began;
+    for stall in stalls {
+        let (from, until) = (stall.began.max(began), (stall.began + stall.lasted).min(end));
+        time -= until - from;
+    }
+    time
+}
+
+/// The longest stall that ended in one of the selected phases, if it makes a run saturated. `phases` holds all
+/// phases with their start times, in order. Shorter stalls do not count, even if one follows the other.
+pub(crate) fn longest_stall(
+    stalls: &[Stall],
+    phases: &[(Phase, Time)],
+    among: impl Fn(Phase) -> bool,
+) -> Option<LongestStall> {
+    let mut stalls =
+        merged(stalls.iter().copied().filter(|stall| stall.lasted >= LONG_STALL_LEAST).collect());
+    stalls
+        .retain(|stall| phase_at(phases, stall.began + stall.lasted).is_some_and(|(phase, _)| among(phase)));
+    let longest = stalls.iter().max_by_key(|stall| stall.lasted)?;
+    let (phase, phase_began) = phase_at(phases, longest.began).or(phases.first().copied())?;
+    Some(LongestStall {
+        lasted_us: longest.lasted.as_micros() as u64,
+        phase: phase.name(),
+        into_phase_us: (longest.began - phase_began).as_micros() as u64,
+        others: stalls.len() as u64 - 1,
+    })
+}
+
+fn phase_at(phases: &[(Phase, Time)], time: Time) -> Option<(Phase, Time)> {
+    phases.iter().rev().find(|(_, began)| *began <= time).copied()
+}
 
 /// Compares the times from `began` to `end` with those that events would have needed without stalls. `stalls`
 /// do not overlap. `None` without stalls or events.
-pub(super) fn effect(until: &'static str, events: &[(Time, Time)], stalls: &[Stall]) -> Option<StallEffect> {
+pub(crate) fn effect(until: &'static str, events: &[(Time, Time)], stalls: &[Stall]) -> Option<StallEffect> {
     if stalls.is_empty() || events.is_empty() {
         return None;
     }
@@ -19,13 +84,57 @@ pub(super) fn effect(until: &'static str, events: &[(Time, Time)], stalls: &[Sta
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
+
+    const fn at(ms: u64) -> Time {
+        Time(ms * 1_000_000)
+    }
+
+    #[test]
+    fn overlapping_stalls_count_once_and_the_longest_is_reported() {
+        let phases = [(Phase::Boot, at(0)), (Phase::WarmUp, at(5_000)), (Phase::Measure, at(10_000))];
+        let stall = |began, lasted| Stall { began: at(began), lasted: Duration::from_millis(lasted) };
+        let stalls = vec![
+            stall(12_000, 1_000),
+            stall(7_000, 600),
+            stall(12_020, 1_010),
+            stall(1_000, 3_000),
+            stall(8_000, 440),
+        ];
+        let measured = longest_stall(&stalls, &phases, |phase| phase >= Phase::WarmUp);
+        let expected =
+            LongestStall { lasted_us: 1_030_000, phase: "measure", into_phase_us: 2_000_000, others: 1 };
+        assert_eq!(measured, Some(expected));
+        let boot = longest_stall(&stalls, &phases, |phase| phase < Phase::WarmUp);
+        assert_eq!(boot.map(|stall| (stall.phase, stall.lasted_us)), Some(("boot", 3_000_000)));
+        assert_eq!(longest_stall(&[], &phases, |_| true), None);
+    }
+
+    #[test]
+    fn a_time_loses_the_part_in_which_the_cluster_stood_still() {
+        let stall = |began, lasted| Stall { began: at(began), lasted: Duration::from_millis(lasted) };
+        let stalls = merged(vec![stall(5_000, 440), stall(1_000, 440)]);
+        let without = |began, end| time_without(&stalls, at(began), at(end)).as_millis();
+        assert_eq!([without(1_143, 1_441), without(900, 950), without(900, 5_220)], [1, 50, 3_660]);
+    }
+
+    #[test]
+    fn a_stall_counts_in_the_phase_in_which_it_ends() {
+        let phases = [(Phase::Settle, at(0)), (Phase::WarmUp, at(5_000))];
+        let stalls = vec![Stall { began: at(4_000), lasted: Duration::from_secs(2) }];
+        let found = longest_stall(&stalls, &phases, |phase| phase >= Phase::WarmUp);
+        assert_eq!(found.map(|stall| (stall.phase, stall.into_phase_us)), Some(("settle", 4_000_000)));
+    }
+
+    #[test]
+    fn a_busy_thread_with_many_short_stalls_does_not_stand_still() {
+        let stall = |beat: u64| Stall { began: at(110 * beat), lasted: Duration::from_millis(110) };
+        let stalls: Vec<_> = (0..19).map(stall).collect();
+        assert_eq!(longest_stall(&stalls, &[(Phase::Measure, at(0))], |_| true), None);
+    }
 
     #[test]
     fn a_stall_changes_the_percentile_only_if_it_hits_a_slow_write() {
-        let at = |ms: u64| Time(ms * 1_000_000);
         let stalls = [Stall { began: at(5_000), lasted: Duration::from_millis(440) }];
         let p99 = |events: &[(Time, Time)]| {
             let effect = effect("all nodes have a write", events, &stalls).expect("there are events");

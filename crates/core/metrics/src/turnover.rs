@@ -1,5 +1,8 @@
 //! Metrics about nodes that join, leave or restart: their block of `result.json` and their rows of the catalogue.
 
+mod collector;
+mod restarts;
+
 use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +16,8 @@ use crate::{
     figure::Cases,
     figure_spec::Group,
 };
+
+pub(crate) use collector::TurnoverCollector;
 
 /// Nodes that joined, left or restarted during the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -1,15 +1,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::Conflicts as Report;
-use rumormill_protocol::{Dot, Key, NodeId, Time};
+use rumormill_protocol::{Dot, Event, Key, NodeId, Time};
 
-use super::{bits::Bits, lives::Lives};
+use super::Conflicts;
+use crate::{
+    bits::Bits,
+    collector::{Collector, Details, End, Observation},
+    truth::{Asked, GroundTruth, Lives},
+};
 
 /// Records which writes each write to a shared key had seen, that is, which writes its node had applied
 /// before. Reported conflicts are compared with this truth. Uses one bit per pair of a write and a node, and
 /// one per pair of two writes. The scenario limits the number of writes.
 #[derive(Debug)]
-pub(super) struct Conflicts {
+pub(crate) struct ConflictsCollector {
+    /// Whether the scenario has shared keys. Otherwise the collector records nothing.
+    is_enabled: bool,
     /// The index of each write, in the order of first reports.
     numbers: BTreeMap<Dot, usize>,
     writes: Vec<Option<Write>>,
@@ -34,9 +40,40 @@ struct Write {
     saw: Bits,
 }
 
-impl Conflicts {
-    pub(super) fn new(nodes: usize) -> Self {
+impl Collector for ConflictsCollector {
+    /// `None` without shared keys.
+    type Block = Option<Conflicts>;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        if !self.is_enabled {
+            return;
+        }
+        match *observation {
+            Observation::Wrote { node, dot, request } => {
+                self.writes(node);
+                if let Some(Asked { at: intended, shared: Some(key), .. }) = request {
+                    self.wrote(at, dot, key.clone(), truth.writes.counts(*intended));
+                }
+            }
+            Observation::Applied { node, dot } => self.applied(node, dot),
+            Observation::Reported { event: Event::Conflict(one, two), .. } => {
+                self.reported.insert((one, two));
+            }
+            Observation::Down(departure) => self.forgot(departure.node),
+            _ => {}
+        }
+    }
+
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Conflicts> {
+        self.is_enabled.then(|| self.report(&end.truth.lives))
+    }
+}
+
+impl ConflictsCollector {
+    pub(crate) fn new(is_enabled: bool, nodes: usize) -> Self {
         Self {
+            is_enabled,
             numbers: BTreeMap::new(),
             writes: Vec::new(),
             known: vec![Bits::default(); nodes],
@@ -53,14 +90,14 @@ impl Conflicts {
         number
     }
 
-    pub(super) fn applied(&mut self, node: NodeId, dot: Dot) {
+    fn applied(&mut self, node: NodeId, dot: Dot) {
         let number = self.number(dot);
         self.known[node.index()].insert(number);
     }
 
     /// A node makes a write. If it is the first one after a restart, the node's old writes that it did not
     /// get back are dropped.
-    pub(super) fn writes(&mut self, node: NodeId) {
+    fn writes(&mut self, node: NodeId) {
         if !self.forgetful.remove(&node) {
             return;
         }
@@ -70,7 +107,7 @@ impl Conflicts {
         untold.for_each(|(_, &number)| self.disowned.insert(number));
     }
 
-    pub(super) fn wrote(&mut self, at: Time, dot: Dot, key: Key, counts: bool) {
+    fn wrote(&mut self, at: Time, dot: Dot, key: Key, counts: bool) {
         let number = self.number(dot);
         let known = &mut self.known[dot.writer.index()];
         self.writes[number] = Some(Write { at, key, dot, counts, saw: known.clone() });
@@ -78,7 +115,7 @@ impl Conflicts {
     }
 
     /// A node restarted without its data.
-    pub(super) fn forgot(&mut self, node: NodeId) {
+    fn forgot(&mut self, node: NodeId) {
         self.known[node.index()] = Bits::default();
         self.forgetful.insert(node);
     }
@@ -91,11 +128,7 @@ impl Conflicts {
         held.without(&self.disowned)
     }
 
-    pub(super) fn reported(&mut self, one: Dot, two: Dot) {
-        self.reported.insert((one, two));
-    }
-
-    pub(super) fn report(&self, lives: &Lives) -> Report {
+    fn report(&self, lives: &Lives) -> Conflicts {
         let mut keys = BTreeMap::<&Key, Vec<(usize, &Write)>>::new();
         for (number, write) in self.writes.iter().enumerate() {
             if let Some(write) = write {
@@ -103,7 +136,7 @@ impl Conflicts {
             }
         }
         let held = self.held(lives);
-        let mut report = Report::default();
+        let mut report = Conflicts::default();
         let mut judged = 0;
         for writes in keys.values_mut() {
             writes.sort_by_key(|(number, write)| (write.at, *number));
@@ -116,7 +149,7 @@ impl Conflicts {
 
     /// Compares the conflicts of one key with the reported ones. Writes must be in causal order. Returns the
     /// number of reported conflicts of this key.
-    fn judge(&self, writes: &[(usize, &Write)], held: &Bits, report: &mut Report) -> usize {
+    fn judge(&self, writes: &[(usize, &Write)], held: &Bits, report: &mut Conflicts) -> usize {
         let histories = histories(writes);
         let places: BTreeMap<Dot, usize> =
             writes.iter().enumerate().map(|(index, (_, write))| (write.dot, index)).collect();

@@ -1,12 +1,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Awaited, Consensus, OpenReason, OpenSlots};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Cause, Event, NodeId, Time};
+
+use super::{Consensus, OpenReason, OpenSlots};
+use crate::{
+    Awaited,
+    collector::{Collector, Details, End, Observation},
+    truth::GroundTruth,
+};
 
 /// Tracks proposals until all nodes have settled on a value. Stores one entry for each pair of a slot and a
 /// node. The scenario limits the number of slots.
 #[derive(Debug, Default)]
-pub(super) struct Settlements {
+pub(crate) struct ConsensusCollector {
     slots: BTreeMap<u64, Slot>,
 }
 
@@ -19,13 +25,38 @@ struct Slot {
     values: BTreeSet<u64>,
 }
 
-impl Settlements {
-    pub(super) fn intend(&mut self, slot: u64, at: Time, proposers: Vec<NodeId>) {
+impl Collector for ConsensusCollector {
+    /// `None` if nothing was proposed, or if the protocol ignores proposals.
+    type Block = Option<Consensus>;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
+        match *observation {
+            Observation::Proposed { slot, proposers } => self.intend(slot, at, proposers.to_vec()),
+            Observation::Reported { node, event: Event::Settled { slot, value } } => {
+                self.settled(at, node, slot, value)
+            }
+            _ => {}
+        }
+    }
+
+    fn is_settled(&self, truth: &GroundTruth) -> bool {
+        self.all_settled(&truth.lives.up_since())
+    }
+
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Consensus> {
+        let consensus = self.report(end.at, &end.truth.lives.up_since())?;
+        (consensus.settled > 0 || end.traffic.has(Cause::Consensus)).then_some(consensus)
+    }
+}
+
+impl ConsensusCollector {
+    fn intend(&mut self, slot: u64, at: Time, proposers: Vec<NodeId>) {
         let slot = self.slots.entry(slot).or_default();
         (slot.intended, slot.proposers) = (Some(at), proposers);
     }
 
-    pub(super) fn settled(&mut self, at: Time, node: NodeId, slot: u64, value: u64) {
+    fn settled(&mut self, at: Time, node: NodeId, slot: u64, value: u64) {
         let slot = self.slots.entry(slot).or_default();
         slot.acted.push((node, at));
         slot.values.insert(value);
@@ -33,14 +64,14 @@ impl Settlements {
 
     /// Whether every slot is settled at all nodes that count. `up_since` holds the time since which each node
     /// has been up without a restart.
-    pub(super) fn all_settled(&self, up_since: &[Option<Time>]) -> bool {
+    fn all_settled(&self, up_since: &[Option<Time>]) -> bool {
         let mut proposed = self.slots.values().filter_map(|slot| Some((slot, slot.intended?)));
         proposed.all(|(slot, intended)| slot.last(intended, up_since).is_some())
     }
 
     /// Computes the figures of a run that ended at `end`. `None` if nothing was proposed. `up_since` holds
     /// the time since which each node has been up without a restart.
-    pub(super) fn report(&self, end: Time, up_since: &[Option<Time>]) -> Option<Consensus> {
+    fn report(&self, end: Time, up_since: &[Option<Time>]) -> Option<Consensus> {
         let mut open = BTreeMap::<OpenReason, Vec<u64>>::new();
         let (mut all, mut first) = (Awaited::default(), Awaited::default());
         let mut proposals = 0;
@@ -121,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_slot_is_settled_when_all_permanent_nodes_have_settled_it() {
-        let mut settlements = Settlements::default();
+        let mut settlements = ConsensusCollector::default();
         let up = [Some(s(0)); 3];
         assert_eq!(settlements.report(s(20), &up), None);
         settlements.intend(4, s(10), vec![NodeId(0)]);
@@ -138,7 +169,7 @@ mod tests {
 
     #[test]
     fn two_values_for_one_slot_are_counted() {
-        let mut settlements = Settlements::default();
+        let mut settlements = ConsensusCollector::default();
         settlements.intend(1, s(1), vec![NodeId(0)]);
         settlements.settled(s(2), NodeId(0), 1, 5);
         settlements.settled(s(2), NodeId(1), 1, 6);
@@ -149,7 +180,7 @@ mod tests {
 
     #[test]
     fn slots_are_settled_after_a_rolling_restart_of_all_nodes() {
-        let mut settlements = Settlements::default();
+        let mut settlements = ConsensusCollector::default();
         // Node 0 restarted at 5 s, and node 1 at 9 s.
         let up = [Some(s(5)), Some(s(9))];
         for (slot, at) in [(1, 2), (2, 7), (3, 12)] {
@@ -164,7 +195,7 @@ mod tests {
 
     #[test]
     fn an_open_slot_is_reported_with_its_reason() {
-        let mut settlements = Settlements::default();
+        let mut settlements = ConsensusCollector::default();
         // Nodes 0 and 1 restarted at 5 s.
         let up = [Some(s(5)), Some(s(5)), Some(s(0)), Some(s(0))];
         for (slot, at, proposer) in [(1, 1, 0), (2, 2, 3), (3, 4, 3), (4, 6, 0)] {

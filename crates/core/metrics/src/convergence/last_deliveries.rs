@@ -1,8 +1,9 @@
 use std::time::Duration;
 
-use rumormill_metrics::LastTimes;
+use rumormill_protocol::{NodeId, Time};
 
-use crate::TransitTimes;
+use super::LastTimes;
+use crate::{Delivery, TransitTimes, truth::Reach};
 
 /// The way of a write from its writer to a node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -14,7 +15,23 @@ pub(super) struct Route {
 }
 
 impl Route {
-    pub(super) fn add_hop(&mut self, times: TransitTimes) {
+    /// The way of a write to a node that got it at this time. `None` if a hop is unknown.
+    pub(super) fn of(reach: &Reach<'_>, mut node: NodeId, mut at: Time) -> Option<Self> {
+        let mut route = Self::default();
+        for _ in 0..=reach.arrivals().len() {
+            if node == reach.dot.writer {
+                return Some(route);
+            }
+            let arrival = reach.arrivals().iter().find(|one| one.node == node && one.at <= at)?;
+            let Delivery { from, times } = arrival.delivery?;
+            route.add_hop(times);
+            node = from;
+            at = arrival.at;
+        }
+        None
+    }
+
+    fn add_hop(&mut self, times: TransitTimes) {
         let TransitTimes { distance_us, links_us, windows_us, losses_us } = times;
         self.hops += 1;
         self.times.distance_us += u64::from(distance_us);

@@ -1,9 +1,9 @@
 use std::{ops::Range, time::Duration};
 
-use rumormill_metrics::WritesAt;
 use rumormill_protocol::Time;
 
-use super::micros;
+use super::WritesAt;
+use crate::time::micros;
 
 /// The number of parts of the measured phase for which the spread of writes is reported.
 const PARTS: usize = 50;

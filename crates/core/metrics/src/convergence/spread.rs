@@ -1,14 +1,16 @@
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Awaited, Convergence, Histograms, Metric, convergence, time_errors};
 use rumormill_protocol::Time;
 
 use super::{
-    ZoneTimes, Zones,
-    last_deliveries::LastDeliveries,
+    Convergence, DELIVERY, T99, T100,
+    last_deliveries::{LastDeliveries, Route},
     over_time::OverTime,
-    receivers::Receivers,
-    writes::{Reach, Writes},
+};
+use crate::{
+    Awaited, Histograms, Metric, time_errors,
+    truth::{Reach, Receivers, Writes, Zones},
+    zone_times::ZoneTimes,
 };
 
 /// The shares of the live nodes for which the result has the time until a write reached them, in percent.
@@ -72,7 +74,7 @@ impl<'a> Spread<'a> {
         times.sort_unstable();
         let awaited = times.len() + missing;
         self.awaited_pairs += awaited as u64;
-        let route = last.and_then(|(at, node)| reach.route(node, at));
+        let route = last.and_then(|(at, node)| Route::of(reach, node, at));
         if let (Some(route), Some(time), 0) = (&route, times.last(), missing) {
             self.last.add(*time, route);
         }
@@ -89,17 +91,17 @@ impl<'a> Spread<'a> {
         }
     }
 
-    /// Stores histograms in `kept` and standard errors in `errors`.
-    pub(super) fn into_report(
-        self,
-        kept: &mut Histograms,
-        errors: &mut BTreeMap<String, f64>,
-    ) -> Convergence {
-        errors.extend(time_errors(convergence::DELIVERY, &self.pairs.at_least(), self.writes));
-        for (row, share) in [(convergence::T99, &self.shares[3]), (convergence::T100, &self.shares[4])] {
+    /// Adds the standard errors of the times.
+    pub(super) fn add_errors(&self, errors: &mut BTreeMap<String, f64>) {
+        errors.extend(time_errors(DELIVERY, &self.pairs.at_least(), self.writes));
+        for (row, share) in [(T99, &self.shares[3]), (T100, &self.shares[4])] {
             let times = share.at_least();
             errors.extend(time_errors(row, &times, times.count()));
         }
+    }
+
+    /// Stores histograms in `kept`.
+    pub(super) fn into_report(self, kept: &mut Histograms) -> Convergence {
         let [t50, t90, t95, t99, t100] = self.shares;
         let (reliability, over_time) = (self.over_time.reliability(), self.over_time.report());
         Convergence {

@@ -1,18 +1,51 @@
 use std::{ops::Range, time::Duration};
 
-use rumormill_metrics::{
-    Staleness,
-    statistics::{BATCHES, error_of_sum},
-};
 use rumormill_protocol::{NodeId, Time};
 
-use super::{receivers::Receiver, writes::Reach};
+use crate::{
+    Staleness,
+    collector::{Collector, Details, End},
+    statistics::{BATCHES, error_of_sum},
+    truth::{GroundTruth, Reach, Receiver},
+};
+
+/// Computes how often reads return old data in the measured phase.
+#[derive(Debug)]
+pub(crate) struct StalenessCollector;
+
+impl Collector for StalenessCollector {
+    /// `None` if there were no writes, or if nodes do not store values.
+    type Block = Option<Staleness>;
+
+    fn finish(&self, end: &End<'_>, details: &mut Details) -> Option<Staleness> {
+        let GroundTruth { writes, lives, measured, .. } = end.truth;
+        if !writes.are_ordered() {
+            return None;
+        }
+        let receivers = lives.receivers();
+        let time = measured.start..end.traffic.after.at.min(measured.end);
+        let mut stale = Stale::new(time, receivers.all(), lives.residents());
+        let mut has_writes = false;
+        // Nodes can still lack writes of the warm-up.
+        writes.all_since(Time::ZERO, &receivers, |reach| {
+            has_writes |= writes.counts(reach.intended);
+            stale.add(reach);
+            true
+        });
+        if !has_writes {
+            return None;
+        }
+        let (staleness, error) = stale.into_staleness();
+        details.standard_errors.insert("staleness.share".to_owned(), error);
+        Some(staleness)
+    }
+}
 
 /// Adds up how long each receiver lacked the latest write of each writer.
 ///
 /// A receiver is stale from the scheduled time of a write until it has the write. To count overlapping gaps
 /// once, each write adds only the time after the receiver had the previous write.
-pub(super) struct Stale<'a> {
+struct Stale<'a> {
     measured: Range<Time>,
     receivers: &'a [Receiver],
     /// The number of nodes that write.
@@ -25,12 +58,12 @@ pub(super) struct Stale<'a> {
 }
 
 impl<'a> Stale<'a> {
-    pub(super) fn new(measured: Range<Time>, receivers: &'a [Receiver], writers: usize) -> Self {
+    fn new(measured: Range<Time>, receivers: &'a [Receiver], writers: usize) -> Self {
         Self { measured, receivers, writers, parts: [Duration::ZERO; BATCHES], later: None }
     }
 
     /// Adds a write. Writes of one writer must come in reverse order.
-    pub(super) fn add(&mut self, reach: &Reach<'_>) {
+    fn add(&mut self, reach: &Reach<'_>) {
         let is_before = self.later.as_ref().is_some_and(|(writer, ..)| *writer == reach.dot.writer);
         self.settle(is_before.then_some(reach));
         self.later = Some((reach.dot.writer, reach.intended, reach.had.to_vec()));
@@ -68,7 +101,7 @@ impl<'a> Stale<'a> {
     }
 
     /// The staleness, and the standard error of its share.
-    pub(super) fn into_staleness(mut self) -> (Staleness, f64) {
+    fn into_staleness(mut self) -> (Staleness, f64) {
         self.settle(None);
         let all_seconds: f64 = self.receivers.iter().map(|receiver| self.read_seconds(receiver)).sum();
         let shares =

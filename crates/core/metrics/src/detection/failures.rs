@@ -1,11 +1,11 @@
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{
-    Awaited, Detection, FEW_FAILURES, FailureTimes, Histograms, Metric, detection, time_errors,
-};
 use rumormill_protocol::{NodeId, Time};
 
-use super::{ZoneTimes, Zones, micros};
+use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PAIRS};
+use crate::{
+    Awaited, FEW_FAILURES, Histograms, Metric, time::micros, time_errors, truth::Zones, zone_times::ZoneTimes,
+};
 
 const NEVER: Time = Time(u64::MAX);
 
@@ -149,12 +149,10 @@ impl Failures {
             });
         }
         let failures = self.count();
-        errors.extend(time_errors(detection::PAIRS, &pairs.at_least(), failures));
-        for (row, times) in [
-            (detection::FIRST_SUSPECT, &first_suspect),
-            (detection::FIRST_DEAD, &first_dead),
-            (detection::ALL_DEAD, &all_dead),
-        ] {
+        errors.extend(time_errors(PAIRS, &pairs.at_least(), failures));
+        for (row, times) in
+            [(FIRST_SUSPECT, &first_suspect), (FIRST_DEAD, &first_dead), (ALL_DEAD, &all_dead)]
+        {
             let times = times.at_least();
             errors.extend(time_errors(row, &times, times.count()));
         }

@@ -1,9 +1,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{ConcernKind, Detection, FalseDeathSpan};
 use rumormill_protocol::{NodeId, Time};
 
-use super::{Zones, faults::Faults, micros};
+use super::{Detection, FalseDeathSpan};
+use crate::{
+    ConcernKind,
+    time::micros,
+    truth::{Faults, Pair, Zones},
+};
 
 /// Pairs of an observer and a live member that the observer declared dead, from the beginning of the measured phase to the
 /// end of the run. `FalseAlarms` counts members instead.
@@ -48,7 +52,7 @@ impl FalseDeaths {
     pub(super) fn declared(
         &mut self,
         at: Time,
-        [observer, member]: [NodeId; 2],
+        Pair { observer, member }: Pair,
         faults: &Faults,
         zones: &Zones,
     ) -> ConcernKind {
@@ -64,19 +68,19 @@ impl FalseDeaths {
         let are_both_healthy = is_healthy && !faults.hit(observer, member);
         self.unprovoked[0] += u64::from(is_healthy);
         self.unprovoked[1] += u64::from(are_both_healthy);
-        self.extend_span(at, [observer, member], zones);
+        self.extend_span(at, Pair { observer, member }, zones);
         let is_by_fault = !healthy || faults.disturb(member, observer, at);
         if is_by_fault { ConcernKind::DeathByFault } else { ConcernKind::FalseDeath }
     }
 
     /// An observer gives up a false death.
-    pub(super) fn ended(&mut self, at: Time, pair: [NodeId; 2], zones: &Zones) {
+    pub(super) fn ended(&mut self, at: Time, pair: Pair, zones: &Zones) {
         self.extend_span(at, pair, zones);
     }
 
     /// An observer considers a live member dead at the end.
-    pub(super) fn persists(&mut self, at: Time, pair: [NodeId; 2], faults: &Faults, zones: &Zones) {
-        let [observer, member] = pair;
+    pub(super) fn persists(&mut self, at: Time, pair: Pair, faults: &Faults, zones: &Zones) {
+        let Pair { observer, member } = pair;
         if let Some(span) = self.extend_span(at, pair, zones) {
             span.persists = true;
         } else if !faults.separate_now(observer, member) {
@@ -86,7 +90,7 @@ impl FalseDeaths {
     }
 
     /// Adds a false death to the span of its zones. Returns `None` if a partition separated the nodes.
-    fn extend_span(&mut self, at: Time, [observer, member]: [NodeId; 2], zones: &Zones) -> Option<&mut Span> {
+    fn extend_span(&mut self, at: Time, Pair { observer, member }: Pair, zones: &Zones) -> Option<&mut Span> {
         self.pairs.get(&(observer, member)).filter(|death| death.is_in_reach)?;
         let new = Span { from: at, until: at, persists: false, members: BTreeSet::new() };
         let span = self.spans.entry([observer, member].map(|node| zones.number(node))).or_insert(new);

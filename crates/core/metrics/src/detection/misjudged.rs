@@ -3,10 +3,10 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{DeathsInReach, Detection};
 use rumormill_protocol::{NodeId, Time};
 
-use super::micros;
+use super::{DeathsInReach, Detection};
+use crate::{time::micros, truth::Pair};
 
 /// Live members that observers in reach considered dead. They count until the end of the run, because an observer can declare a member
 /// dead minutes after the fault that made it suspicious.
@@ -39,7 +39,7 @@ impl Misjudged {
     pub(super) fn declared(
         &mut self,
         at: Time,
-        [observer, member]: [NodeId; 2],
+        Pair { observer, member }: Pair,
         is_healthy: bool,
         outage: Option<usize>,
     ) {
@@ -64,7 +64,7 @@ impl Misjudged {
     }
 
     /// An observer does not consider a member dead any more, or one of them goes down.
-    pub(super) fn ended(&mut self, at: Time, [observer, member]: [NodeId; 2]) {
+    pub(super) fn ended(&mut self, at: Time, Pair { observer, member }: Pair) {
         let Some(of_member) = self.declared.get_mut(&member) else { return };
         if of_member.observers.remove(&observer) && of_member.observers.is_empty() {
             of_member.longest = of_member.longest.max(at - of_member.since);

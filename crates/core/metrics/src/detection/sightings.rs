@@ -1,17 +1,15 @@
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Concern, ConcernKind};
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
-/// Maximum number of concerns in a result.
-const CONCERNS_MAX: usize = 10;
+use crate::{Concern, ConcernKind, time::micros_between};
 
 /// Maximum number of members whose concerns are kept. In a broken cluster, every pair of nodes can have one.
 const MEMBERS_MAX: usize = 100;
 
 /// The members of which other nodes had a wrong opinion.
 #[derive(Debug, Default)]
-pub(super) struct Concerns(BTreeMap<(ConcernKind, NodeId), Sighting>);
+pub(super) struct Sightings(BTreeMap<(ConcernKind, NodeId), Sighting>);
 
 #[derive(Debug)]
 struct Sighting {
@@ -21,7 +19,7 @@ struct Sighting {
     count: u64,
 }
 
-impl Concerns {
+impl Sightings {
     /// `observer` has a wrong opinion of `member`. `at` is the time when the first node had it, or of the event that it missed.
     pub(super) fn note(&mut self, kind: ConcernKind, member: NodeId, at: Time, observer: NodeId) {
         let is_full = match kind {
@@ -40,24 +38,15 @@ impl Concerns {
         }
     }
 
-    /// The worst concerns, together with others. The measured phase began at `start`.
-    pub(super) fn report(&self, start: Time, others: Vec<Concern>) -> Vec<Concern> {
-        let mut all = others;
-        all.extend(self.0.iter().map(|(&(kind, member), sighting)| Concern {
+    /// One concern for each member and kind. The measured phase began at `start`.
+    pub(super) fn concerns(&self, start: Time) -> impl Iterator<Item = Concern> {
+        self.0.iter().map(move |(&(kind, member), sighting)| Concern {
             kind,
-            at_us: since(start, sighting.at),
+            at_us: micros_between(start, sighting.at),
             node: member.0,
             first: sighting.first.0,
             nodes: sighting.count,
             write: None,
-        }));
-        all.sort_by_key(|concern| (concern.kind, concern.at_us, concern.node));
-        all.truncate(CONCERNS_MAX);
-        all
+        })
     }
-}
-
-/// The time since the start of the measured phase, in microseconds. Negative before it.
-pub(super) fn since(start: Time, at: Time) -> i64 {
-    (at.0 as i64 - start.0 as i64) / 1_000
 }

@@ -3,17 +3,24 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{Election, Histogram};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Cause, Event, NodeId, Time};
 
-use super::micros;
+use super::Election;
+use crate::{
+    Histogram,
+    collector::{Collector, Details, End, Observation},
+    time::micros,
+    truth::GroundTruth,
+};
 
 /// A leader with the number of its term.
 type Term = (NodeId, u64);
 
 /// Tracks which leader each node follows, and how long there was no leader or more than one.
 #[derive(Debug)]
-pub(super) struct Leaders {
+pub(crate) struct ElectionCollector {
+    /// Whether the scenario lets nodes elect a leader.
+    is_enabled: bool,
     /// The start of the measured phase. Earlier times do not count.
     start: Time,
     /// By node number, the leader that a live node follows.
@@ -42,10 +49,42 @@ pub(super) struct Leaders {
     several: Duration,
 }
 
-impl Leaders {
-    /// Creates the tracker for `nodes` nodes, of which the first `residents` are up from the start.
-    pub(super) fn new(nodes: usize, residents: usize, start: Time) -> Self {
+impl Collector for ElectionCollector {
+    /// `None` if nodes elect no leader.
+    type Block = Option<Election>;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
+        match *observation {
+            Observation::Reported { node, event: Event::LeaderChosen { leader, term } } => {
+                self.follow(at, node, Some((leader, term)))
+            }
+            Observation::Reported { node, event: Event::LeaderLost } => self.follow(at, node, None),
+            Observation::Up(node) => self.back(at, node),
+            Observation::Down(departure) => self.gone(at, departure.node),
+            Observation::Paused { node, is_paused: true } => self.pause(at, node),
+            Observation::Paused { node, is_paused: false } => self.resume(at, node),
+            Observation::RunEnded => self.pass(at),
+            _ => {}
+        }
+    }
+
+    fn is_settled(&self, _: &GroundTruth) -> bool {
+        !self.is_enabled || self.settled()
+    }
+
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Election> {
+        // Not every protocol elects leaders, even if the scenario sets it.
+        let elects = self.any_led(end.traffic.after.at) || end.traffic.has(Cause::Election);
+        (self.is_enabled && elects).then(|| self.report())
+    }
+}
+
+impl ElectionCollector {
+    /// Creates the collector for `nodes` nodes, of which the first `residents` are up from the start.
+    pub(crate) fn new(is_enabled: bool, nodes: usize, residents: usize, start: Time) -> Self {
         Self {
+            is_enabled,
             start,
             followed: vec![None; nodes],
             followers: BTreeMap::new(),
@@ -66,14 +105,14 @@ impl Leaders {
     }
 
     /// A live node now follows this leader, or none.
-    pub(super) fn follow(&mut self, at: Time, node: NodeId, term: Option<Term>) {
+    fn follow(&mut self, at: Time, node: NodeId, term: Option<Term>) {
         self.pass(at);
         self.set(node, term);
         self.compare(at);
     }
 
     /// A node went down.
-    pub(super) fn gone(&mut self, at: Time, node: NodeId) {
+    fn gone(&mut self, at: Time, node: NodeId) {
         self.pass(at);
         self.set(node, None);
         self.still.remove(&node);
@@ -84,7 +123,7 @@ impl Leaders {
     }
 
     /// A node restarts, or joins late.
-    pub(super) fn back(&mut self, at: Time, node: NodeId) {
+    fn back(&mut self, at: Time, node: NodeId) {
         self.pass(at);
         self.set(node, None);
         self.fresh.insert(node);
@@ -93,34 +132,34 @@ impl Leaders {
     }
 
     /// A pause of a node begins.
-    pub(super) fn pause(&mut self, at: Time, node: NodeId) {
+    fn pause(&mut self, at: Time, node: NodeId) {
         self.pass(at);
         self.still.insert(node);
     }
 
     /// A pause of a node ends.
-    pub(super) fn resume(&mut self, at: Time, node: NodeId) {
+    fn resume(&mut self, at: Time, node: NodeId) {
         self.pass(at);
         self.still.remove(&node);
     }
 
     /// Whether all live nodes follow the same live leader.
-    pub(super) fn settled(&self) -> bool {
+    fn settled(&self) -> bool {
         self.broken_at.is_none() && self.agreed.is_some() && self.fresh.is_empty()
     }
 
     /// Whether there was a leader between the start and `end`.
-    pub(super) fn any_led(&self, end: Time) -> bool {
+    pub(crate) fn any_led(&self, end: Time) -> bool {
         self.first_led.is_some_and(|at| at < end)
     }
 
     /// The first time at which more than one node led.
-    pub(super) const fn first_several(&self) -> Option<Time> {
+    pub(crate) const fn first_several(&self) -> Option<Time> {
         self.first_several
     }
 
     /// The figures of the time until the last event, or until [`pass`](Self::pass).
-    pub(super) fn report(&self) -> Election {
+    fn report(&self) -> Election {
         // A paused node can still consider itself the leader, so the term with the most followers counts.
         let terms = self.leading.iter().filter_map(|leader| self.followed[leader.index()]);
         let following = terms.filter_map(|term| self.followers.get(&term)).max().copied();
@@ -154,7 +193,7 @@ impl Leaders {
     }
 
     /// Adds the time since the last event to the totals.
-    pub(super) fn pass(&mut self, now: Time) {
+    fn pass(&mut self, now: Time) {
         let from = self.last.max(self.start);
         let passed = now.since(from);
         self.last = self.last.max(now);
@@ -203,14 +242,14 @@ mod tests {
     }
 
     /// The figures of a run that ended at `end`.
-    fn report(leaders: &mut Leaders, end: Time) -> Election {
+    fn report(leaders: &mut ElectionCollector, end: Time) -> Election {
         leaders.pass(end);
         leaders.report()
     }
 
     /// Three nodes follow the first one, since before the start at 10 s.
-    fn leaders() -> Leaders {
-        let mut leaders = Leaders::new(3, 3, s(10));
+    fn leaders() -> ElectionCollector {
+        let mut leaders = ElectionCollector::new(true, 3, 3, s(10));
         for node in 0..3 {
             leaders.follow(s(5), NodeId(node), Some((NodeId(0), 1)));
         }
@@ -285,7 +324,7 @@ mod tests {
 
     #[test]
     fn an_election_does_not_wait_for_new_nodes() {
-        let mut leaders = Leaders::new(6, 3, s(10));
+        let mut leaders = ElectionCollector::new(true, 6, 3, s(10));
         for node in 0..3 {
             leaders.follow(s(5), NodeId(node), Some((NodeId(0), 1)));
         }

@@ -1,17 +1,34 @@
-use rumormill_metrics::Membership;
-use rumormill_protocol::{NodeId, Status};
+use rumormill_net::Inspection;
+use rumormill_protocol::{NodeId, Status, Time};
 
-use super::lives::Lives;
-use crate::Inspection;
+use super::Membership;
+use crate::{
+    collector::{Collector, Details, End, Observation},
+    truth::{GroundTruth, Lives},
+};
+
+/// Compares the final member lists with the truth.
+#[derive(Debug, Default)]
+pub(crate) struct MembershipCollector(Membership);
+
+impl Collector for MembershipCollector {
+    type Block = Membership;
+
+    #[inline]
+    fn observe(&mut self, _: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        if let Observation::Inspected { members, inspections } = *observation {
+            add(&mut self.0, &truth.lives, members, inspections);
+        }
+    }
+
+    fn finish(&self, _: &End<'_>, _: &mut Details) -> Membership {
+        self.0
+    }
+}
 
 /// Adds the final view that live nodes have of these members. Ignores inspections of nodes that are down. The
 /// members include the observer itself.
-pub(super) fn add(
-    membership: &mut Membership,
-    lives: &Lives,
-    members: &[NodeId],
-    inspections: &[Inspection],
-) {
+fn add(membership: &mut Membership, lives: &Lives, members: &[NodeId], inspections: &[Inspection]) {
     let mut observers = 0;
     for inspection in inspections.iter().filter(|inspection| lives.is_up_at_end(inspection.node)) {
         observers += 1;

@@ -1,11 +1,15 @@
-use rumormill_metrics::{QueueDepth, QueueDepths};
-use rumormill_protocol::Queues;
+use rumormill_protocol::{Queues, Time};
 
-use crate::{Census, Look};
+use super::{QueueDepth, QueueDepths};
+use crate::{
+    Census,
+    collector::{Collector, Details, End, Observation},
+    truth::GroundTruth,
+};
 
 /// The lengths of all nodes' gossip queues, read once per second.
 #[derive(Debug, Default)]
-pub(crate) struct QueueSamples {
+pub(crate) struct QueuesCollector {
     /// Number of read nodes, summed over all looks.
     count: u64,
     members: Lengths,
@@ -30,8 +34,13 @@ impl Lengths {
     }
 }
 
-impl QueueSamples {
-    pub(crate) fn add(&mut self, look: &Look) {
+impl Collector for QueuesCollector {
+    /// `None` if the protocol has no such queues.
+    type Block = Option<QueueDepths>;
+
+    #[inline]
+    fn observe(&mut self, _: Time, observation: &Observation<'_>, _: &GroundTruth) {
+        let Observation::Looked(look) = observation else { return };
         for Queues { members, intents, writes, .. } in look.nodes.iter().filter_map(|node| node.queues) {
             self.count += 1;
             self.members.add(members);
@@ -40,8 +49,9 @@ impl QueueSamples {
         }
     }
 
-    /// The figures of the time between two censuses. `None` if the protocol has no such queues.
-    pub(crate) fn depths(&self, before: &Census, after: &Census) -> Option<QueueDepths> {
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<QueueDepths> {
+        let before = &end.traffic.before.census;
+        let after = &end.traffic.after.census;
         (self.count > 0).then(|| QueueDepths {
             members: self.members.depth(self.count),
             intents: self.intents.depth(self.count),

@@ -6,14 +6,34 @@ mod staleness;
 mod turnover;
 mod writes;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{sync::LazyLock, time::Duration};
 
-use rumormill_metrics::{Convergence, Detection, Histograms};
-use rumormill_protocol::{Dot, Refusal, Status};
-use rumormill_scenario::FaultSettings;
+use rumormill_net::Inspection;
+use rumormill_node::NodeSettings;
+use rumormill_protocol::{Event, Refusal, Status};
+use rumormill_scenario::{Draft, FaultSettings, PlannedFault, Protocols, RUMORMILL};
 
 use super::*;
-use crate::{Inspection, TransitTimes};
+use crate::{
+    ConcernKind, Convergence, Delivery, Detection, INITIAL_WRITE, Stamped, TransitTimes, Variant,
+    collector::Details, traffic::Traffic,
+};
+
+type Recorder = super::Recorder<'static>;
+
+/// A scenario with the settings of rumormill's own node.
+pub(super) fn draft() -> Draft {
+    let mut protocols = Protocols::default();
+    protocols.add::<NodeSettings>(RUMORMILL);
+    Draft::new(protocols)
+}
+
+/// The tests set nodes, times and faults themselves. The scenario only turns on the collector of conflicts.
+static SCENARIO: LazyLock<Scenario> = LazyLock::new(|| {
+    let mut scenario = draft().finish().expect("a valid scenario");
+    scenario.workload.hot_keys = 1;
+    scenario
+});
 
 const BOOTED: u64 = 8;
 
@@ -44,7 +64,13 @@ fn planned(kind: FaultKind, nodes: &[u32]) -> PlannedFault {
 /// A recorder for three nodes with these faults. The test starts the faults.
 fn faulty(faults: &[(FaultKind, u32)]) -> Recorder {
     let faults = faults.iter().map(|&(kind, node)| planned(kind, &[node])).collect();
-    Recorder::new(3, 0, ms(1_000)..ms(11_000), BOOTED, faults)
+    cluster(3, 0, faults)
+}
+
+/// A recorder for `residents` nodes of the boot and `newcomers` that join later, measured from 1 s to 11 s.
+fn cluster(residents: usize, newcomers: usize, faults: Vec<PlannedFault>) -> Recorder {
+    let truth = GroundTruth::new(residents, newcomers, ms(1_000)..END, BOOTED, faults);
+    Recorder::with_truth(&SCENARIO, truth)
 }
 
 fn feed(recorder: &mut Recorder, events: &[(u64, u32, Event)]) {
@@ -81,12 +107,20 @@ fn inspect_lives(recorder: &mut Recorder, node: u32, statuses: [Status; 3], live
     recorder.inspected_writers(&[NodeId(0)], &[inspection]);
 }
 
+/// The result if the run ends at [`END`] without further events.
+fn result(recorder: &Recorder) -> Variant {
+    let before = TimedCensus { at: ms(1_000), ..TimedCensus::default() };
+    let ending = Ending { census: TimedCensus { at: END, ..TimedCensus::default() }, ..Ending::default() };
+    let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, ending.census.clone());
+    recorder.variant(&ending, &traffic, &mut Details::default())
+}
+
 fn converged(recorder: &Recorder) -> Convergence {
-    recorder.convergence(END, &mut Histograms::default(), &mut BTreeMap::new())
+    result(recorder).convergence
 }
 
 fn detected(recorder: &Recorder) -> Detection {
-    recorder.detection(END, &mut Histograms::default(), &mut BTreeMap::new())
+    result(recorder).detection
 }
 
 fn near(us: u64, expected_us: u64) -> bool {

@@ -3,17 +3,22 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{Awaited, Shards as Report, UnservedAt};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Event, NodeId, Time};
 
-use super::{cut_off::CutOff, micros};
+use super::{Shards, UnservedAt, cut_off::CutOff};
+use crate::{
+    Awaited,
+    collector::{Collector, Details, End, Observation},
+    time::micros,
+    truth::GroundTruth,
+};
 
 /// Maximum number of changes in a result.
 const CHANGES_MAX: usize = 500;
 
 /// Tracks which shards have a primary that clients reach, and whether any primary answers queries. Clients are on the side of most primaries.
 #[derive(Debug)]
-pub(super) struct Shards {
+pub(crate) struct ShardsCollector {
     /// The start of the measured phase. Earlier times do not count.
     start: Time,
     shards: BTreeMap<u32, Shard>,
@@ -48,8 +53,42 @@ struct Shard {
     answers: bool,
 }
 
-impl Shards {
-    pub(super) fn new(start: Time) -> Self {
+impl Collector for ShardsCollector {
+    /// `None` if nodes serve no shards.
+    type Block = Option<Shards>;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        match *observation {
+            Observation::Reported { node, event } => match event {
+                Event::Serves(shard) => self.serves(at, node, shard),
+                Event::Yields(shard) => self.yields(at, node, shard),
+                Event::Refuses(refuses) => self.refuses(at, node, refuses),
+                Event::Suspected(member) => self.suspected(at, member),
+                _ => {}
+            },
+            Observation::Down(departure) => self.gone(at, departure.node),
+            Observation::Paused { node, is_paused } => self.set_paused(at, node, is_paused),
+            Observation::FaultBegan(number) | Observation::FaultEnded(number)
+                if truth.faults.all()[number].planned.kind.cuts_off() =>
+            {
+                self.divided(at, |one, other| truth.faults.separate_now(one, other));
+            }
+            _ => {}
+        }
+    }
+
+    fn is_settled(&self, _: &GroundTruth) -> bool {
+        self.settled()
+    }
+
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Shards> {
+        self.report(end.at)
+    }
+}
+
+impl ShardsCollector {
+    pub(crate) fn new(start: Time) -> Self {
         Self {
             start,
             shards: BTreeMap::new(),
@@ -69,7 +108,7 @@ impl Shards {
     }
 
     /// A node serves a shard from now on.
-    pub(super) fn serves(&mut self, at: Time, node: NodeId, shard: u32) {
+    fn serves(&mut self, at: Time, node: NodeId, shard: u32) {
         let own = self.shards.entry(shard).or_default();
         own.members.insert(node);
         own.primaries.insert(node);
@@ -77,7 +116,7 @@ impl Shards {
     }
 
     /// A node belongs to a shard, but does not serve it.
-    pub(super) fn yields(&mut self, at: Time, node: NodeId, shard: u32) {
+    fn yields(&mut self, at: Time, node: NodeId, shard: u32) {
         let own = self.shards.entry(shard).or_default();
         own.members.insert(node);
         own.primaries.remove(&node);
@@ -85,7 +124,7 @@ impl Shards {
     }
 
     /// A node refuses all queries from now on, or answers them again.
-    pub(super) fn refuses(&mut self, at: Time, node: NodeId, refuses: bool) {
+    fn refuses(&mut self, at: Time, node: NodeId, refuses: bool) {
         if refuses {
             self.refusing.insert(node);
             self.cut_off.stops(at, node);
@@ -98,7 +137,7 @@ impl Shards {
     }
 
     /// A partition begins or ends. `separates` tells whether one separates two nodes now.
-    pub(super) fn divided(&mut self, at: Time, separates: impl Fn(NodeId, NodeId) -> bool) {
+    fn divided(&mut self, at: Time, separates: impl Fn(NodeId, NodeId) -> bool) {
         let primaries: Vec<_> = self.shards.values().filter_map(|shard| shard.last).collect();
         let mut changed = BTreeSet::new();
         // A node that is down belongs to no shard. It returns to the cluster if the partition has ended by then.
@@ -121,7 +160,7 @@ impl Shards {
     }
 
     /// A node went down.
-    pub(super) fn gone(&mut self, at: Time, node: NodeId) {
+    fn gone(&mut self, at: Time, node: NodeId) {
         self.still.remove(&node);
         self.refusing.remove(&node);
         self.cut_off.stops(at, node);
@@ -134,7 +173,7 @@ impl Shards {
     }
 
     /// A pause of a node begins or ends.
-    pub(super) fn set_paused(&mut self, at: Time, node: NodeId, still: bool) {
+    fn set_paused(&mut self, at: Time, node: NodeId, still: bool) {
         if still {
             self.still.insert(node)
         } else {
@@ -146,7 +185,7 @@ impl Shards {
     }
 
     /// A node suspects another one.
-    pub(super) fn suspected(&mut self, at: Time, member: NodeId) {
+    fn suspected(&mut self, at: Time, member: NodeId) {
         if self.unserved > 0 && self.suspected.is_none() {
             let is_lost = |shard: &Shard| shard.lost.is_some() && shard.last == Some(member);
             self.suspected = self.shards.values().any(is_lost).then_some(at);
@@ -154,7 +193,7 @@ impl Shards {
     }
 
     /// Whether all shards with a live node are served. If all shards have a primary, one of them must answer queries.
-    pub(super) fn settled(&self) -> bool {
+    fn settled(&self) -> bool {
         match self.unserved {
             0 => self.refused_since.is_none(),
             _ => self.waiting() == 0,
@@ -167,7 +206,7 @@ impl Shards {
     }
 
     /// The figures of a run that ended at `end`. `None` if nodes serve no shards.
-    pub(super) fn report(&self, end: Time) -> Option<Report> {
+    fn report(&self, end: Time) -> Option<Shards> {
         let (mut waits, mut recoveries) = (self.waits.clone(), self.recoveries.clone());
         self.shards
             .values()
@@ -183,7 +222,7 @@ impl Shards {
         // The last change is always there.
         let mut over_time: Vec<_> = self.changes.iter().rev().step_by(step).copied().collect();
         over_time.reverse();
-        (!self.shards.is_empty()).then(|| Report {
+        (!self.shards.is_empty()).then(|| Shards {
             shards: self.shards.len() as u64,
             failovers: self.failovers,
             unserved_us: waits.summary(),
@@ -270,8 +309,8 @@ mod tests {
     }
 
     /// Nodes 0 and 1 serve a shard each since before the start at 10 s.
-    fn shards() -> Shards {
-        let mut shards = Shards::new(s(10));
+    fn shards() -> ShardsCollector {
+        let mut shards = ShardsCollector::new(s(10));
         (0..2).for_each(|node| shards.serves(s(5), NodeId(node), node));
         (0..2).for_each(|node| shards.yields(s(5), NodeId(2 + node), node));
         assert!(shards.settled());
@@ -328,7 +367,7 @@ mod tests {
     #[test]
     fn a_cut_off_primary_loses_writes_only_if_it_is_replaced() {
         for is_replaced in [true, false] {
-            let mut shards = Shards::new(s(10));
+            let mut shards = ShardsCollector::new(s(10));
             (0..3).for_each(|node| shards.serves(s(5), NodeId(node), node));
             shards.yields(s(5), NodeId(3), 0);
             let separates = |one: NodeId, other: NodeId| (one == NodeId(0)) != (other == NodeId(0));

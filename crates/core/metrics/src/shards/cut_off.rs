@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
 
-use rumormill_metrics::Awaited;
 use rumormill_protocol::{NodeId, Time};
+
+use crate::Awaited;
 
 /// The nodes that a partition separates from most primaries. A cut-off primary accepts writes until it notices the partition. If another node
 /// replaces it, these writes are lost.

@@ -2,14 +2,15 @@
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_metrics::Histogram;
 use rumormill_protocol::Time;
+
+use crate::Histogram;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Turns readings of the nodes' byte counters into samples. The samples add up to the bytes between the first and the last reading.
 #[derive(Debug)]
-pub(crate) struct BandwidthSamples {
+pub(super) struct BandwidthSamples {
     /// The start of the present second.
     since: Time,
     /// The bytes that each node had sent until then.
@@ -19,17 +20,17 @@ pub(crate) struct BandwidthSamples {
 
 impl BandwidthSamples {
     /// Begins the first second.
-    pub(crate) fn new(start: Time, sent_wire_bytes: Vec<u64>) -> Self {
+    pub(super) fn new(start: Time, sent_wire_bytes: Vec<u64>) -> Self {
         Self { since: start, sent_wire_bytes, histogram: Histogram::default() }
     }
 
     /// The present second.
-    pub(crate) fn second(&self) -> Range<Time> {
+    pub(super) fn second(&self) -> Range<Time> {
         self.since..self.since + SECOND
     }
 
     /// Ends the present second with a sample for each node that was up in it. `live_seconds` tells how long each node was up.
-    pub(crate) fn end_second(&mut self, sent_wire_bytes: &[u64], live_seconds: &[f64]) {
+    pub(super) fn end_second(&mut self, sent_wire_bytes: &[u64], live_seconds: &[f64]) {
         for ((before, &now), &live) in self.sent_wire_bytes.iter_mut().zip(sent_wire_bytes).zip(live_seconds)
         {
             let bytes = now.saturating_sub(*before);
@@ -42,7 +43,7 @@ impl BandwidthSamples {
         self.since += SECOND;
     }
 
-    pub(crate) fn into_histogram(self) -> Histogram {
+    pub(super) fn into_histogram(self) -> Histogram {
         self.histogram
     }
 }

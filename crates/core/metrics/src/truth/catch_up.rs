@@ -4,7 +4,7 @@ use rumormill_protocol::{Dot, NodeId, NodeSet};
 
 /// Tracks restarted and new nodes until they have the data that most nodes had when they started.
 #[derive(Debug)]
-pub(super) struct CatchUp {
+pub(crate) struct CatchUp {
     /// Number of nodes that made initial writes.
     residents: usize,
     /// Whether they made any.
@@ -27,18 +27,18 @@ struct Behind {
 
 impl CatchUp {
     /// `has_initial` tells whether each of `residents` nodes made writes before the run.
-    pub(super) const fn new(residents: usize, has_initial: bool) -> Self {
+    pub(crate) const fn new(residents: usize, has_initial: bool) -> Self {
         Self { residents, has_initial, spread: BTreeMap::new(), behind: BTreeMap::new() }
     }
 
     /// At least half of the nodes have this write.
-    pub(super) fn spread(&mut self, dot: Dot) {
+    pub(crate) fn spread(&mut self, dot: Dot) {
         let last = self.spread.entry(dot.writer).or_default();
         *last = dot.counter.max(*last);
     }
 
     /// A node starts without data. Returns whether others have any.
-    pub(super) fn begin(&mut self, node: NodeId) -> bool {
+    pub(crate) fn begin(&mut self, node: NodeId) -> bool {
         let missing = if self.has_initial { self.residents } else { 0 };
         let behind = Behind { writes: self.spread.clone(), arrived: NodeSet::default(), missing };
         let needs_data = !behind.is_level();
@@ -47,12 +47,12 @@ impl CatchUp {
     }
 
     /// A node went down.
-    pub(super) fn gone(&mut self, node: NodeId) {
+    pub(crate) fn gone(&mut self, node: NodeId) {
         self.behind.remove(&node);
     }
 
     /// A node has a write and all earlier writes of the same writer. `has_initial` tells whether these include all of its initial ones.
-    pub(super) fn applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {
+    pub(crate) fn applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {
         let Some(behind) = self.behind.get_mut(&node) else { return };
         if behind.writes.get(&dot.writer).is_some_and(|&last| last <= dot.counter) {
             behind.writes.remove(&dot.writer);
@@ -68,7 +68,7 @@ impl CatchUp {
     }
 
     /// A node reported an event and so has contact with others. Returns whether the node has now caught up.
-    pub(super) fn has_caught_up(&mut self, node: NodeId) -> bool {
+    pub(crate) fn has_caught_up(&mut self, node: NodeId) -> bool {
         let is_level = self.behind.get(&node).is_some_and(Behind::is_level);
         if is_level {
             self.behind.remove(&node);
@@ -77,7 +77,7 @@ impl CatchUp {
     }
 
     /// Whether no node lacks any data.
-    pub(super) fn settled(&self) -> bool {
+    pub(crate) fn settled(&self) -> bool {
         self.behind.values().all(Behind::is_level)
     }
 }

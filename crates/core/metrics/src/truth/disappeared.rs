@@ -1,13 +1,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Concern, ConcernKind};
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use super::concerns::since;
+use crate::{Concern, ConcernKind, time::micros_between};
 
 /// Writes that live nodes had, and do not have any more.
 #[derive(Debug, Default)]
-pub(super) struct Disappeared {
+pub(crate) struct Disappeared {
     /// All pairs of a write and a node that lost it.
     pairs: BTreeSet<(Dot, NodeId)>,
     /// The pairs whose node still lacks the write.
@@ -18,7 +17,7 @@ pub(super) struct Disappeared {
 
 impl Disappeared {
     /// A node lost a write. `is_healthy` tells whether no fault hits the node and the writer.
-    pub(super) fn lost(&mut self, at: Time, node: NodeId, write: Dot, is_healthy: bool) {
+    pub(crate) fn lost(&mut self, at: Time, node: NodeId, write: Dot, is_healthy: bool) {
         self.lacking.insert((write, node));
         if self.pairs.insert((write, node)) && is_healthy {
             self.healthy.entry(write).or_default().push((at, node));
@@ -26,22 +25,27 @@ impl Disappeared {
     }
 
     /// A node has a write. Returns whether it had lost the write before.
-    pub(super) fn is_back(&mut self, node: NodeId, write: Dot) -> bool {
+    pub(crate) fn is_back(&mut self, node: NodeId, write: Dot) -> bool {
         self.lacking.remove(&(write, node))
     }
 
-    /// The number of pairs of a write and a node that lost it, and of those without a fault.
-    pub(super) fn counts(&self) -> [u64; 2] {
-        [self.pairs.len(), self.healthy.values().map(Vec::len).sum()].map(|count| count as u64)
+    /// The number of pairs of a write and a node that lost it.
+    pub(crate) fn count(&self) -> u64 {
+        self.pairs.len() as u64
+    }
+
+    /// The part of [`count`](Self::count) in which no fault hits the node and the writer.
+    pub(crate) fn count_of_healthy(&self) -> u64 {
+        self.healthy.values().map(Vec::len).sum::<usize>() as u64
     }
 
     /// The first write of a healthy node that disappeared at healthy nodes. `asked` returns the number and the scheduled time of a write.
-    pub(super) fn concern(&self, start: Time, asked: impl Fn(Dot) -> Option<(u64, Time)>) -> Option<Concern> {
+    pub(crate) fn concern(&self, start: Time, asked: impl Fn(Dot) -> Option<(u64, Time)>) -> Option<Concern> {
         let (write, losses) = self.healthy.iter().min_by_key(|(_, losses)| losses.first())?;
         let ((_, first), (number, intended)) = (losses.first()?, asked(*write)?);
         Some(Concern {
             kind: ConcernKind::LostWrite,
-            at_us: since(start, intended),
+            at_us: micros_between(start, intended),
             node: write.writer.0,
             first: first.0,
             nodes: losses.len() as u64,

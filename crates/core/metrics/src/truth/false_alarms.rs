@@ -6,7 +6,7 @@ use rumormill_protocol::{NodeId, Time};
 /// are one alarm. If one of these observers gives its view up and has it again, that is a new alarm. Stores at
 /// most one entry for each pair of nodes.
 #[derive(Debug, Default)]
-pub(super) struct FalseAlarms {
+pub(crate) struct FalseAlarms {
     measured: Range<Time>,
     members: BTreeMap<NodeId, Alarm>,
     counted: u64,
@@ -34,12 +34,12 @@ struct View {
 }
 
 impl FalseAlarms {
-    pub(super) fn new(measured: Range<Time>) -> Self {
+    pub(crate) fn new(measured: Range<Time>) -> Self {
         Self { measured, ..Self::default() }
     }
 
     /// An observer has the false view. Returns whether it did not have this view before.
-    pub(super) fn hold(&mut self, at: Time, observer: NodeId, member: NodeId) -> bool {
+    pub(crate) fn hold(&mut self, at: Time, observer: NodeId, member: NodeId) -> bool {
         let alarm = self.members.entry(member).or_default();
         let view = alarm.views.entry(observer).or_default();
         if view.is_held {
@@ -60,7 +60,7 @@ impl FalseAlarms {
     }
 
     /// The current alarm about this member counts, even if it did not begin in the measured phase.
-    pub(super) fn count(&mut self, member: NodeId) {
+    pub(crate) fn count(&mut self, member: NodeId) {
         let Some(alarm) = self.members.get_mut(&member) else { return };
         if alarm.holders > 0 && !alarm.counts {
             alarm.counts = true;
@@ -69,7 +69,7 @@ impl FalseAlarms {
     }
 
     /// An observer gives its false view up. Returns whether it had one that belongs to a counted alarm.
-    pub(super) fn give_up(&mut self, observer: NodeId, member: NodeId) -> bool {
+    pub(crate) fn give_up(&mut self, observer: NodeId, member: NodeId) -> bool {
         let Some(alarm) = self.members.get_mut(&member) else { return false };
         let Some(view) = alarm.views.get_mut(&observer).filter(|view| view.is_held) else { return false };
         view.is_held = false;
@@ -78,7 +78,7 @@ impl FalseAlarms {
     }
 
     /// A node went down. Reports about it are now correct, and its own reports are void.
-    pub(super) fn gone(&mut self, node: NodeId) {
+    pub(crate) fn gone(&mut self, node: NodeId) {
         for alarm in self.members.values_mut() {
             if alarm.views.remove(&node).is_some_and(|view| view.is_held) {
                 self.held -= 1;
@@ -91,23 +91,29 @@ impl FalseAlarms {
         }
     }
 
+    /// Whether an observer currently has a false view of this member.
+    pub(crate) fn is_held(&self, observer: NodeId, member: NodeId) -> bool {
+        let view = self.members.get(&member).and_then(|alarm| alarm.views.get(&observer));
+        view.is_some_and(|view| view.is_held)
+    }
+
     /// Observers that currently have a false alarm about this member.
-    pub(super) fn holders(&self, member: NodeId) -> Vec<NodeId> {
+    pub(crate) fn holders(&self, member: NodeId) -> Vec<NodeId> {
         let views = self.members.get(&member).into_iter().flat_map(|alarm| &alarm.views);
         views.filter(|(_, view)| view.is_held).map(|(&observer, _)| observer).collect()
     }
 
     /// The number of pairs of an observer and a member with a current false alarm.
-    pub(super) fn held(&self) -> u64 {
+    pub(crate) fn held(&self) -> u64 {
         self.held
     }
 
-    pub(super) fn counted(&self) -> u64 {
+    pub(crate) fn counted(&self) -> u64 {
         self.counted
     }
 
     /// Members with at least one false alarm so far.
-    pub(super) fn members(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = NodeId> {
         self.members.keys().copied()
     }
 }

@@ -1,17 +1,17 @@
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_metrics::Awaited;
 use rumormill_protocol::{NodeId, Time};
 
 use super::{
     pending::Pending,
     receivers::{Receiver, Receivers},
 };
+use crate::Awaited;
 
 /// The times at which each node is up. A node of the boot can go down and restart several times. A node that
 /// joins later has one life, which can end.
 #[derive(Debug)]
-pub(super) struct Lives {
+pub(crate) struct Lives {
     /// Number of nodes that start with the run. Others join later.
     residents: usize,
     /// Number of all nodes, later joiners included.
@@ -60,7 +60,7 @@ impl Life {
 
 impl Lives {
     /// Creates the lives of `residents` nodes of the boot and `newcomers` that join later.
-    pub(super) fn new(residents: usize, newcomers: usize) -> Self {
+    pub(crate) fn new(residents: usize, newcomers: usize) -> Self {
         let nodes = residents + newcomers;
         let late = (residents..nodes).map(|number| NodeId(number as u32));
         Self {
@@ -74,11 +74,16 @@ impl Lives {
     }
 
     /// Number of nodes that start with the run. Others join later.
-    pub(super) const fn residents(&self) -> usize {
+    pub(crate) const fn residents(&self) -> usize {
         self.residents
     }
 
-    pub(super) fn end(&mut self, node: NodeId, at: Time) {
+    /// Number of all nodes, later joiners included.
+    pub(crate) const fn nodes(&self) -> usize {
+        self.nodes
+    }
+
+    pub(crate) fn end(&mut self, node: NodeId, at: Time) {
         let Some(began) = self.began(node) else { return };
         self.up -= 1;
         // Observers need not notice a life that has already ended.
@@ -95,7 +100,7 @@ impl Lives {
     }
 
     /// A node restarts or joins late. `needs_data` tells whether others have data at this time.
-    pub(super) fn begin(&mut self, node: NodeId, at: Time, needs_data: bool) {
+    pub(crate) fn begin(&mut self, node: NodeId, at: Time, needs_data: bool) {
         self.end(node, at);
         // Nodes that begin together need not know each other.
         let later = self.passing.values().filter_map(|passing| passing.next.as_ref());
@@ -115,19 +120,19 @@ impl Lives {
     }
 
     /// A restarted or new node has caught up with data that others had before.
-    pub(super) fn caught_up(&mut self, node: NodeId, at: Time) {
+    pub(crate) fn caught_up(&mut self, node: NodeId, at: Time) {
         if let Some(life) = self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
             life.caught_up.get_or_insert(at);
         }
     }
 
     /// Number of nodes that are up now.
-    pub(super) const fn count_up(&self) -> usize {
+    pub(crate) const fn count_up(&self) -> usize {
         self.up
     }
 
     /// `observer` reports that it considers `member` alive.
-    pub(super) fn heard(&mut self, at: Time, observer: NodeId, member: NodeId) {
+    pub(crate) fn heard(&mut self, at: Time, observer: NodeId, member: NodeId) {
         let began = self.began(observer);
         let Some(life) = self.passing.get_mut(&member).and_then(|passing| passing.next.as_mut()) else {
             return;
@@ -138,19 +143,19 @@ impl Lives {
 
     /// Whether `observer` knows about the current life of `member`. If not, its reports about the member are
     /// late news of an earlier life.
-    pub(super) fn has_heard(&self, observer: NodeId, member: NodeId) -> bool {
+    pub(crate) fn has_heard(&self, observer: NodeId, member: NodeId) -> bool {
         self.next(member).is_none_or(|life| life.heard.has_seen(observer))
     }
 
     /// Permanent nodes that do not know about the latest life of `member`.
-    pub(super) fn unaware(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn unaware(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
         self.next(member).into_iter().flat_map(move |life| {
             self.ids().filter(move |&node| !life.heard.has_seen(node) && self.is_throughout(node))
         })
     }
 
     /// Nodes that are up after a restart or a late join, and whose current life is not known to all.
-    pub(super) fn not_known_again(&self) -> Vec<NodeId> {
+    pub(crate) fn not_known_again(&self) -> Vec<NodeId> {
         let mut nodes = Vec::new();
         for (&node, passing) in &self.passing {
             let life = passing.next.as_ref().filter(|life| life.until.is_none());
@@ -162,52 +167,52 @@ impl Lives {
     }
 
     /// Whether all nodes that were up before the current life of a restarted or new node know about it.
-    pub(super) fn is_known_again(&self, node: NodeId) -> bool {
+    pub(crate) fn is_known_again(&self, node: NodeId) -> bool {
         self.known_again_at(node).is_some()
     }
 
     /// The time since which [`is_known_again`](Self::is_known_again) is true.
-    pub(super) fn known_again_at(&self, node: NodeId) -> Option<Time> {
+    pub(crate) fn known_again_at(&self, node: NodeId) -> Option<Time> {
         self.next(node).and_then(|life| life.heard.complete())
     }
 
-    pub(super) fn is_up(&self, node: NodeId, at: Time) -> bool {
+    pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
         let Some(passing) = self.passing.get(&node) else { return true };
         passing.ended.is_some_and(|ended| at < ended)
             || passing.later().any(|life| at >= life.at && life.until.is_none_or(|until| at < until))
     }
 
     /// Whether the node is up for the whole run so far.
-    pub(super) fn is_throughout(&self, node: NodeId) -> bool {
+    pub(crate) fn is_throughout(&self, node: NodeId) -> bool {
         !self.passing.contains_key(&node)
     }
 
     /// Number of nodes that are up for the whole run so far.
-    pub(super) fn count_throughout(&self) -> usize {
+    pub(crate) fn count_throughout(&self) -> usize {
         self.nodes - self.passing.len()
     }
 
     /// Whether the node is up now.
-    pub(super) fn is_up_at_end(&self, node: NodeId) -> bool {
+    pub(crate) fn is_up_at_end(&self, node: NodeId) -> bool {
         self.passing
             .get(&node)
             .is_none_or(|passing| passing.next.as_ref().is_some_and(|life| life.until.is_none()))
     }
 
     /// When the node last restarted. `None` if it never did.
-    pub(super) fn restarted(&self, node: NodeId) -> Option<Time> {
+    pub(crate) fn restarted(&self, node: NodeId) -> Option<Time> {
         let passing = self.passing.get(&node)?;
         passing.ended.and(passing.next.as_ref()).map(|life| life.at)
     }
 
     /// When the node joined for the first time, if this was in the measured phase.
-    pub(super) fn joined(&self, node: NodeId) -> Option<Time> {
+    pub(crate) fn joined(&self, node: NodeId) -> Option<Time> {
         let passing = self.passing.get(&node).filter(|passing| passing.ended.is_none())?;
         passing.next.as_ref().map(|life| life.at)
     }
 
     /// The current generation of a node: 0 at first, plus 1 for each restart.
-    pub(super) fn life(&self, node: NodeId) -> u32 {
+    pub(crate) fn life(&self, node: NodeId) -> u32 {
         match self.passing.get(&node) {
             Some(passing) if passing.next.is_some() => {
                 (passing.later().count() - usize::from(passing.ended.is_none())) as u32
@@ -217,17 +222,17 @@ impl Lives {
     }
 
     /// Nodes that are up for only a part of the run.
-    pub(super) fn passing(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn passing(&self) -> impl Iterator<Item = NodeId> {
         self.passing.keys().copied()
     }
 
     /// By node number, whether the node is up for the whole run so far.
-    pub(super) fn throughout(&self) -> Vec<bool> {
+    pub(crate) fn throughout(&self) -> Vec<bool> {
         self.ids().map(|node| self.is_throughout(node)).collect()
     }
 
     /// All lives of all nodes, as receivers of writes.
-    pub(super) fn receivers(&self) -> Receivers {
+    pub(crate) fn receivers(&self) -> Receivers {
         let again = self.passing.iter().filter(|(_, passing)| passing.ended.is_some());
         let again = again.flat_map(|(&node, passing)| passing.later().map(move |life| life.receiver(node)));
         Receivers::new(self.ids().map(|node| self.first_life(node)), again.collect())
@@ -247,7 +252,7 @@ impl Lives {
 
     /// The times from each restart or late join until the node had all data that others had then, in a run that
     /// ended at `end`. Leaves out nodes that went down before.
-    pub(super) fn data_times(&self, end: Time) -> Awaited {
+    pub(crate) fn data_times(&self, end: Time) -> Awaited {
         let mut times = Awaited::default();
         let later = self.passing.values().flat_map(Passing::later);
         for life in later.filter(|life| life.needs_data) {
@@ -261,12 +266,12 @@ impl Lives {
     }
 
     /// By node number, the time since which the node has been up. `None` if it is down.
-    pub(super) fn up_since(&self) -> Vec<Option<Time>> {
+    pub(crate) fn up_since(&self) -> Vec<Option<Time>> {
         self.ids().map(|node| self.began(node)).collect()
     }
 
     /// How long each node was up within `time`, in seconds.
-    pub(super) fn seconds(&self, time: &Range<Time>) -> Vec<f64> {
+    pub(crate) fn seconds(&self, time: &Range<Time>) -> Vec<f64> {
         self.ids().map(|node| self.time_up(node, time).as_secs_f64()).collect()
     }
 

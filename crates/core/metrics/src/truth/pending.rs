@@ -2,7 +2,7 @@ use rumormill_protocol::{NodeId, NodeSet, Time};
 
 /// Waits until all awaited nodes have seen a certain event.
 #[derive(Debug)]
-pub(super) struct Pending {
+pub(crate) struct Pending {
     seen: NodeSet,
     awaited: usize,
     complete: Option<Time>,
@@ -10,12 +10,12 @@ pub(super) struct Pending {
 
 impl Pending {
     /// Waits for this number of nodes from now on.
-    pub(super) fn new(at: Time, awaited: usize) -> Self {
+    pub(crate) fn new(at: Time, awaited: usize) -> Self {
         Self { seen: NodeSet::default(), awaited, complete: (awaited == 0).then_some(at) }
     }
 
     /// A node has seen the event. `is_awaited` tells whether it is one of the awaited nodes.
-    pub(super) fn sign(&mut self, at: Time, node: NodeId, is_awaited: bool) {
+    pub(crate) fn sign(&mut self, at: Time, node: NodeId, is_awaited: bool) {
         if !self.seen.contains(node) {
             self.seen.insert(node);
             self.miss(at, usize::from(is_awaited));
@@ -23,16 +23,16 @@ impl Pending {
     }
 
     /// An awaited node went down, so nothing waits for it.
-    pub(super) fn gone(&mut self, at: Time, node: NodeId) {
+    pub(crate) fn gone(&mut self, at: Time, node: NodeId) {
         self.miss(at, usize::from(!self.seen.contains(node)));
     }
 
-    pub(super) fn has_seen(&self, node: NodeId) -> bool {
+    pub(crate) fn has_seen(&self, node: NodeId) -> bool {
         self.seen.contains(node)
     }
 
     /// The time at which the last awaited node had seen the event.
-    pub(super) const fn complete(&self) -> Option<Time> {
+    pub(crate) const fn complete(&self) -> Option<Time> {
         self.complete
     }
 

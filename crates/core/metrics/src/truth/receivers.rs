@@ -4,36 +4,36 @@ use rumormill_protocol::{NodeId, Time};
 
 /// One life of a node, as a receiver of writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Receiver {
-    pub(super) node: NodeId,
+pub(crate) struct Receiver {
+    pub(crate) node: NodeId,
     /// The time range in which it is up. The end is [`Self::NEVER`] if it is still up.
-    pub(super) up: Range<Time>,
+    pub(crate) up: Range<Time>,
     /// The time at which it had caught up with earlier writes. `None` if it never did.
-    pub(super) caught_up: Option<Time>,
+    pub(crate) caught_up: Option<Time>,
 }
 
 impl Receiver {
     /// The end of a life that is still going on.
-    pub(super) const NEVER: Time = Time(u64::MAX);
+    pub(crate) const NEVER: Time = Time(u64::MAX);
 
     /// Whether a write with this scheduled time must reach this receiver.
-    pub(super) fn counts(&self, intended: Time) -> bool {
+    pub(crate) fn counts(&self, intended: Time) -> bool {
         self.caught_up.is_some_and(|since| since <= intended) && intended < self.up.end
     }
 
     /// Whether the life began with a join or a restart during the run.
-    pub(super) fn is_new(&self) -> bool {
+    pub(crate) fn is_new(&self) -> bool {
         self.up.start > Time::ZERO
     }
 
-    pub(super) fn is_up_at_end(&self) -> bool {
+    pub(crate) fn is_up_at_end(&self) -> bool {
         self.up.end == Self::NEVER && !self.up.is_empty()
     }
 }
 
 /// All lives of all nodes. The first life of a node has the node's number as index.
 #[derive(Debug)]
-pub(super) struct Receivers {
+pub(crate) struct Receivers {
     all: Vec<Receiver>,
     /// Indexes of the later lives of restarted nodes, in order.
     again: BTreeMap<NodeId, Vec<usize>>,
@@ -41,7 +41,7 @@ pub(super) struct Receivers {
 
 impl Receivers {
     /// Takes the first life of each node, in the order of node numbers, and the later lives in order.
-    pub(super) fn new(first: impl IntoIterator<Item = Receiver>, again: Vec<Receiver>) -> Self {
+    pub(crate) fn new(first: impl IntoIterator<Item = Receiver>, again: Vec<Receiver>) -> Self {
         let mut all: Vec<_> = first.into_iter().collect();
         let mut places = BTreeMap::<_, Vec<_>>::new();
         for (receiver, index) in again.iter().zip(all.len()..) {
@@ -51,19 +51,19 @@ impl Receivers {
         Self { all, again: places }
     }
 
-    pub(super) fn all(&self) -> &[Receiver] {
+    pub(crate) fn all(&self) -> &[Receiver] {
         &self.all
     }
 
     /// The index of the life in which a node was at this time.
-    pub(super) fn index(&self, node: NodeId, at: Time) -> Option<usize> {
+    pub(crate) fn index(&self, node: NodeId, at: Time) -> Option<usize> {
         let later = self.again.get(&node).into_iter().flatten().copied();
         let mut lives = std::iter::once(node.index()).chain(later);
         lives.find(|&index| at < self.all[index].up.end)
     }
 
     /// Whether a node is up for the whole run.
-    pub(super) fn is_throughout(&self, node: NodeId) -> bool {
+    pub(crate) fn is_throughout(&self, node: NodeId) -> bool {
         self.all[node.index()].up == (Time::ZERO..Receiver::NEVER)
     }
 }

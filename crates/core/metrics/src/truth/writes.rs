@@ -1,26 +1,14 @@
 use std::{collections::BTreeMap, ops::Range};
 
-use rumormill_metrics::{Concern, ConcernKind, Convergence, Histograms, Staleness};
 use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, TopicSet, Topics};
 
-use super::{
-    Zones,
-    bits::Bits,
-    concerns::since,
-    convergence::Spread,
-    last_deliveries::Route,
-    receivers::{Receiver, Receivers},
-    staleness::Stale,
-};
-use crate::Delivery;
-
-/// The number of missing writes that a result names.
-const MISSING_MAX: usize = 3;
+use super::receivers::{Receiver, Receivers};
+use crate::{Delivery, bits::Bits};
 
 /// Tracks writes and the nodes that apply them. Stores one entry for each pair of a write and a node that
 /// applies it after the warm-up. The scenario limits the number of writes.
 #[derive(Debug)]
-pub(super) struct Writes {
+pub(crate) struct Writes {
     /// Writes with a scheduled time in this range count.
     counted: Range<Time>,
     /// The last initial write of each writer in a warm boot. Initial writes do not count.
@@ -37,24 +25,24 @@ pub(super) struct Writes {
     /// Writes that count but were never made, because the node went down first.
     unmade: u64,
     /// Whether latencies start when the origin has the write, instead of at the scheduled time.
-    pub(super) from_origin: bool,
+    pub(crate) from_origin: bool,
     /// Whether the protocol spreads each write separately, so that a node can lack earlier writes.
     unordered: bool,
     /// Only subscribers of its topic receive a write.
-    pub(super) topics: Topics,
+    pub(crate) topics: Topics,
     /// Nodes whose writes do not count, and that need no writes.
-    pub(super) ignored: NodeSet,
+    pub(crate) ignored: NodeSet,
     /// Whether the final inspection took place. It does not if the run is interrupted.
     inspected: bool,
 }
 
 /// A requested write.
 #[derive(Debug)]
-pub(super) struct Asked {
-    pub(super) writer: NodeId,
-    pub(super) at: Time,
+pub(crate) struct Asked {
+    pub(crate) writer: NodeId,
+    pub(crate) at: Time,
     /// The key, if it is a shared one.
-    pub(super) shared: Option<Key>,
+    pub(crate) shared: Option<Key>,
 }
 
 /// A write. Reports from receivers can arrive before the report of the writer.
@@ -77,15 +65,15 @@ struct Made {
 
 /// A write arrives at a node.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Arrival {
-    pub(super) node: NodeId,
-    pub(super) at: Time,
+pub(crate) struct Arrival {
+    pub(crate) node: NodeId,
+    pub(crate) at: Time,
     /// `None` if the world does not know how it came.
-    pub(super) delivery: Option<Delivery>,
+    pub(crate) delivery: Option<Delivery>,
 }
 
 impl Writes {
-    pub(super) fn new(counted: Range<Time>, booted: u64) -> Self {
+    pub(crate) fn new(counted: Range<Time>, booted: u64) -> Self {
         Self {
             counted,
             booted,
@@ -104,24 +92,24 @@ impl Writes {
     }
 
     /// Returns the number of the requested write.
-    pub(super) fn intend(&mut self, asked: Asked) -> u64 {
+    pub(crate) fn intend(&mut self, asked: Asked) -> u64 {
         self.requested += 1;
         self.asked.insert(self.requested, asked);
         self.requested
     }
 
     /// The last initial write of a node.
-    pub(super) fn last_initial(&self, writer: NodeId) -> u64 {
+    pub(crate) fn last_initial(&self, writer: NodeId) -> u64 {
         self.initial.get(&writer).copied().unwrap_or(self.booted)
     }
 
     /// A node made one of its initial writes.
-    pub(super) fn began_with(&mut self, dot: Dot) {
+    pub(crate) fn began_with(&mut self, dot: Dot) {
         self.initial.insert(dot.writer, dot.counter);
     }
 
     /// The writer made a write. Returns the request that it belongs to.
-    pub(super) fn wrote(&mut self, at: Time, number: u64, dot: Dot) -> Option<Asked> {
+    pub(crate) fn wrote(&mut self, at: Time, number: u64, dot: Dot) -> Option<Asked> {
         let asked = self.asked.remove(&number);
         let write = self.made.entry(dot).or_default();
         write.number = number;
@@ -130,13 +118,13 @@ impl Writes {
     }
 
     /// The number and the scheduled time of a write. `None` for initial writes.
-    pub(super) fn asked(&self, write: Dot) -> Option<(u64, Time)> {
+    pub(crate) fn asked(&self, write: Dot) -> Option<(u64, Time)> {
         let made = self.made.get(&write)?;
         made.intended.map(|intended| (made.number, intended))
     }
 
     /// A node refused a requested write.
-    pub(super) fn refused(&mut self, number: u64, why: Refusal) {
+    pub(crate) fn refused(&mut self, number: u64, why: Refusal) {
         let asked = self.asked.remove(&number);
         if asked.is_some_and(|asked| self.counts(asked.at)) {
             *self.refused.entry(why).or_default() += 1;
@@ -144,29 +132,39 @@ impl Writes {
     }
 
     /// The most frequent reason why nodes refused writes.
-    pub(super) fn refusal(&self) -> Option<Refusal> {
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
         self.refused.iter().max_by_key(|(_, count)| **count).map(|(&why, _)| why)
     }
 
+    /// The number of counted writes that nodes refused.
+    pub(crate) fn count_refused(&self) -> u64 {
+        self.refused.values().sum()
+    }
+
+    /// The number of counted writes that nodes have neither made nor refused.
+    pub(crate) fn count_unmade(&self) -> u64 {
+        self.unmade + self.asked.values().filter(|asked| self.counts(asked.at)).count() as u64
+    }
+
     /// A node went down, so it will never make its pending writes.
-    pub(super) fn gone(&mut self, node: NodeId) {
+    pub(crate) fn gone(&mut self, node: NodeId) {
         let pending = self.asked.values().filter(|asked| asked.writer == node);
         self.unmade += pending.filter(|asked| self.counts(asked.at)).count() as u64;
         self.asked.retain(|_, asked| asked.writer != node);
     }
 
     /// The time in which writes count.
-    pub(super) const fn counted(&self) -> &Range<Time> {
+    pub(crate) const fn counted(&self) -> &Range<Time> {
         &self.counted
     }
 
     /// Whether a write with this scheduled time belongs to the measured phase.
-    pub(super) fn counts(&self, at: Time) -> bool {
+    pub(crate) fn counts(&self, at: Time) -> bool {
         self.counted.contains(&at)
     }
 
     /// A node applied a write. Returns how many nodes have applied it.
-    pub(super) fn applied(&mut self, dot: Dot, arrival: Arrival) -> usize {
+    pub(crate) fn applied(&mut self, dot: Dot, arrival: Arrival) -> usize {
         if dot.counter <= self.last_initial(dot.writer) {
             return 0;
         }
@@ -181,12 +179,17 @@ impl Writes {
     }
 
     /// A node received a write without earlier ones, so the protocol spreads each write separately.
-    pub(super) const fn spread_separately(&mut self) {
+    pub(crate) const fn spread_separately(&mut self) {
         self.unordered = true;
     }
 
+    /// Whether a node that has a write also has all earlier writes of the same writer.
+    pub(crate) const fn are_ordered(&self) -> bool {
+        !self.unordered
+    }
+
     /// A live node has the writes of `writer` up to `version` at the end.
-    pub(super) fn held(&mut self, writer: NodeId, version: u64) {
+    pub(crate) fn held(&mut self, writer: NodeId, version: u64) {
         if self.unordered {
             // The version does not tell which single writes the node has.
             return;
@@ -203,14 +206,14 @@ impl Writes {
     }
 
     /// All nodes that made writes.
-    pub(super) fn writers(&self) -> Vec<NodeId> {
+    pub(crate) fn writers(&self) -> Vec<NodeId> {
         let mut writers: Vec<_> = self.made.keys().map(|dot| dot.writer).collect();
         writers.dedup();
         writers
     }
 
     /// Whether every counted write was made and has reached all live nodes.
-    pub(super) fn settled(&self, receivers: &Receivers) -> bool {
+    pub(crate) fn settled(&self, receivers: &Receivers) -> bool {
         self.asked.is_empty()
             && self.all(receivers, |reach| {
                 // If no live node has a write, it cannot spread.
@@ -219,80 +222,8 @@ impl Writes {
             })
     }
 
-    /// Computes how writes reached the nodes in a run that ended at `end`. Stores histograms in `kept` and
-    /// standard errors in `errors`.
-    pub(super) fn convergence(
-        &self,
-        end: Time,
-        receivers: &Receivers,
-        zones: &Zones,
-        kept: &mut Histograms,
-        errors: &mut BTreeMap<String, f64>,
-    ) -> Convergence {
-        Convergence {
-            missed_by_new_nodes: self.missed_by_new(receivers),
-            refused_writes: self.refused.values().sum(),
-            unmade_writes: self.unmade
-                + self.asked.values().filter(|asked| self.counts(asked.at)).count() as u64,
-            ..Spread::of(self, end, receivers, zones).into_report(kept, errors)
-        }
-    }
-
-    /// The number of pairs of a counted write and a node that started before it during the run, but lacked it at the end. `None` if no
-    /// node started during the run.
-    fn missed_by_new(&self, receivers: &Receivers) -> Option<u64> {
-        if !receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty()) {
-            return None;
-        }
-        let mut missed = 0;
-        self.all(receivers, |reach| {
-            if reach.was_lost_with_writer() {
-                return true;
-            }
-            let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_up_at_end());
-            let due = new.filter(|(receiver, _)| receiver.up.start <= reach.intended);
-            missed += due.filter(|(_, had)| had.is_none()).count() as u64;
-            true
-        });
-        Some(missed)
-    }
-
-    /// The first writes that a live node lacked at the end, and the write that took longest. The measured phase began at `start`.
-    pub(super) fn concerns(&self, start: Time, receivers: &Receivers) -> Vec<Concern> {
-        let (mut concerns, mut slowest) = (Vec::new(), None);
-        self.all(receivers, |reach| {
-            if reach.was_lost_with_writer() {
-                return true;
-            }
-            let concern = |kind, first: NodeId, nodes| Concern {
-                kind,
-                at_us: since(start, reach.intended),
-                node: reach.dot.writer.0,
-                first: first.0,
-                nodes,
-                write: Some(reach.write.number),
-            };
-            let mut lacking = reach.awaited_nodes().filter(|(_, had)| had.is_none()).map(|(node, _)| node);
-            if let Some(first) = lacking.next() {
-                concerns.push(concern(ConcernKind::MissingWrite, first, 1 + lacking.count() as u64));
-            } else if let Some((at, last)) =
-                reach.awaited_nodes().filter_map(|(node, had)| Some((had?, node))).max()
-            {
-                let took = at.since(reach.intended);
-                if slowest.as_ref().is_none_or(|(longest, _)| took > *longest) {
-                    slowest = Some((took, concern(ConcernKind::SlowestWrite, last, 1)));
-                }
-            }
-            true
-        });
-        concerns.sort_by_key(|concern| concern.at_us);
-        concerns.truncate(MISSING_MAX);
-        concerns.extend(slowest.map(|(_, concern)| concern));
-        concerns
-    }
-
     /// The number of pairs of a counted write and a node that had it before its scheduled time.
-    pub(super) fn negative_latencies(&self, receivers: &Receivers) -> u64 {
+    pub(crate) fn negative_latencies(&self, receivers: &Receivers) -> u64 {
         let mut negative = 0;
         self.all(receivers, |reach| {
             negative += reach.awaited().flatten().filter(|&at| at < reach.intended).count() as u64;
@@ -302,7 +233,7 @@ impl Writes {
     }
 
     /// For each counted write that reached all nodes, the time from which it counts, and its last arrival.
-    pub(super) fn arrivals(&self, receivers: &Receivers) -> Vec<(Time, Time)> {
+    pub(crate) fn arrivals(&self, receivers: &Receivers) -> Vec<(Time, Time)> {
         let mut arrivals = Vec::new();
         self.all(receivers, |reach| {
             let times: Option<Vec<Time>> = reach.awaited().collect();
@@ -313,37 +244,9 @@ impl Writes {
         arrivals
     }
 
-    /// Computes how often reads from the first `writers` nodes return old data, until `end`. `None` if there
-    /// were no writes, or if nodes do not store values. Stores the standard error in `errors`.
-    pub(super) fn staleness(
-        &self,
-        end: Time,
-        receivers: &Receivers,
-        writers: usize,
-        errors: &mut BTreeMap<String, f64>,
-    ) -> Option<Staleness> {
-        if self.unordered {
-            return None;
-        }
-        let mut stale = Stale::new(self.counted.start..end.min(self.counted.end), receivers.all(), writers);
-        let mut writes = 0;
-        // Nodes can still lack writes of the warm-up.
-        self.all_since(Time::ZERO, receivers, |reach| {
-            writes += u64::from(self.counts(reach.intended));
-            stale.add(reach);
-            true
-        });
-        if writes == 0 {
-            return None;
-        }
-        let (staleness, error) = stale.into_staleness();
-        errors.insert("staleness.share".to_owned(), error);
-        Some(staleness)
-    }
-
     /// The time at which all nodes had all counted writes scheduled before `end`. `None` if that never
     /// happened. Writes that were lost with their writer are ignored.
-    pub(super) fn agreed(&self, end: Time, receivers: &Receivers) -> Option<Time> {
+    pub(crate) fn agreed(&self, end: Time, receivers: &Receivers) -> Option<Time> {
         let mut agreed = Time::ZERO;
         let all = self.all(receivers, |reach| {
             if reach.intended >= end || !receivers.is_throughout(reach.dot.writer) && reach.is_lost() {
@@ -356,7 +259,7 @@ impl Writes {
     }
 
     /// Whether all counted writes pass `check`. Stops at the first write that fails.
-    pub(super) fn all(&self, receivers: &Receivers, check: impl FnMut(&Reach<'_>) -> bool) -> bool {
+    pub(crate) fn all(&self, receivers: &Receivers, check: impl FnMut(&Reach<'_>) -> bool) -> bool {
         self.all_since(self.counted.start, receivers, check)
     }
 
@@ -365,7 +268,7 @@ impl Writes {
     /// The order is by writer, and from the last write of each writer to the first. With an ordered log, a
     /// node that applied a write also has all earlier ones. This includes overwritten writes, which the node
     /// never receives separately.
-    fn all_since(
+    pub(crate) fn all_since(
         &self,
         start: Time,
         receivers: &Receivers,
@@ -412,12 +315,12 @@ impl Writes {
 }
 
 /// How far a write has spread.
-pub(super) struct Reach<'a> {
-    pub(super) dot: Dot,
-    pub(super) intended: Time,
+pub(crate) struct Reach<'a> {
+    pub(crate) dot: Dot,
+    pub(crate) intended: Time,
     write: &'a Made,
     /// By receiver index, the time at which the receiver got the write.
-    pub(super) had: &'a [Option<Time>],
+    pub(crate) had: &'a [Option<Time>],
     receivers: &'a Receivers,
     unordered: bool,
     /// Whether the final inspection took place.
@@ -430,6 +333,16 @@ pub(super) struct Reach<'a> {
 }
 
 impl Reach<'_> {
+    /// The number of the request.
+    pub(crate) const fn number(&self) -> u64 {
+        self.write.number
+    }
+
+    /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
+    pub(crate) fn arrivals(&self) -> &[Arrival] {
+        &self.write.arrivals
+    }
+
     /// For each receiver that the write counts for, the time at which it got the write. Excludes receivers
     /// that went down without it.
     fn awaited(&self) -> impl Iterator<Item = Option<Time>> {
@@ -437,7 +350,7 @@ impl Reach<'_> {
     }
 
     /// The nodes that count for this write, with the time at which each got it.
-    pub(super) fn awaited_nodes(&self) -> impl Iterator<Item = (NodeId, Option<Time>)> {
+    pub(crate) fn awaited_nodes(&self) -> impl Iterator<Item = (NodeId, Option<Time>)> {
         let counted = self.others().filter(|(receiver, _)| receiver.counts(self.intended));
         let awaited = counted.filter(|(receiver, had)| had.is_some() || receiver.is_up_at_end());
         awaited.map(|(receiver, had)| (receiver.node, had))
@@ -456,32 +369,18 @@ impl Reach<'_> {
     }
 
     /// Whether a live node lacked the write at the end.
-    pub(super) fn was_lacked(&self) -> bool {
+    pub(crate) fn was_lacked(&self) -> bool {
         if self.inspected { self.write.lacked } else { self.live().any(|had| had.is_none()) }
     }
 
     /// Whether the writer went down before another node had the write.
-    pub(super) fn was_lost_with_writer(&self) -> bool {
+    pub(crate) fn was_lost_with_writer(&self) -> bool {
         let was_held = if self.inspected { self.write.held } else { !self.is_lost() };
         !self.receivers.is_throughout(self.dot.writer) && !was_held
     }
 
-    /// The way of the write to a node that got it at this time. `None` if a hop is unknown.
-    pub(super) fn route(&self, mut node: NodeId, mut at: Time) -> Option<Route> {
-        let mut route = Route::default();
-        for _ in 0..=self.write.arrivals.len() {
-            if node == self.dot.writer {
-                return Some(route);
-            }
-            let arrival = self.write.arrivals.iter().find(|one| one.node == node && one.at <= at)?;
-            let Delivery { from, times } = arrival.delivery?;
-            route.add_hop(times);
-            (node, at) = (from, arrival.at);
-        }
-        None
-    }
-
-    fn others(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
+    /// The subscribers except the writer, with the time at which each got the write.
+    pub(crate) fn others(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
         let subscribers = self.topics.iter().map(|topics| topics.contains(self.topic));
         let all = self.receivers.all().iter().zip(self.had).zip(subscribers);
         let others =

@@ -1,110 +1,126 @@
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Awaited, Turnover as TurnoverReport};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Event, NodeId, Time};
 
-use super::{lives::Lives, pending::Pending};
+use super::{Turnover, restarts::Restarts};
+use crate::{
+    Awaited,
+    collector::{Collector, Departure, DepartureKind, Details, End, Observation},
+    truth::{GroundTruth, Lives, Pair, Pending},
+};
 
-/// Tracks joins and leaves until all nodes know about them. Stores one bit for each pair of a joining or
-/// leaving node and another node.
+/// Tracks joins, leaves and restarts until all nodes know about them. Stores one bit for each pair of a leaving node and another node.
+///
+/// The times have no standard errors, because nodes that join at the same time are not independent.
 #[derive(Debug, Default)]
-pub(super) struct Turnover {
-    arrivals: BTreeMap<NodeId, Arrival>,
-    goodbyes: BTreeMap<NodeId, (Time, Pending)>,
+pub(crate) struct TurnoverCollector {
+    leaves: BTreeMap<NodeId, Leave>,
+    restarts: Restarts,
 }
 
 #[derive(Debug)]
-struct Arrival {
+struct Leave {
     at: Time,
-    /// Members that the new node has reported alive.
-    knows: Pending,
-    /// Whether the new node has gone down since its join.
-    gone: bool,
+    /// The observers that consider the node dead or left.
+    missed: Pending,
 }
 
-impl Turnover {
-    /// A new node joins.
-    pub(super) fn joined(&mut self, at: Time, node: NodeId, lives: &Lives) {
-        let knows = Pending::new(at, lives.count_throughout());
-        self.arrivals.insert(node, Arrival { at, knows, gone: false });
-    }
+impl Collector for TurnoverCollector {
+    type Block = Turnover;
 
-    /// A node leaves and already counts as down.
-    pub(super) fn left(&mut self, at: Time, node: NodeId, lives: &Lives) {
-        let mut missed = Pending::new(at, lives.count_throughout());
-        // An observer that never heard of a new node does not report its leave.
-        lives.unaware(node).for_each(|observer| missed.sign(at, observer, true));
-        self.goodbyes.insert(node, (at, missed));
-    }
-
-    /// A node went down for any reason. `throughout` tells whether it was up for the whole run until now.
-    pub(super) fn gone(&mut self, at: Time, node: NodeId, throughout: bool) {
-        if let Some(arrival) = self.arrivals.get_mut(&node) {
-            arrival.gone = true;
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        match *observation {
+            Observation::Reported { node, event: Event::Alive(member) } => {
+                self.restarts.known(at, node, member)
+            }
+            Observation::Reported { node, event: Event::Left(member) } => {
+                self.misses(at, Pair { observer: node, member }, &truth.lives);
+                self.restarts.left(at, node, member);
+            }
+            Observation::Detected(pair) => {
+                self.misses(at, pair, &truth.lives);
+                self.restarts.declared_dead(at, pair.observer, pair.member);
+            }
+            Observation::DetectedLate(pair) => self.restarts.declared_dead(at, pair.observer, pair.member),
+            Observation::Up(node) => self.restarts.returned(at, node),
+            Observation::Down(departure) => self.gone(at, departure, &truth.lives),
+            _ => {}
         }
-        if throughout {
-            let there = self.arrivals.values_mut().filter(|arrival| !arrival.gone);
-            let arrivals = there.map(|arrival| &mut arrival.knows);
-            let goodbyes = self.goodbyes.values_mut().map(|(_, missed)| missed);
-            arrivals.chain(goodbyes).for_each(|pending| pending.gone(at, node));
-        }
-    }
-
-    /// `observer` considers `member` alive.
-    pub(super) fn knows(&mut self, at: Time, observer: NodeId, member: NodeId, lives: &Lives) {
-        if let Some(arrival) = self.arrivals.get_mut(&observer) {
-            arrival.knows.sign(at, member, lives.is_throughout(member));
-        }
-    }
-
-    /// `observer` considers `member` dead or left.
-    pub(super) fn misses(&mut self, at: Time, observer: NodeId, member: NodeId, lives: &Lives) {
-        if let Some((_, missed)) = self.goodbyes.get_mut(&member) {
-            missed.sign(at, observer, lives.is_throughout(observer));
-        }
-    }
-
-    /// Whether a new node and all permanent nodes know each other. Also true if the new node has left.
-    pub(super) fn is_integrated(&self, node: NodeId, lives: &Lives) -> bool {
-        self.arrivals.get(&node).is_some_and(|arrival| {
-            arrival.gone || arrival.knows.complete().is_some() && lives.is_known_again(node)
-        })
     }
 
     /// Whether all joins and leaves have become known.
-    pub(super) fn settled(&self, lives: &Lives) -> bool {
-        self.arrivals.keys().all(|&node| self.is_integrated(node, lives))
-            && self.goodbyes.values().all(|(_, missed)| missed.complete().is_some())
+    fn is_settled(&self, truth: &GroundTruth) -> bool {
+        truth.has_partial_views
+            || truth.joins.all().keys().all(|&node| truth.joins.is_integrated(node, &truth.lives))
+                && self.leaves.values().all(|leave| leave.missed.complete().is_some())
     }
 
-    /// Computes the figures of a run that ended at `end`. Without standard errors, because nodes that join at
-    /// the same time are not independent.
-    pub(super) fn report(&self, end: Time, lives: &Lives) -> TurnoverReport {
-        let [mut known, mut knows, mut missed] = [(); 3].map(|()| Awaited::default());
-        for (&node, arrival) in &self.arrivals {
-            let times = [(&mut known, lives.known_again_at(node)), (&mut knows, arrival.knows.complete())];
-            for (times, at) in times {
+    fn finish(&self, end: &End<'_>, details: &mut Details) -> Turnover {
+        let GroundTruth { joins, lives, measured, .. } = end.truth;
+        details.concerns.extend(self.restarts.concern(measured.start));
+        let mut turnover = Turnover {
+            joined: joins.all().len() as u64,
+            left: self.leaves.len() as u64,
+            ..Turnover::default()
+        };
+        if end.truth.has_partial_views {
+            return turnover;
+        }
+        let mut known = Awaited::default();
+        let mut knows = Awaited::default();
+        for (&node, join) in joins.all() {
+            for (times, at) in [(&mut known, lives.known_again_at(node)), (&mut knows, join.knows.complete())]
+            {
                 match at {
-                    Some(at) => times.came(at - arrival.at),
-                    None if !arrival.gone => times.missing(end - arrival.at),
+                    Some(at) => times.came(at - join.at),
+                    None if !join.gone => times.missing(end.at - join.at),
                     None => {}
                 }
             }
         }
-        for (left, pending) in self.goodbyes.values() {
-            match pending.complete() {
-                Some(at) => missed.came(at - *left),
-                None => missed.missing(end - *left),
+        let mut missed = Awaited::default();
+        for leave in self.leaves.values() {
+            match leave.missed.complete() {
+                Some(at) => missed.came(at - leave.at),
+                None => missed.missing(end.at - leave.at),
             }
         }
-        TurnoverReport {
-            joined: self.arrivals.len() as u64,
-            left: self.goodbyes.len() as u64,
-            known_us: known.summary(),
-            knows_us: knows.summary(),
-            missed_us: missed.summary(),
-            data_us: lives.data_times(end).summary(),
-            ..TurnoverReport::default()
+        turnover.known_us = known.summary();
+        turnover.knows_us = knows.summary();
+        turnover.missed_us = missed.summary();
+        turnover.data_us = lives.data_times(end.at).summary();
+        self.restarts.report(end.at, &mut turnover);
+        turnover
+    }
+}
+
+impl TurnoverCollector {
+    fn gone(&mut self, at: Time, departure: &Departure, lives: &Lives) {
+        let node = departure.node;
+        if departure.was_throughout {
+            self.leaves.values_mut().for_each(|leave| leave.missed.gone(at, node));
+        }
+        self.restarts.gone(at, node);
+        match departure.kind {
+            DepartureKind::Leave => {
+                let mut missed = Pending::new(at, lives.count_throughout());
+                // An observer that never heard of a new node does not report its leave.
+                lives.unaware(node).for_each(|observer| missed.sign(at, observer, true));
+                self.leaves.insert(node, Leave { at, missed });
+                for &observer in &departure.declared_dead_by {
+                    self.misses(at, Pair { observer, member: node }, lives);
+                }
+            }
+            DepartureKind::Stop => self.restarts.stopped(at, node, &departure.declared_dead_by),
+            DepartureKind::Crash => {}
+        }
+    }
+
+    /// An observer considers a member dead or left.
+    fn misses(&mut self, at: Time, Pair { observer, member }: Pair, lives: &Lives) {
+        if let Some(leave) = self.leaves.get_mut(&member) {
+            leave.missed.sign(at, observer, lives.is_throughout(observer));
         }
     }
 }

@@ -1,9 +1,9 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use rumormill_metrics::{Awaited, Concern, ConcernKind, Turnover};
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
-use super::concerns::since;
+use super::Turnover;
+use crate::{Awaited, Concern, ConcernKind, time::micros_between};
 
 /// Tracks how long the other nodes miss a node that stops and starts again. An absence begins when the first
 /// live node considers the stopped node dead or gone. It ends when no live node does so any more after the
@@ -96,7 +96,8 @@ impl Restarts {
             Some((until - from, Reverse(from), node, stop.last))
         });
         let (_, Reverse(from), node, last) = absences.max()?;
-        let (at_us, kind) = (since(start, from), ConcernKind::RestartMissing);
+        let at_us = micros_between(start, from);
+        let kind = ConcernKind::RestartMissing;
         Some(Concern { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None })
     }
 

@@ -1,10 +1,9 @@
 use super::*;
 
 /// A and B did not see each other, C saw both, and D saw no other write.
-fn shared_writes(reports: &[(Dot, Dot)]) -> rumormill_metrics::Conflicts {
+fn shared_writes(reports: &[(Dot, Dot)]) -> crate::Conflicts {
     let [a, b, c, d] = [dot(0, 1), dot(1, 1), dot(1, 2), dot(2, 1)];
     let mut recorder = recorder(&[]);
-    recorder.conflicts = Some(Conflicts::new(3));
     for (writer, at) in [(0, 2_000), (1, 2_001), (1, 2_200), (2, 2_150)] {
         recorder.intend(NodeId(writer), ms(at), &"@h0".into());
     }
@@ -23,7 +22,7 @@ fn shared_writes(reports: &[(Dot, Dot)]) -> rumormill_metrics::Conflicts {
         &mut recorder,
         &reports.iter().map(|&(one, two)| (2_400, 2, Event::Conflict(one, two))).collect::<Vec<_>>(),
     );
-    recorder.conflicts().expect("they are followed")
+    result(&recorder).conflicts.expect("they are followed")
 }
 
 #[test]
@@ -48,12 +47,11 @@ fn a_conflict_includes_the_writes_that_each_side_superseded() {
 fn causality_does_not_depend_on_clocks() {
     let [a, b] = [dot(0, 1), dot(1, 1)];
     let mut recorder = recorder(&[]);
-    recorder.conflicts = Some(Conflicts::new(3));
     for (writer, at) in [(0, 2_050), (1, 2_010)] {
         recorder.intend(NodeId(writer), ms(at), &"@h0".into());
     }
     feed(&mut recorder, &[(2_000, 1, Event::Applied(a)), (2_010, 1, wrote(2, b)), (2_050, 0, wrote(1, a))]);
-    let found = recorder.conflicts().expect("they are followed");
+    let found = result(&recorder).conflicts.expect("they are followed");
     assert_eq!((found.writes, found.concurrent_pairs, found.missed_pairs), (2, 0, 0));
 }
 
@@ -63,14 +61,13 @@ fn a_lost_write_is_in_no_conflict() {
     let [a, b] = [dot(0, 1), dot(1, 1)];
     let concurrent = |faults: &[(FaultKind, u32)], then: &dyn Fn(&mut Recorder)| {
         let mut recorder = faulty(faults);
-        recorder.conflicts = Some(Conflicts::new(3));
         for writer in [0, 1] {
             recorder.intend(NodeId(writer), ms(2_000), &"@h0".into());
         }
         let events = [(2_000, 0, wrote(1, a)), (2_000, 1, wrote(2, b)), (2_100, 2, Event::Applied(a))];
         feed(&mut recorder, &events);
         then(&mut recorder);
-        let found = recorder.conflicts().expect("they are followed");
+        let found = result(&recorder).conflicts.expect("they are followed");
         assert_eq!(found.missed_pairs, found.concurrent_pairs);
         (found.writes, found.concurrent_pairs)
     };

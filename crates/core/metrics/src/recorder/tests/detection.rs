@@ -15,7 +15,7 @@ fn a_crash_is_detected_by_one_node_and_then_by_all() {
     assert!(near(detection.first_dead_us.max, 2_000_000));
     assert!(near(detection.all_dead_us.max, 4_000_000));
     assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
-    assert_eq!(recorder.live_seconds(ms(1_000)..ms(11_000)), [10.0, 10.0, 3.0]);
+    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 10.0, 3.0]);
     assert_eq!(recorder.doubted(), [NodeId(2)]);
 }
 
@@ -69,13 +69,14 @@ fn a_false_death_after_the_measured_phase_counts_too() {
         events.extend(until.map(|until| (until, 0, Event::Alive(NodeId(1)))));
         let (early, late): (Vec<_>, Vec<_>) = events.into_iter().partition(|(at, ..)| *at < 1_000);
         let mut recorder = recorder(&early);
-        recorder.begin_measured();
+        recorder.begin_measured(TimedCensus::default());
         feed(&mut recorder, &late);
         let held = if until.is_some() { Status::Alive } else { Status::Dead };
         inspect(&mut recorder, 0, [Status::Alive, held, Status::Alive], 0);
         let detection = detected(&recorder);
         // The sentence, the table and `explain` have the same cases.
-        let concerns = recorder.concerns().iter().filter(|one| one.kind == ConcernKind::FalseDeath).count();
+        let concerns =
+            result(&recorder).concerns.iter().filter(|one| one.kind == ConcernKind::FalseDeath).count();
         let counts = [detection.deaths_in_reach.map_or(0, |deaths| deaths.nodes), concerns as u64];
         assert_eq!(counts, [detection.false_positives; 2]);
         detection.false_positives
@@ -105,9 +106,9 @@ fn a_leave_is_no_failure_and_causes_no_false_alarm() {
     let detection = detected(&recorder);
     assert_eq!((detection.failures, detection.undetected), (0, 0));
     assert_eq!((detection.false_suspicions, detection.false_positives), (1, 0));
-    let membership = recorder.membership();
+    let membership = result(&recorder).membership;
     assert_eq!((membership.alive_pairs, membership.phantom_pairs, membership.wrongly_gone_pairs), (4, 0, 0));
-    let report = &recorder.faults()[0];
+    let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("leave", 1, 3_000_000));
     assert_eq!((report.until_us, report.healed_us), (None, None));
 }
@@ -125,7 +126,7 @@ fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it(
         if let Some(at) = until.filter(|&at| at < 1_000) {
             feed(&mut recorder, &end(at));
         }
-        recorder.begin_measured();
+        recorder.begin_measured(TimedCensus::default());
         if let Some(at) = until.filter(|&at| at >= 1_000) {
             feed(&mut recorder, &end(at));
         }

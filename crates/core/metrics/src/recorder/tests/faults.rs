@@ -1,4 +1,4 @@
-use rumormill_metrics::DeathsInReach;
+use crate::DeathsInReach;
 
 use super::*;
 
@@ -31,15 +31,15 @@ fn a_fault_heals_when_no_false_alarm_is_left_after_its_end() {
     recorder.begin(1, ms(4_100));
     feed(&mut recorder, &[(4_200, 2, Event::Alive(NodeId(0)))]);
     recorder.end(1, ms(5_000));
-    let healed: Vec<_> = recorder.faults().iter().map(|report| report.healed_us).collect();
+    let healed: Vec<_> = result(&recorder).faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [Some(700_000), Some(0)]);
-    assert_eq!(recorder.faults()[1].until_us, Some(4_000_000));
+    assert_eq!(result(&recorder).faults[1].until_us, Some(4_000_000));
 }
 
 #[test]
 fn false_alarms_shortly_after_a_fault_belong_to_it() {
     let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
-    recorder.faults.late_alarms = Duration::from_secs(1);
+    recorder.truth.faults.late_alarms = Duration::from_secs(1);
     recorder.begin(0, ms(2_000));
     recorder.end(0, ms(3_000));
     assert_eq!([3_999, 4_000].map(|at| recorder.can_alarm(ms(at))), [true, false]);
@@ -47,7 +47,7 @@ fn false_alarms_shortly_after_a_fault_belong_to_it() {
     for (from, until) in [(3_900, 4_500), (5_000, 5_500)] {
         feed(&mut recorder, &[(from, 0, Event::Suspected(NodeId(1))), (until, 0, Event::Alive(NodeId(1)))]);
     }
-    assert_eq!(recorder.faults()[0].healed_us, Some(1_500_000));
+    assert_eq!(result(&recorder).faults[0].healed_us, Some(1_500_000));
 }
 
 #[test]
@@ -76,11 +76,11 @@ fn an_observer_in_a_fault_is_not_healthy() {
 
 /// A recorder for a scenario with this fault, which begins with the measured phase.
 fn recurring(fault: &str) -> Recorder {
-    let mut draft = crate::testing::draft();
+    let mut draft = draft();
     draft.set("cluster.nodes=3").expect("a valid setting");
     draft.set(&format!("fault=[{fault}]")).expect("a valid fault");
     let faults = draft.finish().expect("a valid scenario").plan.faults;
-    let mut recorder = Recorder::new(3, 0, ms(1_000)..ms(11_000), BOOTED, faults);
+    let mut recorder = cluster(3, 0, faults);
     recorder.begin(0, ms(1_000));
     recorder
 }
@@ -91,9 +91,7 @@ fn a_node_is_healthy_between_recurring_faults() {
     let at_healthy = |at| {
         let mut recorder = recurring(fault);
         feed(&mut recorder, &[(at, 2, Event::DeclaredDead(NodeId(0)))]);
-        recorder
-            .detection(ms(11_000), &mut Histograms::default(), &mut BTreeMap::new())
-            .false_dead_pairs_at_healthy
+        detected(&recorder).false_dead_pairs_at_healthy
     };
     // The node is paused from 1 s to 2 s and from 6 s to 7 s, and unhealthy for 1 s after each pause.
     assert_eq!([1_500, 2_500, 3_500, 5_500, 6_500, 7_500, 8_500].map(at_healthy), [0, 0, 1, 1, 0, 0, 1]);
@@ -165,7 +163,7 @@ fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_gro
 #[test]
 fn a_partition_is_noticed_and_heals_step_by_step() {
     let faults = vec![planned(FaultKind::Partition, &[0])];
-    let mut recorder = Recorder::new(21, 0, ms(1_000)..ms(11_000), BOOTED, faults);
+    let mut recorder = cluster(21, 0, faults);
     recorder.begin(0, ms(2_000));
     let others = 1..=20;
     for other in others.clone() {
@@ -183,7 +181,7 @@ fn a_partition_is_noticed_and_heals_step_by_step() {
         let at = if other <= 16 { 9_000 } else { 10_000 };
         feed(&mut recorder, &[(at, 0, Event::Alive(NodeId(other)))]);
     }
-    let report = &recorder.faults()[0];
+    let report = &result(&recorder).faults[0];
     assert_eq!(report.declared_dead, 1, "the others are not cut off");
     let noticed = [report.noticed_50_us, report.noticed_99_us, report.noticed_us];
     assert_eq!(noticed, [1, 2, 2].map(|seconds| Some(seconds * 1_000_000)));
@@ -234,7 +232,7 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
         longest_us: 1_000_000,
     };
     assert_eq!(detected(&recorder).deaths_in_reach, Some(expected));
-    assert_eq!(recorder.faults()[0].no_false_death_us, Some(4_000_000));
+    assert_eq!(result(&recorder).faults[0].no_false_death_us, Some(4_000_000));
 }
 
 /// memberlist forgets dead members, so a long partition can last for ever.

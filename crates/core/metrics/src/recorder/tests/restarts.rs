@@ -10,21 +10,21 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
     feed(&mut recorder, &[(6_000, 1, Event::DeclaredDead(NodeId(2))), (6_500, 2, Event::Alive(NodeId(0)))]);
     fetch(&mut recorder, 6_500, 2, 3);
     assert!(!recorder.settled());
-    assert_eq!(recorder.faults()[0].healed_us, None);
+    assert_eq!(result(&recorder).faults[0].healed_us, None);
     feed(&mut recorder, &[(7_000, 1, Event::Alive(NodeId(2)))]);
     assert!(recorder.settled());
-    assert_eq!(recorder.faults()[0].healed_us, Some(2_000_000));
-    assert_eq!(recorder.faults()[0].until_us, Some(4_000_000));
+    assert_eq!(result(&recorder).faults[0].healed_us, Some(2_000_000));
+    assert_eq!(result(&recorder).faults[0].until_us, Some(4_000_000));
     let before = detected(&recorder);
     assert_eq!((before.failures, before.false_suspicions, before.false_positives), (0, 0, 0));
     // From now on the observer knows the new life, so its suspicion is false.
     feed(&mut recorder, &[(8_000, 1, Event::Suspected(NodeId(2))), (8_100, 2, Event::Suspected(NodeId(1)))]);
     assert_eq!(detected(&recorder).false_suspicions, 2);
-    assert_eq!(recorder.live_seconds(ms(1_000)..ms(11_000)), [10.0, 10.0, 9.0]);
+    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0]);
     inspect_lives(&mut recorder, 0, [Status::Alive; 3], [0, 0, 1], 0);
     inspect_lives(&mut recorder, 1, [Status::Alive, Status::Alive, Status::Suspect], [0, 0, 0], 0);
     inspect_lives(&mut recorder, 2, [Status::Unknown, Status::Dead, Status::Alive], [0, 0, 1], 0);
-    let membership = recorder.membership();
+    let membership = result(&recorder).membership;
     assert_eq!((membership.alive_pairs, membership.suspect_pairs), (6, 1));
     assert_eq!(
         (membership.unknown_pairs, membership.wrongly_gone_pairs, membership.old_life_pairs),
@@ -43,9 +43,9 @@ fn a_partition_heals_only_when_all_know_a_node_that_restarted_in_it() {
     recorder.end(1, ms(4_000));
     recorder.end(0, ms(7_000));
     feed(&mut recorder, &[knows(7_500, 0, 2)]);
-    assert_eq!(recorder.faults()[0].healed_us, None, "node 1 still holds it dead");
+    assert_eq!(result(&recorder).faults[0].healed_us, None, "node 1 still holds it dead");
     feed(&mut recorder, &[knows(7_900, 1, 2)]);
-    let healed: Vec<_> = recorder.faults().iter().map(|report| report.healed_us).collect();
+    let healed: Vec<_> = result(&recorder).faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [Some(900_000), Some(3_900_000)]);
 }
 
@@ -60,7 +60,7 @@ fn a_restarted_node_must_be_known_to_others_that_restarted_before() {
         let others = (0..3).filter(|&other| other != fault as u32);
         others.for_each(|other| feed(&mut recorder, &[knows(at + 1_500, other, fault as u32)]));
     }
-    let healed: Vec<_> = recorder.faults().iter().map(|report| report.healed_us).collect();
+    let healed: Vec<_> = result(&recorder).faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [Some(500_000); 3]);
 }
 
@@ -76,10 +76,10 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     feed(&mut recorder, &[knows(5_010, 2, 0), knows(5_010, 2, 1)]);
     fetch(&mut recorder, 7_000, 2, 3);
     assert!(!recorder.settled());
-    let bound = recorder.turnover(END).data_us.at_least.expect("it lacks a write");
+    let bound = result(&recorder).turnover.data_us.at_least.expect("it lacks a write");
     assert!(bound.missing == 1 && near(bound.p50, 6_000_000), "{bound:?}");
     feed(&mut recorder, &[(9_000, 2, Event::Applied(dot(0, 1)))]);
-    let data = recorder.turnover(END).data_us;
+    let data = result(&recorder).turnover.data_us;
     assert!(data.count == 1 && near(data.max, 4_000_000), "{data:?}");
 }
 
@@ -150,7 +150,7 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
     assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (7, 6));
     assert!(near(convergence.pairs_us.max, 2_000_000), "{convergence:?}");
     assert!(near(convergence.pairs_us.of_all().max, 3_000_000), "{convergence:?}");
-    let stale = recorder.staleness(ms(11_000), &mut BTreeMap::new()).expect("there were writes");
+    let stale = result(&recorder).staleness.expect("there were writes");
     // Each node reads from two writers. Node 0 and 1 count for 10 s each, node 2 for 3 s and then from 6 s
     // on.
     let stale_seconds = 4.0 * 0.1 + 0.1 + 4.0;
@@ -168,10 +168,10 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
     feed(&mut recorder, &[dead(3_000, 0), dead(3_400, 1)]);
     recorder.end(0, ms(7_000));
     feed(&mut recorder, &[knows(7_100, 1, 2)]);
-    let bound = recorder.turnover(END).restart_missing_us.at_least.expect("node 0 still misses it");
+    let bound = result(&recorder).turnover.restart_missing_us.at_least.expect("node 0 still misses it");
     assert!(bound.missing == 1 && near(bound.max, 8_000_000), "{bound:?}");
     feed(&mut recorder, &[knows(7_500, 0, 2)]);
-    let turnover = recorder.turnover(END);
+    let turnover = result(&recorder).turnover;
     assert_eq!((turnover.restarts, turnover.restarts_declared_dead), (1, 1));
     assert!(near(turnover.restart_dead_us.max, 1_000_000), "{turnover:?}");
     assert!(near(turnover.restart_missing_us.max, 4_500_000), "{turnover:?}");
@@ -181,12 +181,12 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
 #[test]
 fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
     let leave = PlannedFault { lasts: Some(Duration::from_secs(5)), ..planned(FaultKind::Leave, &[2]) };
-    let mut recorder = Recorder::new(3, 0, ms(1_000)..ms(11_000), BOOTED, vec![leave]);
+    let mut recorder = cluster(3, 0, vec![leave]);
     recorder.begin(0, ms(2_000));
     feed(&mut recorder, &[0, 1].map(|observer| (2_000, observer, Event::Left(NodeId(2)))));
     recorder.end(0, ms(7_000));
     feed(&mut recorder, &[0, 1].map(|observer| knows(7_000, observer, 2)));
-    let turnover = recorder.turnover(END);
+    let turnover = result(&recorder).turnover;
     assert_eq!((turnover.left, turnover.restarts, turnover.restarts_declared_dead), (0, 1, 0));
     assert_eq!((turnover.restart_dead_us.count, turnover.restart_dead_us.at_least), (0, None));
     assert!(near(turnover.restart_missing_us.max, 5_000_000), "{turnover:?}");
@@ -199,7 +199,7 @@ fn each_stop_that_others_notice_is_an_absence() {
     recorder.begin(0, ms(2_000));
     recorder.end(0, ms(3_000));
     feed(&mut recorder, &[0, 1].map(|observer| knows(3_100, observer, 2)));
-    let unnoticed = recorder.turnover(END);
+    let unnoticed = result(&recorder).turnover;
     assert_eq!((unnoticed.restarts, unnoticed.restarts_declared_dead), (1, 0));
     assert_eq!(
         [unnoticed.restart_dead_us, unnoticed.restart_missing_us].map(|times| times.of_all().max),
@@ -208,7 +208,7 @@ fn each_stop_that_others_notice_is_an_absence() {
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
     feed(&mut recorder, &[knows(6_100, 0, 2), dead(6_500, 1), knows(6_700, 1, 2)]);
-    let turnover = recorder.turnover(END);
+    let turnover = result(&recorder).turnover;
     assert_eq!((turnover.restarts, turnover.restarts_declared_dead), (2, 1));
     assert!(near(turnover.restart_dead_us.max, 1_500_000), "{turnover:?}");
     assert!(near(turnover.restart_missing_us.max, 200_000), "{turnover:?}");
@@ -224,7 +224,7 @@ fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
     feed(&mut recorder, &[knows(7_000, 0, 2)]);
-    let turnover = recorder.turnover(END);
+    let turnover = result(&recorder).turnover;
     assert_eq!((turnover.restarts, turnover.restarts_declared_dead), (2, 1));
     assert!(near(turnover.restart_missing_us.max, 4_000_000), "{turnover:?}");
 }
@@ -233,10 +233,10 @@ fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
 fn a_run_that_ends_before_the_restart_gives_lower_bounds() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     recorder.begin(0, ms(2_000));
-    let bound = recorder.turnover(END).restart_dead_us.at_least.expect("nobody has noticed the stop");
+    let bound = result(&recorder).turnover.restart_dead_us.at_least.expect("nobody has noticed the stop");
     assert!(near(bound.max, 9_000_000), "{bound:?}");
     feed(&mut recorder, &[dead(4_000, 0)]);
-    let turnover = recorder.turnover(END);
+    let turnover = result(&recorder).turnover;
     assert_eq!((turnover.restarts_declared_dead, turnover.restart_dead_us.at_least), (1, None));
     let bound = turnover.restart_missing_us.at_least.expect("it is still down");
     assert!(near(bound.max, 7_000_000), "{bound:?}");

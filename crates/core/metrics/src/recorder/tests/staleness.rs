@@ -4,7 +4,7 @@ use super::*;
 #[test]
 fn a_read_is_stale_until_the_write_arrives() {
     let mut recorder = recorder(&[]);
-    assert_eq!(recorder.staleness(ms(11_000), &mut BTreeMap::new()), None);
+    assert_eq!(result(&recorder).staleness, None);
     for at in [2_000, 3_000] {
         recorder.intend(NodeId(0), ms(at), &"k0".into());
     }
@@ -18,8 +18,8 @@ fn a_read_is_stale_until_the_write_arrives() {
             (5_000, 2, Event::Applied(dot(0, 2))),
         ],
     );
-    let mut errors = BTreeMap::new();
-    let stale = recorder.staleness(ms(11_000), &mut errors).expect("there were writes");
+    let errors = result(&recorder).standard_errors;
+    let stale = result(&recorder).staleness.expect("there were writes");
     // Node 1 lacked each write for 0.5 s, node 2 lacked one for 3 s. There are 6 pairs of a reader and a
     // writer, for 10 s.
     assert!((stale.share - 4.0 / 60.0).abs() < 1e-12, "{stale:?}");
@@ -47,7 +47,7 @@ fn a_read_is_stale_while_a_write_of_the_warm_up_is_missing() {
             (5_000, 2, Event::Applied(dot(0, 2))),
         ],
     );
-    let stale = recorder.staleness(ms(11_000), &mut BTreeMap::new()).expect("there were writes");
+    let stale = result(&recorder).staleness.expect("there were writes");
     // Node 2 lacked the write for 2 s. There are 6 pairs of a reader and a writer, for 10 s.
     assert!((stale.share - 2.0 / 60.0).abs() < 1e-12, "{stale:?}");
     assert_eq!(converged(&recorder).writes, 1);

@@ -3,7 +3,7 @@ use super::*;
 /// Two nodes, and two that join in a storm at 2 s.
 fn stormed() -> Recorder {
     let storm = planned(FaultKind::JoinStorm, &[2, 3]);
-    let mut recorder = Recorder::new(2, 2, ms(1_000)..ms(11_000), BOOTED, vec![storm]);
+    let mut recorder = cluster(2, 2, vec![storm]);
     // Events of a node before its join do not count.
     feed(&mut recorder, &[(1_500, 2, Event::Suspected(NodeId(0)))]);
     recorder.begin(0, ms(2_000));
@@ -16,21 +16,21 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     assert!(!recorder.settled());
     feed(&mut recorder, &[knows(2_100, 2, 0), knows(2_200, 2, 1), knows(2_300, 3, 0), knows(2_400, 3, 1)]);
     feed(&mut recorder, &[knows(2_500, 0, 2), knows(2_600, 0, 3), knows(2_700, 1, 3)]);
-    assert_eq!(recorder.faults()[0].healed_us, None);
+    assert_eq!(result(&recorder).faults[0].healed_us, None);
     fetch(&mut recorder, 2_800, 2, 2);
     fetch(&mut recorder, 2_900, 3, 2);
     // New nodes need not know each other.
     feed(&mut recorder, &[knows(3_000, 1, 2)]);
     assert!(recorder.settled());
-    let report = &recorder.faults()[0];
+    let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("join_storm", 2, 1_000_000));
     assert_eq!((report.until_us, report.healed_us, report.agreed_us), (None, Some(1_000_000), None));
-    let turnover = recorder.turnover(END);
+    let turnover = result(&recorder).turnover;
     assert_eq!((turnover.joined, turnover.left, turnover.known_us.count), (2, 0, 2));
     assert!(near(turnover.known_us.min, 700_000) && near(turnover.known_us.max, 1_000_000));
     assert!(near(turnover.knows_us.min, 200_000) && near(turnover.knows_us.max, 400_000));
     assert!(near(turnover.data_us.min, 800_000) && near(turnover.data_us.max, 900_000));
-    assert_eq!(recorder.live_seconds(ms(1_000)..ms(11_000)), [10.0, 10.0, 9.0, 9.0]);
+    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0, 9.0]);
     // The node is up and known, so a suspicion of it is false.
     feed(
         &mut recorder,
@@ -56,12 +56,12 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     recorder.left(NodeId(3), ms(4_000));
     feed(&mut recorder, &[(4_600, 0, Event::DeclaredDead(NodeId(3)))]);
     assert!(recorder.settled());
-    let turnover = recorder.turnover(END);
+    let turnover = result(&recorder).turnover;
     assert_eq!((turnover.joined, turnover.left), (2, 2));
     assert_eq!((turnover.known_us.count, turnover.knows_us.count, turnover.missed_us.count), (2, 1, 2));
     assert!(near(turnover.known_us.max, 1_000_000) && near(turnover.knows_us.max, 1_000_000));
     assert!(near(turnover.missed_us.min, 400_000) && near(turnover.missed_us.max, 600_000));
-    assert_eq!(recorder.live_seconds(ms(1_000)..ms(11_000)), [10.0, 2.0, 9.0, 2.0]);
+    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
     let detection = detected(&recorder);
     assert_eq!((detection.failures, detection.false_positives), (0, 0));
 }
@@ -72,7 +72,7 @@ fn a_leave_is_not_awaited_at_nodes_that_never_knew_the_member() {
     feed(&mut recorder, &[knows(2_100, 0, 2)]);
     recorder.left(NodeId(2), ms(2_200));
     feed(&mut recorder, &[(2_500, 0, Event::Left(NodeId(2)))]);
-    let missed = recorder.turnover(END).missed_us;
+    let missed = result(&recorder).turnover.missed_us;
     assert!(missed.count == 1 && near(missed.max, 300_000), "{missed:?}");
 }
 
@@ -84,7 +84,7 @@ fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
         &mut recorder,
         &[
             (1_900, 0, wrote(1, dot(0, 1))),
-            (2_000, 2, wrote(INITIAL, Dot { writer: NodeId(2), counter: 1 })),
+            (2_000, 2, wrote(INITIAL_WRITE, Dot { writer: NodeId(2), counter: 1 })),
             (2_000, 1, Event::Applied(dot(0, 1))),
             knows(2_100, 2, 0),
             knows(2_100, 2, 1),

@@ -1,0 +1,123 @@
+//! The counters and properties of a cluster, as a backend reads them.
+
+use rumormill_net::{Ledger, NodeCensus, NodeLook};
+use rumormill_protocol::{IpVersion, Time, Unreported};
+use rumormill_scenario::Scenario;
+use serde::{Deserialize, Serialize};
+
+use crate::{Histogram, Stall};
+
+/// The counters of a cluster at one moment.
+#[derive(Clone, Debug, Default)]
+pub struct Census {
+    /// By node number. The ledger of a crashed node does not change.
+    pub nodes: Vec<NodeCensus>,
+    /// How late nodes woke up for their timeouts, for all nodes since the run began.
+    pub lag: Histogram,
+    /// Stalls of the threads and processes that run the nodes. Empty in virtual time.
+    pub stalls: Vec<Stall>,
+    /// Packets that the kernel dropped since the run began, because a socket buffer was full. 0 in a
+    /// simulation.
+    pub kernel_drops: u64,
+    /// The kernel's counters of the network interface that carries all packets. `None` if there is none.
+    pub interface: Option<Interface>,
+    /// A hash of all events since the run began. `None` if the run is not deterministic.
+    pub event_hash: Option<String>,
+    /// A hash of the time, sender, receiver and size of all packets. `None` if the run is not deterministic
+    /// or does not simulate single packets.
+    pub packet_hash: Option<String>,
+}
+
+impl Census {
+    /// The traffic of all nodes together.
+    pub(crate) fn total(&self) -> Ledger {
+        let mut total = Ledger::default();
+        self.nodes.iter().for_each(|node| total.add(&node.ledger));
+        total
+    }
+
+    /// The traffic of each node since an earlier census.
+    pub(crate) fn ledgers_since(&self, earlier: &Self) -> Vec<Ledger> {
+        self.nodes
+            .iter()
+            .zip(&earlier.nodes)
+            .map(|(later, earlier)| later.ledger.since(&earlier.ledger))
+            .collect()
+    }
+
+    /// The bytes that each node has sent, with the headers of this IP version.
+    pub fn sent_wire_bytes(&self, ip: IpVersion) -> Vec<u64> {
+        self.nodes.iter().map(|node| node.ledger.wire_bytes(ip)).collect()
+    }
+}
+
+/// A census with its time.
+#[derive(Clone, Debug, Default)]
+pub struct TimedCensus {
+    /// The time at which the reading began.
+    pub at: Time,
+    /// The counters.
+    pub census: Census,
+}
+
+/// The state of a cluster at one moment, for progress reports.
+#[derive(Clone, Debug, Default)]
+pub struct Look {
+    /// Traffic that all nodes sent since the run began.
+    pub sent: Ledger,
+    /// By node number.
+    pub nodes: Vec<NodeLook>,
+    /// How late nodes woke up for their timeouts, for all nodes since the run began.
+    pub lag: Histogram,
+    /// Packets that the kernel dropped since the run began, because a socket buffer was full.
+    pub kernel_drops: u64,
+}
+
+impl From<Census> for Look {
+    fn from(census: Census) -> Self {
+        let sent = census.total();
+        let nodes = census.nodes.iter().map(NodeCensus::look).collect();
+        Self { sent, nodes, lag: census.lag, kernel_drops: census.kernel_drops }
+    }
+}
+
+/// Counters of a network interface since it came up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Interface {
+    /// Bytes sent, IP and UDP headers included.
+    pub wire_bytes: u64,
+    /// Packets sent.
+    pub packets: u64,
+    /// Other possible users of the interface since the run began. The text completes "... may have used it
+    /// too". `None` if there are no others.
+    pub others: Option<String>,
+}
+
+/// Properties of a cluster that the result reports.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Equipment {
+    /// Whether the nodes run in real time. If so, a busy machine delays them.
+    pub real_time: bool,
+    /// Whether the nodes run only on the thread that calls the cluster. Several clusters can then share a process.
+    pub uses_one_thread: bool,
+    /// Whether the latency of a write starts when the first node has it, instead of at its scheduled time. True
+    /// for programs: each write starts a command, and its start must not count.
+    pub writes_count_from_origin: bool,
+    /// The things that the nodes have not reported until now, and never will.
+    pub unreported: Vec<Unreported>,
+    /// Whether the nodes report writes that disappear.
+    pub reports_losses: bool,
+    /// The receive buffer that the operating system granted each socket, in bytes.
+    pub socket_receive_buffer_bytes: Option<u64>,
+    /// The send buffer that the operating system granted each socket, in bytes.
+    pub socket_send_buffer_bytes: Option<u64>,
+    /// The crypto provider that QUIC uses.
+    pub crypto_provider: Option<String>,
+}
+
+impl Equipment {
+    /// Whether the nodes of this scenario do not know which members are alive.
+    pub fn has_partial_views(&self, scenario: &Scenario) -> bool {
+        scenario.node.traits.has_partial_view || self.unreported.contains(&Unreported::Deaths)
+    }
+}

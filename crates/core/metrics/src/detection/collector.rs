@@ -1,0 +1,199 @@
+use std::time::Duration;
+
+use rumormill_protocol::{Event, Status, Time};
+use rumormill_scenario::FaultKind;
+
+use super::{
+    Detection, failures::Failures, false_deaths::FalseDeaths, misjudged::Misjudged, sightings::Sightings,
+};
+use crate::{
+    ConcernKind, FaultReport, alarm_errors,
+    collector::{Collector, Departure, DepartureKind, Details, End, Observation},
+    time::micros,
+    traffic::AlarmCounts,
+    truth::{GroundTruth, Pair},
+};
+
+/// The time after which all nodes must know a new one.
+const JOINS_WITHIN: Duration = Duration::from_secs(30);
+
+/// Measures how fast nodes detect crashes, and how often they are wrong.
+///
+/// Detection times start at the crash. Only nodes that are live for the whole run count as observers of crashes. A false suspicion counts if
+/// it exists in the measured phase. A false death counts until the end of the run.
+#[derive(Debug)]
+pub(crate) struct DetectionCollector {
+    failures: Failures,
+    false_deaths: FalseDeaths,
+    misjudged: Misjudged,
+    sightings: Sightings,
+}
+
+impl Collector for DetectionCollector {
+    type Block = Detection;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        match *observation {
+            Observation::Down(departure) if departure.kind == DepartureKind::Crash => {
+                self.crashed(at, departure)
+            }
+            Observation::Reported { event: Event::Suspected(member), .. }
+                if !truth.lives.is_up(member, at) =>
+            {
+                self.failures.suspected(at, member);
+            }
+            Observation::Detected(pair) => self.failures.declared_dead(at, pair.observer, pair.member),
+            Observation::FalsePositive(pair) => self.false_positive(at, pair, truth),
+            Observation::FalseDeathEnded { pair, began_in_phase } => {
+                self.misjudged.ended(at, pair);
+                if began_in_phase {
+                    self.false_deaths.ended(at, pair, &truth.zones);
+                }
+            }
+            Observation::FinalView { pair, status, life } if truth.lives.is_up_at_end(pair.member) => {
+                self.check_live_member(at, pair, status, life, truth);
+            }
+            Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
+            Observation::FalseDeathPersists(pair) => {
+                self.false_deaths.persists(at, pair, &truth.faults, &truth.zones)
+            }
+            _ => {}
+        }
+    }
+
+    fn is_settled(&self, truth: &GroundTruth) -> bool {
+        truth.has_partial_views || self.failures.settled(&truth.lives.throughout())
+    }
+
+    fn finish(&self, end: &End<'_>, details: &mut Details) -> Detection {
+        let GroundTruth { lives, zones, measured, .. } = end.truth;
+        details.concerns.extend(self.sightings.concerns(measured.start));
+        details.standard_errors.extend(alarm_errors(&end.traffic.parts));
+        if end.truth.has_partial_views {
+            return Detection { failures: self.failures.count(), ..Detection::default() };
+        }
+        let observers = lives.throughout();
+        let mut detection = Detection {
+            false_suspicions: end.truth.suspicions.counted(),
+            false_deaths_per_outage: self.misjudged.per_outage(end.truth.faults.outages()),
+            by_zone: self.failures.by_zone(end.at, &observers, zones).detection(),
+            ..self.failures.detection(
+                end.at,
+                &observers,
+                &mut details.histograms,
+                &mut details.standard_errors,
+            )
+        };
+        self.false_deaths.detection(zones, &mut detection);
+        self.misjudged.detection(measured.start, end.at, lives.count_up(), &mut detection);
+        let node_hours = lives.seconds(&(measured.start..end.at)).iter().sum::<f64>() / 3_600.0;
+        if node_hours > 0.0 {
+            detection.false_positives_per_node_hour = detection.false_positives as f64 / node_hours;
+        }
+        detection
+    }
+}
+
+impl DetectionCollector {
+    pub(crate) fn new(truth: &GroundTruth) -> Self {
+        Self {
+            failures: Failures::default(),
+            false_deaths: FalseDeaths::new(truth.measured.start),
+            misjudged: Misjudged::default(),
+            sightings: Sightings::default(),
+        }
+    }
+
+    /// The false alarms so far.
+    pub(crate) fn alarms(&self, truth: &GroundTruth) -> AlarmCounts {
+        AlarmCounts {
+            false_suspicions: truth.suspicions.counted(),
+            false_positives: self.misjudged.count(),
+            false_deaths_of_healthy: self.false_deaths.unprovoked(),
+        }
+    }
+
+    /// The time of the first crash.
+    pub(crate) fn first_crash(&self) -> Option<Time> {
+        self.failures.first()
+    }
+
+    /// For each crash that all observers know, its time and the time of the last detection.
+    pub(crate) fn detected(&self, truth: &GroundTruth) -> Vec<(Time, Time)> {
+        self.failures.detected(&truth.lives.throughout())
+    }
+
+    /// A node crashed. False alarms about it become detections.
+    fn crashed(&mut self, at: Time, departure: &Departure) {
+        self.failures.crashed(departure.node, at);
+        if departure.was_suspected || !departure.declared_dead_by.is_empty() {
+            self.failures.suspected(at, departure.node);
+        }
+        for &observer in &departure.declared_dead_by {
+            self.failures.declared_dead(at, observer, departure.node);
+        }
+    }
+
+    fn false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
+        let kind = self.false_deaths.declared(at, pair, &truth.faults, &truth.zones);
+        if kind != ConcernKind::DeathByPartition {
+            let is_healthy = !truth.faults.hit(pair.member, pair.observer);
+            self.misjudged.declared(at, pair, is_healthy, truth.faults.latest_outage());
+        }
+        self.sightings.note(kind, pair.member, at, pair.observer);
+    }
+
+    /// Checks the final view of a member that is up.
+    fn check_live_member(&mut self, at: Time, pair: Pair, status: Status, life: u32, truth: &GroundTruth) {
+        let Pair { observer, member } = pair;
+        let is_gone = matches!(status, Status::Dead | Status::Left);
+        if let Some(restarted) = truth.lives.restarted(member)
+            && (is_gone || status != Status::Unknown && life < truth.lives.life(member))
+        {
+            self.sightings.note(ConcernKind::RestartUnknown, member, restarted, observer);
+        }
+        if status == Status::Unknown
+            && !truth.has_partial_views
+            && let Some(joined) = truth.lives.joined(member).filter(|joined| *joined + JOINS_WITHIN < at)
+        {
+            self.sightings.note(ConcernKind::JoinUnknown, member, joined, observer);
+        }
+        if is_gone && !truth.faults.separate_now(observer, member) {
+            self.misjudged.persists(member);
+        }
+    }
+
+    /// Checks the final view of a member that is down.
+    fn check_gone_member(&mut self, Pair { observer, member }: Pair, status: Status, truth: &GroundTruth) {
+        // Some protocols forget dead members after a while.
+        let has_forgotten = status == Status::Unknown && self.failures.is_known(observer, member);
+        if truth.lives.is_throughout(observer)
+            && status != Status::Dead
+            && !has_forgotten
+            && let Some(crashed) = self.failures.missed(member)
+        {
+            self.sightings.note(ConcernKind::CrashUnnoticed, member, crashed, observer);
+        }
+    }
+}
+
+impl Detection {
+    /// Adds the longest times in which nodes noticed these faults and recovered from them.
+    pub(crate) fn with_recovery(self, faults: &[FaultReport], end: &End<'_>) -> Self {
+        let of_partitions =
+            |time| FaultReport::longest(faults, |fault| fault.kind == FaultKind::Partition, time);
+        let of_ended = |time| FaultReport::longest(faults, FaultReport::has_ended, time);
+        Self {
+            partition_50_us: of_partitions(|fault| fault.noticed_50_us),
+            partition_99_us: of_partitions(|fault| fault.noticed_99_us),
+            partition_us: of_partitions(|fault| fault.noticed_us),
+            no_false_death_us: of_ended(|fault| fault.no_false_death_us),
+            recovery_95_us: of_ended(|fault| fault.healed_95_us),
+            recovery_99_us: of_ended(|fault| fault.healed_99_us),
+            recovery_us: FaultReport::recovery_us(faults),
+            at_least: FaultReport::recovery_at_least(faults, micros(end.at - end.traffic.before.at)),
+            ..self
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Finds the observations beside the metrics that decide the verdict.
+
+use std::time::Duration;
+
+use rumormill_net::Ledger;
+use rumormill_protocol::{Cause, IpVersion, NodeId, connections_kept};
+use rumormill_scenario::{PlannedFault, Scenario};
+
+use super::{Ending, Recorder};
+use crate::{
+    Census, Conditions, Handshaking, Leaderless, Learning, Part, Phase, ProbeTimeoutTooShort, RealTime,
+    Split, StallEffect, Transport, Turnover, Variant, is_member, mean,
+    stall::{self, Stall, longest_stall},
+    time::micros,
+    traffic::{Traffic, changes_traffic},
+};
+
+/// The shortest lease in which an election can finish, in network latencies. Half of the lease must cover two
+/// broadcasts through the cluster and their answers.
+const LEASE_LATENCIES: u32 = 40;
+
+/// If handshakes make up at least this share of the bytes, nodes keep opening connections to new peers.
+const HANDSHAKES_OF_STRANGERS: f64 = 0.1;
+
+/// Handshakes fall if their share in the second half of the measured phase is below this fraction of the
+/// first half. They do so while nodes connect for the first time.
+const MEETING_FALL: f64 = 0.8;
+
+/// If at least this share of the attempts to connect fails after crashes, attempts to reach dead nodes cause most handshake bytes. A
+/// failed attempt sends its first packet several times.
+const DIALS_TO_THE_DEAD: f64 = 0.3;
+
+impl Recorder<'_> {
+    pub(super) fn conditions(&self, variant: &Variant, traffic: &Traffic<'_>, ending: &Ending) -> Conditions {
+        let scenario = self.scenario;
+        let election = &self.collectors.election;
+        let last = &ending.census.census;
+        let is_leaderless = variant.election.is_some() && !election.any_led(traffic.after.at);
+        let several_led_at = election.first_several().map_or(Duration::MAX, |at| at - traffic.before.at);
+        // Faults begin in the order of the plan.
+        let began = &scenario.plan.faults[..variant.faults.len()];
+        Conditions {
+            booted: variant.boot.nodes_up.max(complete(&traffic.before.census, scenario)),
+            lost: self.lost(last),
+            interrupted: ending.is_interrupted,
+            held_up: began.iter().any(|fault| fault.kind.holds_up()),
+            cut_off: began.iter().any(|fault| fault.kind.cuts_off()),
+            writes_asked: scenario.has_writes(),
+            can_be_silent: !scenario.has_writes()
+                && (ending.equipment.has_partial_views(scenario)
+                    || scenario.node.traits.is_silent_without_writes),
+            writes_due: self.writes_due,
+            refusal: self.truth.writes.refusal(),
+            leaderless: is_leaderless.then(|| leaderless(scenario, &traffic.after.census, &variant.turnover)),
+            two_leaders: split(
+                began,
+                &variant.turnover,
+                several_led_at.saturating_add(scenario.phases.head_start),
+            ),
+            // Agreement on values does not depend on clocks, so clock skew cannot explain it.
+            acted_on_two: Split { skewed: false, ..split(began, &variant.turnover, Duration::MAX) },
+            steady: ending.is_steady,
+            drift: unexpected_drift(traffic),
+            handshakes: handshaking(traffic, &variant.transport, variant.detection.failures),
+            may_lose_writes: scenario.node.traits.may_lose_writes,
+            probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
+            learning: self.learning(ending),
+            replaced_seeds: scenario.replaced_seeds(),
+            real_time: ending.equipment.real_time.then(|| RealTime {
+                boot_stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase < Phase::WarmUp),
+                stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
+                stall_effects: self.stall_effects(&stall::merged(last.stalls.clone())),
+                strange_packets: strange_packets(traffic),
+            }),
+        }
+    }
+
+    /// Nodes that ended without a fault.
+    fn lost(&self, last: &Census) -> u64 {
+        let ended = (0..).map(NodeId).zip(&last.nodes).filter(|(_, node)| node.crashed);
+        ended.filter(|&(id, _)| self.is_up(id)).count() as u64
+    }
+
+    /// Whether the first crash came while the failure detector may still have been learning. The age of the
+    /// cluster counts from the warm-up, because nodes join during the boot.
+    fn learning(&self, ending: &Ending) -> Option<Learning> {
+        let traits = &self.scenario.node.traits;
+        let (_, warm_up) = ending.timeline.iter().find(|(phase, _)| *phase == Phase::WarmUp)?;
+        let age = self.collectors.detection.first_crash()? - *warm_up;
+        (age < traits.learning).then(|| Learning {
+            age_us: micros(age),
+            needed_us: micros(traits.learning),
+            is_assumed: traits.learning_is_assumed,
+        })
+    }
+
+    /// Computes how stalls changed the times of writes and failures. `stalls` do not overlap.
+    fn stall_effects(&self, stalls: &[Stall]) -> Vec<StallEffect> {
+        if stalls.is_empty() {
+            return Vec::new();
+        }
+        let arrivals = self.truth.writes.arrivals(&self.truth.lives.receivers());
+        let detected = self.collectors.detection.detected(&self.truth);
+        let effects = [
+            stall::effect("all nodes have a write", &arrivals, stalls),
+            stall::effect("all nodes know a failure", &detected, stalls),
+        ];
+        effects.into_iter().flatten().collect()
+    }
+}
+
+/// The reason why no node leads at the end of the measured phase. Nodes that joined late vote too.
+fn leaderless(scenario: &Scenario, end: &Census, turnover: &Turnover) -> Leaderless {
+    let lease = scenario.node.traits.election_lease.unwrap_or_default();
+    let needed = LEASE_LATENCIES * scenario.latency_max();
+    let members = (scenario.cluster.nodes as u64 + turnover.joined).saturating_sub(turnover.left);
+    let up = members.saturating_sub(end.nodes.iter().filter(|node| node.crashed).count() as u64);
+    if lease < needed {
+        Leaderless::ShortLease { lease_us: micros(lease), needed_us: micros(needed) }
+    } else if 2 * up <= members {
+        Leaderless::NoMajority { up, members }
+    } else {
+        Leaderless::Unexplained
+    }
+}
+
+/// Finds faults that can explain two leaders, or two values for one slot. Faults that began after `at` do not count. `at` counts
+/// from the same time as those of the faults.
+fn split(faults: &[PlannedFault], turnover: &Turnover, at: Duration) -> Split {
+    let mut split = Split::default();
+    for fault in faults.iter().filter(|fault| fault.at <= at) {
+        split.skewed |= fault.kind.concerns_clocks();
+        split.grew_apart |= turnover.joined > 0 && fault.kind.divides();
+    }
+    split
+}
+
+/// Number of nodes of the boot that are up, have joined the cluster and have all wanted connections.
+fn complete(census: &Census, scenario: &Scenario) -> u64 {
+    let (nodes, traits) = (scenario.cluster.nodes, &scenario.node.traits);
+    let of_boot = census.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
+    of_boot.filter(|node| is_member(traits, node.alive, nodes)).count() as u64
+}
+
+/// The relative change from the first half of the phase to the second, if nothing but crashes can cause it.
+fn unexpected_drift(traffic: &Traffic<'_>) -> Option<f64> {
+    let is_expected = !traffic.scenario.faults.is_empty() || changes_traffic(traffic.scenario);
+    drift(&traffic.parts, traffic.scenario.network.ip).filter(|_| !is_expected)
+}
+
+/// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
+fn handshaking(traffic: &Traffic<'_>, transport: &Transport, failures: u64) -> Option<Handshaking> {
+    if changes_traffic(traffic.scenario) {
+        return None;
+    }
+    let (dials, failed) = (transport.dials, transport.handshakes_failed);
+    let half = traffic.half.as_ref().unwrap_or(&traffic.before.census);
+    let first = handshakes(&half.ledgers_since(&traffic.before.census));
+    let second = handshakes(&traffic.after.census.ledgers_since(half));
+    Some(if failures > 0 && failed as f64 >= dials as f64 * DIALS_TO_THE_DEAD {
+        Handshaking::ToTheDead { dials, failed }
+    } else if second < first * MEETING_FALL || keeps_new_connections(traffic, dials.saturating_sub(failed)) {
+        Handshaking::FirstContacts
+    } else {
+        Handshaking::Repeated
+    })
+}
+
+/// Whether most of the `opened` connections were still open at the end, and nodes have room for one to each member. Handshakes then
+/// end when all pairs are connected.
+fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
+    let nodes = traffic.scenario.nodes_ever();
+    // Both ends of a connection count it.
+    let open = |census: &Census| census.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
+    let kept = open(&traffic.after.census).saturating_sub(open(&traffic.before.census));
+    connections_kept(nodes) + 1 >= nodes && 2 * kept > opened
+}
+
+/// Packets that these nodes received but did not send to each other.
+fn strange_packets(traffic: &Traffic<'_>) -> u64 {
+    let mut total = Ledger::default();
+    traffic.ledgers.iter().for_each(|ledger| total.add(ledger));
+    let arrived_at_most = (total.packets + total.copied_packets).saturating_sub(total.lost_packets);
+    total.packets_received.saturating_sub(arrived_at_most)
+}
+
+/// Checks whether the modelled network is too slow for the probe timeout, and whether that had an effect. An
+/// effect means that most probes needed indirect probes, or that live nodes were suspected. Protocols that
+/// probe random members first open a connection, which takes another round trip.
+fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Option<ProbeTimeoutTooShort> {
+    let (round_trip, timeout) =
+        (2 * traffic.scenario.latency_max(), traffic.scenario.node.traits.probe_timeout?);
+    let [probes, indirect] = [Cause::Probe, Cause::Indirect].map(|cause| traffic.messages(cause));
+    let of_strangers = round_trip < timeout;
+    // Heartbeats get no answers, so their protocols have no probe timeout.
+    if probes == 0
+        || of_strangers
+            && (2 * round_trip < timeout || handshakes(&traffic.ledgers) < HANDSHAKES_OF_STRANGERS)
+    {
+        return None;
+    }
+    let answered = if of_strangers { 2 * round_trip } else { round_trip };
+    (false_suspicions > 0 || indirect > probes / 2).then(|| ProbeTimeoutTooShort {
+        round_trip_us: micros(answered),
+        timeout_us: micros(timeout),
+        of_strangers,
+    })
+}
+
+/// The share of handshakes in all QUIC bytes.
+fn handshakes(ledgers: &[Ledger]) -> f64 {
+    let handshakes: u64 = ledgers.iter().map(|ledger| ledger.handshake_bytes).sum();
+    let all: u64 = ledgers.iter().map(|ledger| ledger.quic_bytes).sum();
+    handshakes as f64 / all.max(1) as f64
+}
+
+/// The relative change of the wire bytes from the first half of the measured phase to the second. `None` if the change is
+/// within three standard errors, because writes come at random times.
+fn drift(parts: &[Part], ip: IpVersion) -> Option<f64> {
+    if parts.len() < 4 {
+        // One value per half has no standard error.
+        return None;
+    }
+    let bytes: Vec<f64> = parts.iter().map(|part| part.ledger.wire_bytes(ip) as f64).collect();
+    let (first, second) = bytes.split_at(bytes.len() / 2);
+    let [(before, before_error), (after, after_error)] = [first, second].map(mean);
+    let change = after - before;
+    let is_significant = change.abs() > 3.0 * before_error.hypot(after_error);
+    (is_significant && before > 0.0).then(|| change / before)
+}
+
+#[cfg(test)]
+mod tests {
+    use rumormill_net::NodeCensus;
+
+    use super::*;
+
+    #[test]
+    fn nodes_that_joined_late_vote_until_they_leave() {
+        let mut draft = crate::recorder::tests::draft();
+        draft.set("cluster.nodes=4").expect("a valid setting");
+        let mut scenario = draft.finish().expect("a valid scenario");
+        scenario.node.traits.election_lease = Some(Duration::from_secs(60));
+        let reason = |crashed: usize, joined, left| {
+            let mut end = Census { nodes: vec![NodeCensus::default(); 8], ..Census::default() };
+            end.nodes[..crashed].iter_mut().for_each(|node| node.crashed = true);
+            leaderless(&scenario, &end, &Turnover { joined, left, ..Turnover::default() })
+        };
+        assert_eq!(reason(1, 4, 4), Leaderless::Unexplained);
+        assert_eq!(reason(2, 4, 4), Leaderless::NoMajority { up: 2, members: 4 });
+        assert_eq!(reason(2, 4, 3), Leaderless::Unexplained);
+    }
+
+    #[test]
+    fn drift_is_a_change_that_exceeds_the_noise() {
+        let parts = |bytes: [u64; 8]| {
+            bytes.map(|quic_bytes| Part {
+                ledger: Ledger { quic_bytes, ..Ledger::default() },
+                ..Part::default()
+            })
+        };
+        let drift_of = |bytes| drift(&parts(bytes), IpVersion::V4);
+        let grown = drift_of([100, 102, 98, 100, 150, 152, 148, 150]);
+        assert!(grown.is_some_and(|drift| (drift - 0.5).abs() < 1e-9), "{grown:?}");
+        assert_eq!(drift_of([100, 400, 0, 100, 150, 0, 600, 150]), None);
+        assert_eq!((drift_of([0; 8]), drift(&[], IpVersion::V4)), (None, None));
+    }
+}

@@ -1,0 +1,136 @@
+use std::ops::Range;
+
+use rumormill_net::Ledger;
+use rumormill_protocol::{NodeId, Time};
+use rumormill_scenario::Scenario;
+
+use super::{Traffic, samples::BandwidthSamples};
+use crate::{
+    Census, Part, TimedCensus,
+    statistics::BATCHES,
+    truth::{GroundTruth, Zones},
+};
+
+/// Takes the readings of the measured phase: a census after each of its parts, and the sent bytes after each second.
+#[derive(Debug)]
+pub(crate) struct Meter {
+    /// Censuses at the start, in the middle and at the end of the phase.
+    before: TimedCensus,
+    half: Option<Census>,
+    after: Option<TimedCensus>,
+    parts: Vec<Part>,
+    samples: BandwidthSamples,
+    /// The totals at the start of the present part.
+    totals: Totals,
+}
+
+/// Counts since the run began.
+#[derive(Debug)]
+struct Totals {
+    ledger: Ledger,
+    across_zones_bytes: u64,
+    applied: u64,
+    alarms: AlarmCounts,
+}
+
+/// The false alarms of a run so far. [`Part`] explains the fields.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct AlarmCounts {
+    pub(crate) false_suspicions: u64,
+    pub(crate) false_positives: u64,
+    pub(crate) false_deaths_of_healthy: u64,
+}
+
+impl Meter {
+    /// Begins the phase. `applied` is the number of writes that nodes have applied until now.
+    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth, before: TimedCensus, applied: u64) -> Self {
+        Self {
+            half: None,
+            after: None,
+            parts: Vec::new(),
+            samples: BandwidthSamples::new(
+                truth.measured.start,
+                before.census.sent_wire_bytes(scenario.network.ip),
+            ),
+            // Alarms that exist when the phase begins belong to its first part.
+            totals: Totals::new(&before.census, &truth.zones, applied, AlarmCounts::default()),
+            before,
+        }
+    }
+
+    /// Whether a part of the phase is still missing.
+    pub(crate) const fn is_running(&self) -> bool {
+        self.after.is_none()
+    }
+
+    /// The end of the present second.
+    pub(crate) fn end_of_second(&self) -> Time {
+        self.samples.second().end
+    }
+
+    /// Ends the present second with the bytes that each node has sent since the run began.
+    pub(crate) fn end_second(&mut self, truth: &GroundTruth, sent_wire_bytes: &[u64]) {
+        self.samples.end_second(sent_wire_bytes, &truth.lives.seconds(&self.samples.second()));
+    }
+
+    /// Ends a part that lasted for `time`. `applied` and `alarms` count since the run began.
+    pub(crate) fn end_part(
+        &mut self,
+        truth: &GroundTruth,
+        time: &Range<Time>,
+        reading: TimedCensus,
+        applied: u64,
+        alarms: AlarmCounts,
+    ) {
+        let now = Totals::new(&reading.census, &truth.zones, applied, alarms);
+        let before = &self.totals;
+        self.parts.push(Part {
+            ledger: now.ledger.since(&before.ledger),
+            across_zones_bytes: now.across_zones_bytes - before.across_zones_bytes,
+            node_seconds: truth.lives.seconds(time).iter().sum(),
+            applied: applied - before.applied,
+            false_suspicions: alarms.false_suspicions - before.alarms.false_suspicions,
+            false_positives: alarms.false_positives - before.alarms.false_positives,
+            false_deaths_of_healthy: alarms.false_deaths_of_healthy - before.alarms.false_deaths_of_healthy,
+        });
+        self.totals = now;
+        if self.parts.len() == BATCHES / 2 {
+            self.half = Some(reading.census);
+        } else if self.parts.len() == BATCHES {
+            self.after = Some(reading);
+        }
+    }
+
+    /// The traffic of the phase. An interrupted phase ends with `last`, the last census of the run.
+    pub(crate) fn finish<'a>(
+        mut self,
+        scenario: &'a Scenario,
+        truth: &GroundTruth,
+        last: &TimedCensus,
+    ) -> Traffic<'a> {
+        let after = self.after.unwrap_or_else(|| last.clone());
+        // The last census ends the last second, so that the samples add up to the bytes of the phase.
+        let second = self.samples.second();
+        let live_seconds = truth.lives.seconds(&(second.start..after.at.min(second.end)));
+        self.samples.end_second(&after.census.sent_wire_bytes(scenario.network.ip), &live_seconds);
+        Traffic {
+            half: self.half,
+            parts: self.parts,
+            sent_per_second: self.samples.into_histogram(),
+            ..Traffic::between(scenario, truth, self.before, after)
+        }
+    }
+}
+
+impl Totals {
+    fn new(census: &Census, zones: &Zones, applied: u64, alarms: AlarmCounts) -> Self {
+        let mut across_zones_bytes = 0;
+        for (id, node) in (0..).zip(&census.nodes) {
+            let own = zones.number(NodeId(id)).map(usize::from);
+            let to_others =
+                node.ledger.wire_bytes_to_zones.iter().enumerate().filter(|(zone, _)| Some(*zone) != own);
+            across_zones_bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
+        }
+        Self { ledger: census.total(), across_zones_bytes, applied, alarms }
+    }
+}

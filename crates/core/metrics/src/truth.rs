@@ -1,0 +1,89 @@
+//! The ground truth of a run: which nodes are up, which faults are active, which node has which write, and which views are wrong.
+
+mod catch_up;
+mod disappeared;
+mod false_alarms;
+mod faults;
+mod joins;
+mod lives;
+mod pending;
+mod receivers;
+mod writes;
+mod zones;
+
+use std::ops::Range;
+
+use rumormill_protocol::{NodeId, Time};
+use rumormill_scenario::PlannedFault;
+
+use catch_up::CatchUp;
+use disappeared::Disappeared;
+use false_alarms::FalseAlarms;
+pub(crate) use faults::{Fault, Faults};
+use joins::Joins;
+pub(crate) use lives::Lives;
+pub(crate) use pending::Pending;
+pub(crate) use receivers::{Receiver, Receivers};
+pub(crate) use writes::{Arrival, Asked, Reach, Writes};
+pub(crate) use zones::Zones;
+
+/// The facts that several families of metrics need. Only the recorder changes them, and collectors read them.
+///
+/// A node is live from the start or its join until it crashes or leaves, and again after a restart. A write counts for each node that is
+/// live at the write's scheduled time. A restarted or new node counts only after it has caught up with the others. A node that applied a
+/// write also has all earlier writes of the same writer, including overwritten ones that were never sent. A node that only received a write
+/// may lack earlier ones.
+///
+/// After a restart or join, an observer's status of the node is false only once the observer has reported the new generation as alive.
+/// Earlier reports are late news about the previous generation.
+#[derive(Debug)]
+pub(crate) struct GroundTruth {
+    /// The planned time of the measured phase.
+    pub(crate) measured: Range<Time>,
+    pub(crate) lives: Lives,
+    pub(crate) joins: Joins,
+    pub(crate) faults: Faults,
+    pub(crate) writes: Writes,
+    pub(crate) disappeared: Disappeared,
+    pub(crate) catch_up: CatchUp,
+    /// Suspicions of live members.
+    pub(crate) suspicions: FalseAlarms,
+    /// Live members that observers consider dead.
+    pub(crate) deaths: FalseAlarms,
+    pub(crate) zones: Zones,
+    /// Whether each node knows only some members. In that case the run does not wait until all nodes know about joins, leaves and failures.
+    pub(crate) has_partial_views: bool,
+}
+
+impl GroundTruth {
+    /// Creates the truth about `residents` nodes of the boot and `newcomers` that join later. Each node makes `booted` initial writes, which
+    /// do not count. Other writes count if their scheduled time is in the measured phase.
+    pub(crate) fn new(
+        residents: usize,
+        newcomers: usize,
+        measured: Range<Time>,
+        booted: u64,
+        faults: Vec<PlannedFault>,
+    ) -> Self {
+        Self {
+            lives: Lives::new(residents, newcomers),
+            joins: Joins::default(),
+            faults: Faults::new(faults),
+            writes: Writes::new(measured.clone(), booted),
+            disappeared: Disappeared::default(),
+            catch_up: CatchUp::new(residents, booted > 0),
+            suspicions: FalseAlarms::new(measured.clone()),
+            deaths: FalseAlarms::new(measured.clone()),
+            zones: Zones::default(),
+            has_partial_views: false,
+            measured,
+        }
+    }
+}
+
+/// A node that has a view of a member, and this member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Pair {
+    pub(crate) observer: NodeId,
+    pub(crate) member: NodeId,
+}

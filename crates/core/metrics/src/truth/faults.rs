@@ -1,0 +1,111 @@
+use std::time::Duration;
+
+use rumormill_protocol::{NodeId, NodeSet, Time};
+use rumormill_scenario::{FaultKind, PlannedFault};
+
+/// How long nodes count as unhealthy after a fault. They need time to correct their view.
+const RECOVERY_TIME: Duration = Duration::from_secs(1);
+
+/// The times at which faults began and ended. Faults are numbered by their index in the plan.
+#[derive(Debug)]
+pub(crate) struct Faults {
+    all: Vec<Fault>,
+    /// How long after its end a fault can still cause new false alarms.
+    pub(crate) late_alarms: Duration,
+}
+
+/// A fault of the plan, and how far it has come.
+#[derive(Debug)]
+pub(crate) struct Fault {
+    pub(crate) planned: PlannedFault,
+    pub(crate) began: Option<Time>,
+    pub(crate) ended: Option<Time>,
+}
+
+impl Faults {
+    pub(crate) fn new(faults: Vec<PlannedFault>) -> Self {
+        let all = faults.into_iter().map(|planned| Fault { planned, began: None, ended: None });
+        Self { all: all.collect(), late_alarms: Duration::ZERO }
+    }
+
+    pub(crate) fn all(&self) -> &[Fault] {
+        &self.all
+    }
+
+    pub(crate) fn begin(&mut self, number: usize, at: Time) -> &PlannedFault {
+        self.all[number].began = Some(at);
+        &self.all[number].planned
+    }
+
+    pub(crate) fn end(&mut self, number: usize, at: Time) -> &PlannedFault {
+        self.all[number].ended = Some(at);
+        &self.all[number].planned
+    }
+
+    /// The numbers of the faults that have ended, and can still cause new false alarms.
+    pub(crate) fn recently_ended(&self, at: Time) -> impl Iterator<Item = usize> {
+        (0..self.all.len())
+            .filter(move |&number| self.all[number].ended.is_some_and(|ended| at < ended + self.late_alarms))
+    }
+
+    /// Whether a fault disturbs `node` in the view of `observer` without stopping it, or did so less than
+    /// [`RECOVERY_TIME`] ago.
+    pub(crate) fn disturb(&self, node: NodeId, observer: NodeId, at: Time) -> bool {
+        self.all.iter().any(|fault| {
+            let under_way = fault.began.is_some_and(|began| at >= began)
+                && fault.ended.is_none_or(|ended| at < ended + RECOVERY_TIME);
+            under_way
+                && fault.disturbs()
+                && fault.planned.hits(node, observer)
+                && fault.began.is_some_and(|began| fault.planned.disturbs(node, at - began, RECOVERY_TIME))
+        })
+    }
+
+    /// Whether a fault of the scenario ever hits this node. A join storm does not count. A fault between two groups hits a node
+    /// only if `observer` is in the other group.
+    pub(crate) fn hit(&self, node: NodeId, observer: NodeId) -> bool {
+        let mut planned = self.all.iter().map(|fault| &fault.planned);
+        planned.any(|fault| match fault.apart {
+            _ if fault.kind == FaultKind::JoinStorm => false,
+            Some(_) => fault.hits(node, observer),
+            None => fault.nodes.binary_search(&node).is_ok(),
+        })
+    }
+
+    /// The latest fault that nodes survive, such as a partition or a pause. `None` if there was none so far.
+    pub(crate) fn latest_outage(&self) -> Option<usize> {
+        let outages = self.all.iter().enumerate().filter(|(_, fault)| fault.disturbs());
+        let (_, latest) = outages.filter_map(|(index, fault)| Some((fault.began?, index))).max()?;
+        Some(latest)
+    }
+
+    /// The number of faults so far that nodes survive.
+    pub(crate) fn outages(&self) -> usize {
+        self.all.iter().filter(|fault| fault.disturbs() && fault.began.is_some()).count()
+    }
+
+    /// All nodes that a fault of the scenario ever hits.
+    pub(crate) fn all_hit(&self) -> NodeSet {
+        self.all.iter().flat_map(|fault| fault.planned.nodes.iter().copied()).collect()
+    }
+
+    /// Whether a partition separates two nodes at this moment. Nodes with different keys count as connected, because users change
+    /// keys on purpose, and expect no false deaths.
+    pub(crate) fn separate_now(&self, one: NodeId, other: NodeId) -> bool {
+        let active = self.all.iter().filter(|fault| fault.is_active());
+        let mut partitions = active.filter(|fault| fault.planned.kind == FaultKind::Partition);
+        partitions.any(|fault| fault.planned.separates(one, other))
+    }
+}
+
+impl Fault {
+    /// Whether the fault has begun and not ended.
+    pub(crate) const fn is_active(&self) -> bool {
+        self.began.is_some() && self.ended.is_none()
+    }
+
+    /// Whether the fault disturbs its nodes without ending them.
+    pub(crate) fn disturbs(&self) -> bool {
+        !self.planned.kind.ends_life() && self.planned.kind != FaultKind::JoinStorm
+    }
+}

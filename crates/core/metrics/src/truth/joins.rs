@@ -1,0 +1,54 @@
+use std::collections::BTreeMap;
+
+use rumormill_protocol::{NodeId, Time};
+
+use super::{Lives, Pending};
+
+/// The nodes that joined during the run, and the members that they know. Stores one bit for each pair of a new node and another node.
+#[derive(Debug, Default)]
+pub(crate) struct Joins(BTreeMap<NodeId, Join>);
+
+#[derive(Debug)]
+pub(crate) struct Join {
+    pub(crate) at: Time,
+    /// Members that the new node has reported alive.
+    pub(crate) knows: Pending,
+    /// Whether the new node has gone down since its join.
+    pub(crate) gone: bool,
+}
+
+impl Joins {
+    pub(crate) const fn all(&self) -> &BTreeMap<NodeId, Join> {
+        &self.0
+    }
+
+    /// A new node joins.
+    pub(crate) fn joined(&mut self, at: Time, node: NodeId, lives: &Lives) {
+        let knows = Pending::new(at, lives.count_throughout());
+        self.0.insert(node, Join { at, knows, gone: false });
+    }
+
+    /// A node went down for any reason. `was_throughout` tells whether it was up for the whole run until now.
+    pub(crate) fn gone(&mut self, at: Time, node: NodeId, was_throughout: bool) {
+        if let Some(join) = self.0.get_mut(&node) {
+            join.gone = true;
+        }
+        if was_throughout {
+            self.0.values_mut().filter(|join| !join.gone).for_each(|join| join.knows.gone(at, node));
+        }
+    }
+
+    /// `observer` considers `member` alive.
+    pub(crate) fn knows(&mut self, at: Time, observer: NodeId, member: NodeId, lives: &Lives) {
+        if let Some(join) = self.0.get_mut(&observer) {
+            join.knows.sign(at, member, lives.is_throughout(member));
+        }
+    }
+
+    /// Whether a new node and all permanent nodes know each other. Also true if the new node has left.
+    pub(crate) fn is_integrated(&self, node: NodeId, lives: &Lives) -> bool {
+        self.0
+            .get(&node)
+            .is_some_and(|join| join.gone || join.knows.complete().is_some() && lives.is_known_again(node))
+    }
+}
