@@ -6,7 +6,7 @@ mod samples;
 use std::time::Duration;
 
 use rumormill_net::Ledger;
-use rumormill_protocol::{Cause, NodeId};
+use rumormill_protocol::{Cause, Counter, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
@@ -90,7 +90,11 @@ impl<'a> Traffic<'a> {
     /// copies, and otherwise the senders.
     pub(crate) fn duplicates(&self, ledger: &Ledger, applied: u64) -> Option<f64> {
         let is_single = self.scenario.node.traits.sends_single_writes;
-        let copies = if is_single { ledger.messages[Cause::Delta.index()] } else { ledger.writes_received };
+        let copies = if is_single {
+            ledger.messages[Cause::Delta.index()]
+        } else {
+            ledger.counter(Counter::WritesReceived)
+        };
         let is_counted = applied > 0 && (is_single || copies > 0);
         is_counted.then(|| (copies as f64 / applied as f64 - 1.0).max(0.0))
     }

@@ -1,4 +1,4 @@
-use rumormill_protocol::{Cause, IpVersion, Sizes, ZONES_MAX};
+use rumormill_protocol::{Cause, Counter, IpVersion, Sizes, View, ZONES_MAX};
 
 const CAUSES: usize = Cause::ALL.len();
 
@@ -74,8 +74,8 @@ pub struct Ledger {
     pub garbage_packets: u64,
     /// Messages received that could not be decoded.
     pub garbage_messages: u64,
-    /// Writes received, including those that the node already had. 0 if the protocol does not count them.
-    pub writes_received: u64,
+    /// The counters of the protocol, in the order of [`Counter::ALL`].
+    pub counters: [u64; Counter::ALL.len()],
     /// Connections closed because the peer did not keep up with its stream.
     pub overflows: u64,
     /// Handshakes that ended in an error, on either side.
@@ -85,7 +85,7 @@ pub struct Ledger {
     pub wire_bytes_to_zones: Vec<u64>,
 }
 
-/// The counts of a ledger: arrays by cause, single counts, and those by zone.
+/// The counts of a ledger: arrays by cause, single counts, those of the protocol, and those by zone.
 macro_rules! parts {
     ($ledger:expr) => {
         parts!(
@@ -114,7 +114,6 @@ macro_rules! parts {
             send_refused,
             garbage_packets,
             garbage_messages,
-            writes_received,
             overflows,
             handshakes_failed,
             udp_wire_bytes,
@@ -122,8 +121,8 @@ macro_rules! parts {
         )
     };
     ($ledger:expr, $($single:ident),+) => {{
-        let Ledger { messages, compressed, wire_bytes_to_zones, is_of_program: _, $($single),+ } = $ledger;
-        ([messages, compressed], [$($single),+], wire_bytes_to_zones)
+        let Ledger { messages, compressed, counters, wire_bytes_to_zones, is_of_program: _, $($single),+ } = $ledger;
+        ([messages, compressed], [$($single),+], counters, wire_bytes_to_zones)
     }};
 }
 
@@ -143,6 +142,18 @@ impl Ledger {
     /// Counts bytes of a message that leave now.
     pub fn message_part(&mut self, cause: Cause, bytes: usize) {
         self.compressed[cause.index()] += bytes as u64;
+    }
+
+    /// Adds the counters of one generation of a node.
+    pub fn add_counters(&mut self, view: &(impl View + ?Sized)) {
+        for counter in Counter::ALL {
+            self.counters[counter as usize] += view.counter(counter);
+        }
+    }
+
+    /// The value of a counter of the protocol. 0 if the protocol does not keep it.
+    pub const fn counter(&self, counter: Counter) -> u64 {
+        self.counters[counter as usize]
     }
 
     /// The ledger with all parts reduced to what has left the uplink. Packets that wait or found no room have the usual mix of parts.
@@ -223,8 +234,8 @@ impl Ledger {
 
     /// All counts in a fixed order. This is the form in which ledgers are sent between processes.
     pub fn counts(&self) -> Vec<u64> {
-        let (by_cause, single, zones) = parts!(self);
-        by_cause.into_iter().flatten().chain(single).chain(zones).copied().collect()
+        let (by_cause, single, counters, zones) = parts!(self);
+        by_cause.into_iter().flatten().chain(single).chain(counters).chain(zones).copied().collect()
     }
 
     /// Adds to single counts, given by their positions in [`counts`](Self::counts). Unknown positions are
@@ -233,9 +244,9 @@ impl Ledger {
         let zones = self.wire_bytes_to_zones.len();
         self.know_zones(ZONES_MAX);
         let mut used = 0;
-        let (by_cause, single, of_zones) = parts!(self);
+        let (by_cause, single, counters, of_zones) = parts!(self);
         let mut counts: Vec<&mut u64> =
-            by_cause.into_iter().flatten().chain(single).chain(of_zones).collect();
+            by_cause.into_iter().flatten().chain(single).chain(counters).chain(of_zones).collect();
         let first_zone = counts.len() - ZONES_MAX;
         for (index, more) in more {
             if let Some(count) = counts.get_mut(index) {
@@ -249,13 +260,14 @@ impl Ledger {
     fn combine(&mut self, other: &Self, join: impl Fn(u64, u64) -> u64) {
         self.know_zones(other.wire_bytes_to_zones.len());
         self.is_of_program |= other.is_of_program;
-        let (by_cause, single, zones) = parts!(self);
-        let (their_by_cause, their_single, their_zones) = parts!(other);
+        let (by_cause, single, counters, zones) = parts!(self);
+        let (their_by_cause, their_single, their_counters, their_zones) = parts!(other);
         // Plain loops over arrays are several times as fast as one chained iterator.
         for (mine, theirs) in by_cause.into_iter().zip(their_by_cause) {
             mine.iter_mut().zip(theirs).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
         }
         single.into_iter().zip(their_single).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
+        counters.iter_mut().zip(their_counters).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
         zones.iter_mut().zip(their_zones).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
     }
 }
@@ -288,6 +300,7 @@ mod tests {
             send_refused: 17 * scale,
             garbage_packets: 18 * scale,
             garbage_messages: 19 * scale,
+            counters: Counter::ALL.map(|_| 33 * scale),
             overflows: 20 * scale,
             handshakes_failed: 21 * scale,
             ..Ledger::default()

@@ -180,7 +180,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
         let (State::Running(current) | State::Paused(current, _)) = &self.state else { return };
         let past = self.past.get_or_insert_default();
         current.count_in(own, &mut past.ledger);
-        past.ledger.writes_received += current.view().writes_received();
+        past.ledger.add_counters(current.view());
         past.messages_dropped += current.messages_dropped();
         self.state = State::Crashed;
     }
@@ -238,7 +238,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
     pub fn count_in(&self, now: Time, sent: &mut Ledger) {
         if let Some(current) = self.current() {
             current.count_in(self.own_time(now), sent);
-            sent.writes_received += current.view().writes_received();
+            sent.add_counters(current.view());
         }
         if let Some(past) = &self.past {
             sent.add(&past.ledger);

@@ -65,7 +65,7 @@ pub use time::Time;
 pub use topics::{TopicSet, Topics};
 pub use unit::Unit;
 pub use unreported::Unreported;
-pub use view::{Meshes, Queues, Status, View};
+pub use view::{Counter, Meshes, Queues, Status, View};
 pub use wire::{
     DecodeError, Length, MAX_MESSAGE_BYTES, Reader, Sink, Sizes, Wire, length, put_address, put_bytes,
     put_varint, varint_len,

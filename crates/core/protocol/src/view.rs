@@ -49,10 +49,24 @@ pub trait View {
         None
     }
 
-    /// How many writes this node has received, including those that it already had. 0 by default, for protocols that do not count them.
-    fn writes_received(&self) -> u64 {
+    /// The value of a counter since the start of this node. 0 by default, and for counters that the protocol does not keep.
+    fn counter(&self, counter: Counter) -> u64 {
+        let _ = counter;
         0
     }
+}
+
+/// A count that only the protocol knows. It never falls. The measurement adds it up over all generations of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Counter {
+    /// Writes that the node has received, including those that it already had.
+    WritesReceived,
+}
+
+impl Counter {
+    /// All counters, in the order of the declaration.
+    pub const ALL: [Self; 1] = [Self::WritesReceived];
 }
 
 /// The meshes of one node. Each has the peers to which the node forwards the writes of a topic.

@@ -5,9 +5,9 @@ use rand::{
     seq::{IndexedRandom, SliceRandom},
 };
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, Entry, Event, Footprint, IpVersion, Key, LinkConfig, LinkEvent, NodeId,
-    Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported, Value,
-    View, WarmBoot, Wire, generator,
+    Channel, ClusterShape, Command, Counter, Entry, Event, Footprint, IpVersion, Key, LinkConfig, LinkEvent,
+    NodeId, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported,
+    Value, View, WarmBoot, Wire, generator,
 };
 
 use crate::{outbox::Outbox, writes::Writes, writes::written_before};
@@ -441,7 +441,10 @@ impl View for Chitchat {
         latest.map_or(0, |known| written_before(known.id.generation) + known.version)
     }
 
-    fn writes_received(&self) -> u64 {
-        self.writes_received
+    fn counter(&self, counter: Counter) -> u64 {
+        match counter {
+            Counter::WritesReceived => self.writes_received,
+            _ => 0,
+        }
     }
 }

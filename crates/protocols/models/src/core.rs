@@ -2,7 +2,8 @@ use std::{sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, Entry, Event, Key, NodeId, Refusal, Start, Status, Time, Value, View, WarmBoot, generator,
+    Cause, Channel, Counter, Entry, Event, Key, NodeId, Refusal, Start, Status, Time, Value, View, WarmBoot,
+    generator,
 };
 
 use crate::{
@@ -203,7 +204,10 @@ impl<M> View for Core<M> {
         self.writes.version(writer)
     }
 
-    fn writes_received(&self) -> u64 {
-        self.received
+    fn counter(&self, counter: Counter) -> u64 {
+        match counter {
+            Counter::WritesReceived => self.received,
+            _ => 0,
+        }
     }
 }

@@ -2,9 +2,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
-    Output, Protocol, ProtocolSpec, Queues, Random, Refusal, Start, Status, Time, Transport, Unsupported,
-    Value, View, WarmBoot, generator,
+    Cause, Channel, ClusterShape, Command, Contact, Counter, Dot, Event, Footprint, LinkConfig, LinkEvent,
+    NodeId, Output, Protocol, ProtocolSpec, Queues, Random, Refusal, Start, Status, Time, Transport,
+    Unsupported, Value, View, WarmBoot, generator,
 };
 
 use crate::{deadlines::Deadlines, outbox::Outbox, writes::written_before};
@@ -454,7 +454,10 @@ impl View for Memberlist {
         Some(self.count_queues())
     }
 
-    fn writes_received(&self) -> u64 {
-        self.writes_received
+    fn counter(&self, counter: Counter) -> u64 {
+        match counter {
+            Counter::WritesReceived => self.writes_received,
+            _ => 0,
+        }
     }
 }

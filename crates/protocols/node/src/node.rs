@@ -14,7 +14,7 @@ mod timers;
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Cause, Channel, Command, Dot, LinkEvent, NodeId, Output, Protocol, Start, Status, Time, View,
+    Cause, Channel, Command, Counter, Dot, LinkEvent, NodeId, Output, Protocol, Start, Status, Time, View,
 };
 
 pub(crate) use self::{
@@ -252,9 +252,12 @@ impl View for Node {
         self.replication.store().standing(key).to_vec()
     }
 
-    /// Without deltas, nodes exchange only whole states, and skip their equal parts.
-    fn writes_received(&self) -> u64 {
-        if self.cx.config.carries_deltas() { self.replication.received() } else { 0 }
+    fn counter(&self, counter: Counter) -> u64 {
+        match counter {
+            // Without deltas, nodes exchange only whole states, and skip their equal parts.
+            Counter::WritesReceived if self.cx.config.carries_deltas() => self.replication.received(),
+            _ => 0,
+        }
     }
 }
 
