@@ -208,22 +208,22 @@ const ROW: Group = Group::new(Family::Epidemic, Basis::Times, Cases::None);
 
 /// The row of `epidemic.rounds_to_50.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_50: FigureSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_50.error()));
+pub const ROUNDS_TO_50: FigureSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_50.error()));
 /// The row of `epidemic.rounds_to_90.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_90: FigureSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(OfRepetitions(|of| of.rounds_to_90.error()));
+pub const ROUNDS_TO_90: FigureSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_90.error()));
 /// The row of `epidemic.rounds_to_99.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_99: FigureSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_99.error()));
+pub const ROUNDS_TO_99: FigureSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_99.error()));
 /// The row of `epidemic.rounds_to_100.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_100: FigureSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_100.error()));
+pub const ROUNDS_TO_100: FigureSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_100.error()));
 /// The row of `epidemic.traffic`.
 #[rustfmt::skip]
-pub const TRAFFIC: FigureSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.traffic, of.repetitions)));
+pub const TRAFFIC: FigureSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.traffic)));
 /// The row of `epidemic.residue`.
 #[rustfmt::skip]
-pub const RESIDUE: FigureSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.residue, of.repetitions)));
+pub const RESIDUE: FigureSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.residue)));
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -234,13 +234,19 @@ pub(crate) fn section() -> Section {
         .with(ROUNDS_TO_99)
         .with(ROUNDS_TO_100)
         .with(ROW.one(field!(epidemic?.rounds_to_100.reached), "reached", "Repetitions in which all knew", Count, Neither, Full))
-        .with(ROW.one(field!(epidemic?.complete), "complete", "Share of repetitions in which all knew", Share, Higher, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.complete, of.repetitions))))
-        .with(ROW.one(field!(epidemic?.rounds_to_learn).at(Mean), "delay", "Rounds until a node knew, mean over nodes", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_learn.error())))
-        .with(ROW.one(field!(epidemic?.rounds_to_last).at(Mean), "delay-last", "Rounds until the last informed node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| of.rounds_to_last.error())))
+        .with(ROW.one(field!(epidemic?.complete), "complete", "Share of repetitions in which all knew", Share, Higher, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.complete))))
+        .with(ROW.one(field!(epidemic?.rounds_to_learn).at(Mean), "delay", "Rounds until a node knew, mean over nodes", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_learn.error())))
+        .with(ROW.one(field!(epidemic?.rounds_to_last).at(Mean), "delay-last", "Rounds until the last informed node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_last.error())))
         .with(ROW.one(field!(epidemic?.repetitions), "repetitions", "Repetitions", Count, Neither, Full))
-        .with(ROW.one(field!(epidemic?.copies_per_node), "copies", "Copies per node until the last node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| credible(of.standard_errors.copies_per_node, of.repetitions))))
+        .with(ROW.one(field!(epidemic?.copies_per_node), "copies", "Copies per node until the last node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.copies_per_node))))
         .with(TRAFFIC)
         .with(RESIDUE)
+}
+
+/// The standard error of a mean over all repetitions.
+fn error_of_mean(of: &Variant, error: fn(&StandardErrors) -> f64) -> Option<f64> {
+    let epidemic = of.epidemic.as_ref()?;
+    credible(error(&epidemic.standard_errors), epidemic.repetitions)
 }
 
 impl Rounds {

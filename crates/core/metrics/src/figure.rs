@@ -5,7 +5,7 @@ use std::sync::Arc;
 use derive_more::Debug;
 use rumormill_protocol::Unit;
 
-use crate::{Basis, Epidemic, Family, Gap, Measured, Statistic, Variant, statistics::DIFFERENCE_95};
+use crate::{Basis, Family, Gap, Measured, Statistic, Variant, statistics::DIFFERENCE_95};
 
 /// A number that the variants of a result may have.
 #[derive(Clone, Debug)]
@@ -104,7 +104,7 @@ pub(crate) enum ErrorEstimate {
     /// [`Variant::standard_errors`], if the collector of the family estimates it.
     Recorded,
     /// The function returns the error of a mean over the repetitions of an epidemic.
-    OfRepetitions(fn(&Epidemic) -> Option<f64>),
+    OfRepetitions(fn(&Variant) -> Option<f64>),
 }
 
 /// Figures under one heading.
@@ -211,7 +211,7 @@ impl Figure {
     pub(crate) fn standard_error(&self, of: &Variant) -> Option<f64> {
         match self.error {
             ErrorEstimate::Recorded => of.standard_errors.get(&self.path).copied(),
-            ErrorEstimate::OfRepetitions(error) => error(of.epidemic.as_ref()?),
+            ErrorEstimate::OfRepetitions(error) => error(of),
         }
     }
 
