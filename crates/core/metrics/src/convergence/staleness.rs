@@ -5,6 +5,7 @@ use rumormill_protocol::{NodeId, Time};
 use crate::{
     Staleness,
     collector::{Collector, Details, End},
+    convergence::STALE_READS,
     statistics::{BATCHES, error_of_sum},
     truth::{GroundTruth, Reach, Receiver},
 };
@@ -36,7 +37,7 @@ impl Collector for StalenessCollector {
             return None;
         }
         let (staleness, error) = stale.into_staleness();
-        details.standard_errors.insert("staleness.share".to_owned(), error);
+        details.standard_errors.insert(STALE_READS.path(), error);
         Some(staleness)
     }
 }
