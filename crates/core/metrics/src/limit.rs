@@ -8,7 +8,7 @@ use crate::{Figure, Measured, Variant};
 /// bound the change, as in `bandwidth <= +10%`.
 #[derive(Clone, Debug)]
 pub struct Limit {
-    figure: Figure,
+    figure: Box<Figure>,
     is_upper: bool,
     bound: Bound,
     text: String,
@@ -47,7 +47,7 @@ impl Limit {
         } else {
             Bound::Value(figure.unit.parse(value)?)
         };
-        Ok(Self { figure, is_upper, bound, text: text.trim().to_owned() })
+        Ok(Self { figure: Box::new(figure), is_upper, bound, text: text.trim().to_owned() })
     }
 
     /// Explains how a variant breaks the limit. `None` if it keeps the limit. `old` is the value in the
