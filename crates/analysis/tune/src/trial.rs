@@ -7,7 +7,7 @@ use std::{
 
 use rumormill_harness as harness;
 use rumormill_harness::{Failure, Registry, Variant};
-use rumormill_metrics::{Histogram, Metric};
+use rumormill_metrics::{Histogram, detection};
 use rumormill_scenario::{Draft, Fault, FaultKind, FaultSettings, Scenario, Victims};
 use rumormill_sim::{Sim, simulate_all};
 use rumormill_sweep::SweepProgress;
@@ -57,7 +57,7 @@ impl Measured {
         let run = &done.variant;
         let seconds = run.measured_seconds;
         let mut measured = Self { false_deaths: run.detection.false_positives, seconds, ..Self::default() };
-        if let Some(known) = done.record.histograms.of(Metric::AllDead) {
+        if let Some(known) = done.record.histograms.of(detection::ALL_DEAD) {
             measured.detections.add(known);
         }
         if let Some(unknown) = &run.detection.all_dead_us.at_least {

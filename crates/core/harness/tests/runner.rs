@@ -6,7 +6,7 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use clockwork::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
 use rumormill_harness::{Phase, Progress, Snapshot, Stall, run_variant};
-use rumormill_metrics::{Family, Gap, Metric, Recording, Status, Variant};
+use rumormill_metrics::{Family, Gap, Histograms, Recording, Status, Variant};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
 use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario};
@@ -142,9 +142,9 @@ fn figures_match_the_delays_of_the_cluster() {
 #[test]
 fn the_recorded_data_match_the_figures() {
     let (variant, recording) = record(&scenario("warm", CRASH), Clockwork::new(10), &mut Seen::default());
-    for metric in Metric::ALL {
+    for metric in Histograms::rows() {
         let kept = recording.histograms.of(metric).map(rumormill_metrics::Histogram::summary);
-        assert_eq!(kept.unwrap_or_default(), *metric.summary(&variant), "{metric}");
+        assert_eq!(kept.unwrap_or_default(), metric.summary(&variant), "{}", metric.path());
     }
     assert_eq!(variant.convergence.awaited_pairs, variant.convergence.pairs_us.count);
     let spans = recording.series.spans();

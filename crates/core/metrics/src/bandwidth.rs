@@ -277,7 +277,7 @@ pub const TCP: FigureSpec = ROW.one(field!(bandwidth.tcp_bytes_per_node_per_seco
 pub const BUSIEST_NODE: FigureSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full);
 /// The row of `bandwidth.sent_bytes_per_second`.
 #[rustfmt::skip]
-pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).of_rates();
+pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).of_rates().with_histogram();
 /// The row of `bandwidth.cluster_wire_bytes_per_second`.
 #[rustfmt::skip]
 pub const CLUSTER: FigureSpec = ROW.one(field!(bandwidth.cluster_wire_bytes_per_second), "bandwidth-cluster", "Bandwidth of the whole cluster", Rate, Lower, Full);

@@ -147,25 +147,25 @@ const ROW: Group = Group::new(Family::Convergence, Basis::Times, Cases::Counted(
 pub const WRITES: FigureSpec = ROW.one(field!(convergence.writes), "writes", "Writes", Count, Neither, Main).basis(Basis::Facts);
 /// The row of `convergence.pairs_us`.
 #[rustfmt::skip]
-pub const DELIVERY: Percentiles = ROW.times(field!(convergence.pairs_us), "delivery", "Delivery (one node has a write)", Main, Main);
+pub const DELIVERY: Percentiles = ROW.times(field!(convergence.pairs_us), "delivery", "Delivery (one node has a write)", Main, Main).with_histogram();
 /// The row of `convergence.lowest_reliability`.
 #[rustfmt::skip]
 pub const LOWEST_RELIABILITY: FigureSpec = ROW.one(field!(convergence.lowest_reliability), "reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth", Share, Higher, Subject);
 /// The row of `convergence.t50_us`.
 #[rustfmt::skip]
-pub const T50: Percentiles = ROW.times(field!(convergence.t50_us), "convergence-50", "A write reaches 50 % of the nodes", Compared, Full);
+pub const T50: Percentiles = ROW.times(field!(convergence.t50_us), "convergence-50", "A write reaches 50 % of the nodes", Compared, Full).with_histogram();
 /// The row of `convergence.t90_us`.
 #[rustfmt::skip]
-pub const T90: Percentiles = ROW.times(field!(convergence.t90_us), "convergence-90", "A write reaches 90 % of the nodes", Full, Full);
+pub const T90: Percentiles = ROW.times(field!(convergence.t90_us), "convergence-90", "A write reaches 90 % of the nodes", Full, Full).with_histogram();
 /// The row of `convergence.t95_us`.
 #[rustfmt::skip]
-pub const T95: Percentiles = ROW.times(field!(convergence.t95_us), "convergence-95", "A write reaches 95 % of the nodes", Listed, Listed);
+pub const T95: Percentiles = ROW.times(field!(convergence.t95_us), "convergence-95", "A write reaches 95 % of the nodes", Listed, Listed).with_histogram();
 /// The row of `convergence.t99_us`.
 #[rustfmt::skip]
-pub const T99: Percentiles = ROW.times(field!(convergence.t99_us), "convergence-99", "A write reaches 99 % of the nodes", Compared, Full);
+pub const T99: Percentiles = ROW.times(field!(convergence.t99_us), "convergence-99", "A write reaches 99 % of the nodes", Compared, Full).with_histogram();
 /// The row of `convergence.t100_us`.
 #[rustfmt::skip]
-pub const T100: Percentiles = ROW.times(field!(convergence.t100_us), "convergence", "Convergence (all nodes have a write)", Matrix, Compared);
+pub const T100: Percentiles = ROW.times(field!(convergence.t100_us), "convergence", "Convergence (all nodes have a write)", Matrix, Compared).with_histogram();
 /// The row of `convergence.unconverged_writes`.
 #[rustfmt::skip]
 pub const UNCONVERGED: FigureSpec = ROW.one(field!(convergence.unconverged_writes), "missing", "Writes that some node lacked at the end", Count, Lower, Matrix);

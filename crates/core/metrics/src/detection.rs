@@ -210,10 +210,10 @@ const OF_PAIRS: Group = Group::new(Family::Detection, Basis::Times, Cases::PairS
 pub const FAILURES: FigureSpec = OF_FAILURES.one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main).basis(Basis::Facts);
 /// The row of `detection.first_suspect_us`.
 #[rustfmt::skip]
-pub const FIRST_SUSPECT: Percentiles = OF_FAILURES.times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", Compared, Full);
+pub const FIRST_SUSPECT: Percentiles = OF_FAILURES.times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", Compared, Full).with_histogram();
 /// The row of `detection.first_dead_us`.
 #[rustfmt::skip]
-pub const FIRST_DEAD: Percentiles = OF_FAILURES.times(field!(detection.first_dead_us), "first-dead", "First node declares it dead", Main, Full);
+pub const FIRST_DEAD: Percentiles = OF_FAILURES.times(field!(detection.first_dead_us), "first-dead", "First node declares it dead", Main, Full).with_histogram();
 /// The row of `detection.half_dead_us`.
 #[rustfmt::skip]
 pub const HALF_DEAD: Percentiles = OF_FAILURES.times(field!(detection.half_dead_us), "detection-50", "Half of the nodes know that it is dead", Subject, Full);
@@ -222,10 +222,10 @@ pub const HALF_DEAD: Percentiles = OF_FAILURES.times(field!(detection.half_dead_
 pub const MOST_DEAD: Percentiles = OF_FAILURES.times(field!(detection.most_dead_us), "detection-99", "99 % of the nodes know that it is dead", Subject, Full);
 /// The row of `detection.all_dead_us`.
 #[rustfmt::skip]
-pub const ALL_DEAD: Percentiles = OF_FAILURES.times(field!(detection.all_dead_us), "detection", "Detection (all nodes know of a death)", Matrix, Full);
+pub const ALL_DEAD: Percentiles = OF_FAILURES.times(field!(detection.all_dead_us), "detection", "Detection (all nodes know of a death)", Matrix, Full).with_histogram();
 /// The row of `detection.pairs_us`.
 #[rustfmt::skip]
-pub const PAIRS: Percentiles = OF_FAILURES.times(field!(detection.pairs_us), "detection-one", "Detection by one node", Compared, Compared);
+pub const PAIRS: Percentiles = OF_FAILURES.times(field!(detection.pairs_us), "detection-one", "Detection by one node", Compared, Compared).with_histogram();
 /// The row of `detection.undetected`.
 #[rustfmt::skip]
 pub const UNDETECTED: FigureSpec = OF_FAILURES.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);

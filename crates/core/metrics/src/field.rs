@@ -64,6 +64,8 @@ pub(crate) struct Field {
     /// The statistic to read, if the field describes many samples.
     pub(crate) statistic: Option<Statistic>,
     pub(crate) read: fn(&Variant, Option<Statistic>) -> Option<Measured>,
+    /// Reads the whole field, if it is a summary.
+    pub(crate) summary: fn(&Variant) -> Option<Summary>,
 }
 
 impl Field {
@@ -94,6 +96,7 @@ macro_rules! field {
             path: concat!(stringify!($block) $(, ".", stringify!($key))*),
             statistic: None,
             read: |$of, statistic| $crate::field::Readable::read(&$place, statistic),
+            summary: |$of| $crate::field::Readable::summary(&$place),
         }
     };
 }
@@ -103,6 +106,11 @@ pub(crate) use field;
 pub(crate) trait Readable {
     /// The number, or the statistic of many samples. `None` if there is none.
     fn read(&self, statistic: Option<Statistic>) -> Option<Measured>;
+
+    /// The field itself, if it is a summary.
+    fn summary(&self) -> Option<Summary> {
+        None
+    }
 }
 
 impl Readable for f64 {
@@ -120,6 +128,10 @@ impl Readable for u64 {
 impl<T: Readable> Readable for Option<T> {
     fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
         self.as_ref()?.read(statistic)
+    }
+
+    fn summary(&self) -> Option<Summary> {
+        self.as_ref()?.summary()
     }
 }
 
@@ -154,5 +166,9 @@ impl Readable for Summary {
         let measured =
             Measured { value: value as f64, is_bound: self.is_bound(value), is_of_all: is_incomplete };
         (self.count > 0 || is_incomplete).then_some(measured)
+    }
+
+    fn summary(&self) -> Option<Summary> {
+        Some(*self)
     }
 }

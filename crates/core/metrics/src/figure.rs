@@ -5,7 +5,7 @@ use std::sync::Arc;
 use derive_more::Debug;
 use rumormill_protocol::Unit;
 
-use crate::{Basis, Family, Gap, Measured, Statistic, Variant, statistics::DIFFERENCE_95};
+use crate::{Basis, Family, Gap, Measured, Percentiles, Statistic, Variant, statistics::DIFFERENCE_95};
 
 /// A number that the variants of a result may have.
 #[derive(Clone, Debug)]
@@ -35,6 +35,8 @@ pub struct Figure {
     pub field: &'static str,
     pub(crate) cases: Cases,
     pub(crate) error: ErrorEstimate,
+    /// Its row, if it is the median of a distribution that is stored beside a result.
+    pub(crate) histogram: Option<Percentiles>,
     pub(crate) read: Arc<Read>,
 }
 

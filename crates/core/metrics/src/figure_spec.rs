@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rumormill_protocol::Unit;
 
 use crate::{
-    Basis, Better, Family, Figure, Gap, Item, Level, Measured, Statistic, Variant,
+    Basis, Better, Family, Figure, Gap, Item, Level, Measured, Statistic, Summary, Variant,
     field::Field,
     figure::{Cases, ErrorEstimate},
 };
@@ -50,7 +50,7 @@ impl Group {
     ) -> Percentiles {
         let mut median = self.one(field.at(Statistic::P50), name, label, Unit::Micros, Better::Lower, p50);
         median.suffix = Suffix::Label;
-        Percentiles { median, p99, max: Level::Full }
+        Percentiles { median, p99, max: Level::Full, has_histogram: false }
     }
 }
 
@@ -103,6 +103,7 @@ impl FigureSpec {
             field: field.path,
             cases: group.cases,
             error,
+            histogram: None,
             read: Arc::new(move |of| (field.read)(of, field.statistic).filter(|_| (group.is_measured)(of))),
         }
     }
@@ -153,18 +154,35 @@ impl From<FigureSpec> for Vec<Figure> {
     }
 }
 
-/// The row of the percentiles of a [`Summary`](crate::Summary), such as [`detection::ALL_DEAD`](crate::detection::ALL_DEAD).
+/// The row of the percentiles of a [`Summary`], such as [`detection::ALL_DEAD`](crate::detection::ALL_DEAD).
 #[derive(Clone, Copy, Debug)]
 pub struct Percentiles {
     median: FigureSpec,
     p99: Level,
     max: Level,
+    has_histogram: bool,
+}
+
+impl PartialEq for Percentiles {
+    fn eq(&self, other: &Self) -> bool {
+        self.path() == other.path()
+    }
 }
 
 impl Percentiles {
     /// The path of the summary in a variant of `result.json`.
     pub const fn path(self) -> &'static str {
         self.median.field.path
+    }
+
+    /// The summary in a variant. It is empty if the variant lacks the block.
+    pub fn summary(self, of: &Variant) -> Summary {
+        (self.median.field.summary)(of).unwrap_or_default()
+    }
+
+    /// The unit of the samples.
+    pub const fn unit(self) -> Unit {
+        self.median.unit
     }
 
     /// The row of one percentile.
@@ -196,6 +214,11 @@ impl Percentiles {
         self
     }
 
+    /// Stores the complete distribution beside a result. The collector passes it to [`Histograms::keep`](crate::Histograms::keep).
+    pub(crate) const fn with_histogram(self) -> Self {
+        Self { has_histogram: true, ..self }
+    }
+
     /// Marks times without service. The table of several runs also shows the longest one.
     pub(crate) const fn of_outages(self) -> Self {
         Self { max: Level::Listed, ..self }
@@ -211,7 +234,9 @@ impl Percentiles {
 impl From<Percentiles> for Vec<Figure> {
     fn from(row: Percentiles) -> Self {
         let all = [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::P999, Statistic::Max];
-        all.map(|statistic| row.at(statistic).figure()).into()
+        let mut figures = Self::from(all.map(|statistic| row.at(statistic).figure()));
+        figures[0].histogram = row.has_histogram.then_some(row);
+        figures
     }
 }
 
@@ -251,6 +276,7 @@ impl ItemSpec {
             field,
             cases: group.cases,
             error: ErrorEstimate::Recorded,
+            histogram: None,
             read: Arc::new(read),
         }
     }

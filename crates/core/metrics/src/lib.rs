@@ -24,12 +24,12 @@ mod field;
 mod figure;
 mod figure_spec;
 mod histogram;
+mod histograms;
 mod judge;
 mod limit;
 pub mod load;
 mod log;
 pub mod membership;
-mod histograms;
 mod noise;
 mod phase;
 mod problem;
@@ -72,6 +72,7 @@ pub use field::{Measured, Statistic};
 pub use figure::{Better, Figure, Item, Level, Section};
 pub use figure_spec::{FigureSpec, Percentiles};
 pub use histogram::Histogram;
+pub use histograms::Histograms;
 pub use judge::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Conditions, DROPS_SATURATED_SHARE, FEW_FAILURES, Handshaking,
     LAG_SATURATED_US, LAG_WARNING_US, Learning, LongestStall, ProbeTimeoutTooShort, RealTime,
@@ -81,7 +82,6 @@ pub use limit::Limit;
 pub use load::LoadReport;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::Membership;
-pub use histograms::{Histograms, Metric};
 pub(crate) use noise::{Part, alarm_errors, time_errors};
 pub use phase::Phase;
 pub use problem::Problem;

@@ -44,7 +44,7 @@ const ROW: Group = Group::new(Family::Machine, Basis::Facts, Cases::None);
 
 /// The row of `scheduler_lag_us`.
 #[rustfmt::skip]
-pub const SCHEDULER_LAG: Percentiles = Group { family: Family::Scheduler, ..ROW }.times(field!(scheduler_lag_us), "lag", "Nodes woken late by", Exported, Full);
+pub const SCHEDULER_LAG: Percentiles = Group { family: Family::Scheduler, ..ROW }.times(field!(scheduler_lag_us), "lag", "Nodes woken late by", Exported, Full).with_histogram();
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
-use rumormill_metrics::{Histogram, Metric, Record, Statistic, Variant};
+use rumormill_metrics::{
+    Histogram, Percentiles, Record, Statistic, Variant, bandwidth, convergence, detection,
+};
 use rumormill_protocol::Unit;
 
 use crate::{chart::Scale, figures::shown};
@@ -52,11 +54,11 @@ impl Distribution {
         }
     }
 
-    pub(crate) const fn metric(self) -> Metric {
+    pub(crate) const fn metric(self) -> Percentiles {
         match self {
-            Self::Bandwidth => Metric::Bandwidth,
-            Self::Convergence => Metric::ConvergenceT100,
-            Self::Detection => Metric::DetectionPairs,
+            Self::Bandwidth => bandwidth::PER_SECOND,
+            Self::Convergence => convergence::T100,
+            Self::Detection => detection::PAIRS,
         }
     }
 
@@ -75,7 +77,7 @@ impl Distribution {
     pub(crate) fn percentiles(self, variant: &Variant) -> Option<Vec<String>> {
         let mut texts = Vec::new();
         for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
-            let figure = self.metric().row().at(statistic).figure();
+            let figure = self.metric().at(statistic).figure();
             figure.get(variant)?;
             texts.push(format!("{} {}", statistic.key(), shown(variant, &figure)));
         }

@@ -1,4 +1,6 @@
-use rumormill_metrics::{Histogram, Metric, Record, RunResult, Summary};
+use rumormill_metrics::{
+    Histogram, Histograms, Percentiles, Record, RunResult, Summary, bandwidth, convergence, detection, load,
+};
 
 use crate::{
     Index, curve, epidemic, events, files::stems, hgrm, hlog, html, intervals, markdown, matrix, nodes,
@@ -32,12 +34,12 @@ const GAUGES: &str = "metrics.prom";
 pub const PAGE: &str = "report.html";
 
 /// Metrics that have their own files with percentiles. The log contains all metrics.
-const PLOTTED: [(Metric, &str); 5] = [
-    (Metric::Bandwidth, "bandwidth"),
-    (Metric::ConvergenceT100, "convergence"),
-    (Metric::ConvergencePairs, "delivery"),
-    (Metric::DetectionPairs, "detection"),
-    (Metric::SchedulerLag, "lag"),
+const PLOTTED: [(Percentiles, &str); 5] = [
+    (bandwidth::PER_SECOND, "bandwidth"),
+    (convergence::T100, "convergence"),
+    (convergence::DELIVERY, "delivery"),
+    (detection::PAIRS, "detection"),
+    (load::SCHEDULER_LAG, "lag"),
 ];
 
 /// Creates all files beside `result.json`. `json` is the text of `result.json`. `records` has one entry
@@ -85,14 +87,14 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
 pub fn export_names(result: &RunResult) -> Vec<String> {
     let is_epidemic = result.variants.iter().any(|variant| variant.epidemic.is_some());
     let mut names = names_of_all(is_epidemic);
-    if result.variants.iter().all(|variant| Metric::ConvergencePairs.summary(variant).count == 0) {
+    if result.variants.iter().all(|variant| convergence::DELIVERY.summary(variant).count == 0) {
         names.retain(|name| name != CURVES);
     }
     if result.variants.iter().all(|variant| variant.convergence.over_time.is_empty()) {
         names.retain(|name| name != WRITES);
     }
     for (variant, stem) in result.variants.iter().zip(stems_of(result)) {
-        let mut timed = Metric::ALL.into_iter().filter(|metric| metric.summary(variant).count > 0).peekable();
+        let mut timed = Histograms::rows().filter(|metric| metric.summary(variant).count > 0).peekable();
         if timed.peek().is_some() {
             names.push(format!("{stem}.hlog"));
         }
@@ -172,15 +174,16 @@ pub fn kept(
             continue;
         };
         let read = hlog::read(&log).map_err(|why| format!("{name}: {why}"))?;
-        let differs = Metric::ALL.into_iter().find(|&metric| {
+        let differs = Histograms::rows().find(|&metric| {
             // Histograms do not contain events that had not happened when the run ended.
-            let came = Summary { at_least: None, ..*metric.summary(variant) };
+            let came = Summary { at_least: None, ..metric.summary(variant) };
             read.of(metric).map(Histogram::summary).unwrap_or_default() != came
         });
         match differs {
             None => record.histograms = read,
             Some(metric) => kept.missing.push(format!(
-                "{name} belongs to another run, because its {metric} differs from result.json. There are no percentile plots of {}",
+                "{name} belongs to another run, because its {} differs from result.json. There are no percentile plots of {}",
+                metric.path(),
                 variant.name
             )),
         }

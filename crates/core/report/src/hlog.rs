@@ -1,6 +1,6 @@
 //! HdrHistogram's log format, for `HistogramLogProcessor`, `HistogramLogAnalyzer` and plotters.
 //!
-//! A log has one interval per [`Metric`] of a variant. It is tagged with the path of the metric, and uses
+//! A log has one interval per stored distribution of a variant. It is tagged with the path of the metric, and uses
 //! HdrHistogram's V2 compressed encoding. The log stores the complete distributions of a run. Times are in
 //! microseconds, and bandwidth is in bytes per second. An interval begins at 0 and is as long as the measured phase. A metric takes at most 40 kB.
 
@@ -11,7 +11,7 @@ use hdrhistogram::serialization::{
     Deserializer, V2DeflateSerializer,
     interval_log::{IntervalLogIterator, IntervalLogWriterBuilder, LogEntry, Tag},
 };
-use rumormill_metrics::{Histogram, Histograms, Metric, Variant};
+use rumormill_metrics::{Histogram, Histograms, Variant};
 use rumormill_protocol::is_hidden;
 
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
@@ -53,7 +53,7 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, String> {
             continue;
         };
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
-        let Some(metric) = Metric::ALL.into_iter().find(|metric| metric.path() == tag) else { continue };
+        let Some(metric) = Histograms::rows().find(|metric| metric.path() == tag) else { continue };
         let histogram = decoded(&mut deserializer, interval.encoded_histogram());
         histograms.keep(metric, histogram.ok_or_else(|| format!("the histogram {tag} cannot be decoded"))?);
     }
@@ -67,6 +67,8 @@ fn decoded(deserializer: &mut Deserializer, encoded: &str) -> Option<Histogram> 
 
 #[cfg(test)]
 mod tests {
+    use rumormill_metrics::detection;
+
     use super::*;
 
     #[test]
@@ -75,9 +77,9 @@ mod tests {
             let mut histogram = Histogram::default();
             all_us.into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
             let mut histograms = Histograms::default();
-            histograms.keep(Metric::AllDead, histogram.clone());
+            histograms.keep(detection::ALL_DEAD, histogram.clone());
             let log = write(&Variant::default(), &histograms).expect("there is a distribution");
-            let read = read(&log).map(|all| all.of(Metric::AllDead).map(Histogram::summary));
+            let read = read(&log).map(|all| all.of(detection::ALL_DEAD).map(Histogram::summary));
             assert_eq!(read, Ok(Some(histogram.summary())), "{all_us:?}");
         }
     }

@@ -9,7 +9,7 @@ mod matrix;
 mod tables;
 mod verdict;
 
-use rumormill_metrics::{Metric, Record, RunResult, Variant};
+use rumormill_metrics::{Record, RunResult, Variant, convergence, detection, load};
 
 pub(crate) use matrix::write as matrix;
 
@@ -201,7 +201,7 @@ fn between_zones(result: &RunResult) -> String {
 /// All charts, grouped by subject.
 fn charts(variants: &[Variant], records: &[Record]) -> String {
     let [writes, all_nodes, failures, lag] =
-        [Metric::ConvergencePairs, Metric::ConvergenceT100, Metric::DetectionPairs, Metric::SchedulerLag]
+        [convergence::DELIVERY, convergence::T100, detection::PAIRS, load::SCHEDULER_LAG]
             .map(|metric| chart::percentiles(metric, variants, records));
     let over_time =
         chart::timelines(variants, records).into_iter().chain(chart::causes_over_time(variants, records));

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
-    Awaited, Environment, Epidemic, FaultReport, Histogram, Histograms, METHOD_VERSION, Metric, Opinions,
-    Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict,
+    Awaited, Environment, Epidemic, FaultReport, Histogram, Histograms, METHOD_VERSION, Opinions, Problem,
+    Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict, convergence, detection, load,
 };
 use rumormill_report::{
     Detail, Entry, Export, Index, comparison, export_names, exports, is_export, kept, matrix, matrix_picture,
@@ -28,14 +28,14 @@ fn record(variant: &mut Variant, samples: usize) -> Record {
     variant.convergence.writes = 20;
     variant.convergence.awaited_pairs = 2_000;
     variant.convergence.pairs_us =
-        keep.keep(Metric::ConvergencePairs, histogram((1..=1_990).map(|pair| pair * 350)));
+        keep.keep(convergence::DELIVERY, histogram((1..=1_990).map(|pair| pair * 350)));
     variant.convergence.t100_us =
-        keep.keep(Metric::ConvergenceT100, histogram((1..=20).map(|write| write * 40_000)));
+        keep.keep(convergence::T100, histogram((1..=20).map(|write| write * 40_000)));
     variant.detection.failures = 2;
-    variant.detection.first_suspect_us = keep.keep(Metric::FirstSuspect, histogram([900_000, 1_700_000]));
+    variant.detection.first_suspect_us = keep.keep(detection::FIRST_SUSPECT, histogram([900_000, 1_700_000]));
     variant.detection.pairs_us =
-        keep.keep(Metric::DetectionPairs, histogram((1..=200).map(|pair| 2_000_000 + pair * 999)));
-    variant.scheduler_lag_us = keep.keep(Metric::SchedulerLag, histogram((1..=500).map(|wake| wake * 3)));
+        keep.keep(detection::PAIRS, histogram((1..=200).map(|pair| 2_000_000 + pair * 999)));
+    variant.scheduler_lag_us = keep.keep(load::SCHEDULER_LAG, histogram((1..=500).map(|wake| wake * 3)));
     record.spans = (0..samples)
         .map(|second| Span {
             time_seconds: second as f64 - 10.0,
@@ -138,7 +138,7 @@ fn distributions_with_missing_events_belong_to_their_run() {
     let mut times = Awaited::default();
     times.came(Duration::from_secs(3));
     times.missing(Duration::from_secs(20));
-    result.variants[0].detection.all_dead_us = records[0].histograms.keep(Metric::AllDead, times);
+    result.variants[0].detection.all_dead_us = records[0].histograms.keep(detection::ALL_DEAD, times);
     let files = made(&result, &records);
     let again = kept(&result, |name| Ok(files.get(name).cloned())).expect("written above");
     assert_eq!(again.missing, [""; 0]);
@@ -296,7 +296,7 @@ fn the_names_of_a_results_files_are_known() {
         // A run without writes has no curve.
         result.variants[0] = Variant { convergence: Default::default(), ..result.variants[0].clone() };
         records[0].histograms = Histograms::default();
-        records[0].histograms.keep(Metric::SchedulerLag, histogram([1]));
+        records[0].histograms.keep(load::SCHEDULER_LAG, histogram([1]));
         result.variants[0].detection = Default::default();
         assert!(names(&result).iter().eq(made(&result, &records).keys()));
     }

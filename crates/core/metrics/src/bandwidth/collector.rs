@@ -6,9 +6,9 @@ use rumormill_net::Ledger;
 use rumormill_protocol::{Cause, Meshes, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
-use super::Bandwidth;
+use super::{Bandwidth, PER_SECOND};
 use crate::{
-    Census, FaultReport, Metric, Part,
+    Census, FaultReport, Part,
     collector::{Details, End},
     noise,
     statistics::BATCHES,
@@ -70,8 +70,7 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
         bandwidth.wire_bytes_per_write_byte = Some(bandwidth.reported_wire_bytes as f64 / (applied * mean));
     }
     bandwidth.mesh_peers = mesh_peers(traffic);
-    bandwidth.sent_bytes_per_second =
-        details.histograms.keep(Metric::Bandwidth, traffic.sent_per_second.clone());
+    bandwidth.sent_bytes_per_second = details.histograms.keep(PER_SECOND, traffic.sent_per_second.clone());
     if is_steady(end) {
         let errors =
             noise::bandwidth_errors(&traffic.parts, traffic.live_seconds.iter().sum(), scenario.network.ip);

@@ -3,12 +3,12 @@ use std::collections::BTreeMap;
 use rumormill_protocol::Time;
 
 use super::{
-    Convergence, DELIVERY, T99, T100,
+    Convergence, DELIVERY, T50, T90, T95, T99, T100,
     last_deliveries::{LastDeliveries, Route},
     over_time::OverTime,
 };
 use crate::{
-    Awaited, Histograms, Metric, time_errors,
+    Awaited, Histograms, time_errors,
     truth::{Reach, Receivers, Writes, Zones},
     zone_times::ZoneTimes,
 };
@@ -107,12 +107,12 @@ impl<'a> Spread<'a> {
         Convergence {
             writes: self.writes,
             awaited_pairs: self.awaited_pairs,
-            pairs_us: kept.keep(Metric::ConvergencePairs, self.pairs),
-            t50_us: kept.keep(Metric::ConvergenceT50, t50),
-            t90_us: kept.keep(Metric::ConvergenceT90, t90),
-            t95_us: kept.keep(Metric::ConvergenceT95, t95),
-            t99_us: kept.keep(Metric::ConvergenceT99, t99),
-            t100_us: kept.keep(Metric::ConvergenceT100, t100),
+            pairs_us: kept.keep(DELIVERY, self.pairs),
+            t50_us: kept.keep(T50, t50),
+            t90_us: kept.keep(T90, t90),
+            t95_us: kept.keep(T95, t95),
+            t99_us: kept.keep(T99, t99),
+            t100_us: kept.keep(T100, t100),
             last_hops: self.last.hops(),
             last_times: self.last.times(),
             reliability,

@@ -2,10 +2,10 @@ use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{NodeId, Time};
 
+use super::STALE_READS;
 use crate::{
     Staleness,
     collector::{Collector, Details, End},
-    convergence::STALE_READS,
     statistics::{BATCHES, error_of_sum},
     truth::{GroundTruth, Reach, Receiver},
 };

@@ -4,7 +4,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PAIRS};
 use crate::{
-    Awaited, FEW_FAILURES, Histograms, Metric, time::micros, time_errors, truth::Zones, zone_times::ZoneTimes,
+    Awaited, FEW_FAILURES, Histograms, time::micros, time_errors, truth::Zones, zone_times::ZoneTimes,
 };
 
 const NEVER: Time = Time(u64::MAX);
@@ -158,12 +158,12 @@ impl Failures {
         }
         Detection {
             failures,
-            first_suspect_us: kept.keep(Metric::FirstSuspect, first_suspect),
-            first_dead_us: kept.keep(Metric::FirstDead, first_dead),
+            first_suspect_us: kept.keep(FIRST_SUSPECT, first_suspect),
+            first_dead_us: kept.keep(FIRST_DEAD, first_dead),
             half_dead_us: half_dead.summary(),
             most_dead_us: most_dead.summary(),
-            all_dead_us: kept.keep(Metric::AllDead, all_dead),
-            pairs_us: kept.keep(Metric::DetectionPairs, pairs),
+            all_dead_us: kept.keep(ALL_DEAD, all_dead),
+            pairs_us: kept.keep(PAIRS, pairs),
             undetected: self.crashes.values().filter(|crash| crash.missed).count() as u64,
             each: if failures < FEW_FAILURES { each } else { Vec::new() },
             ..Detection::default()

@@ -4,7 +4,7 @@ use rumormill_protocol::Time;
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Metric, Opinions, Variant, bandwidth,
+    Opinions, Variant, bandwidth,
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
     consensus::ConsensusCollector,
@@ -12,6 +12,7 @@ use crate::{
     detection::DetectionCollector,
     election::ElectionCollector,
     fault::RecoveryCollector,
+    load,
     membership::MembershipCollector,
     queues::QueuesCollector,
     shards::ShardsCollector,
@@ -114,7 +115,7 @@ impl Collectors {
                 traffic.seconds(),
                 end.scenario.node.traits.period,
             ),
-            scheduler_lag_us: details.histograms.keep(Metric::SchedulerLag, lag),
+            scheduler_lag_us: details.histograms.keep(load::SCHEDULER_LAG, lag),
             faults,
             detection,
             convergence,

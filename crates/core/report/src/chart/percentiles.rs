@@ -1,4 +1,4 @@
-use rumormill_metrics::{Metric, Record, Statistic, Variant};
+use rumormill_metrics::{Percentiles, Record, Statistic, Variant};
 use rumormill_protocol::units;
 
 use super::{
@@ -15,14 +15,14 @@ const NINES_MAX: f64 = 6.0;
 const FIRST_SHARE: f64 = 0.05;
 
 /// A metric by percentile, with the percentile axis of HdrHistogram's plots.
-pub(crate) fn percentiles(metric: Metric, variants: &[Variant], records: &[Record]) -> Option<Chart> {
+pub(crate) fn percentiles(metric: Percentiles, variants: &[Variant], records: &[Record]) -> Option<Chart> {
     let lines = drawn(variants, records, |_, record| record.histograms.of(metric));
     let most = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
     let nines = (most as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =
         lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
-    let figure = metric.row().at(Statistic::P50).figure();
+    let figure = metric.at(Statistic::P50).figure();
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, 20.0), label: time, name: "at most" };
     let mut frame = Frame::new(&x, &y);
