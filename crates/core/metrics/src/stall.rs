@@ -37,7 +37,8 @@ pub(crate) fn merged(mut stalls: Vec<Stall>) -> Vec<Stall> {
 fn time_without(stalls: &[Stall], began: Time, end: Time) -> Duration {
     let mut time = end - began;
     for stall in stalls {
-        let (from, until) = (stall.began.max(began), (stall.began + stall.lasted).min(end));
+        let from = stall.began.max(began);
+        let until = (stall.began + stall.lasted).min(end);
         time -= until - from;
     }
     time
@@ -74,7 +75,8 @@ pub(crate) fn effect(until: &'static str, events: &[(Time, Time)], stalls: &[Sta
     if stalls.is_empty() || events.is_empty() {
         return None;
     }
-    let (mut measured, mut without) = (Histogram::default(), Histogram::default());
+    let mut measured = Histogram::default();
+    let mut without = Histogram::default();
     for &(began, end) in events {
         measured.record(end - began);
         without.record(time_without(stalls, began, end));

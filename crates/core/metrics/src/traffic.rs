@@ -77,12 +77,11 @@ impl<'a> Traffic<'a> {
     pub(crate) fn transport(&self) -> Transport {
         let before = &self.before.census;
         let after = &self.after.census;
-        let [dropped, dropped_before] =
-            [after, before].map(|census| census.nodes.iter().map(|node| node.messages_dropped).sum::<u64>());
+        let dropped = |census: &Census| census.nodes.iter().map(|node| node.messages_dropped).sum::<u64>();
         Transport::from_ledgers(
             &self.ledgers,
             after.kernel_drops.saturating_sub(before.kernel_drops),
-            dropped.saturating_sub(dropped_before),
+            dropped(after).saturating_sub(dropped(before)),
         )
     }
 

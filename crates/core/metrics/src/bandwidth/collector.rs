@@ -102,7 +102,8 @@ fn undisturbed<'a>(traffic: &'a Traffic<'_>, faults: &[FaultReport]) -> Option<(
     let length_us = traffic.scenario.phases.measure.as_secs_f64() * 1e6 / BATCHES as f64;
     let mut parts = Vec::new();
     for (index, part) in traffic.parts.iter().enumerate() {
-        let [begin, end] = [index, index + 1].map(|edge| edge as f64 * length_us);
+        let begin = index as f64 * length_us;
+        let end = (index + 1) as f64 * length_us;
         let is_disturbed = faults.iter().any(|fault| {
             // Nodes also repair lost writes. Some protocols never do, and then the views decide alone.
             let healed_us = fault.healed_us.map(|healed| healed.max(fault.agreed_us.unwrap_or_default()));

@@ -101,7 +101,8 @@ impl ConflictsCollector {
         if !self.forgetful.remove(&node) {
             return;
         }
-        let [first, last] = [0, u64::MAX].map(|counter| Dot { writer: node, counter });
+        let first = Dot { writer: node, counter: 0 };
+        let last = Dot { writer: node, counter: u64::MAX };
         let known = &self.known[node.index()];
         let untold = self.numbers.range(first..=last).filter(|(_, number)| !known.contains(**number));
         untold.for_each(|(_, &number)| self.disowned.insert(number));

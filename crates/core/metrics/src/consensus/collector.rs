@@ -34,7 +34,7 @@ impl Collector for ConsensusCollector {
         match *observation {
             Observation::Proposed { slot, proposers } => self.intend(slot, at, proposers.to_vec()),
             Observation::Reported { node, event: Event::Settled { slot, value } } => {
-                self.settled(at, node, slot, value)
+                self.settled(at, node, slot, value);
             }
             _ => {}
         }
@@ -73,7 +73,8 @@ impl ConsensusCollector {
     /// the time since which each node has been up without a restart.
     fn report(&self, end: Time, up_since: &[Option<Time>]) -> Option<Consensus> {
         let mut open = BTreeMap::<OpenReason, Vec<u64>>::new();
-        let (mut all, mut first) = (Awaited::default(), Awaited::default());
+        let mut all = Awaited::default();
+        let mut first = Awaited::default();
         let mut proposals = 0;
         for (&number, slot) in &self.slots {
             let Some(intended) = slot.intended else { continue };

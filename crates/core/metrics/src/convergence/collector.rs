@@ -70,7 +70,8 @@ fn missed_by_new(writes: &Writes, receivers: &Receivers) -> Option<u64> {
 
 /// The first writes that a live node lacked at the end, and the write that took longest. The measured phase began at `start`.
 fn concerns(writes: &Writes, start: Time, receivers: &Receivers) -> Vec<Concern> {
-    let (mut concerns, mut slowest) = (Vec::new(), None);
+    let mut concerns = Vec::new();
+    let mut slowest = None;
     writes.all(receivers, |reach| {
         if reach.was_lost_with_writer() {
             return true;

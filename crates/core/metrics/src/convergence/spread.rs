@@ -59,7 +59,9 @@ impl<'a> Spread<'a> {
     fn add(&mut self, reach: &Reach<'_>) {
         self.unconverged_writes += u64::from(reach.was_lacked());
         let waited = self.end - reach.intended;
-        let (mut times, mut missing, mut last) = (Vec::new(), 0, None);
+        let mut times = Vec::new();
+        let mut missing = 0;
+        let mut last = None;
         let mut of_nodes = Vec::new();
         for (node, had) in reach.awaited_nodes() {
             let came = had.map(|at| at - reach.intended);
@@ -103,7 +105,8 @@ impl<'a> Spread<'a> {
     /// Stores histograms in `kept`.
     pub(super) fn into_report(self, kept: &mut Histograms) -> Convergence {
         let [t50, t90, t95, t99, t100] = self.shares;
-        let (reliability, over_time) = (self.over_time.reliability(), self.over_time.report());
+        let reliability = self.over_time.reliability();
+        let over_time = self.over_time.report();
         Convergence {
             writes: self.writes,
             awaited_pairs: self.awaited_pairs,

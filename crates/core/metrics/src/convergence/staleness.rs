@@ -115,7 +115,8 @@ impl<'a> Stale<'a> {
     fn read_seconds(&self, receiver: &Receiver) -> f64 {
         let Some(caught_up) = receiver.caught_up else { return 0.0 };
         let others = self.writers - usize::from(receiver.node.index() < self.writers);
-        let (from, until) = (caught_up.max(self.measured.start), receiver.up.end.min(self.measured.end));
+        let from = caught_up.max(self.measured.start);
+        let until = receiver.up.end.min(self.measured.end);
         others as f64 * (until - from).as_secs_f64()
     }
 }

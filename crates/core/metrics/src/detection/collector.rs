@@ -36,7 +36,7 @@ impl Collector for DetectionCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Down(departure) if departure.kind == DepartureKind::Crash => {
-                self.crashed(at, departure)
+                self.crashed(at, departure);
             }
             Observation::Reported { event: Event::Suspected(member), .. }
                 if !truth.lives.is_up(member, at) =>
@@ -56,7 +56,7 @@ impl Collector for DetectionCollector {
             }
             Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
             Observation::FalseDeathPersists(pair) => {
-                self.false_deaths.persists(at, pair, &truth.faults, &truth.zones)
+                self.false_deaths.persists(at, pair, &truth.faults, &truth.zones);
             }
             _ => {}
         }

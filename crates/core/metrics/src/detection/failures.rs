@@ -106,8 +106,12 @@ impl Failures {
         errors: &mut BTreeMap<String, f64>,
     ) -> Detection {
         let nodes = live.iter().filter(|&&live| live).count();
-        let [mut first_suspect, mut first_dead, mut half_dead, mut most_dead, mut all_dead, mut pairs] =
-            [(); 6].map(|()| Awaited::default());
+        let mut first_suspect = Awaited::default();
+        let mut first_dead = Awaited::default();
+        let mut half_dead = Awaited::default();
+        let mut most_dead = Awaited::default();
+        let mut all_dead = Awaited::default();
+        let mut pairs = Awaited::default();
         let mut each = Vec::new();
         for (node, crash) in &self.crashes {
             let waited = end - crash.at;

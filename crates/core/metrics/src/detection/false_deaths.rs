@@ -17,9 +17,10 @@ pub(super) struct FalseDeaths {
     start: Time,
     /// By observer and member.
     pairs: BTreeMap<(NodeId, NodeId), FalseDeath>,
-    /// Declarations about members that no fault hits. The second number counts only those by observers that no
-    /// fault hits either.
-    unprovoked: [u64; 2],
+    /// Declarations about members that no fault hits.
+    unprovoked: u64,
+    /// The part of these by observers that no fault hits either.
+    unprovoked_at_healthy: u64,
     /// False deaths between nodes that no partition separates, by the zones of observer and member.
     spans: BTreeMap<[Option<u8>; 2], Span>,
 }
@@ -56,8 +57,8 @@ impl FalseDeaths {
         faults: &Faults,
         zones: &Zones,
     ) -> ConcernKind {
-        let (healthy, is_in_reach) =
-            (!faults.disturb(observer, member, at), !faults.separate_now(observer, member));
+        let healthy = !faults.disturb(observer, member, at);
+        let is_in_reach = !faults.separate_now(observer, member);
         let death = self.pairs.entry((observer, member)).or_default();
         death.at_healthy |= healthy;
         death.is_in_reach = is_in_reach;
@@ -66,8 +67,8 @@ impl FalseDeaths {
         }
         let is_healthy = !faults.hit(member, observer);
         let are_both_healthy = is_healthy && !faults.hit(observer, member);
-        self.unprovoked[0] += u64::from(is_healthy);
-        self.unprovoked[1] += u64::from(are_both_healthy);
+        self.unprovoked += u64::from(is_healthy);
+        self.unprovoked_at_healthy += u64::from(are_both_healthy);
         self.extend_span(at, Pair { observer, member }, zones);
         let is_by_fault = !healthy || faults.disturb(member, observer, at);
         if is_by_fault { ConcernKind::DeathByFault } else { ConcernKind::FalseDeath }
@@ -85,7 +86,7 @@ impl FalseDeaths {
             span.persists = true;
         } else if !faults.separate_now(observer, member) {
             // The partition that explained this death is over.
-            self.unprovoked[0] += u64::from(!faults.hit(member, observer));
+            self.unprovoked += u64::from(!faults.hit(member, observer));
         }
     }
 
@@ -102,12 +103,13 @@ impl FalseDeaths {
 
     /// Declarations so far about members that no fault hits.
     pub(super) fn unprovoked(&self) -> u64 {
-        self.unprovoked[0]
+        self.unprovoked
     }
 
     /// Fills in the figures about pairs and about members without faults.
     pub(super) fn detection(&self, zones: &Zones, detection: &mut Detection) {
-        [detection.false_deaths_of_healthy, detection.false_deaths_of_healthy_at_healthy] = self.unprovoked;
+        detection.false_deaths_of_healthy = self.unprovoked;
+        detection.false_deaths_of_healthy_at_healthy = self.unprovoked_at_healthy;
         for (&(observer, member), death) in &self.pairs {
             detection.false_dead_pairs += 1;
             detection.false_dead_pairs_at_healthy += u64::from(death.at_healthy);

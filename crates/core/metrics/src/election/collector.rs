@@ -57,7 +57,7 @@ impl Collector for ElectionCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
         match *observation {
             Observation::Reported { node, event: Event::LeaderChosen { leader, term } } => {
-                self.follow(at, node, Some((leader, term)))
+                self.follow(at, node, Some((leader, term)));
             }
             Observation::Reported { node, event: Event::LeaderLost } => self.follow(at, node, None),
             Observation::Up(node) => self.back(at, node),

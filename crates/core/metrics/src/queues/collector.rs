@@ -66,7 +66,8 @@ impl Collector for QueuesCollector {
 fn since(before: &Census, after: &Census, counter: fn(&Queues) -> u64) -> u64 {
     let mut sum = 0;
     for (later, earlier) in after.nodes.iter().zip(&before.nodes) {
-        let [later, earlier] = [later, earlier].map(|node| node.queues.as_ref().map_or(0, counter));
+        let later = later.queues.as_ref().map_or(0, counter);
+        let earlier = earlier.queues.as_ref().map_or(0, counter);
         // The counters of a restarted node begin at 0.
         sum += if later < earlier { later } else { later - earlier };
     }

@@ -137,7 +137,8 @@ fn split(faults: &[PlannedFault], turnover: &Turnover, at: Duration) -> Split {
 
 /// Number of nodes of the boot that are up, have joined the cluster and have all wanted connections.
 fn complete(census: &Census, scenario: &Scenario) -> u64 {
-    let (nodes, traits) = (scenario.cluster.nodes, &scenario.node.traits);
+    let nodes = scenario.cluster.nodes;
+    let traits = &scenario.node.traits;
     let of_boot = census.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
     of_boot.filter(|node| is_member(traits, node.alive, nodes)).count() as u64
 }
@@ -153,7 +154,8 @@ fn handshaking(traffic: &Traffic<'_>, transport: &Transport, failures: u64) -> O
     if changes_traffic(traffic.scenario) {
         return None;
     }
-    let (dials, failed) = (transport.dials, transport.handshakes_failed);
+    let dials = transport.dials;
+    let failed = transport.handshakes_failed;
     let half = traffic.half.as_ref().unwrap_or(&traffic.before.census);
     let first = handshakes(&half.ledgers_since(&traffic.before.census));
     let second = handshakes(&traffic.after.census.ledgers_since(half));
@@ -188,9 +190,10 @@ fn strange_packets(traffic: &Traffic<'_>) -> u64 {
 /// effect means that most probes needed indirect probes, or that live nodes were suspected. Protocols that
 /// probe random members first open a connection, which takes another round trip.
 fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Option<ProbeTimeoutTooShort> {
-    let (round_trip, timeout) =
-        (2 * traffic.scenario.latency_max(), traffic.scenario.node.traits.probe_timeout?);
-    let [probes, indirect] = [Cause::Probe, Cause::Indirect].map(|cause| traffic.messages(cause));
+    let round_trip = 2 * traffic.scenario.latency_max();
+    let timeout = traffic.scenario.node.traits.probe_timeout?;
+    let probes = traffic.messages(Cause::Probe);
+    let indirect = traffic.messages(Cause::Indirect);
     let of_strangers = round_trip < timeout;
     // Heartbeats get no answers, so their protocols have no probe timeout.
     if probes == 0
@@ -223,7 +226,8 @@ fn drift(parts: &[Part], ip: IpVersion) -> Option<f64> {
     }
     let bytes: Vec<f64> = parts.iter().map(|part| part.ledger.wire_bytes(ip) as f64).collect();
     let (first, second) = bytes.split_at(bytes.len() / 2);
-    let [(before, before_error), (after, after_error)] = [first, second].map(mean);
+    let (before, before_error) = mean(first);
+    let (after, after_error) = mean(second);
     let change = after - before;
     let is_significant = change.abs() > 3.0 * before_error.hypot(after_error);
     (is_significant && before > 0.0).then(|| change / before)

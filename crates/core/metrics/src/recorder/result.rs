@@ -96,7 +96,7 @@ impl Recorder<'_> {
             measured_seconds: traffic.seconds(),
             boot: ending.boot.clone(),
             concerns,
-            load: ending.load.clone(),
+            load: ending.load,
             standard_errors: std::mem::take(&mut details.standard_errors),
             event_hash: ending.census.census.event_hash.clone(),
             packet_hash: ending.census.census.packet_hash.clone(),

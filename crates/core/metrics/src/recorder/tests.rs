@@ -57,7 +57,8 @@ fn planned(kind: FaultKind, nodes: &[u32]) -> PlannedFault {
         FaultKind::Partition => Some(Duration::from_secs(5)),
         _ => Some(Duration::from_secs(1)),
     };
-    let (at, nodes) = (Duration::ZERO, nodes.iter().copied().map(NodeId).collect());
+    let at = Duration::ZERO;
+    let nodes = nodes.iter().copied().map(NodeId).collect();
     PlannedFault { at, kind, lasts, settings: FaultSettings::default(), nodes, apart: None, recurrence: None }
 }
 

@@ -207,7 +207,8 @@ impl ShardsCollector {
 
     /// The figures of a run that ended at `end`. `None` if nodes serve no shards.
     fn report(&self, end: Time) -> Option<Shards> {
-        let (mut waits, mut recoveries) = (self.waits.clone(), self.recoveries.clone());
+        let mut waits = self.waits.clone();
+        let mut recoveries = self.recoveries.clone();
         self.shards
             .values()
             .filter_map(|shard| shard.lost)

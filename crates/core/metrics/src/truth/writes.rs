@@ -274,7 +274,8 @@ impl Writes {
         receivers: &Receivers,
         mut check: impl FnMut(&Reach<'_>) -> bool,
     ) -> bool {
-        let (mut had, mut writer) = (vec![None; receivers.all().len()], None);
+        let mut had = vec![None; receivers.all().len()];
+        let mut writer = None;
         let topics: Vec<_> = receivers.all().iter().map(|receiver| self.topics.of(receiver.node)).collect();
         let writes = self.made.iter().rev();
         for (&dot, write) in writes.filter(|(_, write)| write.intended.is_none_or(|at| at >= start)) {
@@ -292,8 +293,11 @@ impl Writes {
             if self.ignored.contains(dot.writer) {
                 continue;
             }
-            let (topics, topic) = (&topics[..], self.topics.of_write(dot));
-            let (unordered, inspected, ignored) = (self.unordered, self.inspected, &self.ignored);
+            let topics = &topics[..];
+            let topic = self.topics.of_write(dot);
+            let unordered = self.unordered;
+            let inspected = self.inspected;
+            let ignored = &self.ignored;
             let reach = Reach {
                 dot,
                 intended,

@@ -32,7 +32,7 @@ impl Collector for TurnoverCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Reported { node, event: Event::Alive(member) } => {
-                self.restarts.known(at, node, member)
+                self.restarts.known(at, node, member);
             }
             Observation::Reported { node, event: Event::Left(member) } => {
                 self.misses(at, Pair { observer: node, member }, &truth.lives);

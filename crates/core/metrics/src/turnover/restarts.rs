@@ -92,7 +92,8 @@ impl Restarts {
     pub(super) fn concern(&self, start: Time) -> Option<Concern> {
         let stops = self.stops.iter().flat_map(|(node, stops)| stops.iter().map(move |stop| (*node, stop)));
         let absences = stops.filter_map(|(node, stop)| {
-            let (from, until) = (stop.missing_from?, stop.missing_until?);
+            let from = stop.missing_from?;
+            let until = stop.missing_until?;
             Some((until - from, Reverse(from), node, stop.last))
         });
         let (_, Reverse(from), node, last) = absences.max()?;
@@ -107,7 +108,8 @@ impl Restarts {
 
     /// Fills in the figures of a run that ended at `end`.
     pub(super) fn report(&self, end: Time, turnover: &mut Turnover) {
-        let [mut dead, mut missing] = [(); 2].map(|()| Awaited::default());
+        let mut dead = Awaited::default();
+        let mut missing = Awaited::default();
         for stop in self.stops.values().flatten() {
             match stop.declared_dead {
                 Some(at) => dead.came(at - stop.at),
