@@ -19,3 +19,4 @@ mod tune;
 
 pub use options::Tune;
 pub use recommendation::Recommendation;
+pub use tune::tunes_suspicions;

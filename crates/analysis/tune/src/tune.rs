@@ -1,11 +1,16 @@
 //! Chooses the search that fits a scenario.
 
 use rumormill_harness::Failure;
-use rumormill_models::{Memberlist, Valkey};
-use rumormill_protocol::ProtocolSpec;
+use rumormill_models::{MemberlistSettings, ValkeySettings};
+use rumormill_scenario::Scenario;
 use rumormill_sweep::SweepProgress;
 
 use crate::{Recommendation, Tune, failover, incident, steady};
+
+/// Whether the protocol of a scenario has the probes and suspicions of memberlist, which [`Tune::run`] can change.
+pub fn tunes_suspicions(scenario: &Scenario) -> bool {
+    scenario.node.is::<MemberlistSettings>()
+}
 
 impl Tune<'_> {
     /// Searches for the best settings.
@@ -24,14 +29,14 @@ impl Tune<'_> {
             let problem = "spread makes the scenario an epidemic, and tune is for clusters: use run";
             return Err(Failure::BadInput(problem.into()));
         }
-        match scenario.protocol.as_str() {
-            Memberlist::NAME => {}
-            Valkey::NAME => return failover::recommend(self, progress),
-            protocol => {
-                return Err(Failure::BadInput(format!(
-                    "protocol is {protocol}, and tune supports only products that use memberlist, Redis and Valkey: add --protocol consul, swarm, loki or redis"
-                )));
-            }
+        if scenario.node.is::<ValkeySettings>() {
+            return failover::recommend(self, progress);
+        }
+        if !tunes_suspicions(scenario) {
+            let protocol = &scenario.protocol;
+            return Err(Failure::BadInput(format!(
+                "protocol is {protocol}, and tune supports only products that use memberlist, Redis and Valkey: add --protocol consul, swarm, loki or redis"
+            )));
         }
         let is_incident = self.false_deaths_per_incident.is_some() || incident::is_incident(scenario);
         let limits = self.limits(is_incident)?;

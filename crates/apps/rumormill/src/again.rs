@@ -4,7 +4,6 @@ use std::path::Path;
 
 use rumormill_harness::{Failure, Registry};
 use rumormill_metrics::{RunResult, Variant};
-use rumormill_protocol::LIBRARY;
 use rumormill_scenario::Scenario;
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
@@ -33,7 +32,7 @@ pub(crate) fn scenario(
     variant: &Variant,
     registry: &Registry,
 ) -> Result<Scenario, Failure> {
-    if variant.protocol.starts_with(LIBRARY) && registry.protocols().find(&variant.protocol).is_err() {
+    if variant.is_library() && registry.protocols().find(&variant.protocol).is_err() {
         // A result of others must not start a program.
         let command = variant.follows.as_deref().unwrap_or("COMMAND");
         let problem = format!(

@@ -14,7 +14,7 @@ mod zones;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::IpVersion;
+use rumormill_protocol::{IpVersion, LIBRARY};
 use rumormill_scenario::WorldKind;
 use serde::{Deserialize, Serialize};
 
@@ -203,6 +203,11 @@ pub struct Variant {
 }
 
 impl Variant {
+    /// Whether the nodes were a library in another process. A result shows this only in the name of the protocol.
+    pub fn is_library(&self) -> bool {
+        self.protocol.starts_with(LIBRARY)
+    }
+
     /// The mean number of bytes on the wire per node and second.
     pub const fn wire_rate(&self) -> f64 {
         self.bandwidth.wire_bytes_per_node_per_second.mean

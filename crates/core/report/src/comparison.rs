@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 
 use rumormill_metrics::{Environment, Figure, Record, RunResult, Variant};
 use rumormill_protocol::{
-    IpVersion, LIBRARY, printable,
+    IpVersion, printable,
     text::{WIDTH, paragraph, width},
     units,
 };
@@ -144,7 +144,7 @@ pub(crate) fn facts(result: &RunResult) -> Vec<String> {
     let followed: BTreeSet<_> = result
         .variants
         .iter()
-        .filter_map(|variant| Some((variant.protocol.starts_with(LIBRARY), variant.follows.as_ref()?)))
+        .filter_map(|variant| Some((variant.is_library(), variant.follows.as_ref()?)))
         .collect();
     let verb = |is_library| if is_library { "runs" } else { "simulates" };
     facts.extend(followed.into_iter().map(|(is_library, name)| format!("{} {name}", verb(is_library))));

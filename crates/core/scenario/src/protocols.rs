@@ -328,6 +328,11 @@ impl ProtocolSettings {
         S::from_values(&self.values)
     }
 
+    /// Whether the protocol has exactly the settings `S`. Code that understands these settings can then work with it.
+    pub fn is<S: Declared>(&self) -> bool {
+        self.values.iter().map(|(name, _)| *name).eq(S::SETTINGS.iter().map(|setting| setting.name))
+    }
+
     /// Replaces the values of these settings.
     pub fn write<S: Declared>(&mut self, settings: &S) {
         for (setting, value) in S::SETTINGS.iter().zip(settings.values()) {

@@ -7,7 +7,7 @@
 //! - `quorum` elects a leader and agrees on values.
 //!
 //! `node` passes each input to the part that handles it. All parts share one `Context` with the time, the member table, the connections
-//! and the queue of outputs. `wire` defines the messages. `spec` has the limits and the estimates of resources.
+//! and the queue of outputs. `wire` defines the messages. `node::spec` has the limits and the estimates of resources.
 //! `pool` holds data that the nodes of one process share, so that thousands of
 //! them fit into memory.
 
@@ -22,7 +22,6 @@ mod pool;
 mod quorum;
 mod replication;
 mod settings;
-mod spec;
 mod util;
 mod wire;
 

@@ -6,6 +6,7 @@ mod divergence;
 mod gossip;
 mod greeting;
 mod links;
+mod spec;
 mod stall;
 #[cfg(test)]
 mod tests;

@@ -13,6 +13,7 @@ use rumormill_sweep::{
     SweepProgress,
     files::{NewDirectory, save},
 };
+use rumormill_tune::tunes_suspicions;
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
@@ -23,9 +24,6 @@ use crate::{
 
 /// The name of the smallest find in the directory of --out.
 const SMALLEST: &str = "smallest";
-
-/// The protocol for which `tune` finds settings.
-const TUNED: &str = "memberlist";
 
 /// Without --budget, a search takes at most this long. Large clusters and libraries need seconds for each run.
 const BUDGET: Duration = Duration::from_secs(60);
@@ -136,7 +134,7 @@ pub(crate) fn carry_out(asked: &HuntArguments, registry: &Registry) -> Result<u8
     }
     commands += &format!("Why:    rumormill explain {path}{library}\n");
     let is_fixed = smallest.scenario.node.product.is_some_and(Product::fixes_detector);
-    if smallest.scenario.protocol == TUNED && !is_fixed && matches!(smallest.promise, Promise::NoFalseDeaths)
+    if tunes_suspicions(&smallest.scenario) && !is_fixed && matches!(smallest.promise, Promise::NoFalseDeaths)
     {
         commands += &format!("Fix:    rumormill tune {path}.toml --detect-within 60s\n");
     }

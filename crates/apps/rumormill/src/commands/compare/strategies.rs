@@ -10,7 +10,7 @@ use rumormill_harness::{Backend, Failure, Registry, Variant};
 use rumormill_metrics::{Problem, Reduction, Replication, Strategy};
 use rumormill_node::{DisseminationMode, NodeSettings, Peers, StateMode};
 use rumormill_protocol::SettingValue;
-use rumormill_scenario::{RUMORMILL, Scenario};
+use rumormill_scenario::Scenario;
 
 /// The time in which the first writes build the tree.
 const TREE_WARM_UP: Duration = Duration::from_secs(2);
@@ -78,7 +78,7 @@ fn own(scenario: &Scenario) -> NodeSettings {
 
 fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Failure> {
     let node = own(scenario);
-    let problem = if scenario.protocol != RUMORMILL {
+    let problem = if !scenario.node.is::<NodeSettings>() {
         "protocol cannot be set, because compare runs the variants of our own node: use --protocols to compare protocols"
     } else if node.state != StateMode::Delta || node.dissemination != DisseminationMode::Auto {
         "node.state and node.dissemination cannot be set, because the variants of compare differ in them: choose with --variants, or use run"
