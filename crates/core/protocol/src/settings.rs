@@ -204,8 +204,11 @@ pub struct Declaration {
     pub presets: &'static [Preset],
     /// See [`Settings::PRODUCTS`].
     pub products: &'static [Product],
-    resolve: fn(&SetValue<'_>, &[(&str, Value)]) -> Result<Resolved, Contradiction>,
+    resolve: Resolve,
 }
+
+/// [`Declaration::resolve`] for one type of settings.
+type Resolve = fn(&SetValue<'_>, &[(&str, Value)]) -> Result<Resolved, Contradiction>;
 
 /// Returns the value that the user has set for a setting, if any.
 type SetValue<'a> = dyn Fn(&Setting) -> Option<Value> + 'a;

@@ -1,6 +1,6 @@
 //! Which of two versions of a library is better.
 
-use rumormill_metrics::{Answer, Counted, RunResult, growths};
+use rumormill_metrics::{Answer, Counted, RunResult, Variant, growths};
 use rumormill_protocol::text::list;
 
 use crate::versions::labels;
@@ -10,7 +10,7 @@ const LARGE: f64 = 0.5;
 
 /// Whether a result compares two libraries, or two versions of one.
 pub fn has_two_libraries(result: &RunResult) -> bool {
-    result.variants.len() == 2 && result.variants.iter().all(|variant| variant.is_library())
+    result.variants.len() == 2 && result.variants.iter().all(Variant::is_library)
 }
 
 /// Says which of two versions of a library is better, and whether chance explains it. `None` if the results compare anything else.
