@@ -1,61 +1,66 @@
 #!/usr/bin/env python3
 """Measures how scheduler lag and packet loss change the bytes of real nodes. The verdict takes its limits for bytes from this table.
 
-    scripts/byte-limits.py [--busy-loops N,...] [--loss SHARE,...]
+    scripts/byte-limits.py [--lag-ms N,...] [--loss SHARE,...]
 
-Each row runs the four variants of `rumormill compare` at the same time, without crashes, and compares their bandwidth with a quiet run.
-Busy loops cause the lag. The modelled network causes the loss, which nodes cannot tell from packets that the kernel drops. A row takes 35 s.
-RUMORMILL names the program [target/release/rumormill].
+Each row runs the four variants of `rumormill compare` with 50 nodes and without crashes, and compares their bandwidth with a quiet run.
+For a lag, the script stops the process again and again, as a busy machine does. The modelled network causes the loss, which nodes cannot
+tell from packets that the kernel drops. A row takes a minute. RUMORMILL names the program [target/release/rumormill].
 """
 
 import argparse
+import concurrent.futures
 import json
 import os
+import pathlib
+import signal
 import subprocess
 import tempfile
+import time
 
 PROGRAM = os.environ.get("RUMORMILL", "target/release/rumormill")
 VARIANTS = ["full", "digest", "delta", "delta-tree"]
+# The time for which the process runs between two stops.
+RUNS_SECONDS = 0.02
 
 
-def measure(busy_loops=0, loss=0.0):
-    """Runs each variant in its own process, and returns their results."""
-    loops = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(busy_loops)]
-    try:
-        with tempfile.TemporaryDirectory() as home:
-            settings = ["--set", "fault=[]", "--set", "phases.cool_down=0s", "--set", f"network.loss={loss}"]
-            command = [PROGRAM, "compare", "--quiet", "--json", *settings, "--variants"]
-            runs = [subprocess.Popen([*command, name, "--out", f"{home}/{name}"], stdout=subprocess.PIPE) for name in VARIANTS]
-            return [json.loads(run.communicate()[0])["variants"][0] for run in runs]
-    finally:
-        for loop in loops:
-            loop.kill()
-            loop.wait()
+def measure(variant, lag_ms, loss):
+    """Returns the result of one variant."""
+    with tempfile.TemporaryDirectory() as home:
+        settings = ["--set", "fault=[]", "--set", "phases.cool_down=0s", "--set", f"network.loss={loss}"]
+        command = [PROGRAM, "compare", "--quiet", "--nodes", "50", "--seconds", "30", *settings, "--variants", variant, "--out", home]
+        run = subprocess.Popen(command, stdout=subprocess.DEVNULL)
+        try:
+            while lag_ms and run.poll() is None:
+                run.send_signal(signal.SIGSTOP)
+                time.sleep(lag_ms / 1e3)
+                run.send_signal(signal.SIGCONT)
+                time.sleep(RUNS_SECONDS)
+            run.wait()
+        finally:
+            run.kill()
+        return json.loads(pathlib.Path(home, "result.json").read_text())["variants"][0]
 
 
 def bandwidth(variant):
     return variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"]
 
 
-def row(label, variants, quiet):
-    cells = [
-        f"{bandwidth(variant) / bandwidth(usual) - 1:+.1%} at {variant['scheduler_lag_us']['p99'] / 1e3:.0f} ms"
-        for variant, usual in zip(variants, quiet)
-    ]
-    print(f"| {label} | {' | '.join(cells)} |", flush=True)
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--busy-loops", default="2,16,64,128")
+    parser.add_argument("--lag-ms", default="25,50,100,200")
     parser.add_argument("--loss", default="0.003,0.01,0.03")
+    parser.add_argument("--rows-at-once", type=int, default=os.cpu_count(), help="[one per core]")
     options = parser.parse_args()
-    quiet = measure()
-    print(f"| change of bytes, at the lag (p99) | {' | '.join(VARIANTS)} |\n|---|--:|--:|--:|--:|")
-    for count in filter(None, options.busy_loops.split(",")):
-        row(f"{count} busy loops", measure(busy_loops=int(count)), quiet)
-    for share in filter(None, options.loss.split(",")):
-        row(f"{float(share):.1%} loss", measure(loss=float(share)), quiet)
+    rows = [(0, 0.0), *[(int(lag), 0.0) for lag in options.lag_ms.split(",") if lag], *[(0, float(loss)) for loss in options.loss.split(",") if loss]]
+    with concurrent.futures.ThreadPoolExecutor(options.rows_at_once * len(VARIANTS)) as pool:
+        runs = [[pool.submit(measure, variant, *row) for variant in VARIANTS] for row in rows]
+    quiet, *others = [[run.result() for run in row] for row in runs]
+    print(f"| lag (p99) | loss | {' | '.join(VARIANTS)} |\n|--:|--:|--:|--:|--:|--:|")
+    for (_, loss), variants in zip(rows[1:], others):
+        lag_ms = max(variant["scheduler_lag_us"]["p99"] for variant in variants) / 1e3
+        changes = [f"{100 * (bandwidth(variant) / bandwidth(usual) - 1):+.1f} %" for variant, usual in zip(variants, quiet)]
+        print(f"| {lag_ms:.0f} ms | {100 * loss:g} % | {' | '.join(changes)} |")
 
 
 if __name__ == "__main__":

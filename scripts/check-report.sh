@@ -61,6 +61,8 @@ assert not rows and compared > 10 * len(runs)
 print(f"{compared} figures of {len(runs)} runs agree with their results")
 PYTHON
     "$python" scripts/read-histograms.py "$home/compare" "$home/faults"
+    # The program of the guide.
+    sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/delta.hlog"
     "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --charts bandwidth,convergence,detection,totals,causes,layers,delivery,percentiles,timeline,causes-over-time \
         "$home/compare" "$home/faults"

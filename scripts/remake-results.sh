@@ -16,7 +16,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Name, directory, minutes, description.
 RESULTS="
-compare-10000 2026-11-26-compare-10000-sim 2 full state, deltas and digests at 10,000 nodes
+compare-10000 2026-12-25-compare-10000-sim 2 full state, deltas and digests at 10,000 nodes
 state 2026-11-27-state 8 full state, deltas and digests by size, compression and kind of digest
 detection 2026-11-27-detection-against-loss 2 detection and false alarms against loss, 1,000 nodes
 epidemics 2026-11-27-epidemics 1 rounds of push and push-pull on three clocks
@@ -61,10 +61,10 @@ compare_10000() {
     local nodes=10000
     [[ -z $quick ]] || nodes=20
     run compare --nodes "$nodes" --on sim
-    keep result.json scenario.toml series.csv convergence.csv full.hlog delta.hlog digest.hlog
+    keep result.json scenario.toml series.csv convergence.csv full.hlog digest.hlog delta.hlog delta-tree.hlog
     local picture=docs/compare-10000.svg
     [[ -z $quick ]] || picture=$scratch/picture.svg
-    "$RUMORMILL" report "$scratch/run" --picture "$picture" >/dev/null
+    "$RUMORMILL" report "$scratch/run" --picture "$picture" --chart bandwidth >/dev/null
 }
 
 state() {

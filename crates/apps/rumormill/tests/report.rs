@@ -25,14 +25,14 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-/// If the picture differs, update it with `rumormill report bench-results/2026-11-26-compare-10000-sim
-/// --picture docs/compare-10000.svg`.
+/// If the picture differs, update it with `rumormill report bench-results/2026-12-25-compare-10000-sim
+/// --picture docs/compare-10000.svg --chart bandwidth`.
 #[test]
 fn the_picture_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let kept = root.join("bench-results/2026-11-26-compare-10000-sim");
-    let (code, said) = rumormill(home.path(), &["report", &kept.display().to_string(), "--picture", "p.svg"]);
+    let kept = root.join("bench-results/2026-12-25-compare-10000-sim");
+    let (code, said) = rumormill(home.path(), &["report", &kept.display().to_string(), "--picture", "p.svg", "--chart", "bandwidth"]);
     assert_eq!((code, said.as_str()), (Some(0), "Made p.svg\n"));
     let drawn = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
     let committed = fs::read_to_string(root.join("docs/compare-10000.svg")).expect("it is committed");

@@ -61,8 +61,8 @@ fn is_shown(table: &str) {
 
 #[test]
 fn the_readme_shows_the_output_of_a_kept_result() {
-    let shown = comparison(&result(kept!("2026-11-26-compare-10000-sim")), &[], Detail::Main);
-    let block = README.split("```").find(|block| block.starts_with("\nEach node sends "));
+    let shown = comparison(&result(kept!("2026-12-25-compare-10000-sim")), &[], Detail::Main);
+    let block = README.split("```").find(|block| block.starts_with("\nFull state needs "));
     for line in block.expect("README has the output of a command").lines() {
         assert!(
             shown.lines().any(|other| other == line),

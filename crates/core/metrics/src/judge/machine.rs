@@ -11,10 +11,10 @@ use crate::{LoadReport, Problem, Variant, Verdict};
 pub const LAG_SATURATED_US: u64 = 100_000;
 /// Scheduler lag (p99, in µs) above which a run on real nodes gets a warning.
 pub const LAG_WARNING_US: u64 = 25_000;
-/// Scheduler lag (p99, in µs) above which the bytes are not valid either. They then differ by 3 % from a quiet run (docs/METHOD.md).
-const LAG_OF_BYTES_US: u64 = 100_000;
-/// Share of packets dropped by the kernel above which the bytes are not valid either, for the same reason.
-const DROPS_OF_BYTES_SHARE: f64 = 0.005;
+/// Scheduler lag (p99, in µs) above which bytes can differ by 3 % from a quiet run. `scripts/byte-limits.py` measures it.
+const LAG_OF_BYTES_US: u64 = 50_000;
+/// Share of packets dropped by the kernel above which bytes can differ by as much.
+const DROPS_OF_BYTES_SHARE: f64 = 0.01;
 /// CPU use of the machine above which a run on real nodes is saturated.
 pub const BUSY_SATURATED_SHARE: f64 = 0.90;
 /// CPU use of the machine above which a run on real nodes gets a warning. Late nodes cause retries, so an
@@ -65,20 +65,20 @@ pub(super) fn judge(verdict: &mut Verdict, of: &Variant, seen: &RealTime, held_u
     }
     memory(verdict, load, of.nodes);
     packets(verdict, of, seen.strange_packets, held_up, fits);
+    // This lag alone only causes a warning. But a run that is saturated for another reason must not vouch for its bytes.
+    verdict.only_times &= of.scheduler_lag_us.p99 <= LAG_OF_BYTES_US;
 }
 
 fn delays(verdict: &mut Verdict, p99_us: u64, stalls: &[StallEffect], relief: &str) {
     let late = duration_us(p99_us);
     if p99_us > LAG_SATURATED_US {
-        let text = format!(
-            "Nodes woke up {late} late (p99), so the measured times depend on this machine and not on the protocol. {relief}, or use \
-             a machine with more cores."
-        );
-        verdict.add(if p99_us > LAG_OF_BYTES_US { Problem::saturated(text) } else { Problem::delayed(text) });
-    } else if p99_us > LAG_WARNING_US {
-        verdict.add(Problem::warning(format!(
-            "Nodes woke up {late} late (p99), and all measured times include this delay. {relief}."
+        verdict.add(Problem::saturated(format!(
+            "Nodes woke up {late} late (p99), so the measured times and bytes depend on this machine. {relief}, or use a machine with \
+             more cores."
         )));
+    } else if p99_us > LAG_WARNING_US {
+        let bytes = if p99_us > LAG_OF_BYTES_US { " Late nodes share packets, which can lower the bytes by 3 % or more." } else { "" };
+        verdict.add(Problem::warning(format!("Nodes woke up {late} late (p99), and all measured times include this delay.{bytes} {relief}.")));
     }
     for StallEffect { until, p99_us, without_us } in stalls {
         if *p99_us as f64 > *without_us as f64 * (1.0 + STALLS_WARNING_SHARE) {
