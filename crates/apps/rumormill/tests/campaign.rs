@@ -236,7 +236,7 @@ fn an_exceeded_limit_causes_exit_code_1() {
     let twice = "run --preset idle --nodes 5 --seconds 2 --on sim --quiet --repetitions 2 --out twice";
     let sentences = code_of(twice, "bandwidth <= 10 B/s").1;
     assert!(
-        ["r01, delta: wire", "r02, delta: wire"].iter().all(|run| sentences.contains(run)),
+        ["r01, rumormill: bandwidth", "r02, rumormill: bandwidth"].iter().all(|run| sentences.contains(run)),
         "{sentences}"
     );
 }

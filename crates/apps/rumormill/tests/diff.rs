@@ -225,7 +225,7 @@ fn larger_deltas_are_a_bandwidth_regression(home: &Path) {
         let named =
             |figure: &str| verdict.lines().any(|line| line.contains("bandwidth: ") && line.contains(figure));
         assert!(
-            named("delta: Bandwidth (sent per node), mean: +") && named("delta: Sent for delta: +"),
+            named("rumormill: Bandwidth (sent per node), mean: +") && named("rumormill: Sent for delta: +"),
             "{text}"
         );
         assert!(!verdict.contains("convergence"), "nothing else became worse: {verdict}");

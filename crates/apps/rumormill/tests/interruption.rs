@@ -66,7 +66,7 @@ fn finished_measurements_are_kept_and_other_variants_left_out() {
     assert_interrupted(&result["verdict"]);
     let variants = result["variants"].as_array().expect("a list");
     assert_eq!(variants.len(), 1);
-    assert_eq!(variants[0]["name"], "digest");
+    assert_eq!(variants[0]["name"], "delta-tree");
     assert_interrupted(&variants[0]["verdict"]);
     assert!(variants[0]["measured_seconds"].as_f64().is_some_and(|seconds| seconds < 3_600.0));
 }

@@ -64,7 +64,7 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
     let compared = rumormill(home.path(), "diff message-4 message-6");
     let said = String::from_utf8_lossy(&compared.stdout).into_owned();
     assert_eq!(compared.status.code(), Some(4), "{said}");
-    assert!(said.contains("the version of IP of \"delta\" is 4 in OLD and 6 in NEW"), "{said}");
+    assert!(said.contains("the version of IP of \"rumormill\" is 4 in OLD and 6 in NEW"), "{said}");
     assert!(rumormill(home.path(), "diff message-6 message-6").status.success());
 }
 

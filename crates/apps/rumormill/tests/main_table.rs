@@ -209,7 +209,7 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
     "#;
     let [text, broken, _] = told(home.path(), forgotten, "--require unnoticed<=0");
     assert!(
-        text.contains("Dead nodes that some node missed 0 ") && text.contains("All nodes know"),
+        text.contains("Zero: Dead nodes that some node missed;") && text.contains("All nodes know"),
         "{text}"
     );
     assert_eq!((broken.as_str(), text.contains("warning")), ("", false), "{text}");

@@ -32,7 +32,10 @@ fn the_picture_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     let kept = root.join("bench-results/2026-12-25-compare-10000-sim");
-    let (code, said) = rumormill(home.path(), &["report", &kept.display().to_string(), "--picture", "p.svg", "--chart", "bandwidth"]);
+    let (code, said) = rumormill(
+        home.path(),
+        &["report", &kept.display().to_string(), "--picture", "p.svg", "--chart", "bandwidth"],
+    );
     assert_eq!((code, said.as_str()), (Some(0), "Made p.svg\n"));
     let drawn = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
     let committed = fs::read_to_string(root.join("docs/compare-10000.svg")).expect("it is committed");
@@ -174,19 +177,22 @@ fn report_regenerates_the_files_of_a_run() {
         names,
         [
             "convergence.csv",
-            "delta.convergence.hgrm",
-            "delta.hlog",
             "events.csv",
             "metrics.prom",
+            "nodes.csv",
             "report.html",
             "result.json",
             "result.md",
+            "rumormill.bandwidth.hgrm",
+            "rumormill.convergence.hgrm",
+            "rumormill.delivery.hgrm",
+            "rumormill.hlog",
             "scenario.toml",
             "series.csv",
             "writes.csv"
         ]
     );
-    for name in ["report.html", "result.md", "metrics.prom", "delta.convergence.hgrm"] {
+    for name in ["report.html", "result.md", "metrics.prom", "rumormill.convergence.hgrm"] {
         fs::remove_file(home.path().join("r").join(name)).expect("it is there");
     }
     let (code, said) = rumormill(home.path(), &["report", "r"]);

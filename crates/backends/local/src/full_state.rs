@@ -94,7 +94,7 @@ mod tests {
 
     fn full(nodes: usize, interval: &str) -> Scenario {
         let mut draft = draft("compare");
-        for setting in ["node.state=full", &format!("node.full_interval={interval}")] {
+        for setting in ["node.state=full", "fault.nodes=1", &format!("node.full_interval={interval}")] {
             draft.set(setting).expect("a valid setting");
         }
         draft.set(&format!("cluster.nodes={nodes}")).expect("a valid size");

@@ -266,6 +266,10 @@ impl<M: Simulated> Cluster for SimCluster<M> {
             sent.add(&of_shard);
             nodes.push(looks);
         }
+        if let Some(shortcut) = M::shortcut(&self.template) {
+            sent.wire_bytes_received +=
+                (0..self.nodes as u32).map(|id| shortcut.received_wire_bytes(NodeId(id))).sum::<u64>();
+        }
         Ok(Look { sent, nodes: by_number(nodes), ..Look::default() })
     }
 

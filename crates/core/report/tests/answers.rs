@@ -69,13 +69,14 @@ fn page(variants: Vec<Variant>) -> String {
 fn answers(page: &str) -> Vec<(String, String, usize)> {
     let answers = page.split("<div class=\"answer\">").skip(1);
     let between = |text: &str, begin: &str, end: &str| {
-        let (_, rest) = text.split_once(begin).expect("an answer");
+        let (_, rest) = text.split_once(begin).unwrap_or_default();
         rest.split(end).next().expect("a text").to_owned()
     };
     answers
         .map(|answer| {
             let answer = answer.split("</section>").next().expect("an answer");
-            let bars = answer.matches("<rect class=\"bar").count();
+            let bars =
+                answer.matches("<rect class=\"bar").count() + answer.matches("<rect class=\"fill").count();
             (between(answer, "<h2>", "</h2>"), between(answer, "<p class=\"figure\">", "</p>"), bars)
         })
         .collect()
@@ -85,7 +86,7 @@ fn answers(page: &str) -> Vec<(String, String, usize)> {
 fn a_page_begins_with_the_answers_to_the_questions_of_the_scenario() {
     let page = page(vec![cut_off()]);
     let expected = [
-        ("Cost", "2.18 kB/s", 0),
+        ("Bandwidth", "2.18 kB/s", 0),
         ("Detection of the partition", "31.0 s", 2),
         ("False deaths", "5", 0),
         ("Recovery", "62.0 s", 0),
@@ -142,26 +143,24 @@ fn variants_are_compared_by_bars() {
     slow.name = "foca".into();
     slow.convergence.t100_us.p50 = 700_000;
     let answers = answers(&page(vec![quick, slow]));
-    assert!(answers.contains(&("Writes".into(), "5.00 ms to 700 ms".into(), 2)), "{answers:?}");
+    assert!(answers.contains(&("Convergence".into(), String::new(), 2)), "{answers:?}");
     // Both variants send the same bytes.
-    assert!(answers.contains(&("Cost".into(), "5.59 kB/s".into(), 0)), "{answers:?}");
+    assert!(answers.contains(&("Bandwidth".into(), "5.59 kB/s".into(), 0)), "{answers:?}");
 }
 
 /// The strong colour marks the best variant.
 #[test]
-fn a_protocol_that_loses_writes_is_not_the_best_because_it_is_cheap() {
-    let best = |lost_writes| {
-        let [dear, mut cheap] = [cut_off(), cut_off()];
-        cheap.name = "foca".into();
-        cheap.bandwidth.wire_bytes_per_node_per_second.mean = 300.0;
-        cheap.convergence.unconverged_writes = lost_writes;
-        let page = page(vec![dear, cheap]);
-        let (_, cost) = page.split_once("<h2>Cost</h2>").expect("an answer");
-        let (_, marked) = cost.split_once("bar main").expect("a marked bar");
-        let (_, name) = marked.split_once("<title>").expect("a title");
-        name.split(':').next().expect("a name").to_owned()
-    };
-    assert_eq!([best(0), best(7)], ["foca", "consul"]);
+fn each_variant_has_its_own_colour_and_none_is_marked_as_the_best() {
+    let mut cheap = cut_off();
+    cheap.name = "foca".into();
+    cheap.bandwidth.wire_bytes_per_node_per_second.mean = 300.0;
+    let page = page(vec![cut_off(), cheap]);
+    let (_, body) = page.split_once("<main>").expect("a page");
+    assert!(!body.contains("bar main"));
+    for (name, colour) in [("consul", "fill s0"), ("foca", "fill s1")] {
+        let bars: Vec<_> = body.lines().filter(|line| line.contains(&format!("<title>{name}: "))).collect();
+        assert!(bars.len() > 1 && bars.iter().all(|bar| bar.contains(colour)), "{bars:?}");
+    }
 }
 
 #[test]

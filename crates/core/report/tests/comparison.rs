@@ -311,11 +311,7 @@ fn the_terminal_shows_at_most_25_rows_unless_all_are_requested() {
     let result = result(vec![one]);
     let rows = |text: String| {
         let mut parts = text.split("\n\n");
-        parts
-            .find(|part| part.contains("Sent per node") || part.contains("Bandwidth (sent per node), p50"))
-            .expect("a table")
-            .lines()
-            .count()
+        parts.find(|part| part.contains("Bandwidth (sent per node), mean")).expect("a table").lines().count()
     };
     assert!(rows(comparison(&result)) <= 25);
     assert!(rows(full(&result)) > 50);
@@ -415,8 +411,8 @@ fn lines_fit_100_columns_with_four_variants_of_which_two_are_not_valid() {
     for line in text.lines() {
         assert!(line.chars().count() <= 100, "{line}");
     }
-    // The last variant appears in the table, at its bar, in a ratio and in a warning.
-    assert!(text.matches("memberlist").count() >= 4, "{text}");
+    // The last variant appears in the table, at its bar and in a warning.
+    assert!(text.matches("memberlist").count() >= 3, "{text}");
 }
 
 #[test]

@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
-    Awaited, Environment, Epidemic, FaultReport, Histogram, Histograms, METHOD_VERSION, Opinions, Problem,
-    Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict, convergence, detection, load,
+    Awaited, Environment, Epidemic, FaultReport, Histogram, Histograms, METHOD_VERSION, NodeTraffic,
+    Opinions, Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict, convergence,
+    detection, load,
 };
 use rumormill_report::{
     Detail, Entry, Export, Index, comparison, export_names, exports, is_export, kept, matrix, matrix_picture,
@@ -51,6 +52,12 @@ fn record(variant: &mut Variant, samples: usize) -> Record {
         })
         .collect();
     record.opinions = Some(Opinions::default());
+    record.nodes = vec![NodeTraffic {
+        zone: None,
+        up_seconds: 30.0,
+        sent_wire_bytes: 9_000,
+        received_wire_bytes: 8_000,
+    }];
     record
 }
 

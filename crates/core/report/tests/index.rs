@@ -289,8 +289,8 @@ fn uneven_figures_of_one_cell_have_a_range() {
     let run = |repetition, t100| run("", repetition, Status::Valid, &[(WIRE, 500.0), (T100, t100)]);
     let summary = file(&index(vec![run(1, 10e6), run(2, 12e6), run(3, 116e6)]), "summary.txt");
     let summary = summary.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(summary.contains("reach of delta: 10.0 s to 116 s, median 12.0 s."), "{summary}");
-    assert!(!summary.contains("wire of delta"), "{summary}");
+    assert!(summary.contains("convergence of delta: 10.0 s to 116 s, median 12.0 s."), "{summary}");
+    assert!(!summary.contains("bandwidth of delta"), "{summary}");
 }
 
 #[test]

@@ -19,6 +19,9 @@ mod strategies;
 /// The default scenario.
 const PRESET: &str = "compare";
 
+/// In a smaller cluster only one node crashes, because the three crashes of the default scenario would leave no two nodes.
+const NODES_FOR_ALL_CRASHES: usize = 5;
+
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill compare
@@ -92,6 +95,10 @@ impl Compare {
     fn series(&mut self, registry: &Registry) -> Result<Series, Failure> {
         if self.source == Source::default() {
             self.source.preset = Some(PRESET.to_owned());
+            let nodes = self.common.nodes.as_deref().and_then(|nodes| nodes.parse::<usize>().ok());
+            if nodes.is_some_and(|nodes| nodes < NODES_FOR_ALL_CRASHES) {
+                self.common.set.insert(0, "fault.nodes=1".to_owned());
+            }
         }
         if !self.worlds.is_empty() {
             // The scenario gets the default latency of virtual time, which then applies in all compared worlds.
@@ -265,7 +272,7 @@ mod tests {
 
     #[test]
     fn small_or_forced_comparisons_keep_their_interval() {
-        for options in ["compare --nodes 5".to_owned(), format!("compare --force {TOO_MUCH}")] {
+        for options in ["compare --nodes 3".to_owned(), format!("compare --force {TOO_MUCH}")] {
             let experiment = experiment(&options);
             let asked = experiment.scenario.node.read::<NodeSettings>().full_interval;
             for variant in &experiment.variants {

@@ -148,8 +148,7 @@ impl Clockwork {
     fn command(&mut self, node: NodeId, command: Command) {
         match command {
             Command::Warm(warm) => {
-                let own = warm.entries.iter().filter(|entry| entry.dot.writer == node).count();
-                self.written.insert(node, own as u64);
+                self.written.insert(node, warm.version(node));
                 if self.elects {
                     self.at_all(&[node], Duration::ZERO, Event::LeaderChosen { leader: NodeId(0), term: 1 });
                 }

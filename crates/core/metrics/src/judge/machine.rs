@@ -77,8 +77,14 @@ fn delays(verdict: &mut Verdict, p99_us: u64, stalls: &[StallEffect], relief: &s
              more cores."
         )));
     } else if p99_us > LAG_WARNING_US {
-        let bytes = if p99_us > LAG_OF_BYTES_US { " Late nodes share packets, which can lower the bytes by 3 % or more." } else { "" };
-        verdict.add(Problem::warning(format!("Nodes woke up {late} late (p99), and all measured times include this delay.{bytes} {relief}.")));
+        let bytes = if p99_us > LAG_OF_BYTES_US {
+            " Late nodes share packets, which can lower the bytes by 3 % or more."
+        } else {
+            ""
+        };
+        verdict.add(Problem::warning(format!(
+            "Nodes woke up {late} late (p99), and all measured times include this delay.{bytes} {relief}."
+        )));
     }
     for StallEffect { until, p99_us, without_us } in stalls {
         if *p99_us as f64 > *without_us as f64 * (1.0 + STALLS_WARNING_SHARE) {

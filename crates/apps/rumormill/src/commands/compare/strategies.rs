@@ -18,6 +18,9 @@ const TREE_WARM_UP: Duration = Duration::from_secs(2);
 /// The longest warm-up that a variant gets unless the scenario asks for more.
 const WARM_UP_MAX: Duration = Duration::from_secs(300);
 
+/// The largest value of `node.full_interval`.
+const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3_600);
+
 /// Creates a variant of our own node for each strategy. If the backend cannot keep up with one periodic variant, all of them get a
 /// longer interval. The warm-up of each variant lasts until its traffic is steady, and at least `phases.warm_up`.
 ///
@@ -37,6 +40,8 @@ pub(super) fn variants(
         let scenario = with_strategy(scenario, strategy, asked_interval, registry)?;
         reductions.extend(world.reduction(&Variant::new(scenario, factory, Arc::clone(world))));
     }
+    // Without a possible interval, the check of the backend refuses the cluster and says why.
+    reductions.retain(|reduction| Duration::from_micros(reduction.used_interval_us) <= INTERVAL_MAX);
     let reduction = reductions.into_iter().max_by_key(|reduction| reduction.used_interval_us);
     let mut variants = Vec::new();
     for &strategy in strategies {

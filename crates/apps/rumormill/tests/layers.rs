@@ -1,0 +1,122 @@
+//! The rule between the five folders of `crates/`, checked with `cargo metadata`. docs/ARCHITECTURE.md explains it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use serde::Deserialize;
+
+/// The crates of `core`. Each one can depend only on those before it.
+const CORE: [&str; 7] = ["protocol", "scenario", "net", "metrics", "harness", "report", "sweep"];
+
+/// The crate that runs in a browser. It needs no runtime and no command line.
+const IN_BROWSER: &str = "apps/web";
+
+#[derive(Deserialize)]
+struct Metadata {
+    packages: Vec<Package>,
+    workspace_root: PathBuf,
+}
+
+#[derive(Deserialize)]
+struct Package {
+    manifest_path: PathBuf,
+    dependencies: Vec<Dependency>,
+}
+
+#[derive(Deserialize)]
+struct Dependency {
+    name: String,
+    /// `dev` or `build`. Missing for a normal dependency.
+    kind: Option<String>,
+    /// Missing for a crate from the registry.
+    path: Option<PathBuf>,
+}
+
+/// The dependencies of each crate below `crates/`, without those of tests. Our crates have names such as `core/net`.
+type Graph = BTreeMap<String, BTreeSet<String>>;
+
+fn workspace() -> Graph {
+    let output = Command::new(env!("CARGO"))
+        .args(["metadata", "--format-version", "1", "--no-deps", "--offline"])
+        .output()
+        .expect("cargo runs");
+    let metadata: Metadata = serde_json::from_slice(&output.stdout).expect("cargo prints its metadata");
+    let crates = metadata.workspace_root.join("crates");
+    let name = |directory: &Path| Some(directory.strip_prefix(&crates).ok()?.to_str()?.to_owned());
+    let mut graph = Graph::new();
+    for package in metadata.packages {
+        let Some(own) = package.manifest_path.parent().and_then(name) else { continue };
+        let used = package.dependencies.into_iter().filter(|one| one.kind.as_deref() != Some("dev"));
+        graph.insert(own, used.map(|one| one.path.as_deref().and_then(name).unwrap_or(one.name)).collect());
+    }
+    graph
+}
+
+/// The position of a crate in `core`. `None` for all others.
+fn core_rank(name: &str) -> Option<usize> {
+    CORE.iter().position(|known| name.strip_prefix("core/") == Some(known))
+}
+
+fn may_use(user: &str, used: &str) -> bool {
+    let folder = user.split('/').next().unwrap_or_default();
+    if !used.contains('/') {
+        return folder == "apps" || !used.starts_with("clap");
+    }
+    match folder {
+        "core" => core_rank(used).is_some() && core_rank(used) < core_rank(user),
+        "protocols" => used == "core/protocol",
+        "backends" => core_rank(used).is_some() || user == "backends/fleet" && used == "backends/local",
+        "analysis" => !used.starts_with("apps/"),
+        _ => folder == "apps",
+    }
+}
+
+/// Whether a crate depends on another one, directly or through our own crates.
+fn needs(graph: &Graph, user: &str, wanted: &str) -> bool {
+    graph.get(user).into_iter().flatten().any(|used| used == wanted || needs(graph, used, wanted))
+}
+
+fn violations(graph: &Graph) -> Vec<String> {
+    let mut found = Vec::new();
+    for (user, all) in graph {
+        found
+            .extend(all.iter().filter(|used| !may_use(user, used)).map(|used| format!("{user} uses {used}")));
+    }
+    for library in ["tokio", "clap"].into_iter().filter(|library| needs(graph, IN_BROWSER, library)) {
+        found.push(format!("{IN_BROWSER} needs {library}"));
+    }
+    found
+}
+
+#[test]
+fn dependencies_point_from_apps_to_core() {
+    let graph = workspace();
+    let folders: BTreeSet<_> = graph.keys().filter_map(|name| name.split('/').next()).collect();
+    assert_eq!(Vec::from_iter(folders), ["analysis", "apps", "backends", "core", "protocols"]);
+    assert_eq!(graph.keys().filter(|name| name.starts_with("core/")).count(), CORE.len());
+    assert_eq!(violations(&graph), Vec::<String>::new());
+}
+
+#[test]
+fn each_kind_of_wrong_dependency_is_found() {
+    let graph = workspace();
+    for (user, used) in [
+        ("core/net", "core/report"),
+        ("core/sweep", "protocols/node"),
+        ("core/sweep", "backends/sim"),
+        ("protocols/models", "core/scenario"),
+        ("protocols/models", "protocols/node"),
+        ("backends/local", "backends/sim"),
+        ("backends/local", "protocols/node"),
+        ("analysis/tune", "apps/rumormill"),
+        ("analysis/hunt", "clap"),
+        ("core/harness", "tokio"),
+    ] {
+        let mut wrong = graph.clone();
+        wrong.get_mut(user).expect("the crate exists").insert(used.to_owned());
+        assert!(violations(&wrong).len() > violations(&graph).len(), "{user} uses {used}");
+    }
+}
