@@ -8,14 +8,14 @@ mod writes;
 
 use std::{sync::LazyLock, time::Duration};
 
-use rumormill_net::Inspection;
+use rumormill_net::{Inspection, NodeCensus};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Event, Refusal, Status};
 use rumormill_scenario::{Draft, FaultSettings, PlannedFault, Protocols, RUMORMILL};
 
 use super::*;
 use crate::{
-    ConcernKind, Convergence, Delivery, Detection, INITIAL_WRITE, Stamped, TransitTimes, Variant,
+    Census, ConcernKind, Convergence, Delivery, Detection, INITIAL_WRITE, Stamped, TransitTimes, Variant,
     collector::Details, traffic::Traffic,
 };
 
@@ -110,8 +110,10 @@ fn inspect_lives(recorder: &mut Recorder, node: u32, statuses: [Status; 3], live
 
 /// The result if the run ends at [`END`] without further events.
 fn result(recorder: &Recorder) -> Variant {
-    let before = TimedCensus { at: ms(1_000), ..TimedCensus::default() };
-    let ending = Ending { census: TimedCensus { at: END, ..TimedCensus::default() }, ..Ending::default() };
+    let census =
+        Census { nodes: vec![NodeCensus::default(); recorder.truth.lives.nodes()], ..Census::default() };
+    let before = TimedCensus { at: ms(1_000), census: census.clone() };
+    let ending = Ending { census: TimedCensus { at: END, census }, ..Ending::default() };
     let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, ending.census.clone());
     recorder.variant(&ending, &traffic, &mut Details::default())
 }
