@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""Checks that the parts of the program stay apart.
+"""Checks that the parts inside a crate stay apart. crates/apps/rumormill/tests/layers.rs checks the dependencies between crates.
 
-- No import cycle spans two folders of crates/protocols/node/src or crates/apps/rumormill/src. A folder with all its subfolders is one part.
+- No import cycle spans two folders of a crate in ACYCLIC. A folder with all its subfolders is one part.
 - In crates/protocols/node, only node/ and lib.rs name the type `Node`.
-- Only the code of a world and the list of worlds in crates/apps/rumormill/src/worlds use names such as `WorldKind::Sim`.
-- The crate scenario depends on no protocol. session and playground depend neither on clap nor on tokio.
+- Only backends and their list in crates/apps/rumormill/src/worlds use names such as `WorldKind::Sim`.
 
     scripts/check-layers.py               checks this workspace
     scripts/check-layers.py --self-test   checks that copies with violations fail
@@ -13,21 +12,15 @@
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 WORLD = re.compile(r"\bWorldKind::(Sim|Local|Fleet|Programs)\b")
-# The names of worlds in results, the simulator, and the list of all worlds.
+# The names of backends in scenarios, the backends, and their list.
 OF_WORLDS = ["core/scenario/src/world.rs", "backends/", "apps/rumormill/src/worlds"]
-# Crates that another crate must not depend on, directly or through others.
-FORBIDDEN = {
-    "rumormill-scenario": ["rumormill-node", "rumormill-models"],
-    "rumormill-harness": ["clap", "tokio"],
-    "rumormill-web": ["clap", "tokio"],
-}
+ACYCLIC = ["protocols/node", "apps/rumormill", "analysis/reproduce"]
 
 
 def main(arguments):
@@ -43,7 +36,7 @@ def main(arguments):
 
 def check(root):
     """Returns all violations, one line each."""
-    errors = [error for crate in ("protocols/node", "apps/rumormill") for error in cycles(root / "crates" / crate / "src")]
+    errors = [error for crate in ACYCLIC for error in cycles(root / "crates" / crate / "src")]
     for path in (root / "crates/protocols/node/src").rglob("*.rs"):
         name = module(path.relative_to(root / "crates/protocols/node/src"))
         if name[:1] not in [("node",), ()] and re.search(r"\bNode\b", without_comments(path.read_text())):
@@ -54,11 +47,6 @@ def check(root):
         named = WORLD.search(without_comments(path.read_text()))
         if named and not is_test and not file.startswith(tuple(OF_WORLDS)):
             errors.append(f"crates/{file} names a world: {named[0]}")
-    for crate, forbidden in FORBIDDEN.items():
-        tree = ["cargo", "tree", "--locked", "--package", crate, "--edges", "normal", "--prefix", "none"]
-        lines = subprocess.run(tree, cwd=root, check=True, capture_output=True, text=True).stdout.splitlines()
-        depends = {line.split()[0] for line in lines if line}
-        errors += [f"{crate} depends on {other}" for other in forbidden if other in depends]
     return sorted(errors)
 
 
@@ -126,7 +114,9 @@ def define(path, code):
     if at < len(path):
         for statement in re.findall(r"\bpub(?:\([^)]*\))? use ([^;]*);", code[owner]):
             for export in expand(re.sub(r"\s+", " ", statement)):
-                if export[-1] == path[at] and export[0] != "crate":
+                # An export can also come from another crate.
+                is_own = export[0] == "self" or (*owner, export[0]) in code
+                if export[-1] == path[at] and is_own:
                     return define(absolute(owner, export, code), code)
     return owner
 
@@ -160,20 +150,15 @@ def self_test():
     additions = {
         "protocols/node/src/membership/table.rs": "use crate::node::Context;\n",
         "protocols/node/src/quorum/recall.rs": "fn lead(node: &mut crate::node::Node) {}\n",
-        "apps/rumormill/src/files/index.rs": "use crate::commands::diff::Diff;\n",
+        "apps/rumormill/src/terminal/output.rs": "use crate::commands::diff::Diff;\n",
         "core/harness/src/runner.rs": "const HERE: WorldKind = WorldKind::Sim;\n",
-        "core/scenario/Cargo.toml": "\n[dependencies.rumormill-node]\nworkspace = true\n",
-        "core/harness/Cargo.toml": "\n[dependencies.clap]\nworkspace = true\n",
     }
     for file, addition in additions.items():
         with tempfile.TemporaryDirectory() as folder:
             copy = pathlib.Path(folder) / "copy"
-            shutil.copytree(ROOT, copy, ignore=shutil.ignore_patterns("target", ".git", "bench-results"))
+            shutil.copytree(ROOT / "crates", copy / "crates", ignore=shutil.ignore_patterns("target"))
             path = copy / "crates" / file
-            text = path.read_text()
-            path.write_text(text + addition if file.endswith(".toml") else addition + text)
-            # The lock file of the copy lacks the new dependency.
-            subprocess.run(["cargo", "metadata", "--format-version", "1"], cwd=copy, check=True, capture_output=True)
+            path.write_text(addition + path.read_text())
             if not check(copy):
                 print(f"the check did not find this violation in {file}: {addition.strip()}", file=sys.stderr)
                 return 1
