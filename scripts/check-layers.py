@@ -20,7 +20,7 @@ TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 WORLD = re.compile(r"\bWorldKind::(Sim|Local|Fleet|Programs)\b")
 # The names of backends in scenarios, the backends, and their list.
 OF_WORLDS = ["core/scenario/src/world.rs", "backends/", "apps/rumormill/src/worlds"]
-ACYCLIC = ["protocols/node", "apps/rumormill", "analysis/reproduce"]
+ACYCLIC = ["core/report", "core/sweep", "protocols/node", "apps/rumormill", "analysis/reproduce"]
 
 
 def main(arguments):

@@ -30,6 +30,7 @@ KEYS = (
 ).split()
 LABELS = ["on the wall clock", "CPU time", "Cores busy", "Peak memory", "Commit"]
 OF_MACHINE = re.compile("|".join(KEYS + LABELS + ["rumormill_(cpu|peak|wall|machine|foreign|memory|busy)"]))
+FIGURE = re.compile(r"<figure.*?</figure>", re.S)
 
 
 def main():
@@ -88,7 +89,7 @@ def without_machine(name, text):
         if len(kept) < len(head):
             return [",".join(cell for index, cell in enumerate(line.split(",")) if index in kept) for line in lines]
     if name.endswith("index.html"):
-        lines = re.sub(r"<figure(?:(?!</figure>).)*?(?:cpu_seconds|peak_rss_bytes).*?</figure>", "", text, flags=re.S).splitlines()
+        lines = FIGURE.sub(lambda figure: "" if OF_MACHINE.search(figure[0]) else figure[0], text).splitlines()
     # Wide numbers change the width of their column.
     return [re.sub(r" +", " ", line) for line in lines if not OF_MACHINE.search(line) and ", commit " not in line]
 

@@ -52,7 +52,7 @@ pub enum Verdict {
     NotMeasured,
 }
 
-/// What the runs have shown.
+/// The findings of all runs.
 struct Findings {
     growths: Vec<Growth>,
     /// A sentence for each broken limit or promise.

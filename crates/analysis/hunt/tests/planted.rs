@@ -15,7 +15,7 @@ fn hunt(settings: &[&str], nodes: Option<usize>) -> Find {
 }
 
 fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> Report {
-    let registry = Registry::new([rumormill_buggy::all()]);
+    let registry = Registry::new([rumormill_buggy::all(), rumormill_models::all()]);
     let mut conditions = registry.draft();
     settings.iter().for_each(|setting| conditions.set(setting).expect("a setting"));
     let hunt = Hunt {

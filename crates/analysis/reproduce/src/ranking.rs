@@ -33,7 +33,7 @@ pub(crate) struct Question {
     pub(crate) needs_detection: bool,
     /// The numbers of nodes.
     pub(crate) sizes: Vec<usize>,
-    /// What the figures are.
+    /// A sentence that explains the figures.
     pub(crate) meaning: String,
 }
 

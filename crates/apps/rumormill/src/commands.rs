@@ -101,7 +101,7 @@ fn groups() -> String {
     text
 }
 
-/// Measures gossip protocols: bandwidth, convergence and failure detection
+/// Benchmark and load test for gossip protocols: bandwidth, convergence and detection
 #[derive(Debug, Parser)]
 #[command(name = "rumormill", version = VERSION, help_template = TEMPLATE, before_help = groups(), after_help = EXAMPLES, after_long_help = MORE_EXAMPLES, subcommand_required = true, disable_help_subcommand = true)]
 pub(crate) struct Arguments {

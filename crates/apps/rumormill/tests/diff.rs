@@ -266,7 +266,7 @@ fn each_exit_code_has_its_cause(home: &Path) {
     run(home, &plain(), "--seed 1 --set cluster.nodes=41", "larger");
     let (code, text) = diff(home, "seed-1 larger");
     assert_eq!(code, 4, "{text}");
-    assert!(text.contains("the number of nodes of \"delta\" is 40 in OLD and 41 in NEW"), "{text}");
+    assert!(text.contains("the number of nodes of \"rumormill\" is 40 in OLD and 41 in NEW"), "{text}");
     assert!(text.contains("cluster.nodes is 40 in OLD and 41 in NEW"), "{text}");
     run(home, &plain(), "--seed 1 --set node.fanout=2", "other");
     let (code, text) = diff(home, "seed-1 other");

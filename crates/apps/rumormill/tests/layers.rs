@@ -76,7 +76,14 @@ fn may_use(user: &str, used: &str) -> bool {
 
 /// Whether a crate depends on another one, directly or through our own crates.
 fn needs(graph: &Graph, user: &str, wanted: &str) -> bool {
-    graph.get(user).into_iter().flatten().any(|used| used == wanted || needs(graph, used, wanted))
+    let mut reached = BTreeSet::new();
+    let mut open = vec![user];
+    while let Some(next) = open.pop() {
+        open.extend(
+            graph.get(next).into_iter().flatten().map(String::as_str).filter(|used| reached.insert(*used)),
+        );
+    }
+    reached.contains(wanted)
 }
 
 fn violations(graph: &Graph) -> Vec<String> {

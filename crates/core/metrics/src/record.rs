@@ -7,7 +7,7 @@ pub struct Record {
     pub histograms: Histograms,
     /// The time series.
     pub spans: Vec<Span>,
-    /// What nodes believed about each other. `None` if the record comes from files, because no other file needs it.
+    /// The opinions of nodes about each other. `None` if the record comes from files, because no other file needs it.
     pub opinions: Option<Opinions>,
     /// The traffic of each node. Empty if the record comes from files.
     pub nodes: Vec<NodeTraffic>,

@@ -29,7 +29,7 @@ pub struct NodeTraffic {
     pub received_wire_bytes: u64,
 }
 
-/// What nodes believed about each other, in the order of time.
+/// The opinions of nodes about each other, in the order of time.
 #[derive(Clone, Debug, Default)]
 pub struct Opinions {
     /// The first changes, at most [`OPINIONS_MAX`].
@@ -48,7 +48,7 @@ pub struct Opinion {
     pub at_us: u64,
     /// The number of the node.
     pub node: u32,
-    /// What it believes from now on: `alive`, `suspect`, `dead` or `left`.
+    /// Its opinion from now on: `alive`, `suspect`, `dead` or `left`.
     pub believes: &'static str,
     /// The number of the member.
     pub about: u32,

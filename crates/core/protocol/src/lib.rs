@@ -50,7 +50,7 @@ pub use link_config::{BACKLOG_BYTES, LinkConfig, connections_kept};
 pub use node_set::NodeSet;
 pub use output::{Channel, LinkEvent, Output, Transport};
 pub use printable::{is_hidden, printable, printable_lines};
-pub use product::{FileFormat, Notation, Product, ProductKey};
+pub use product::{FileFormat, Notation, Product, ProductKey, Similar};
 pub use protocol::{Conductor, Protocol, Start, StreamLimits};
 /// Methods that draw numbers from [`Random`].
 pub use rand::RngExt;

@@ -25,6 +25,15 @@ pub struct Product {
     pub required: &'static [(&'static str, Value)],
 }
 
+/// Software that has no model of its own. If a user asks for it, rumormill names the nearest protocol or product.
+#[derive(Clone, Copy, Debug)]
+pub struct Similar {
+    /// Names of the software, in lower case.
+    pub software: &'static [&'static str],
+    /// The nearest product. `None` means the protocol itself.
+    pub product: Option<&'static str>,
+}
+
 /// The format of a configuration file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileFormat {

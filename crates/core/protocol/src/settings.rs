@@ -5,7 +5,7 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use crate::Product;
+use crate::{Product, Similar};
 
 /// One setting of a protocol.
 #[derive(Clone, Copy, Debug)]
@@ -178,6 +178,9 @@ pub trait Settings: Declared {
     /// Products that use this protocol.
     const PRODUCTS: &'static [Product] = &[];
 
+    /// Other software for which this protocol is the nearest model.
+    const SIMILAR: &'static [Similar] = &[];
+
     /// Adjusts the settings that the user has not set, so that they fit those that the user has set.
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         let _ = is_set;
@@ -204,6 +207,8 @@ pub struct Declaration {
     pub presets: &'static [Preset],
     /// See [`Settings::PRODUCTS`].
     pub products: &'static [Product],
+    /// See [`Settings::SIMILAR`].
+    pub similar: &'static [Similar],
     resolve: Resolve,
 }
 
@@ -225,7 +230,13 @@ pub struct Resolved {
 impl Declaration {
     /// Creates the declaration of the settings `S`.
     pub const fn new<S: Settings>() -> Self {
-        Self { settings: S::SETTINGS, presets: S::PRESETS, products: S::PRODUCTS, resolve: resolve::<S> }
+        Self {
+            settings: S::SETTINGS,
+            presets: S::PRESETS,
+            products: S::PRODUCTS,
+            similar: S::SIMILAR,
+            resolve: resolve::<S>,
+        }
     }
 
     /// Determines the value of each setting. The value that the user has `set` has priority, then the preset, then the default.

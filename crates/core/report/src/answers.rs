@@ -116,7 +116,7 @@ pub(crate) fn without_worst(result: &RunResult) -> String {
     [comparison(result), Some(all_answers(result))].into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
-/// What deltas save, or which version of a library is better.
+/// The answer of a comparison: the savings of deltas, or the better version of a library.
 fn comparison(result: &RunResult) -> Option<String> {
     strategies::answer(result).or_else(|| better(std::slice::from_ref(result)))
 }

@@ -24,7 +24,7 @@ const ROUNDS: &str = "rounds.csv";
 const CURVES: &str = "convergence.csv";
 /// The spread of writes over time.
 const WRITES: &str = "writes.csv";
-/// What nodes believed about each other.
+/// The file with the opinions of nodes about each other.
 const EVENTS: &str = "events.csv";
 /// The traffic of each node.
 const NODES: &str = "nodes.csv";

@@ -122,8 +122,8 @@ fn text<'a>(files: &'a BTreeMap<String, Vec<u8>>, name: &str) -> &'a str {
 fn all_files_can_be_created_again_from_the_stored_files() {
     let (result, records) = run(&["delta", HOSTILE, "DELTA"], 60);
     let mut files = made(&result, &records);
-    // No other file needs the opinions, so they stay as they are.
-    assert!(files.remove("events.csv").is_some());
+    // No other file needs the opinions or the bytes of each node, so they stay as they are.
+    assert!(files.remove("events.csv").is_some() && files.remove("nodes.csv").is_some());
     let again = kept(&result, |name| Ok(files.get(name).cloned())).expect("written above");
     assert_eq!(again.missing, [""; 0]);
     let remade = made(&result, &again.records);

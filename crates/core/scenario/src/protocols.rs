@@ -16,20 +16,6 @@ pub const RUMORMILL: &str = "rumormill";
 /// The key of `[node]` that selects a set of published values.
 pub(crate) const PRESET: &str = "preset";
 
-/// Software that is no protocol, by the protocol that is nearest to it.
-const SOFTWARE: [(&str, &[&str]); 5] = [
-    ("mimir", &["cortex"]),
-    ("swarm", &["docker", "moby"]),
-    ("gossipsub", &["ethereum", "filecoin", "libp2p"]),
-    ("chitchat", &["cassandra", "quickwit", "scylla"]),
-    ("foca", &["corrosion"]),
-];
-
-/// The protocol that is nearest to this software.
-pub(crate) fn nearest_to(software: &str) -> Option<&'static str> {
-    SOFTWARE.iter().find(|(_, all)| all.contains(&software)).map(|(protocol, _)| *protocol)
-}
-
 /// The protocols that a scenario can use.
 #[derive(Clone, Debug, Default)]
 pub struct Protocols {
@@ -110,6 +96,14 @@ impl Protocols {
         found.map(|(_, protocol)| protocol).ok_or_else(|| self.unknown(name))
     }
 
+    /// The name of the protocol or product that is nearest to this software.
+    pub(crate) fn nearest_to(&self, software: &str) -> Option<&'static str> {
+        self.iter().find_map(|protocol| {
+            let similar = protocol.declaration.similar.iter().find(|one| one.software.contains(&software))?;
+            Some(similar.product.unwrap_or(protocol.name))
+        })
+    }
+
     /// The error for an unknown protocol. It says what to use instead, if the name belongs to other software.
     fn unknown(&self, name: &str) -> ScenarioError {
         let software = name.to_lowercase();
@@ -120,8 +114,8 @@ impl Protocols {
                 &format!("write \"{software}\""),
             );
         }
-        let mut fixes: Vec<String> = nearest_to(&software)
-            .filter(|near| self.named.iter().any(|(own, _)| own == near))
+        let mut fixes: Vec<String> = self
+            .nearest_to(&software)
             .map(|near| format!("use the nearest one, \"{near}\""))
             .into_iter()
             .collect();

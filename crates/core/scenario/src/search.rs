@@ -1,6 +1,6 @@
 //! Finds the keys for a word, also if the keys use another word for the same thing.
 
-use crate::{Key, Protocols, keys::keys, protocols::nearest_to};
+use crate::{Key, Protocols, keys::keys};
 
 /// A word must be at least this similar to a known word to count as a misspelling.
 const MISSPELLED: f64 = 0.75;
@@ -138,7 +138,7 @@ pub fn search(word: &str, protocols: &Protocols) -> Result<Found, String> {
         return Ok(found);
     }
     let shown = word.escape_debug();
-    if let Some(protocol) = nearest_to(&word) {
+    if let Some(protocol) = protocols.nearest_to(&word) {
         found.add(&all, |key| key.path == "protocol" || key.protocols.contains(&protocol));
         found.note = Some(format!("The protocol nearest to {shown} is {protocol}. These are its keys:"));
     } else if let Some((known, topic)) = nearest(&word) {

@@ -13,7 +13,7 @@ use crate::{
     task::{self, Task},
 };
 
-/// What a sweep has measured.
+/// The results of a sweep.
 pub enum Outcome {
     /// The plan has one run.
     One(Box<OneRun>),

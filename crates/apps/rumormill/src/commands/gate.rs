@@ -22,14 +22,14 @@ Examples:
 
 A program is a recipe, or an executable that has your protocol and the command line of rumormill. gate measures both
 versions in turn until it can tell whether the new one is worse. These figures count:
-  wire        bytes that a node sends
-  reach       time until a write reaches all nodes
-  missing     writes that some node never gets
-  detect      time until all nodes know of a crash
-  unnoticed   crashes that some node never notices
-  recovery    time until the cluster has recovered from a fault
-  join-known  time until all nodes know a new node
-  false-dead  live nodes that are declared dead
+  bandwidth    bytes that a node sends
+  convergence  time until all nodes have a write
+  missing      writes that some node never gets
+  detection    time until all nodes know of a crash
+  unnoticed    crashes that some node never notices
+  recovery     time until the cluster has recovered from a fault
+  join-known   time until all nodes know a new node
+  false-dead   live nodes that are declared dead
 A figure is worse if it grew by more than 5 %, and if this is no chance.
 
 Exit codes: 0 no regression was found, 1 a regression, 2 bad input, or a version does not build or run, 3 not measured.";

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::{ProtocolTraits, Range, Settings, settings};
+use rumormill_protocol::{ProtocolTraits, Range, Settings, Similar, settings};
 
 use super::WRITE_BYTES_MAX;
 
@@ -27,6 +27,9 @@ settings! {
 const LEARNING_ROUNDS: u32 = 120;
 
 impl Settings for ChitchatConfig {
+    const SIMILAR: &'static [Similar] =
+        &[Similar { software: &["cassandra", "quickwit", "scylla"], product: None }];
+
     fn traits(&self) -> ProtocolTraits {
         ProtocolTraits {
             period: self.gossip_interval,

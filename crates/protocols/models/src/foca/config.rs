@@ -4,7 +4,7 @@ use std::{
 };
 
 use foca::{Config, PeriodicParams};
-use rumormill_protocol::{Contradiction, ProtocolTraits, Range, Settings, choices, settings};
+use rumormill_protocol::{Contradiction, ProtocolTraits, Range, Settings, Similar, choices, settings};
 
 use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
 use crate::timing::Timing;
@@ -63,6 +63,8 @@ choices! {
 }
 
 impl Settings for FocaSettings {
+    const SIMILAR: &'static [Similar] = &[Similar { software: &["corrosion"], product: None }];
+
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_rtt") && self.probe_rtt >= self.probe_period {
             self.probe_rtt = self.probe_period / 2;

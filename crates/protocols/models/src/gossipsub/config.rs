@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, Preset, ProtocolTraits, Range, SettingValue as Value, Settings, Topics, settings,
+    Contradiction, Preset, ProtocolTraits, Range, SettingValue as Value, Settings, Similar, Topics, settings,
 };
 
 /// Longest message, in bytes. Ethereum's limit is the same (`MAX_PAYLOAD_SIZE`).
@@ -76,6 +76,9 @@ pub struct GossipsubConfig {
 }
 
 impl Settings for GossipsubSettings {
+    const SIMILAR: &'static [Similar] =
+        &[Similar { software: &["ethereum", "filecoin", "libp2p"], product: None }];
+
     const PRESETS: &'static [Preset] = &[
         Preset {
             name: "libp2p",

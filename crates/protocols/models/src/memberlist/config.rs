@@ -1,8 +1,8 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Contradiction, NodeId, Preset, Product, ProtocolTraits, Range, SettingValue as Value, Settings, choices,
-    settings,
+    Contradiction, NodeId, Preset, Product, ProtocolTraits, Range, SettingValue as Value, Settings, Similar,
+    choices, settings,
 };
 
 use super::{names, products::PRODUCTS, serf, user_message, zones::ZoneRoles};
@@ -179,6 +179,11 @@ const fn wan(gossip_nodes: u64) -> [(&'static str, Value); 7] {
 }
 
 impl Settings for MemberlistSettings {
+    const SIMILAR: &'static [Similar] = &[
+        Similar { software: &["cortex"], product: Some("mimir") },
+        Similar { software: &["docker", "moby"], product: Some("swarm") },
+    ];
+
     const PRODUCTS: &'static [Product] = PRODUCTS;
 
     const PRESETS: &'static [Preset] = &[

@@ -22,6 +22,10 @@ use crate::{
 /// The greatest length of a page before it is divided again. It is far below the longest message.
 const MOST_BYTES: usize = 2 * CHUNK_BYTES;
 
+/// zstd saves about 3 % of a page of random values. A changed page has less regular keys, and keeps about this part of the savings. The
+/// value is fitted to pages that zstd has compressed.
+const KEPT_SAVINGS_PERCENT: usize = 85;
+
 /// A part of the whole state.
 ///
 /// The sender's page is a range of its state at that time, which it shares instead of copying it. A page that was read from bytes contains
@@ -156,8 +160,9 @@ impl StatePage {
     }
 
     /// The approximate compressed length of the message. It starts with the length of the same page of the warm boot. Each changed log adds
-    /// its compressed length, minus that of the log that it replaced. Returns `None` if that would be inaccurate: with full names, or after
-    /// changes to a quarter of a page whose values compress.
+    /// its compressed length, minus that of the log that it replaced. After changes to a quarter of a page, the errors of this sum are too
+    /// large. A page of random values then saves a fixed part of what it saved in the warm boot.
+    /// Returns `None` for other values, and with full names.
     pub(crate) fn squeezed(
         &self,
         names: Names,
@@ -178,11 +183,12 @@ impl StatePage {
                 - boot.squeezed_log(log.writer(), &of_log) as isize;
         }
         let of_boot = *unchanged.squeezed.get_or_init(|| of_page(self.over(Snapshot::of(Arc::clone(boot)))));
-        let is_random = hardly_compresses(unchanged.bytes, of_boot) && hardly_compresses(bytes, squeezed);
-        if bytes > unchanged.bytes / 4 && !is_random {
-            return None;
+        if bytes <= unchanged.bytes / 4 {
+            return (of_boot + squeezed).checked_add_signed(change);
         }
-        (of_boot + squeezed).checked_add_signed(change)
+        let is_random = hardly_compresses(unchanged.bytes, of_boot) && hardly_compresses(bytes, squeezed);
+        let saved = unchanged.bytes.saturating_sub(of_boot) * KEPT_SAVINGS_PERCENT / 100;
+        is_random.then(|| self.bytes(names).saturating_sub(saved))
     }
 
     fn boot(&self) -> Option<&Arc<Boot>> {
