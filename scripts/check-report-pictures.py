@@ -3,9 +3,10 @@
 
 usage: check-report-pictures.py FILE.svg...
 
-It needs these three programs, and the Python packages cairosvg and pillow.
+It needs these three programs, the font DejaVu Sans, and the Python packages cairosvg and pillow.
 """
 
+import os
 import pathlib
 import re
 import shutil
@@ -20,6 +21,13 @@ from PIL import Image, ImageChops, ImageFilter
 # bar changes the blurred picture by more than this, of 255.
 BLUR_PX = 7
 DIFFERENCE_MAX = 50
+# CairoSVG reads only the first font of a list. If a machine has a later one, the programs would choose different fonts.
+ONE_FONT = """<fontconfig>
+<dir>/usr/share/fonts/truetype/dejavu</dir>
+<cachedir>{home}</cachedir>
+<include>/etc/fonts/conf.d</include>
+</fontconfig>
+"""
 
 
 def drawn(file: pathlib.Path, home: pathlib.Path) -> dict[str, Image.Image]:
@@ -27,7 +35,9 @@ def drawn(file: pathlib.Path, home: pathlib.Path) -> dict[str, Image.Image]:
     width, height = re.search(r'width="([\d.]+)" height="([\d.]+)"', file.read_text(encoding="utf-8")).groups()
     size = int(float(width)), int(float(height))
     subprocess.run(["rsvg-convert", file, "--output", home / "rsvg.png"], check=True)
-    cairosvg.svg2png(url=str(file), write_to=str(home / "cairo.png"))
+    # Cairo rounds the width of each letter to whole pixels. In a large picture, this does not move the end of a line.
+    cairosvg.svg2png(url=str(file), write_to=str(home / "large.png"), scale=4)
+    Image.open(home / "large.png").reduce(4).save(home / "cairo.png")
     browser = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))))
     # Chromium needs some room for its window.
     subprocess.run([browser, "--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", f"--user-data-dir={home}/browser",
@@ -41,15 +51,23 @@ def drawn(file: pathlib.Path, home: pathlib.Path) -> dict[str, Image.Image]:
 
 
 def main() -> None:
+    with tempfile.TemporaryDirectory() as home:
+        fonts = pathlib.Path(home, "fonts.conf")
+        fonts.write_text(ONE_FONT.format(home=home))
+        os.environ["FONTCONFIG_FILE"] = str(fonts)
+        sys.exit(0 if are_alike(sys.argv[1:]) else 1)
+
+
+def are_alike(paths: list[str]) -> bool:
     is_wrong = False
-    for file in map(pathlib.Path, sys.argv[1:]):
+    for file in map(pathlib.Path, paths):
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home:
             pictures = drawn(file, pathlib.Path(home))
         for name in ("cairo", "chromium"):
             difference = ImageChops.difference(pictures["rsvg"], pictures[name]).getextrema()[1]
             print(f"{file.name}: {name} differs from rsvg by at most {difference} of 255")
             is_wrong |= difference > DIFFERENCE_MAX
-    sys.exit(1 if is_wrong else 0)
+    return not is_wrong
 
 
 if __name__ == "__main__":

@@ -99,7 +99,8 @@ tools() {
 browser() {
     local root=()
     ((EUID == 0)) || root=(sudo)
-    if type chromium rsvg-convert &>/dev/null && [[ $(ldconfig -p) == *libcairo.so* ]] && python3 -c 'import ensurepip' 2>/dev/null; then
+    if type chromium rsvg-convert &>/dev/null && [[ $(ldconfig -p) == *libcairo.so* && -d /usr/share/fonts/truetype/dejavu ]] &&
+        python3 -c 'import ensurepip' 2>/dev/null; then
         return
     fi
     timeout 120 "${root[@]}" apt-get update -qq &&
