@@ -306,7 +306,7 @@ fn two_settings_of_one_result_are_compared(home: &Path) {
     assert!(code == 0 && text.contains("figures are compared exactly"), "{text}");
     for fanout in [2, 3] {
         let cell = format!(
-            "node.compression=zstd,none, node.fanout={fanout}, digest: Bandwidth (sent per node), mean: "
+            "node.compression=zstd,none, node.fanout={fanout}, rumormill: Bandwidth (sent per node), mean: "
         );
         assert!(text.contains(&cell) && !text.contains("REGRESSION"), "{text}");
     }

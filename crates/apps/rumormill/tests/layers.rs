@@ -31,8 +31,16 @@ struct Dependency {
     name: String,
     /// `dev` or `build`. Missing for a normal dependency.
     kind: Option<String>,
+    optional: bool,
     /// Missing for a crate from the registry.
     path: Option<PathBuf>,
+}
+
+impl Dependency {
+    /// Tests can use anything. The feature `iroh` needs a type of tokio, and the browser does not have this feature.
+    fn counts(&self) -> bool {
+        self.kind.as_deref() != Some("dev") && !(self.optional && self.name == "tokio")
+    }
 }
 
 /// The dependencies of each crate below `crates/`, without those of tests. Our crates have names such as `core/net`.
@@ -49,7 +57,7 @@ fn workspace() -> Graph {
     let mut graph = Graph::new();
     for package in metadata.packages {
         let Some(own) = package.manifest_path.parent().and_then(name) else { continue };
-        let used = package.dependencies.into_iter().filter(|one| one.kind.as_deref() != Some("dev"));
+        let used = package.dependencies.into_iter().filter(Dependency::counts);
         graph.insert(own, used.map(|one| one.path.as_deref().and_then(name).unwrap_or(one.name)).collect());
     }
     graph
