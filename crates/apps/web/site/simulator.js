@@ -3,7 +3,7 @@
 /** What the page shows first. Without values, this is the example. */
 export const start = {};
 
-const module = await WebAssembly.compileStreaming(fetch("rumormill_playground_bg.wasm"));
+const module = await WebAssembly.compileStreaming(fetch("rumormill_web_bg.wasm"));
 
 /** Resolves to the values for the controls, or to nothing if the scenario is not valid. Simulates nothing. */
 export const outline = (scenario) =>
