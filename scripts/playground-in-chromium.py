@@ -42,7 +42,7 @@ OF_MACHINE = ["wall_seconds", "cpu_seconds", "machine_busy_share", "foreign_shar
 # Runs a scenario in a worker of the page, and returns its last message.
 RUN = """
 (async scenario => {
-  const module = await WebAssembly.compileStreaming(fetch('rumormill_playground_bg.wasm'));
+  const module = await WebAssembly.compileStreaming(fetch('rumormill_web_bg.wasm'));
   const worker = new Worker('worker.js', {type: 'module'});
   const began = performance.now();
   const last = await new Promise(done => {
