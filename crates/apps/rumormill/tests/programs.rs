@@ -217,7 +217,7 @@ fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
 #[ignore = "needs rights and packages: .ci/run runs it"]
 fn gate_finds_a_restart_that_is_ignored_and_lost_writes() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../programs/examples");
+    let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../../backends/programs/examples");
     let old = fs::read_to_string(format!("{examples}/gossip.py")).expect("the example");
     // The test takes less time if crashes are noticed soon.
     let old = old.replace("DEAD_AFTER_S = 8.0", "DEAD_AFTER_S = 1.5");
