@@ -6,7 +6,7 @@
 use std::{hint::black_box, time::Duration};
 
 use gungraun::{Callgrind, LibraryBenchmarkConfig, library_benchmark, library_benchmark_group, main};
-use rumormill_benches::{self as cases, Member};
+use rumormill_benches::{self as cases, BenchNode};
 use rumormill_node::{Body, Compression, Message, Names};
 use rumormill_protocol::{DecodeError, NodeId, Wire};
 
@@ -22,12 +22,12 @@ fn bytes(body: Body) -> Vec<u8> {
     cases::encoded(body, Compression::None)
 }
 
-fn member(_: ()) -> Member {
-    Member::warm(MEMBERS, STILL)
+fn member(_: ()) -> BenchNode {
+    BenchNode::warm(MEMBERS, STILL)
 }
 
-fn partner(_: ()) -> (Member, NodeId) {
-    let member = Member::warm(MEMBERS, STILL);
+fn partner(_: ()) -> (BenchNode, NodeId) {
+    let member = BenchNode::warm(MEMBERS, STILL);
     let (partner, _) = member.last_probe().expect("a node of a large cluster has partners");
     (member, partner)
 }
@@ -54,20 +54,20 @@ fn decode(bytes: Vec<u8>) -> (Result<Message, DecodeError>, Vec<u8>) {
 // A hundred protocol periods without updates.
 #[library_benchmark(setup = member)]
 #[bench::idle(())]
-fn tick(mut member: Member) -> (usize, Member) {
+fn tick(mut member: BenchNode) -> (usize, BenchNode) {
     ((0..100).map(|_| member.tick()).sum(), member)
 }
 
 // Ten writes, which are sent to all partners.
 #[library_benchmark(setup = member)]
 #[bench::writes(())]
-fn delta(mut member: Member) -> (usize, Member) {
+fn delta(mut member: BenchNode) -> (usize, BenchNode) {
     (member.write(10), member)
 }
 
 #[library_benchmark(setup = partner)]
 #[bench::say(())]
-fn digest((mut member, partner): (Member, NodeId)) -> (usize, Member) {
+fn digest((mut member, partner): (BenchNode, NodeId)) -> (usize, BenchNode) {
     (member.hear(partner, Body::AskDigest), member)
 }
 

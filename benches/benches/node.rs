@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use rumormill_benches::{self as cases, Member};
+use rumormill_benches::{self as cases, BenchNode};
 use rumormill_node::{Body, Digest, MemberState, Update};
 use rumormill_protocol::NodeId;
 
@@ -19,7 +19,7 @@ const STILL: Duration = Duration::from_secs(1_000_000_000);
 fn tick(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("tick");
     for (name, rotate_every) in [("partners stay", STILL), ("partners rotate", ROTATING)] {
-        let mut member = Member::warm(MEMBERS, rotate_every);
+        let mut member = BenchNode::warm(MEMBERS, rotate_every);
         group.bench_function(name, |bencher| bencher.iter(|| member.tick()));
     }
 }
@@ -76,8 +76,8 @@ fn digest(criterion: &mut Criterion) {
     });
 }
 
-fn settled() -> (Member, NodeId) {
-    let member = Member::warm(MEMBERS, STILL);
+fn settled() -> (BenchNode, NodeId) {
+    let member = BenchNode::warm(MEMBERS, STILL);
     let (partner, _) = member.last_probe().expect("a node of a large cluster has partners");
     (member, partner)
 }

@@ -4,5 +4,5 @@
 mod member;
 mod messages;
 
-pub use member::Member;
+pub use member::BenchNode;
 pub use messages::{delta, digest, encoded, full_state, members, ping, updates};

@@ -10,10 +10,10 @@ use crate::messages::entry;
 /// After this time the node is connected to all partners and has exchanged its state with them.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
 
-/// A node that started with the complete state. The other members do not run. [`Member`] answers each message
+/// A node that started with the complete state. The other members do not run. [`BenchNode`] answers each message
 /// in their place, immediately and without new data.
 #[derive(Debug)]
-pub struct Member {
+pub struct BenchNode {
     node: Node,
     now: Time,
     answers: VecDeque<(NodeId, Answer)>,
@@ -27,7 +27,7 @@ enum Answer {
     Says(Body),
 }
 
-impl Member {
+impl BenchNode {
     /// Node 0 of a cluster with this number of members, each of which wrote one value. `rotate_every` is
     /// explained at [`Config`].
     pub fn warm(members: u32, rotate_every: Duration) -> Self {
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn an_idle_member_sends_one_probe_a_period_and_passes_its_writes_on_to_all_partners() {
-        let mut member = Member::warm(100, ROTATE_EVERY);
+        let mut member = BenchNode::warm(100, ROTATE_EVERY);
         for _ in 0..50 {
             assert_eq!(member.tick(), 1, "one probe, which is answered");
         }

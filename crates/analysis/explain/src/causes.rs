@@ -8,7 +8,7 @@ use rumormill_protocol::NodeId;
 
 use crate::{
     faults,
-    proof::{Cause, Causes},
+    proof::{Causes, ProvenCause},
     story::{Proof, Steps},
     trace::{Put, Seen},
 };
@@ -23,13 +23,13 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, concern: &Con
         let mut proof = Proof::default();
         let (step, change) = match cause {
             // Which ones the story tells depends on its other steps.
-            Cause::Fault(..) => continue,
-            Cause::Lost(messages) => {
+            ProvenCause::Fault(..) => continue,
+            ProvenCause::Lost(messages) => {
                 proof.messages = messages.iter().map(|message| steps.arrow(message)).collect();
                 let change = if messages.len() > 1 { "if one of them arrives" } else { "if it arrives" };
                 (steps.add_message(messages[0].sent, &messages[0], lost(messages)), change.to_owned())
             }
-            Cause::Apart(span, [one, other]) => {
+            ProvenCause::Apart(span, [one, other]) => {
                 let message = Transfer { from: *one, to: *other, sent: span.start, arrives: None };
                 let answer = Transfer { from: *other, to: *one, ..message };
                 proof.messages = [message, answer].iter().map(|message| steps.arrow(message)).collect();
@@ -37,7 +37,7 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, concern: &Con
                 let text = format!("{one} and {other} lose their messages to each other");
                 (steps.add(span.start, *one, text), "if these arrive".to_owned())
             }
-            Cause::News(event, lasts) => {
+            ProvenCause::News(event, lasts) => {
                 let step = steps.add_opinion(seen, event);
                 proof.messages.extend(step.message);
                 let change = match event.delivery.filter(|_| !lasts.is_zero()) {
@@ -50,11 +50,11 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, concern: &Con
                 };
                 (step, change)
             }
-            Cause::Write(number, put) => {
+            ProvenCause::Write(number, put) => {
                 proof.write = Some(*number);
                 (add_put(steps, put), "without this".to_owned())
             }
-            Cause::Moment(number, put, later) => {
+            ProvenCause::Moment(number, put, later) => {
                 (proof.write, proof.later_us) = (Some(*number), Some(later.as_micros() as u64));
                 (add_put(steps, put), format!("if it does so {} s later", later.as_secs()))
             }

@@ -4,18 +4,18 @@ use rumormill_protocol::NodeId;
 use rumormill_scenario::{FaultKind, FaultWords, PlannedFault};
 
 use crate::{
-    proof::Cause,
+    proof::ProvenCause,
     story::{Proof, Steps},
     trace::Seen,
 };
 
 /// Adds the faults that are causes. If there are none, adds those that hit nodes of the story before its end.
-pub(crate) fn add(steps: &mut Steps, seen: &Seen, (causes, otherwise): (&[Cause], &str)) {
+pub(crate) fn add(steps: &mut Steps, seen: &Seen, (causes, otherwise): (&[ProvenCause], &str)) {
     let nodes = steps.nodes();
     let last_us = steps.all.iter().map(|step| step.at_us).max().unwrap_or_default();
     let proven = |wanted: usize| {
         causes.iter().find_map(|cause| match cause {
-            Cause::Fault(number, enough) if *number == wanted => Some(enough),
+            ProvenCause::Fault(number, enough) if *number == wanted => Some(enough),
             _ => None,
         })
     };

@@ -16,7 +16,7 @@ mod writes;
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_harness::{Experiment, Failure, Observer, Registry, Variant};
+use rumormill_harness::{Error, Experiment, Observer, Registry, Variant};
 use rumormill_metrics::{self as measure, Concern, ConcernKind};
 use rumormill_protocol::NodeId;
 use web_time::Instant;
@@ -52,7 +52,7 @@ pub fn explain(
     tests: Duration,
     registry: &Registry,
     observer: &mut dyn Observer,
-) -> Result<(Story, measure::Variant), Failure> {
+) -> Result<(Story, measure::VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
     let (result, _) = experiment.run(registry, &mut Noted { observer, trace: &trace })?;
@@ -68,7 +68,7 @@ pub fn explain(
     {
         let problem =
             "did not happen when this run was repeated: measure it again, and explain the new result";
-        return Err(Failure::BadInput(format!("\"{concern}\" {problem}")));
+        return Err(Error::BadInput(format!("\"{concern}\" {problem}")));
     }
     let causes = match subject {
         Subject::Concern(_) if !tests.is_zero() && differs(variant, &figures, registry, observer)? => {
@@ -115,10 +115,10 @@ pub fn explain(
 /// Whether a variant runs differently each time. Only a library can do that, and a changed run then proves nothing.
 fn differs(
     variant: &Variant,
-    figures: &measure::Variant,
+    figures: &measure::VariantResult,
     registry: &Registry,
     observer: &mut dyn Observer,
-) -> Result<bool, Failure> {
+) -> Result<bool, Error> {
     if variant.command().is_none() {
         return Ok(false);
     }

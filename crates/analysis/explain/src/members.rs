@@ -8,7 +8,7 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
     story::{Steps, opinion},
-    trace::{Seen, Start, StartKind, about, is_bad},
+    trace::{NodeStart, Seen, StartKind, about, is_bad},
 };
 
 /// Maximum number of messages over which a story follows a death.
@@ -51,7 +51,7 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, concern: &Concern) {
 /// Live nodes miss a restarted or a new member, until the end or for long.
 pub(crate) fn restart(steps: &mut Steps, seen: &Seen, concern: &Concern) {
     let member = NodeId(concern.node);
-    let is_joined = |start: &&Start| start.node == member && matches!(start.kind, StartKind::Joins(_));
+    let is_joined = |start: &&NodeStart| start.node == member && matches!(start.kind, StartKind::Joins(_));
     let Some(started) = seen.starts.iter().rfind(is_joined) else { return };
     let stopped = seen.starts.iter().rfind(|start| start.node == member && start.at < started.at);
     if let Some(stopped) = stopped {
@@ -164,7 +164,7 @@ pub(crate) fn causes<'a>(seen: &'a Seen, member: NodeId, last: &'a Stamped) -> V
 }
 
 /// Tells that a node starts or stops.
-pub(crate) fn tell_start(steps: &mut Steps, seen: &Seen, start: &Start) {
+pub(crate) fn tell_start(steps: &mut Steps, seen: &Seen, start: &NodeStart) {
     let node = start.node;
     let text = match &start.kind {
         StartKind::Crashes => format!("{node} crashes"),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_harness::{Change, Failure, Interrupted, Stamped, Transfer, Variant};
+use rumormill_harness::{Change, Error, Interrupted, Stamped, Transfer, Variant};
 use rumormill_metrics::{self as measure, Concern, ConcernKind};
 use rumormill_protocol::{NodeId, Time};
 use web_time::Instant;
@@ -36,7 +36,7 @@ const LATER: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(10), D
 
 /// Something without which the trouble does not happen.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Cause {
+pub(crate) enum ProvenCause {
     /// The fault with this number in the plan. It is enough if it spares one of these nodes. Without nodes, it must spare several.
     Fault(usize, Vec<NodeId>),
     /// Lost messages. It is enough if one of them arrives.
@@ -54,7 +54,7 @@ pub(crate) enum Cause {
 /// The proven causes of a trouble.
 #[derive(Default)]
 pub(crate) struct Causes {
-    pub(crate) all: Vec<Cause>,
+    pub(crate) all: Vec<ProvenCause>,
     /// The number of similar runs that have the trouble too, and of all.
     pub(crate) similar: (usize, usize),
     /// The same for runs with other seeds.
@@ -70,10 +70,10 @@ pub(crate) struct Causes {
 /// # Errors
 /// If a changed run fails.
 pub(crate) fn causes(
-    (seen, figures): (&Seen, &measure::Variant),
+    (seen, figures): (&Seen, &measure::VariantResult),
     (variant, concern): (&Variant, &Concern),
     limit: (Instant, Interrupted),
-) -> Result<Causes, Failure> {
+) -> Result<Causes, Error> {
     let trouble = Trouble::new(concern, seen);
     let is_fast = concern.kind == ConcernKind::SlowestWrite && trouble.took() < SLOW;
     if is_fast || trouble.is_prevented(seen, figures) {
@@ -133,7 +133,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     /// Faults that prevent the trouble when they are left out.
-    fn faults(&mut self) -> Result<Vec<Cause>, Failure> {
+    fn faults(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let earlier = |number: &usize| self.seen.time_of(self.seen.faults[*number].at) < self.span.end;
         let numbers: Vec<usize> = (0..self.seen.faults.len()).filter(earlier).take(SINGLES_MAX).collect();
         let mut found = Vec::new();
@@ -141,13 +141,13 @@ impl Search<'_> {
             let nodes = &self.seen.faults[number].nodes;
             let singles = if (2..=SINGLES_MAX).contains(&nodes.len()) { nodes.clone() } else { Vec::new() };
             let enough = self.trials.preventing(singles, |node| vec![without(number, Some(*node))])?;
-            found.push(Cause::Fault(number, enough));
+            found.push(ProvenCause::Fault(number, enough));
         }
         Ok(found)
     }
 
     /// Messages that matter. If faults matter, these are only messages that they disturb.
-    fn messages(&mut self, faults: &[Cause]) -> Result<Vec<Cause>, Failure> {
+    fn messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
         let all =
             self.seen.transfers.iter().filter(|one| one.arrives.is_none() && self.span.contains(&one.sent));
         let (by_fault, by_chance): (Vec<Transfer>, Vec<Transfer>) =
@@ -156,14 +156,14 @@ impl Search<'_> {
         let enough = self.single(&lost)?;
         let mut found = match enough.is_empty() {
             true => self.pairs(&lost)?,
-            false => vec![Cause::Lost(enough)],
+            false => vec![ProvenCause::Lost(enough)],
         };
         found.extend(self.news()?);
         Ok(found)
     }
 
     /// The lost messages that prevent the trouble if they arrive alone.
-    fn single(&mut self, lost: &[Transfer]) -> Result<Vec<Transfer>, Failure> {
+    fn single(&mut self, lost: &[Transfer]) -> Result<Vec<Transfer>, Error> {
         let arrive = |group: &Vec<Transfer>| group.iter().map(|one| packet(one, true)).collect();
         let all = if (1..=LOST_MAX).contains(&lost.len()) { vec![lost.to_vec()] } else { Vec::new() };
         let (mut groups, mut single) = (self.trials.preventing(all, arrive)?, Vec::new());
@@ -194,7 +194,7 @@ impl Search<'_> {
         all: &[T],
         mut important: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
-    ) -> Result<Vec<T>, Failure> {
+    ) -> Result<Vec<T>, Error> {
         let harmless: Vec<_> = all.iter().filter(|one| !important.contains(one)).collect();
         for other in harmless.iter().step_by(harmless.len().div_ceil(HARMLESS).max(1)) {
             important = self.trials.preventing(important, |one| [change(one), change(other)].concat())?;
@@ -203,7 +203,7 @@ impl Search<'_> {
     }
 
     /// Pairs of nodes that prevent the trouble if they reach each other. A single message is not enough if its answer is lost.
-    fn pairs(&mut self, lost: &[Transfer]) -> Result<Vec<Cause>, Failure> {
+    fn pairs(&mut self, lost: &[Transfer]) -> Result<Vec<ProvenCause>, Error> {
         let mut pairs = BTreeMap::new();
         for one in lost {
             pairs.entry([one.from.min(one.to), one.from.max(one.to)]).or_insert(one.sent);
@@ -221,11 +221,11 @@ impl Search<'_> {
             return Ok(Vec::new());
         }
         let sure = self.sure(&pairs, enough, open)?;
-        Ok(sure.into_iter().map(|(pair, since)| Cause::Apart(since..end, pair)).collect())
+        Ok(sure.into_iter().map(|(pair, since)| ProvenCause::Apart(since..end, pair)).collect())
     }
 
     /// Messages that changed an opinion, and that prevent the trouble if they are lost.
-    fn news(&mut self) -> Result<Vec<Cause>, Failure> {
+    fn news(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let nodes = members::involved(self.seen, self.concern);
         let mut news: Vec<Stamped> = Vec::new();
         for event in self.seen.events.iter().filter(|event| self.span.contains(&event.at)) {
@@ -253,13 +253,13 @@ impl Search<'_> {
             }
             let sure = self.sure(&news, enough.clone(), lose)?;
             news.retain(|event| !enough.contains(event));
-            found.extend(sure.into_iter().map(|event| Cause::News(event, lasts)));
+            found.extend(sure.into_iter().map(|event| ProvenCause::News(event, lasts)));
         }
         Ok(found)
     }
 
     /// Other writes that prevent the trouble when they are left out, and the moment of the lost write itself.
-    fn writes(&mut self, variant: &Variant) -> Result<Vec<Cause>, Failure> {
+    fn writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
         let (mut own, mut others) = (Vec::new(), Vec::new());
         for (number, made) in puts(variant, self.seen).into_iter().enumerate().take(SINGLES_MAX) {
             match made.iter().find(|put| self.concern.write == Some(put.number)) {
@@ -269,8 +269,8 @@ impl Search<'_> {
         }
         let never = |(number, _): &(usize, Put)| vec![Change::Write { number: *number, later: None }];
         let others = self.trials.preventing(others, never)?;
-        let mut found: Vec<Cause> =
-            others.into_iter().map(|(number, put)| Cause::Write(number, put)).collect();
+        let mut found: Vec<ProvenCause> =
+            others.into_iter().map(|(number, put)| ProvenCause::Write(number, put)).collect();
         if let [(number, put)] = own[..]
             && self.concern.kind == ConcernKind::MissingWrite
         {
@@ -278,24 +278,28 @@ impl Search<'_> {
             let left = variant.scenario.phases.measure.saturating_sub(variant.scenario.writes[number].at);
             let possible = LATER.into_iter().filter(|later| *later < left).collect();
             let enough = self.trials.preventing(possible, later)?;
-            found.extend(enough.first().map(|later| Cause::Moment(number, put, *later)));
+            found.extend(enough.first().map(|later| ProvenCause::Moment(number, put, *later)));
         }
         Ok(found)
     }
 
     /// The faults and writes without which similar trouble is less likely. A proven message also proves the fault that lost it.
-    fn likelier(&mut self, causes: Vec<Cause>, messages: &[Cause]) -> Result<Vec<Cause>, Failure> {
+    fn likelier(
+        &mut self,
+        causes: Vec<ProvenCause>,
+        messages: &[ProvenCause],
+    ) -> Result<Vec<ProvenCause>, Error> {
         let mut kept = Vec::new();
         for cause in causes {
             let is_proven = messages.iter().any(|message| match message {
-                Cause::Lost(all) => all.iter().all(|one| self.disturbs(&cause, one)),
+                ProvenCause::Lost(all) => all.iter().all(|one| self.disturbs(&cause, one)),
                 _ => false,
             });
             let change = match cause {
                 // Its other nodes can have similar trouble.
-                Cause::Fault(number, _) => without(number, None),
-                Cause::Write(number, _) => Change::Write { number, later: None },
-                Cause::Moment(number, _, later) => Change::Write { number, later: Some(later) },
+                ProvenCause::Fault(number, _) => without(number, None),
+                ProvenCause::Write(number, _) => Change::Write { number, later: None },
+                ProvenCause::Moment(number, _, later) => Change::Write { number, later: Some(later) },
                 _ => continue,
             };
             if is_proven || self.trials.is_likelier_without(&change)? {
@@ -322,8 +326,8 @@ impl Search<'_> {
     }
 
     /// Whether a fault disturbs the network of a message.
-    fn disturbs(&self, cause: &Cause, one: &Transfer) -> bool {
-        let Cause::Fault(number, _) = cause else { return false };
+    fn disturbs(&self, cause: &ProvenCause, one: &Transfer) -> bool {
+        let ProvenCause::Fault(number, _) = cause else { return false };
         let fault = &self.seen.faults[*number];
         let begins = self.seen.time_of(fault.at);
         let is_hit = |node: &NodeId| fault.disturbs(*node, one.sent - begins, Duration::ZERO);

@@ -8,8 +8,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Cluster, Interrupted, Observer, Phase, Progress, Snapshot, Stamped, Tap, Transfer, TransitTimes,
-    Variant,
+    Action, Cluster, Interrupted, LiveStatus, Observer, Phase, Progress, Stamped, Tap, Transfer,
+    TransitTimes, Variant,
 };
 use rumormill_protocol::{Command, Dot, Event, NodeId, NodeSet, Time};
 use rumormill_scenario::{PlannedFault, Scenario};
@@ -36,7 +36,7 @@ struct Recorded {
     measured: Option<Time>,
     events: Vec<Stamped>,
     up: NodeSet,
-    starts: Vec<Start>,
+    starts: Vec<NodeStart>,
     puts: Vec<Put>,
     transfers: Vec<Transfer>,
     has_death: bool,
@@ -44,7 +44,7 @@ struct Recorded {
 
 /// A node starts or stops.
 #[derive(Clone, Debug)]
-pub(crate) struct Start {
+pub(crate) struct NodeStart {
     pub(crate) at: Time,
     pub(crate) node: NodeId,
     pub(crate) kind: StartKind,
@@ -86,7 +86,7 @@ impl Trace {
     }
 
     /// Records no packets.
-    pub(crate) fn of_events(subject: &Subject, scenario: &Scenario) -> Self {
+    pub(crate) fn without_packets(subject: &Subject, scenario: &Scenario) -> Self {
         Self { has_packets: false, ..Self::new(subject, scenario) }
     }
 
@@ -170,7 +170,7 @@ impl Tap for Trace {
             StartKind::Joins(_) => recorded.up.insert(node),
             _ => recorded.up.remove(node),
         }
-        recorded.starts.push(Start { at, node, kind });
+        recorded.starts.push(NodeStart { at, node, kind });
     }
 
     fn happened(&self, event: &Stamped) {
@@ -205,7 +205,7 @@ pub(crate) struct Seen {
     pub(crate) end: Time,
     /// In the order of time.
     pub(crate) events: Vec<Stamped>,
-    pub(crate) starts: Vec<Start>,
+    pub(crate) starts: Vec<NodeStart>,
     pub(crate) puts: Vec<Put>,
     /// All lost packets, and the other packets of some nodes, in the order of time.
     pub(crate) transfers: Vec<Transfer>,
@@ -333,7 +333,7 @@ impl Progress for Noted<'_> {
         self.observer.phase(phase, lasts);
     }
 
-    fn tick(&mut self, snapshot: &Snapshot) {
+    fn tick(&mut self, snapshot: &LiveStatus) {
         self.observer.tick(snapshot);
     }
 

@@ -3,7 +3,7 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Change, Failure, Interrupted, Observer, Phase, Progress, Snapshot, Variant, at_once, room_for,
+    Change, Error, Interrupted, LiveStatus, Observer, Phase, Progress, Variant, at_once, room_for,
 };
 use rumormill_metrics::{Concern, statistics::fisher};
 use web_time::Instant;
@@ -25,7 +25,7 @@ pub(crate) struct Trials<'a> {
     variant: Variant,
     concern: &'a Concern,
     trouble: Trouble<'a>,
-    limit: Limit,
+    limit: TrialLimit,
     threads: usize,
     /// Losses of messages that do not prevent the trouble.
     similar: Vec<Change>,
@@ -41,14 +41,14 @@ impl<'a> Trials<'a> {
         (concern, trouble): (&'a Concern, Trouble<'a>),
         (until, interrupted): (Instant, Interrupted),
     ) -> Self {
-        let limit = Limit { until, interrupted, death: None };
+        let limit = TrialLimit { until, interrupted, death: None };
         let (similar, usual) = (Vec::new(), Vec::new());
         let threads = room_for(variant.world.memory_needed(&variant));
         Self { variant, concern, trouble, limit, threads, similar, usual, is_short: false }
     }
 
     /// Finds similar runs: each has one of these changes, which have nothing to do with the trouble. Returns how many have it too.
-    pub(crate) fn compare(&mut self, others: Vec<Change>) -> Result<usize, Failure> {
+    pub(crate) fn compare(&mut self, others: Vec<Change>) -> Result<usize, Error> {
         let prevented = self.preventing(others.clone(), |other| vec![other.clone()])?;
         self.similar = others.into_iter().filter(|other| !prevented.contains(other)).collect();
         let same = self.similar.len();
@@ -63,7 +63,7 @@ impl<'a> Trials<'a> {
         &mut self,
         all: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
-    ) -> Result<Vec<T>, Failure> {
+    ) -> Result<Vec<T>, Error> {
         let changes: Vec<_> = all.iter().map(change).collect();
         let runs = at_once(self.threads, all.len(), |number| self.repeat(&changes[number], 0));
         let prevented = self.finished(runs)?;
@@ -80,7 +80,7 @@ impl<'a> Trials<'a> {
         &mut self,
         all: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
-    ) -> Result<Vec<T>, Failure> {
+    ) -> Result<Vec<T>, Error> {
         let mut sure = all;
         for other in self.similar.clone() {
             sure = self.preventing(sure, |one| [change(one), vec![other.clone()]].concat())?;
@@ -89,7 +89,7 @@ impl<'a> Trials<'a> {
     }
 
     /// Whether other seeds have similar trouble less often with this large change.
-    pub(crate) fn is_likelier_without(&mut self, change: &Change) -> Result<bool, Failure> {
+    pub(crate) fn is_likelier_without(&mut self, change: &Change) -> Result<bool, Error> {
         let changes = std::slice::from_ref(change);
         let mut changed = Vec::new();
         for seeds in SEEDS {
@@ -113,32 +113,33 @@ impl<'a> Trials<'a> {
     }
 
     /// For each of these other seeds, whether the run with changes has similar trouble.
-    fn troubled(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<bool>, Failure> {
+    fn troubled(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<bool>, Error> {
         let seeds: Vec<u64> = seeds.collect();
         let runs = at_once(self.threads, seeds.len(), |number| self.repeat(changes, seeds[number] + 1));
         Ok(self.finished(runs)?.into_iter().flatten().collect())
     }
 
     /// The answers of these runs. `None` if a run did not finish.
-    fn finished(&mut self, runs: Vec<Result<Option<bool>, Failure>>) -> Result<Vec<Option<bool>>, Failure> {
-        let runs = runs.into_iter().collect::<Result<Vec<_>, Failure>>()?;
+    fn finished(&mut self, runs: Vec<Result<Option<bool>, Error>>) -> Result<Vec<Option<bool>>, Error> {
+        let runs = runs.into_iter().collect::<Result<Vec<_>, Error>>()?;
         self.is_short |= runs.contains(&None);
         Ok(runs)
     }
 
     /// Repeats the run with changes. Returns whether they prevent the trouble, or, with another seed than 0, whether there is similar trouble.
     /// `None` if the time was too short.
-    fn repeat(&self, changes: &[Change], seed: u64) -> Result<Option<bool>, Failure> {
+    fn repeat(&self, changes: &[Change], seed: u64) -> Result<Option<bool>, Error> {
         if self.limit.interrupted() {
             return Ok(None);
         }
         let mut variant = self.variant.changed(changes);
         variant.scenario.run.seed = variant.scenario.run.seed.wrapping_add(seed);
         let variant = variant.on_one_thread();
-        let trace = Arc::new(Trace::of_events(&Subject::Concern(self.concern.clone()), &variant.scenario));
+        let trace =
+            Arc::new(Trace::without_packets(&Subject::Concern(self.concern.clone()), &variant.scenario));
         // A run with the same death has shown enough.
         let death = (self.concern.kind.is_death() && seed == 0).then(|| Arc::clone(&trace));
-        let mut limit = Limit { death: death.clone(), ..self.limit.clone() };
+        let mut limit = TrialLimit { death: death.clone(), ..self.limit.clone() };
         let mut noted = Noted { observer: &mut limit, trace: &trace };
         let figures = trace.watch(&variant).measure(&mut noted)?.variant;
         if death.is_some_and(|trace| trace.has_death()) {
@@ -162,16 +163,16 @@ fn hits(runs: &[bool]) -> (u64, u64) {
 
 /// Ends a run when the time is over, after an interruption, or after the false death that is looked for.
 #[derive(Clone)]
-struct Limit {
+struct TrialLimit {
     until: Instant,
     interrupted: Interrupted,
     death: Option<Arc<Trace>>,
 }
 
-impl Progress for Limit {
+impl Progress for TrialLimit {
     fn phase(&mut self, _: Phase, _: Option<Duration>) {}
 
-    fn tick(&mut self, _: &Snapshot) {}
+    fn tick(&mut self, _: &LiveStatus) {}
 
     fn interrupted(&self) -> bool {
         let has_death = self.death.as_ref().is_some_and(|trace| trace.has_death());
@@ -179,4 +180,4 @@ impl Progress for Limit {
     }
 }
 
-impl Observer for Limit {}
+impl Observer for TrialLimit {}

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_harness::{Change, Stamped};
-use rumormill_metrics::{Concern, ConcernKind, Variant};
+use rumormill_metrics::{Concern, ConcernKind, VariantResult};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use crate::trace::{Seen, StartKind, is_bad};
@@ -46,7 +46,7 @@ impl<'a> Trouble<'a> {
     }
 
     /// Whether a run shows the opposite of the trouble. That its result does not name the trouble is not enough.
-    pub(crate) fn is_prevented(&self, seen: &Seen, figures: &Variant) -> bool {
+    pub(crate) fn is_prevented(&self, seen: &Seen, figures: &VariantResult) -> bool {
         let Concern { kind, node, first, nodes, .. } = *self.concern;
         let (node, first) = (NodeId(node), NodeId(first));
         let has = |kind, node: Option<NodeId>| {
@@ -89,7 +89,7 @@ impl<'a> Trouble<'a> {
     }
 
     /// Whether a run with another seed has similar trouble. If there are several faults, the same ones must hit its nodes.
-    pub(crate) fn is_similar(&self, seen: &Seen, figures: &Variant) -> bool {
+    pub(crate) fn is_similar(&self, seen: &Seen, figures: &VariantResult) -> bool {
         let &Concern { kind, node, first, write, .. } = self.concern;
         if matches!(kind, ConcernKind::SlowestWrite | ConcernKind::RestartMissing) {
             return !self.is_prevented(seen, figures);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_metrics::{Answer, ConcernKind, Family, Growth, RunResult, detection};
+use rumormill_metrics::{ConcernKind, Family, Growth, RunResult, VersionAnswer, detection};
 use rumormill_protocol::Unit;
 
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 pub(crate) fn command(asked: &Gate, found: &[Growth], old: &Version, new: &Version, home: &Path) -> String {
     let program = asked.programs.last().filter(|program| !is_recipe(program));
     let program = program.map_or_else(|| "rumormill".to_owned(), |program| program.display().to_string());
-    let mut worse = found.iter().filter(|growth| growth.answer == Answer::Worse);
+    let mut worse = found.iter().filter(|growth| growth.answer == VersionAnswer::Worse);
     if worse.all(|growth| growth.figure.unit == Unit::Rate) {
         return format!("{program} diff {} {}", home.join(old.name).display(), home.join(new.name).display());
     }
@@ -56,7 +56,7 @@ fn new_mistake(old: &[RunResult], new: &[RunResult]) -> Option<(usize, String)> 
 /// The crash that was noticed last, or the write that took longest.
 fn slowest(found: &[Growth], run: &RunResult) -> Option<String> {
     let variant = run.variants.first()?;
-    let mut worse = found.iter().filter(|one| one.answer == Answer::Worse).map(|one| &one.figure);
+    let mut worse = found.iter().filter(|one| one.answer == VersionAnswer::Worse).map(|one| &one.figure);
     if worse.clone().any(|figure| figure.is_one_of(detection::ALL_DEAD)) {
         let crashes = variant.detection.each.iter();
         let last = crashes.max_by_key(|crash| crash.all_dead_us.unwrap_or(u64::MAX))?;

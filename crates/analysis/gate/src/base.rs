@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_sweep::files::failed;
 
 use crate::copy::is_recipe;
@@ -20,14 +20,14 @@ const BUILT: &str = ".git/rumormill-built";
 
 /// Builds the working tree and the commit `base`. Returns the program in the commit. It stays there, so the next call only
 /// builds what has changed.
-pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf, Failure> {
+pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf, Error> {
     let commit = git(&["rev-parse", "--verify", "--quiet", &format!("{base}^{{commit}}")]).map_err(|_| {
         let problem =
             "is no commit of the repository in this directory. In CI, fetch the whole history first";
-        Failure::BadInput(format!("--base {base} {problem}"))
+        Error::BadInput(format!("--base {base} {problem}"))
     })?;
     if !run(command, Path::new("."))? {
-        return Err(Failure::BadInput(format!("--build {command}: the new version cannot be built")));
+        return Err(Error::BadInput(format!("--build {command}: the new version cannot be built")));
     }
     let repository = PathBuf::from(git(&["rev-parse", "--show-toplevel"])?);
     let name = repository.file_name().unwrap_or_default().to_string_lossy();
@@ -46,7 +46,7 @@ pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf
         git(&["-C", &copy, "checkout", "--quiet", "--force", "--detach", &commit])?;
         if !directory.is_dir() || !run(command, &directory)? {
             let problem = "the old version cannot be built, so there is nothing to compare with. It is in";
-            return Err(Failure::BadInput(format!("--base {base}: {problem} {}", directory.display())));
+            return Err(Error::BadInput(format!("--base {base}: {problem} {}", directory.display())));
         }
         fs::write(&built, &wanted).map_err(|error| unusable(&built, &error))?;
     }
@@ -60,29 +60,29 @@ pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf
     }
     let program = program.display();
     let problem = format!("the old version has no {program}. Does --build make it?");
-    Err(Failure::BadInput(format!("--base {base}: {problem}")))
+    Err(Error::BadInput(format!("--base {base}: {problem}")))
 }
 
 /// Runs a command of the user in a shell. Returns whether it succeeded.
-fn run(command: &str, directory: &Path) -> Result<bool, Failure> {
+fn run(command: &str, directory: &Path) -> Result<bool, Error> {
     let mut shell = Command::new("sh");
     // Standard output is only for the comparison.
     shell.args(["-c", &format!("exec >&2\n{command}")]).current_dir(directory);
-    let status = shell.status().map_err(|error| Failure::Undone(format!("cannot run sh: {error}")))?;
+    let status = shell.status().map_err(|error| Error::Undone(format!("cannot run sh: {error}")))?;
     Ok(status.success())
 }
 
 /// Runs git, and returns its output without the line break.
-fn git(arguments: &[&str]) -> Result<String, Failure> {
+fn git(arguments: &[&str]) -> Result<String, Error> {
     let output = Command::new("git").args(arguments).stderr(Stdio::piped()).output();
-    let output = output.map_err(|error| Failure::BadInput(format!("--base needs git: {error}")))?;
+    let output = output.map_err(|error| Error::BadInput(format!("--base needs git: {error}")))?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned());
     }
     let problem = String::from_utf8_lossy(&output.stderr);
-    Err(Failure::BadInput(format!("git {}: {}", arguments.join(" "), problem.trim_end())))
+    Err(Error::BadInput(format!("git {}: {}", arguments.join(" "), problem.trim_end())))
 }
 
-fn unusable(path: &Path, error: &std::io::Error) -> Failure {
+fn unusable(path: &Path, error: &std::io::Error) -> Error {
     failed(&path.display().to_string(), error)
 }

@@ -6,8 +6,8 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_harness::Failure;
-use rumormill_metrics::{Answer, Counted, Growth, RunResult, can_answer, growths};
+use rumormill_harness::Error;
+use rumormill_metrics::{CountedRuns, Growth, RunResult, VersionAnswer, can_answer, growths};
 use rumormill_report::{Index, Versions};
 use rumormill_sweep::files::{NewDirectory, RunDirectory};
 
@@ -30,9 +30,9 @@ const PART_OF_RUNS: u32 = 3;
 
 /// The comparison of both versions.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct GateReport {
     /// The answer.
-    pub verdict: Verdict,
+    pub verdict: GateVerdict,
     /// The answer with its figures, as text for a terminal.
     pub text: String,
     /// The page with all figures of the old version.
@@ -43,7 +43,7 @@ pub struct Report {
 
 /// Whether the new version is worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum GateVerdict {
     /// The runs show no regression.
     NoRegression,
     /// A figure grew, or a limit or a promise is broken.
@@ -71,7 +71,7 @@ impl Gate {
         programs: &Programs,
         protocol: Option<&str>,
         say: &mut dyn FnMut(&str),
-    ) -> Result<Report, Failure> {
+    ) -> Result<GateReport, Error> {
         let home = NewDirectory::claim(self.out.as_deref(), "gate")?;
         let copies = Copies::new(home.draft.path())?;
         let programs = match &self.library {
@@ -90,7 +90,7 @@ impl Gate {
         let obstacle = obstacle(&growths, &old, &new);
         let mut findings = Findings { growths, broken: broken(self, &new.runs), obstacle };
         if self.hunt {
-            let faults::Compared { worse, tested, all } =
+            let faults::ComparedFaults { worse, tested, all } =
                 faults::compare(self, &old, &new, &home, began + within)?;
             findings.broken.extend(worse);
             if tested < all {
@@ -115,8 +115,8 @@ fn repeat(
     new: &mut Version,
     within: Duration,
     say: &mut dyn FnMut(&str),
-) -> Result<Vec<Growth>, Failure> {
-    let counted = Counted::new(&asked.limits, &asked.only);
+) -> Result<Vec<Growth>, Error> {
+    let counted = CountedRuns::new(&asked.limits, &asked.only);
     let is_simulated = asked.is_simulated();
     let began = Instant::now();
     let least = if is_simulated { SIMULATED_LEAST } else { RUNS_LEAST };
@@ -131,7 +131,7 @@ fn repeat(
                 of_new.and_then(|run| new.finish(asked, run, home)),
                 of_old.and_then(|run| old.finish(asked, run, home)),
             ];
-            ended.into_iter().collect::<Result<(), Failure>>()?;
+            ended.into_iter().collect::<Result<(), Error>>()?;
         } else {
             // The order changes, so that a machine that becomes slower affects both versions alike.
             let new_is_first = new.runs.len().is_multiple_of(2);
@@ -150,10 +150,10 @@ fn repeat(
             continue;
         }
         let found = growths(&counted, &old.runs, &new.runs, runs.saturating_sub(least) + 1);
-        let is_worse = found.iter().any(|growth| growth.answer == Answer::Worse);
+        let is_worse = found.iter().any(|growth| growth.answer == VersionAnswer::Worse);
         let open: Vec<&str> = found
             .iter()
-            .filter(|growth| growth.answer == Answer::Open)
+            .filter(|growth| growth.answer == VersionAnswer::Open)
             .map(|growth| growth.figure.name.as_str())
             .collect();
         if is_worse || open.is_empty() || is_over {
@@ -189,7 +189,7 @@ fn finish(
     old: &Version,
     new: &Version,
     home: &NewDirectory,
-) -> Result<Report, Failure> {
+) -> Result<GateReport, Error> {
     let Findings { growths, broken, obstacle } = findings;
     let obstacle = obstacle.as_deref();
     for version in [old, new] {
@@ -203,11 +203,11 @@ fn finish(
     home.draft.write(PICTURE, versions.picture().as_bytes())?;
     home.finish()?;
     let verdict = match obstacle {
-        _ if versions.is_worse() => Verdict::Worse,
-        Some(_) => Verdict::NotMeasured,
-        None => Verdict::NoRegression,
+        _ if versions.is_worse() => GateVerdict::Worse,
+        Some(_) => GateVerdict::NotMeasured,
+        None => GateVerdict::NoRegression,
     };
-    Ok(Report {
+    Ok(GateReport {
         verdict,
         text: versions.text(),
         old_page: home.path().join(old.name).join(Index::PAGE),

@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_sweep::files::{self, unusable};
 use tempfile::TempDir;
 
@@ -26,7 +26,7 @@ pub(crate) fn is_recipe(program: &Path) -> bool {
 
 impl Copies {
     /// Creates an empty directory for copies below that of the results.
-    pub(crate) fn new(results: &Path) -> Result<Self, Failure> {
+    pub(crate) fn new(results: &Path) -> Result<Self, Error> {
         let results = results.canonicalize().map_err(|error| failed(results, &error))?;
         let directory =
             TempDir::with_prefix_in("programs-", &results).map_err(|error| failed(&results, &error))?;
@@ -35,7 +35,7 @@ impl Copies {
 
     /// Writes a program of this name, and returns its path. It has the command line of rumormill, and its nodes are the library in this
     /// directory.
-    pub(crate) fn starter(&self, name: &str, library: &str, directory: &Path) -> Result<PathBuf, Failure> {
+    pub(crate) fn starter(&self, name: &str, library: &str, directory: &Path) -> Result<PathBuf, Error> {
         let own = env::current_exe().map_err(|error| failed(Path::new("rumormill"), &error))?;
         let own = quoted(&own.to_string_lossy());
         let directory = directory.canonicalize().map_err(|error| failed(directory, &error))?;
@@ -51,11 +51,11 @@ impl Copies {
     }
 
     /// Copies an executable, or a recipe with the files beside it. Returns the path of the copy.
-    pub(crate) fn add(&self, version: &str, program: &Path) -> Result<PathBuf, Failure> {
+    pub(crate) fn add(&self, version: &str, program: &Path) -> Result<PathBuf, Error> {
         let bad = |error| unusable(&program.display().to_string(), &error);
         let program = program.canonicalize().map_err(bad)?;
         let (Some(here), Some(name)) = (program.parent(), program.file_name()) else {
-            return Err(Failure::BadInput(format!("{} is no file", program.display())));
+            return Err(Error::BadInput(format!("{} is no file", program.display())));
         };
         let to = self.directory.path().join(version);
         fs::create_dir(&to).map_err(|error| failed(&to, &error))?;
@@ -138,6 +138,6 @@ fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-fn failed(path: &Path, error: &io::Error) -> Failure {
+fn failed(path: &Path, error: &io::Error) -> Error {
     files::failed(&path.display().to_string(), error)
 }

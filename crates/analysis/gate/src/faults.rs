@@ -7,9 +7,9 @@ use std::{
     time::Instant,
 };
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_hunt::{regressions, trials};
-use rumormill_metrics::Variant;
+use rumormill_metrics::VariantResult;
 use rumormill_sweep::files::{
     NewDirectory, RunDirectory, failed,
     result::{self, RESULT, SCENARIO},
@@ -25,7 +25,7 @@ use crate::{
 const RUNS: usize = 10;
 
 /// The promises that the new version breaks more often.
-pub(crate) struct Compared {
+pub(crate) struct ComparedFaults {
     /// An explanation of each.
     pub(crate) worse: Vec<String>,
     /// The number of faults that were tested.
@@ -41,12 +41,12 @@ pub(crate) fn compare(
     new: &Version,
     home: &NewDirectory,
     until: Instant,
-) -> Result<Compared, Failure> {
+) -> Result<ComparedFaults, Error> {
     let mut conditions = asked.built_in.draft();
     conditions.set("name=fault")?;
     conditions.set("on=sim")?;
     let scratch = tempfile::tempdir().map_err(|error| failed("cannot make a temporary directory", &error))?;
-    let scratch = RunDirectory::of_run(scratch.path());
+    let scratch = RunDirectory::existing(scratch.path());
     let mut trials: Vec<_> = trials(&conditions)?.into_iter().enumerate().collect();
     let all = trials.len();
     // Neighbours are the same fault with other durations. In this order, a short time is enough for most kinds.
@@ -99,10 +99,10 @@ pub(crate) fn compare(
         let shown = home.path().join(name);
         worse.push(format!("{} See why: {program} explain {}", found.sentence, shown.display()));
     }
-    Ok(Compared { worse, tested: tried.len(), all })
+    Ok(ComparedFaults { worse, tested: tried.len(), all })
 }
 
-fn start(asked: &Gate, version: &Version, file: &Path, place: &Path) -> Result<Child, Failure> {
+fn start(asked: &Gate, version: &Version, file: &Path, place: &Path) -> Result<Child, Error> {
     let mut command = Command::new(&version.program);
     command.arg("run").arg(file).arg("--out").arg(place);
     command.args(["--on", "sim", "--quiet", "--jobs", "1", "--repetitions", &RUNS.to_string()]);
@@ -113,11 +113,11 @@ fn start(asked: &Gate, version: &Version, file: &Path, place: &Path) -> Result<C
         command.args(["--set", setting]);
     }
     let started = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-    started.map_err(|error| Failure::BadInput(format!("cannot run the {} version: {error}", version.name)))
+    started.map_err(|error| Error::BadInput(format!("cannot run the {} version: {error}", version.name)))
 }
 
 /// The figures of all runs of a version with one fault. `None` if a result is missing.
-fn results(place: &Path) -> Option<Vec<Variant>> {
+fn results(place: &Path) -> Option<Vec<VariantResult>> {
     let mut variants = Vec::new();
     for number in 1..=RUNS {
         variants.extend(result::read(&place.join(directory(number)).join(RESULT)).ok()?.variants);

@@ -1,7 +1,7 @@
 //! Measures two versions of a program in turn, until it is clear whether the new one is worse.
 //!
 //! A [`Gate`] has the options. [`Gate::build`] returns the [`Programs`] of both versions, [`Gate::choose_protocol`] the protocol that they
-//! run, and [`Gate::run`] a [`Report`]. Each run is a process of its own, with the command line of rumormill.
+//! run, and [`Gate::run`] a [`GateReport`]. Each run is a process of its own, with the command line of rumormill.
 
 mod advice;
 mod base;
@@ -14,6 +14,6 @@ mod protocol;
 mod running;
 mod version;
 
-pub use compare::{Report, Verdict};
+pub use compare::{GateReport, GateVerdict};
 pub use options::Gate;
 pub use programs::Programs;

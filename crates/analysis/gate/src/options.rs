@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, process::ExitStatus, time::Duration};
 
-use rumormill_harness::{Failure, Interrupted, Registry};
+use rumormill_harness::{Error, Interrupted, Registry};
 use rumormill_metrics::{Figure, Limit};
 
 /// The default of `--within` for real programs and nodes.
@@ -57,7 +57,7 @@ pub struct Gate {
 
 impl Gate {
     /// Returns an error if the options contradict each other.
-    pub(crate) fn check(&self) -> Result<(), Failure> {
+    pub(crate) fn check(&self) -> Result<(), Error> {
         let problem = if self.limits.iter().filter_map(Limit::allowed_growth).any(|allowed| allowed < 0.0) {
             "--require: gate cannot demand an improvement: use diff"
         } else if self.value_limits().any(Limit::is_change) {
@@ -67,7 +67,7 @@ impl Gate {
         } else {
             return Ok(());
         };
-        Err(Failure::BadInput(problem.to_owned()))
+        Err(Error::BadInput(problem.to_owned()))
     }
 
     /// The limits that are not about growth, such as `detection <= 15s`.
@@ -96,7 +96,7 @@ impl Gate {
     }
 
     /// Returns an error if the user has interrupted the comparison.
-    pub(crate) fn check_interruption(&self) -> Result<(), Failure> {
-        if (self.interrupted)() { Err(Failure::Interrupted) } else { Ok(()) }
+    pub(crate) fn check_interruption(&self) -> Result<(), Error> {
+        if (self.interrupted)() { Err(Error::Interrupted) } else { Ok(()) }
     }
 }

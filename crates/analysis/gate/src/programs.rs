@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 
 use crate::{Gate, base};
 
@@ -20,13 +20,13 @@ impl Gate {
     ///
     /// # Errors
     /// If the options contradict each other, or a version cannot be built.
-    pub fn build(&self) -> Result<Programs, Failure> {
+    pub fn build(&self) -> Result<Programs, Error> {
         self.check()?;
         match (&self.programs[..], &self.base) {
             ([old, new], None) => Ok(Programs { old: old.clone(), new: new.clone() }),
             ([program], Some(_)) if program.is_absolute() => {
                 let problem = "with --base, give a path relative to the current directory";
-                Err(Failure::BadInput(format!("{}: {problem}", program.display())))
+                Err(Error::BadInput(format!("{}: {problem}", program.display())))
             }
             // A library runs in the directory of its version.
             ([], Some(base)) => {
@@ -35,7 +35,7 @@ impl Gate {
             ([program], Some(base)) => {
                 Ok(Programs { old: base::build(base, &self.build, program)?, new: program.clone() })
             }
-            _ => Err(Failure::BadInput(
+            _ => Err(Error::BadInput(
                 "gate compares two programs, or one program with --base COMMIT".to_owned(),
             )),
         }

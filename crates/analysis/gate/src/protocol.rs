@@ -2,7 +2,7 @@
 
 use std::{path::Path, process::Command};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_sweep::files::read_text;
 use serde_json::Value;
 
@@ -13,7 +13,7 @@ impl Gate {
     ///
     /// # Errors
     /// If the options name no protocol, and the new version does not add exactly one.
-    pub fn choose_protocol(&self, programs: &Programs) -> Result<Option<String>, Failure> {
+    pub fn choose_protocol(&self, programs: &Programs) -> Result<Option<String>, Error> {
         if self.library.is_some() {
             return Ok(None);
         }
@@ -21,16 +21,16 @@ impl Gate {
         if is_recipe(program) {
             return match &self.protocol {
                 Some(_) => {
-                    Err(Failure::BadInput("--protocol: a recipe has no protocols to choose from".to_owned()))
+                    Err(Error::BadInput("--protocol: a recipe has no protocols to choose from".to_owned()))
                 }
                 None => Ok(None),
             };
         }
-        if let Some(chosen) = self.protocol.clone().or_else(|| of_settings(&self.set)) {
+        if let Some(chosen) = self.protocol.clone().or_else(|| protocol_in_settings(&self.set)) {
             return Ok(Some(chosen));
         }
         if let Some(file) = &self.scenario {
-            let text = read_text(file).map_err(Failure::BadInput)?;
+            let text = read_text(file).map_err(Error::BadInput)?;
             let table = text.parse::<toml::Table>().ok();
             if let Some(toml::Value::String(chosen)) = table.and_then(|mut table| table.remove("protocol")) {
                 return Ok(Some(chosen));
@@ -41,12 +41,12 @@ impl Gate {
         let program = program.display();
         match &own[..] {
             [only] => Ok(Some(only.clone())),
-            [] => Err(Failure::BadInput(format!(
+            [] => Err(Error::BadInput(format!(
                 "{program} adds no protocol of its own: choose one, such as --protocol memberlist"
             ))),
             several => {
                 let several = several.join(", ");
-                Err(Failure::BadInput(format!(
+                Err(Error::BadInput(format!(
                     "{program} has the protocols {several}: choose one with --protocol"
                 )))
             }
@@ -55,22 +55,22 @@ impl Gate {
 }
 
 /// The protocol of `--set protocol=NAME`.
-fn of_settings(settings: &[String]) -> Option<String> {
+fn protocol_in_settings(settings: &[String]) -> Option<String> {
     let chosen = settings.iter().rev().find_map(|setting| setting.strip_prefix("protocol="))?;
     Some(chosen.trim_matches('"').to_owned())
 }
 
 /// All protocols of an executable.
-fn names(program: &Path) -> Result<Vec<String>, Failure> {
+fn names(program: &Path) -> Result<Vec<String>, Error> {
     let answer = Command::new(program).args(["keys", "protocol", "--json"]).output();
     let answer =
-        answer.map_err(|error| Failure::BadInput(format!("cannot run {}: {error}", program.display())))?;
+        answer.map_err(|error| Error::BadInput(format!("cannot run {}: {error}", program.display())))?;
     let keys: Value = serde_json::from_slice(&answer.stdout).unwrap_or_default();
     let mut keys = keys.as_array().into_iter().flatten();
     let takes = keys.find(|key| key["path"] == "protocol").and_then(|key| key["takes"].as_str());
     let Some(takes) = takes else {
         let problem = "does not have the command line of rumormill";
-        return Err(Failure::BadInput(format!("{} {problem}", program.display())));
+        return Err(Error::BadInput(format!("{} {problem}", program.display())));
     };
     // The names have quotation marks.
     Ok(takes.split('"').skip(1).step_by(2).map(str::to_owned).collect())

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Failure, Interrupted};
+use rumormill_harness::{Error, Interrupted};
 use rustix::process::{Pid, Signal, kill_process};
 
 /// How often a waiting command checks whether a run has ended.
@@ -18,8 +18,8 @@ pub(crate) fn wait(
     version: &str,
     until: Option<Instant>,
     interrupted: &Interrupted,
-) -> Result<ExitStatus, Failure> {
-    let failed = |error| Failure::Undone(format!("cannot wait for the {version} version: {error}"));
+) -> Result<ExitStatus, Error> {
+    let failed = |error| Error::Undone(format!("cannot wait for the {version} version: {error}"));
     let mut is_told = false;
     loop {
         if let Some(status) = run.try_wait().map_err(failed)? {

@@ -6,9 +6,9 @@ use std::{
     process::{Child, Command, ExitStatus, Stdio},
 };
 
-use rumormill_harness::Failure;
-use rumormill_metrics::{RunResult, Status};
-use rumormill_report::{Entry, Index};
+use rumormill_harness::Error;
+use rumormill_metrics::{RunResult, VerdictStatus};
+use rumormill_report::{Index, IndexEntry};
 use rumormill_sweep::files::{
     RunDirectory, failed,
     result::{self, RESULT},
@@ -40,13 +40,13 @@ impl Version {
         program: &Path,
         protocol: Option<&str>,
         copies: &Copies,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Error> {
         let program = copies.add(name, program)?;
         Ok(Self { name, program, protocol: protocol.map(str::to_owned), runs: Vec::new() })
     }
 
     /// Starts the next run.
-    pub(crate) fn start(&self, asked: &Gate, home: &RunDirectory) -> Result<Child, Failure> {
+    pub(crate) fn start(&self, asked: &Gate, home: &RunDirectory) -> Result<Child, Error> {
         let number = self.runs.len() + 1;
         let directory = home.within(self.name)?.path().join(directory(number));
         let mut command = self.command(asked)?;
@@ -55,18 +55,13 @@ impl Version {
         command.args(["--quiet", "--seed", &seed.to_string(), "--out"]).arg(&directory);
         let failed = |error| {
             let program = self.program.display();
-            Failure::BadInput(format!("cannot run the {} version, {program}: {error}", self.name))
+            Error::BadInput(format!("cannot run the {} version, {program}: {error}", self.name))
         };
         command.stdout(Stdio::null()).spawn().map_err(failed)
     }
 
     /// Waits for the end of a run, and reads its result. The run itself prints what went wrong.
-    pub(crate) fn finish(
-        &mut self,
-        asked: &Gate,
-        mut run: Child,
-        home: &RunDirectory,
-    ) -> Result<(), Failure> {
+    pub(crate) fn finish(&mut self, asked: &Gate, mut run: Child, home: &RunDirectory) -> Result<(), Error> {
         let status = wait(&mut run, self.name, None, &asked.interrupted)?;
         asked.check_interruption()?;
         let directory = home.within(self.name)?.path().join(directory(self.runs.len() + 1));
@@ -78,19 +73,19 @@ impl Version {
     }
 
     /// The error for a run that left no result below `home`.
-    pub(crate) fn does_not_run(&self, asked: &Gate, status: ExitStatus, home: &RunDirectory) -> Failure {
+    pub(crate) fn does_not_run(&self, asked: &Gate, status: ExitStatus, home: &RunDirectory) -> Error {
         let room = if (asked.has_failed)(status) { home.try_room() } else { Ok(()) };
         match room {
-            Ok(()) => Failure::BadInput(format!("the {} version does not run", self.name)),
+            Ok(()) => Error::BadInput(format!("the {} version does not run", self.name)),
             Err(error) => failed(&format!("cannot write the result of the {} version", self.name), &error),
         }
     }
 
     /// The command that measures this version once.
-    fn command(&self, asked: &Gate) -> Result<Command, Failure> {
+    fn command(&self, asked: &Gate) -> Result<Command, Error> {
         let mut command = if copy::is_recipe(&self.program) {
             let own = env::current_exe();
-            let own = own.map_err(|error| Failure::Undone(format!("cannot find this program: {error}")))?;
+            let own = own.map_err(|error| Error::Undone(format!("cannot find this program: {error}")))?;
             let mut command = Command::new(own);
             command.args(["run", "--program"]).arg(&self.program);
             command
@@ -120,7 +115,8 @@ impl Version {
 
     /// The reason why the runs are not valid, if there are several such runs.
     pub(crate) fn why_invalid(&self) -> Option<&str> {
-        let invalid: Vec<_> = self.runs.iter().filter(|run| run.verdict.status == Status::Invalid).collect();
+        let invalid: Vec<_> =
+            self.runs.iter().filter(|run| run.verdict.status == VerdictStatus::Invalid).collect();
         let why = invalid.first()?.verdict.reasons.first().map_or("", String::as_str);
         (invalid.len() >= INVALID_MAX).then_some(why)
     }
@@ -133,7 +129,7 @@ impl Version {
             ..Index::default()
         };
         for (at, run) in self.runs.iter().enumerate() {
-            let mut entry = Entry::new(directory(at + 1), String::new(), at as u64 + 1, run.seed);
+            let mut entry = IndexEntry::new(directory(at + 1), String::new(), at as u64 + 1, run.seed);
             entry.finish(run);
             index.runs.push(entry);
         }

@@ -1,6 +1,6 @@
 use std::{sync::Arc, time::Instant};
 
-use rumormill_harness::{Experiment, Failure, Interrupted, Registry, SpecialNodes};
+use rumormill_harness::{Error, Experiment, Interrupted, Registry, SpecialNodes};
 use rumormill_metrics::statistics::fisher;
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::Draft;
@@ -36,7 +36,7 @@ pub(crate) struct Laboratory<'a> {
     /// Whether the user wants to end the search.
     pub(crate) interrupted: Interrupted,
     pub(crate) stage: Stage,
-    pub(crate) tested: Vec<Tested>,
+    pub(crate) tested: Vec<TestedFault>,
 }
 
 /// A part of the search. The runs that choose an attempt would break promises too often, so others must show how often it does.
@@ -49,7 +49,7 @@ pub(crate) struct Stage {
 }
 
 /// An attempt with its finished runs.
-pub(crate) struct Tested {
+pub(crate) struct TestedFault {
     pub(crate) attempt: Attempt,
     /// `None` if the protocol or the cluster does not allow these faults.
     experiment: Option<Experiment>,
@@ -67,7 +67,7 @@ impl Laboratory<'_> {
     ///
     /// # Errors
     /// If a simulation fails.
-    pub(crate) fn test(&mut self, attempts: &[Attempt], seeds: u64) -> Result<(), Failure> {
+    pub(crate) fn test(&mut self, attempts: &[Attempt], seeds: u64) -> Result<(), Error> {
         let (mut places, mut variants) = (Vec::new(), Vec::new());
         for attempt in attempts {
             let place = self.place(attempt);
@@ -97,7 +97,7 @@ impl Laboratory<'_> {
         }
         let scenario = attempt.scenario(self.base, &self.traits).ok().filter(|_| attempt.leaves_a_cluster());
         let experiment = scenario.and_then(|scenario| rumormill_sim::simulated(scenario, self.registry).ok());
-        self.tested.push(Tested { attempt: attempt.clone(), experiment, runs: Vec::new() });
+        self.tested.push(TestedFault { attempt: attempt.clone(), experiment, runs: Vec::new() });
         self.tested.len() - 1
     }
 
@@ -144,7 +144,7 @@ impl Laboratory<'_> {
     }
 
     /// Tests an attempt until it is clear whether it breaks a promise. Most attempts that break nothing end after a few runs.
-    pub(crate) fn confirm(&mut self, attempt: &Attempt, promise: usize) -> Result<bool, Failure> {
+    pub(crate) fn confirm(&mut self, attempt: &Attempt, promise: usize) -> Result<bool, Error> {
         let both: Vec<_> = attempt.baseline().into_iter().chain([attempt.clone()]).collect();
         for seeds in [SEEDS / 4, SEEDS, 3 * SEEDS] {
             self.test(&both, seeds)?;
@@ -157,7 +157,7 @@ impl Laboratory<'_> {
     }
 
     /// Whether an attempt also breaks the promise with new seeds.
-    pub(crate) fn repeats(&mut self, attempt: &Attempt, promise: usize) -> Result<bool, Failure> {
+    pub(crate) fn repeats(&mut self, attempt: &Attempt, promise: usize) -> Result<bool, Error> {
         let both: Vec<_> = [attempt.clone()].into_iter().chain(attempt.baseline()).collect();
         self.test(&both, SEEDS)?;
         // At the end of the time, fewer seeds must be enough.
@@ -167,7 +167,7 @@ impl Laboratory<'_> {
     }
 }
 
-impl Tested {
+impl TestedFault {
     /// The runs from this repetition on. If the time was too short for them, all runs.
     fn since(&self, first: u64) -> &[(u64, Vec<bool>)] {
         let old = self.runs.iter().take_while(|(repetition, _)| *repetition < first).count();

@@ -18,6 +18,6 @@ mod words;
 pub use attempt::Written;
 pub use ladder::kinds;
 pub use promise::Promise;
-pub use report::{Find, Report, Row, Tested};
+pub use report::{DurationRate, Find, HuntReport, Tested};
 pub use search::{Hunt, News};
-pub use versions::{Regression, Trial, Tried, regressions, trials};
+pub use versions::{Regression, Trial, VersionTrial, regressions, trials};

@@ -1,6 +1,6 @@
 use std::fmt;
 
-use rumormill_metrics::{ConcernKind, Limit, Variant};
+use rumormill_metrics::{ConcernKind, Limit, VariantResult};
 use rumormill_protocol::Unreported;
 
 use crate::{
@@ -50,7 +50,7 @@ impl Promise {
     }
 
     /// Whether the protocol of a run makes this promise. Nodes without a failure detector can be silent.
-    pub fn applies(&self, run: &Variant) -> bool {
+    pub fn applies(&self, run: &VariantResult) -> bool {
         match self {
             Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalseDeaths => {
                 !run.lacks(Unreported::Deaths)
@@ -63,7 +63,7 @@ impl Promise {
     }
 
     /// Whether a run with these writes breaks the promise.
-    pub fn is_broken(&self, run: &Variant, written: Written) -> bool {
+    pub fn is_broken(&self, run: &VariantResult, written: Written) -> bool {
         let members = &run.membership;
         self.applies(run)
             && match self {
@@ -152,6 +152,6 @@ mod tests {
     #[test]
     fn a_run_keeps_a_limit_of_a_figure_that_it_does_not_have() {
         let limit = Limit::parse("recovery <= 300s", false).expect("a limit");
-        assert!(!Promise::Limit(limit).is_broken(&Variant::default(), Written::default()));
+        assert!(!Promise::Limit(limit).is_broken(&VariantResult::default(), Written::default()));
     }
 }

@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_protocol::{text::list, text::paragraph, units};
 use rumormill_scenario::Scenario;
 
@@ -14,7 +14,7 @@ use crate::{
 
 /// The result of a search.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct HuntReport {
     /// For each broken promise, the smallest faults that break it. The smallest ones come first.
     pub finds: Vec<Find>,
     /// The promises that no run broke.
@@ -33,7 +33,7 @@ pub struct Find {
     /// The fault and its consequence, as a sentence.
     pub sentence: String,
     /// The number of runs with other durations of the fault that broke the promise. Empty if there are several faults.
-    pub durations: Vec<Row>,
+    pub durations: Vec<DurationRate>,
     /// Other faults that break the same promise, such as `one node stands still for 8 s`.
     pub others: Vec<String>,
     /// A run that breaks the promise.
@@ -44,7 +44,7 @@ pub struct Find {
 
 /// How often a fault with this duration broke a promise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Row {
+pub struct DurationRate {
     /// The duration of the fault.
     pub lasts: Duration,
     /// The number of runs that broke the promise.
@@ -70,7 +70,7 @@ pub struct Tested {
     pub hit: usize,
 }
 
-impl Report {
+impl HuntReport {
     /// Describes the smallest finds. `others` break the same promise as the first one. `nodes` is the size of the cluster, if the user chose
     /// it.
     pub(crate) fn new(
@@ -78,7 +78,7 @@ impl Report {
         smallest: &[Found],
         others: &[Attempt],
         nodes: Option<usize>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Error> {
         let mut report = Self {
             finds: Vec::new(),
             kept: Vec::new(),
@@ -90,7 +90,7 @@ impl Report {
             report.finds.push(found.describe(laboratory, others)?);
         }
         let is_of_size =
-            |tested: &&laboratory::Tested| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
+            |tested: &&laboratory::TestedFault| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
         let relevant: Vec<_> = laboratory.tested.iter().filter(is_of_size).collect();
         let mut different = Vec::new();
         for tested in relevant.iter().filter(|tested| !tested.runs.is_empty()) {
@@ -136,7 +136,7 @@ impl Found {
         format!("{sentence}{hidden}: {hits} of {runs} seeds.")
     }
 
-    fn describe(&self, laboratory: &Laboratory<'_>, others: &[Attempt]) -> Result<Find, Failure> {
+    fn describe(&self, laboratory: &Laboratory<'_>, others: &[Attempt]) -> Result<Find, Error> {
         let promise = &laboratory.promises[self.promise];
         let mut durations = Vec::new();
         for attempt in self.attempt.durations() {
@@ -144,7 +144,7 @@ impl Found {
             if let Some(lasts) =
                 attempt.faults.first().and_then(|fault| fault.lasts).filter(|_| runs == SEEDS)
             {
-                durations.push(Row { lasts, hits, runs });
+                durations.push(DurationRate { lasts, hits, runs });
             }
         }
         let others = others.iter().map(|other| words::condition(other, promise, &laboratory.special));
@@ -164,7 +164,7 @@ impl Found {
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for HuntReport {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
         let Some((first, others)) = self.finds.split_first() else {
@@ -192,7 +192,7 @@ impl fmt::Display for Report {
     }
 }
 
-impl Report {
+impl HuntReport {
     /// The promises that were kept, and those that may be broken.
     fn promises(&self) -> String {
         let kept: Vec<_> = self.kept.iter().map(ToString::to_string).collect();

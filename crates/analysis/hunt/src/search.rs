@@ -4,14 +4,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Failure, Interrupted, Registry, cores};
-use rumormill_metrics::Variant;
+use rumormill_harness::{Error, Interrupted, Registry, cores};
+use rumormill_metrics::VariantResult;
 use rumormill_protocol::{Purpose, generator, stream};
 use rumormill_scenario::{Draft, FaultKind, Scenario};
 use rumormill_sim::simulate_all;
 
 use crate::{
-    Promise, Report,
+    HuntReport, Promise,
     attempt::{Attempt, Checks},
     laboratory::{Laboratory, NEW_SEEDS, SEEDS, Stage, until},
     ladder::Ladder,
@@ -92,7 +92,7 @@ impl Hunt<'_> {
     ///
     /// # Errors
     /// If the cluster cannot run without a fault, or makes none of the promises.
-    pub fn run(&self, tell: &mut dyn FnMut(News<'_>)) -> Result<Report, Failure> {
+    pub fn run(&self, tell: &mut dyn FnMut(News<'_>)) -> Result<HuntReport, Error> {
         let scenario = self.conditions.clone().finish()?;
         let (begun, budget) = (Instant::now(), self.budget);
         let mut base = self.base(&scenario)?;
@@ -101,7 +101,7 @@ impl Hunt<'_> {
         promises.retain(|promise| promise.applies(&run));
         if promises.is_empty() {
             let problem = format!("--promises: {} makes none of these", scenario.protocol);
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         }
         if promises.iter().any(|promise| matches!(promise, Promise::Values)) {
             // This write exists when the faults begin.
@@ -136,19 +136,19 @@ impl Hunt<'_> {
             smallest = search.smallest(self.nodes.is_some())?;
         }
         let others = search.others(smallest.first())?;
-        let report = Report::new(&search.laboratory, &smallest, &others, self.nodes)?;
+        let report = HuntReport::new(&search.laboratory, &smallest, &others, self.nodes)?;
         if report.finds.is_empty() && report.tested.faults == 0 {
             let seconds = begun.elapsed().as_secs();
             let problem =
                 format!("no fault was tested within {seconds} s: use fewer nodes, or a longer budget");
-            return Err(Failure::Undone(problem));
+            return Err(Error::Undone(problem));
         }
         Ok(report)
     }
 
     /// Runs the cluster once without a fault. Returns the sizes of clusters that can run. Later attempts that cannot run are left out, so a
     /// wrong scenario must fail here.
-    fn try_out(&self, base: &Draft, deadline: Instant) -> Result<(Vec<usize>, Variant), Failure> {
+    fn try_out(&self, base: &Draft, deadline: Instant) -> Result<(Vec<usize>, VariantResult), Error> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
         let traits = base.clone().finish()?.node.traits;
         let experiment = loop {
@@ -165,7 +165,7 @@ impl Hunt<'_> {
         simulate_all(&experiment.variants, &interrupted, |_, run| quiet = Some(run.variant))?;
         match quiet {
             Some(run) => Ok((sizes, run)),
-            None => Err(Failure::Undone(format!(
+            None => Err(Error::Undone(format!(
                 "no run with {} nodes ended within {} s, so nothing was tested: use fewer nodes, or a longer budget",
                 sizes[0],
                 begun.elapsed().as_secs()
@@ -174,7 +174,7 @@ impl Hunt<'_> {
     }
 
     /// The conditions without faults.
-    fn base(&self, scenario: &Scenario) -> Result<Draft, Failure> {
+    fn base(&self, scenario: &Scenario) -> Result<Draft, Error> {
         let mut base = self.conditions.clone();
         base.set("on=sim")?;
         base.set_faults(&[])?;
@@ -191,7 +191,7 @@ impl Hunt<'_> {
 
 impl Search<'_, '_> {
     /// Tests faults, from small ones to large ones.
-    fn climb(&mut self, hunt: &Hunt<'_>, sizes: &[usize]) -> Result<(), Failure> {
+    fn climb(&mut self, hunt: &Hunt<'_>, sizes: &[usize]) -> Result<(), Error> {
         let mut nodes = 0;
         for &size in sizes {
             nodes = size;
@@ -232,7 +232,7 @@ impl Search<'_, '_> {
     }
 
     /// Tests a small cluster, and then the smallest faults that break it in a cluster of the wanted size.
-    fn scout(&mut self, steps: Vec<Vec<Attempt>>, nodes: usize) -> Result<(), Failure> {
+    fn scout(&mut self, steps: Vec<Vec<Attempt>>, nodes: usize) -> Result<(), Error> {
         let known = mem::take(&mut self.found);
         self.test_steps(steps)?;
         let mut scouted = mem::replace(&mut self.found, known);
@@ -244,7 +244,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    fn test_steps(&mut self, steps: Vec<Vec<Attempt>>) -> Result<(), Failure> {
+    fn test_steps(&mut self, steps: Vec<Vec<Attempt>>) -> Result<(), Error> {
         for step in steps {
             if self.is_over() {
                 return Ok(());
@@ -266,7 +266,7 @@ impl Search<'_, '_> {
     }
 
     /// Tests some attempts, and keeps those that break a promise.
-    fn examine(&mut self, attempts: &[Attempt]) -> Result<(), Failure> {
+    fn examine(&mut self, attempts: &[Attempt]) -> Result<(), Error> {
         let mut screened = attempts.to_vec();
         for attempt in attempts {
             // After another crash, fewer than two nodes would be healthy, and could not declare each other dead.
@@ -305,7 +305,7 @@ impl Search<'_, '_> {
     }
 
     /// Keeps an attempt if it breaks a promise in enough runs, with as few checks as possible.
-    fn find(&mut self, attempt: &Attempt, promise: usize) -> Result<(), Failure> {
+    fn find(&mut self, attempt: &Attempt, promise: usize) -> Result<(), Error> {
         let (hits, runs) = self.laboratory.hits(attempt, promise);
         let is_clear = hits == runs && self.found.iter().all(|found| found.promise != promise);
         for checks in self.laboratory.promises[promise].checks() {
@@ -325,7 +325,7 @@ impl Search<'_, '_> {
 
     /// For each broken promise, the smallest attempt that breaks it, also with new seeds. The smallest ones come first. Drops finds that new
     /// seeds refute.
-    fn smallest(&mut self, is_fixed: bool) -> Result<Vec<Found>, Failure> {
+    fn smallest(&mut self, is_fixed: bool) -> Result<Vec<Found>, Error> {
         let mut shrunk = Vec::new();
         for promise in 0..self.laboratory.promises.len() {
             let own = self.found.iter().filter(|found| found.promise == promise);
@@ -359,7 +359,7 @@ impl Search<'_, '_> {
     }
 
     /// Other single faults that clearly break the same promise as the smallest find, with new seeds. Also tests the find with other durations.
-    fn others(&mut self, smallest: Option<&Found>) -> Result<Vec<Attempt>, Failure> {
+    fn others(&mut self, smallest: Option<&Found>) -> Result<Vec<Attempt>, Error> {
         let Some(Found { promise, attempt: first }) = smallest else { return Ok(Vec::new()) };
         self.laboratory.test(&first.durations(), SEEDS)?;
         let mut others: Vec<Attempt> = Vec::new();

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_harness::{Failure, SpecialNodes};
+use rumormill_harness::{Error, SpecialNodes};
 use rumormill_scenario::{Direction, Fault, FaultSettings, Victims};
 
 use crate::{
@@ -19,7 +19,7 @@ impl Laboratory<'_> {
         attempt: Attempt,
         promise: usize,
         is_fixed: bool,
-    ) -> Result<Vec<Attempt>, Failure> {
+    ) -> Result<Vec<Attempt>, Error> {
         let mut steps = vec![attempt];
         'smaller: loop {
             let smallest = &steps[steps.len() - 1];

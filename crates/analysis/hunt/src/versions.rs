@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::{
-    Variant,
+    VariantResult,
     statistics::{fisher, holm},
 };
 use rumormill_protocol::ProtocolTraits;
@@ -32,7 +32,7 @@ pub struct Trial {
 ///
 /// # Errors
 /// If the conditions contradict the faults.
-pub fn trials(conditions: &Draft) -> Result<Vec<Trial>, Failure> {
+pub fn trials(conditions: &Draft) -> Result<Vec<Trial>, Error> {
     let mut trials = Vec::new();
     let one = Victims::Count(1);
     for number in 0..faults(&kinds(), &one, Duration::ZERO).len() {
@@ -55,7 +55,7 @@ fn traits() -> ProtocolTraits {
 }
 
 /// A trial, with the runs of the old and of the new version.
-pub type Tried = (Trial, [Vec<Variant>; 2]);
+pub type VersionTrial = (Trial, [Vec<VariantResult>; 2]);
 
 /// A promise that the new version breaks more often.
 pub struct Regression<'a> {
@@ -69,10 +69,10 @@ pub struct Regression<'a> {
 
 /// Finds the promises that the new version breaks in significantly more runs. Chance decides about all durations of a fault together, and
 /// the sentence names the one that differs most.
-pub fn regressions(tried: &[Tried]) -> Vec<Regression<'_>> {
+pub fn regressions(tried: &[VersionTrial]) -> Vec<Regression<'_>> {
     let promises = Promise::usual();
     let mut compared = Vec::new();
-    let is_same_kind = |(one, _): &Tried, (other, _): &Tried| {
+    let is_same_kind = |(one, _): &VersionTrial, (other, _): &VersionTrial| {
         let [one, other] = [one, other].map(|trial| &trial.attempt.faults[0]);
         (one.kind, &one.settings) == (other.kind, &other.settings)
     };
@@ -103,7 +103,7 @@ pub fn regressions(tried: &[Tried]) -> Vec<Regression<'_>> {
 }
 
 /// The runs that broke a promise, and all runs, of both versions.
-fn hits((trial, versions): &Tried, promise: &Promise) -> [(u64, u64); 2] {
+fn hits((trial, versions): &VersionTrial, promise: &Promise) -> [(u64, u64); 2] {
     let written = trial.attempt.written(&traits());
     versions.each_ref().map(|runs| {
         let broken = runs.iter().filter(|run| promise.is_broken(run, written));

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_buggy::Bug;
 use rumormill_harness::Registry;
-use rumormill_hunt::{Find, Hunt, Promise, Report, kinds};
+use rumormill_hunt::{Find, Hunt, HuntReport, Promise, kinds};
 use rumormill_scenario::{Fault, FaultKind};
 
 /// The smallest find with these settings.
@@ -14,7 +14,7 @@ fn hunt(settings: &[&str], nodes: Option<usize>) -> Find {
     report.finds.into_iter().next().expect("a find")
 }
 
-fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> Report {
+fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> HuntReport {
     let registry = Registry::new([rumormill_buggy::all(), rumormill_models::all()]);
     let mut conditions = registry.draft();
     settings.iter().for_each(|setting| conditions.set(setting).expect("a setting"));

@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_hunt::{Hunt, Promise, kinds};
 use rumormill_protocol::{LIBRARY, text::list, units};
 use rumormill_scenario::FOUND;
@@ -83,7 +83,7 @@ struct Weakness {
 }
 
 /// A library with its smallest fault.
-pub struct Finding {
+pub struct LibraryFinding {
     library: Library,
     answer: Answer,
 }
@@ -98,19 +98,19 @@ pub fn search(
     store: &Store,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
-    mut each: impl FnMut(&Finding) -> Result<(), Failure>,
-) -> Result<Vec<Finding>, Failure> {
+    mut each: impl FnMut(&LibraryFinding) -> Result<(), Error>,
+) -> Result<Vec<LibraryFinding>, Error> {
     let all = libraries()?;
     let known: Vec<_> = all.iter().map(|library| library.name.clone()).collect();
     if let Some(unknown) = names.iter().find(|name| !known.contains(name)) {
-        return Err(Failure::BadInput(format!("{NAME} has no library {unknown}: use {}", list(&known))));
+        return Err(Error::BadInput(format!("{NAME} has no library {unknown}: use {}", list(&known))));
     }
     let mut chosen = Vec::new();
     for library in all {
         match library.missing(registry) {
             _ if !names.is_empty() && !names.contains(&library.name) => {}
             Some(problem) if store.kept.is_none() && !names.is_empty() => {
-                return Err(Failure::BadInput(problem));
+                return Err(Error::BadInput(problem));
             }
             Some(problem) if store.kept.is_none() => progress.warn(&format!("left out: {problem}")),
             _ => chosen.push(library),
@@ -132,7 +132,7 @@ pub fn search(
                 answer
             }
         };
-        let finding = Finding { library, answer };
+        let finding = LibraryFinding { library, answer };
         each(&finding)?;
         findings.push(finding);
     }
@@ -140,27 +140,27 @@ pub fn search(
 }
 
 /// The findings that the store has kept.
-pub(crate) fn kept(store: &Store) -> Result<Vec<Finding>, Failure> {
+pub(crate) fn kept(store: &Store) -> Result<Vec<LibraryFinding>, Error> {
     let mut findings = Vec::new();
     for library in libraries()? {
         if let Some(answer) = library.kept(store)? {
-            findings.push(Finding { library, answer });
+            findings.push(LibraryFinding { library, answer });
         }
     }
     Ok(findings)
 }
 
 /// A row of a Markdown table with the libraries that nothing breaks. If there are none, it names the first one.
-pub(crate) fn in_short(findings: &[Finding]) -> String {
+pub(crate) fn in_short(findings: &[LibraryFinding]) -> String {
     let robust: Vec<_> = findings.iter().filter(|finding| finding.answer.own.fault.is_none()).collect();
     let best = if robust.is_empty() { findings.iter().take(1).collect() } else { robust };
     let best: Vec<_> = best.iter().map(|finding| finding.library.name.as_str()).collect();
     format!("| {TITLE} | {} |\n", best.join(", "))
 }
 
-fn libraries() -> Result<Vec<Library>, Failure> {
-    let Libraries { library } = toml::from_str(FOUND)
-        .map_err(|error| Failure::BadInput(format!("found.toml: {}", error.message())))?;
+fn libraries() -> Result<Vec<Library>, Error> {
+    let Libraries { library } =
+        toml::from_str(FOUND).map_err(|error| Error::BadInput(format!("found.toml: {}", error.message())))?;
     Ok(library)
 }
 
@@ -175,13 +175,13 @@ impl Library {
         is_missing.then(|| format!("{name} needs {needs}: build it with {build}"))
     }
 
-    fn kept(&self, store: &Store) -> Result<Option<Answer>, Failure> {
+    fn kept(&self, store: &Store) -> Result<Option<Answer>, Error> {
         let Some(home) = &store.kept else { return Ok(None) };
         if !home.join(NAME).join(&self.name).exists() {
             return Ok(None);
         }
         let text = store.kept_text(&format!("{NAME}/{}/{ANSWER}", self.name))?.unwrap_or_default();
-        let problem = |error| Failure::BadInput(format!("{}: {ANSWER}: {error}", self.name));
+        let problem = |error| Error::BadInput(format!("{}: {ANSWER}: {error}", self.name));
         serde_json::from_str(&text).map(Some).map_err(problem)
     }
 
@@ -190,7 +190,7 @@ impl Library {
         &self,
         registry: &Registry,
         progress: &mut dyn SweepProgress,
-    ) -> Result<(Answer, String), Failure> {
+    ) -> Result<(Answer, String), Error> {
         let Some(command) = &self.command else {
             let (own, scenario) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
             return Ok((Answer { own, simulated: None }, scenario));
@@ -208,7 +208,7 @@ impl Library {
         protocol: &str,
         budget: Duration,
         progress: &mut dyn SweepProgress,
-    ) -> Result<(Weakness, String), Failure> {
+    ) -> Result<(Weakness, String), Error> {
         let mut conditions = registry.draft();
         conditions.set("on=sim")?;
         conditions.set(&format!("protocol={protocol}"))?;
@@ -244,7 +244,7 @@ impl Library {
     }
 }
 
-impl Finding {
+impl LibraryFinding {
     /// The smallest faults as text for a terminal.
     pub fn text(&self) -> String {
         let Library { name, protocol, reason, .. } = &self.library;
@@ -272,7 +272,7 @@ impl Weakness {
 }
 
 /// The findings as a section of a Markdown page.
-pub fn section(findings: &[Finding]) -> String {
+pub fn section(findings: &[LibraryFinding]) -> String {
     let mut text = format!(
         "## {TITLE}\n\n\
          `rumormill hunt` looked for the smallest fault that breaks a cluster of {NODES} nodes. Each library ran its own code in virtual \
@@ -281,7 +281,7 @@ pub fn section(findings: &[Finding]) -> String {
          `rumormill reproduce found NAME` repeats a row, and tells how to build the library. `scenarios/league/found.toml` has all versions and settings.\n\n\
          | library | smallest fault with its own code | simulated |\n|---|---|---|\n"
     );
-    for Finding { library, answer } in findings {
+    for LibraryFinding { library, answer } in findings {
         let Library { name, link, version, nodes, .. } = library;
         let Answer { own, simulated } = answer;
         let simulated = simulated.as_ref().map_or_else(|| "the same code".to_owned(), Weakness::text);
@@ -290,16 +290,16 @@ pub fn section(findings: &[Finding]) -> String {
     }
     let reasons: Vec<_> = findings
         .iter()
-        .filter_map(|Finding { library, .. }| {
+        .filter_map(|LibraryFinding { library, .. }| {
             Some(format!("- **{}**: {}\n", library.name, library.reason.as_ref()?))
         })
         .collect();
     let limited: Vec<_> =
-        findings.iter().filter(|Finding { library, .. }| !library.without.is_empty()).collect();
+        findings.iter().filter(|LibraryFinding { library, .. }| !library.without.is_empty()).collect();
     if !limited.is_empty() {
         let limits = limited
             .iter()
-            .map(|Finding { library, .. }| format!("{} ({})", library.name, list(&library.without)));
+            .map(|LibraryFinding { library, .. }| format!("{} ({})", library.name, list(&library.without)));
         text += &format!(
             "\nThe search left out kinds of faults that an adapter cannot play as in reality: {}.\n",
             limits.collect::<Vec<_>>().join(", ")

@@ -1,9 +1,9 @@
 //! Ranks several libraries in the same scenarios.
 
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_protocol::text::list;
 use rumormill_report::Index;
-use rumormill_scenario::{LEAGUE, LIBRARIES, MatrixCell, REAL_NODES, Scenario, Series};
+use rumormill_scenario::{LEAGUE, LIBRARIES, Matrix, MatrixCell, REAL_NODES, Scenario};
 use rumormill_sweep::SweepProgress;
 use serde::Deserialize;
 use toml::Table;
@@ -69,9 +69,9 @@ struct Head {
 }
 
 /// The runs that answer a question.
-struct Plan {
+struct LeaguePlan {
     /// With repetitions, and without.
-    series: Vec<Series>,
+    series: Vec<Matrix>,
     /// The reasons why some libraries do not run.
     left_out: Vec<String>,
 }
@@ -87,13 +87,13 @@ pub fn rank(
     store: &Store,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
-    mut each: impl FnMut(&Ranking) -> Result<(), Failure>,
-) -> Result<Vec<Ranking>, Failure> {
+    mut each: impl FnMut(&Ranking) -> Result<(), Error>,
+) -> Result<Vec<Ranking>, Error> {
     let known = LEAGUE.map(|(name, _)| name.to_owned()).to_vec();
     let wanted = if questions.is_empty() { &known } else { questions };
     let mut chosen = Vec::new();
     for name in wanted {
-        let unknown = || Failure::BadInput(format!("league has no question {name}: use {}", list(&known)));
+        let unknown = || Error::BadInput(format!("league has no question {name}: use {}", list(&known)));
         chosen.push(scenario_file::find(name, &LEAGUE)?.ok_or_else(unknown)?);
     }
     let libraries = libraries()?;
@@ -102,7 +102,7 @@ pub fn rank(
     let mut rankings = Vec::new();
     for ((ScenarioFile { name, text }, place), directory) in chosen.into_iter().zip(&places).zip(directories)
     {
-        let broken = |why: String| Failure::BadInput(format!("{name}: {why}"));
+        let broken = |why: String| Error::BadInput(format!("{name}: {why}"));
         let Head { question } = toml::from_str(&text).map_err(|error| broken(error.message().to_owned()))?;
         let source = format!("{text}\n{LIBRARIES}");
         let kept_reasons = store.kept_text(&format!("{place}/{LEFT_OUT}"))?;
@@ -130,7 +130,7 @@ pub fn rank(
 ///
 /// # Errors
 /// If the kept faults cannot be read.
-pub fn page(rankings: &[Ranking], store: &Store, registry: &Registry) -> Result<String, Failure> {
+pub fn page(rankings: &[Ranking], store: &Store, registry: &Registry) -> Result<String, Error> {
     let mut in_short = String::new();
     let mut sections = String::new();
     for ranking in rankings {
@@ -149,9 +149,9 @@ pub fn page(rankings: &[Ranking], store: &Store, registry: &Registry) -> Result<
 }
 
 /// The libraries, each followed by the one with tuned settings.
-fn libraries() -> Result<Vec<Library>, Failure> {
+fn libraries() -> Result<Vec<Library>, Error> {
     let Libraries { library } = toml::from_str(LIBRARIES)
-        .map_err(|error| Failure::BadInput(format!("libraries.toml: {}", error.message())))?;
+        .map_err(|error| Error::BadInput(format!("libraries.toml: {}", error.message())))?;
     let mut libraries = Vec::new();
     for mut library in library {
         let tuned = library.tuned.take();
@@ -166,7 +166,12 @@ fn libraries() -> Result<Vec<Library>, Failure> {
 }
 
 /// One run for each library and number of nodes. Libraries that cannot run this scenario are left out.
-fn plan(text: &str, libraries: &[Library], sizes: &[usize], registry: &Registry) -> Result<Plan, Failure> {
+fn plan(
+    text: &str,
+    libraries: &[Library],
+    sizes: &[usize],
+    registry: &Registry,
+) -> Result<LeaguePlan, Error> {
     // The clusters that run several times, and those that run once.
     let mut cells = [Vec::new(), Vec::new()];
     let mut left_out = Vec::new();
@@ -198,15 +203,15 @@ fn plan(text: &str, libraries: &[Library], sizes: &[usize], registry: &Registry)
             series.push(all);
         }
     }
-    Ok(Plan { series, left_out })
+    Ok(LeaguePlan { series, left_out })
 }
 
 impl Library {
     /// The scenario of a question with this library.
-    fn scenario(&self, text: &str, nodes: usize, registry: &Registry) -> Result<Scenario, Failure> {
+    fn scenario(&self, text: &str, nodes: usize, registry: &Registry) -> Result<Scenario, Error> {
         if registry.protocols().find(&self.protocol).is_err() {
             let problem = format!("needs a program that was built with --features {}", self.protocol);
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         }
         let mut draft = registry.draft();
         draft.overlay(text)?;
@@ -222,7 +227,7 @@ impl Library {
     }
 }
 
-fn measure(all: &[Series], registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Failure> {
+fn measure(all: &[Matrix], registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Error> {
     let mut index = Index { scenario: NAME.to_owned(), repetitions: REPETITIONS, ..Index::default() };
     for series in all {
         let simulated = |scenario| rumormill_sim::simulated(scenario, registry);

@@ -1,6 +1,6 @@
 //! Repeats published results, and compares them with the publications.
 
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_report::Index;
 use rumormill_scenario::{PAPERS, RUMORMILL};
 use rumormill_sweep::{Plan, SweepProgress};
@@ -36,19 +36,19 @@ struct Head {
 }
 
 impl Source {
-    fn new(name: &str, text: &str) -> Result<Self, Failure> {
+    fn new(name: &str, text: &str) -> Result<Self, Error> {
         let head = toml::from_str(text).map_err(|error| {
             let line = error.span().map_or(0, |span| span.start);
             let why = error.message();
             let line = 1 + text.bytes().take(line).filter(|byte| *byte == b'\n').count();
-            Failure::BadInput(format!("{name}, line {line}: {why}"))
+            Error::BadInput(format!("{name}, line {line}: {why}"))
         })?;
         Ok(Self { name: name.to_owned(), text: text.to_owned(), head })
     }
 
-    fn find(name: &str) -> Result<Self, Failure> {
+    fn find(name: &str) -> Result<Self, Error> {
         let unknown =
-            || Failure::BadInput(format!("{name} is no published result: rumormill reproduce lists them"));
+            || Error::BadInput(format!("{name} is no published result: rumormill reproduce lists them"));
         let file = scenario_file::find(name, &PAPERS)?.ok_or_else(unknown)?;
         Self::new(&file.name, &file.text)
     }
@@ -58,9 +58,9 @@ impl Source {
         self.head.paper.feature.as_deref().filter(|feature| registry.protocols().find(feature).is_err())
     }
 
-    fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Failure> {
+    fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Error> {
         let mut draft = registry.draft();
-        let within = |why: String| Failure::BadInput(format!("{}: {why}", self.name));
+        let within = |why: String| Error::BadInput(format!("{}: {why}", self.name));
         draft.overlay(&self.text).map_err(|error| within(error.to_string()))?;
         let series = draft.series()?;
         let plan = Plan::new(&series, registry, |scenario| {
@@ -85,7 +85,7 @@ pub struct Listed {
 ///
 /// # Errors
 /// If one of their files is damaged.
-pub fn list() -> Result<Vec<Listed>, Failure> {
+pub fn list() -> Result<Vec<Listed>, Error> {
     let mut list = Vec::new();
     for (name, text) in PAPERS {
         list.push(Listed { name, paper: Source::new(name, text)?.head.paper });
@@ -103,8 +103,8 @@ pub fn reproduce(
     store: &Store,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
-    mut each: impl FnMut(&Reproduction) -> Result<(), Failure>,
-) -> Result<Vec<Reproduction>, Failure> {
+    mut each: impl FnMut(&Reproduction) -> Result<(), Error>,
+) -> Result<Vec<Reproduction>, Error> {
     let wants_all = names.is_empty();
     let mut sources = Vec::new();
     if wants_all {
@@ -125,7 +125,7 @@ pub fn reproduce(
         let protocol = protocol.filter(|_| !is_epidemic);
         let protocol =
             protocol.unwrap_or_else(|| if is_epidemic { "epidemic" } else { RUMORMILL }.to_owned());
-        let comparisons = paper.compare(&index).map_err(Failure::BadInput)?;
+        let comparisons = paper.compare(&index).map_err(Error::BadInput)?;
         let result = Reproduction { name, protocol, paper, comparisons };
         each(&result)?;
         if let Some(directory) = directory {
@@ -148,7 +148,7 @@ fn figures(
     store: &Store,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
-) -> Result<Option<Index>, Failure> {
+) -> Result<Option<Index>, Error> {
     let name = &source.name;
     if let Some(index) = store.kept(name, &source.text)? {
         return Ok(Some(index));
@@ -156,7 +156,7 @@ fn figures(
     if let Some(feature) = source.missing_feature(registry) {
         let problem = format!("{name} needs a program that was built with --features {feature}");
         if !wants_all {
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         }
         progress.warn(&format!("left out: {problem}"));
         return Ok(None);

@@ -10,7 +10,7 @@ use rumormill_protocol::{
 };
 use rumormill_report::{
     Index, Table,
-    estimates::{Estimate, Row, cells},
+    estimates::{Estimate, VariantRuns, cells},
     markup::{escape, line},
     matrix::last,
 };
@@ -134,7 +134,7 @@ impl Published {
     }
 
     /// The figure in a cell, or its multiple of the figure in another cell.
-    fn measured(&self, cells: &[Vec<Row<'_>>], figure: &Figure) -> Option<Estimate> {
+    fn measured(&self, cells: &[Vec<VariantRuns<'_>>], figure: &Figure) -> Option<Estimate> {
         let own = estimate(cells, &self.cell, figure)?;
         match &self.relative_to {
             Some(base) => own.relative_to(&estimate(cells, base, figure)?),
@@ -142,7 +142,7 @@ impl Published {
         }
     }
 
-    fn compare(&self, index: &Index, cells: &[Vec<Row<'_>>]) -> Result<Comparison, String> {
+    fn compare(&self, index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Result<Comparison, String> {
         let figure = Figure::find(&self.figure).ok_or("there is no such figure")?;
         for wanted in [Some(&self.cell), self.relative_to.as_ref()].into_iter().flatten() {
             if !index.runs.iter().any(|run| fits(run.cell_settings(), wanted)) {
@@ -197,7 +197,11 @@ impl Published {
 }
 
 /// The mean of a figure over all cells with these values. `None` if one of them has no valid run with the figure.
-fn estimate(cells: &[Vec<Row<'_>>], wanted: &BTreeMap<String, Value>, figure: &Figure) -> Option<Estimate> {
+fn estimate(
+    cells: &[Vec<VariantRuns<'_>>],
+    wanted: &BTreeMap<String, Value>,
+    figure: &Figure,
+) -> Option<Estimate> {
     let mut estimates = Vec::new();
     for row in cells.iter().flatten().filter(|row| fits(row.cell_settings(), wanted)) {
         estimates.push(row.estimate(&figure.path).filter(|_| row.is_valid())?);

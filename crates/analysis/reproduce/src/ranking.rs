@@ -6,7 +6,7 @@ use rumormill_metrics::{Better, Figure, detection::FALSE_POSITIVES};
 use rumormill_protocol::text::paragraph;
 use rumormill_report::{
     Index, MARK, Table,
-    estimates::{Row, cells},
+    estimates::{VariantRuns, cells},
     markup::{escape, line},
 };
 use serde::Deserialize;
@@ -59,7 +59,7 @@ impl Ranking {
         let find = |name: &String| Figure::find(name).ok_or_else(|| format!("there is no figure {name}"));
         let figures = question.figures.iter().map(find).collect::<Result<Vec<_>, _>>()?;
         let cells = cells(index);
-        let rows: Vec<&Row<'_>> = cells.iter().flatten().collect();
+        let rows: Vec<&VariantRuns<'_>> = cells.iter().flatten().collect();
         let mut sizes = values(&rows, NODES);
         sizes.sort_by_key(|size| size.parse::<u64>().unwrap_or(u64::MAX));
         let mut entrants = Vec::new();
@@ -130,13 +130,13 @@ struct Entrant {
 }
 
 impl Entrant {
-    fn new(library: String, rows: &[&Row<'_>], figures: &[Figure], sizes: &[String]) -> Self {
+    fn new(library: String, rows: &[&VariantRuns<'_>], figures: &[Figure], sizes: &[String]) -> Self {
         let own: Vec<_> = rows.iter().filter(|row| value(row, LIBRARY) == library).collect();
         let mut places = Vec::new();
         for figure in figures {
             for size in sizes {
                 let row = own.iter().find(|row| value(row, NODES) == *size);
-                places.push(row.and_then(|row| Place::of(row, figure)));
+                places.push(row.and_then(|row| Place::new(row, figure)));
             }
         }
         let is_blind = own.iter().all(|row| row.estimate(&FALSE_POSITIVES.path()).is_none());
@@ -176,7 +176,7 @@ struct Place {
 }
 
 impl Place {
-    fn of(row: &Row<'_>, figure: &Figure) -> Option<Self> {
+    fn new(row: &VariantRuns<'_>, figure: &Figure) -> Option<Self> {
         let estimate = row.estimate(&figure.path)?;
         let margin = estimate.margin().map(|share| format!(" ±{:.0} %", (share * 100.0).ceil()));
         let mark = if row.is_valid() { "" } else { MARK };
@@ -199,12 +199,12 @@ impl Place {
     }
 }
 
-fn value(row: &Row<'_>, key: &str) -> String {
+fn value(row: &VariantRuns<'_>, key: &str) -> String {
     row.cell_settings().find(|(own, _)| *own == key).map_or_else(String::new, |(_, value)| value.to_owned())
 }
 
 /// The different values of a key, in the order of the rows.
-fn values(rows: &[&Row<'_>], key: &str) -> Vec<String> {
+fn values(rows: &[&VariantRuns<'_>], key: &str) -> Vec<String> {
     let mut values = Vec::new();
     for row in rows {
         let value = value(row, key);

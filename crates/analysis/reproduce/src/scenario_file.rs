@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::stem;
 use rumormill_sweep::files::read_text;
 
@@ -14,7 +14,7 @@ pub(crate) struct ScenarioFile {
 }
 
 /// One of the `known` files, which have a name and a text, or a file of the user. `None` if there is none.
-pub(crate) fn find(name: &str, known: &[(&str, &str)]) -> Result<Option<ScenarioFile>, Failure> {
+pub(crate) fn find(name: &str, known: &[(&str, &str)]) -> Result<Option<ScenarioFile>, Error> {
     if let Some((_, text)) = known.iter().find(|(own, _)| *own == name) {
         return Ok(Some(ScenarioFile { name: name.to_owned(), text: (*text).to_owned() }));
     }
@@ -22,10 +22,10 @@ pub(crate) fn find(name: &str, known: &[(&str, &str)]) -> Result<Option<Scenario
     if path.extension().is_none_or(|extension| extension != "toml") {
         return Ok(None);
     }
-    let text = read_text(path).map_err(|why| Failure::BadInput(format!("{name}: {why}")))?;
+    let text = read_text(path).map_err(|why| Error::BadInput(format!("{name}: {why}")))?;
     let Some(stem) = stem(path) else {
         let problem = "the file name must not begin with a dot or contain control characters";
-        return Err(Failure::BadInput(format!("{}: {problem}", name.escape_debug())));
+        return Err(Error::BadInput(format!("{}: {problem}", name.escape_debug())));
     };
     Ok(Some(ScenarioFile { name: stem.to_owned(), text }))
 }

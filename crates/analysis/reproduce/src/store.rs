@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_report::Index;
 use rumormill_sweep::files::{Existing, RunDirectory, index, read_text, result::SCENARIO};
 
@@ -19,7 +19,7 @@ pub struct Store {
 
 impl Store {
     /// Claims the directory of each result below --out. An unusable one should not cost minutes.
-    pub(crate) fn directories(&self, names: &[String]) -> Result<Vec<Option<RunDirectory>>, Failure> {
+    pub(crate) fn directories(&self, names: &[String]) -> Result<Vec<Option<RunDirectory>>, Error> {
         let existing = if self.overwrite { Existing::Overwrite } else { Existing::Refuse };
         let mut directories = Vec::new();
         for name in names {
@@ -31,11 +31,11 @@ impl Store {
     }
 
     /// The figures of --kept for a result with this scenario file. `None` without --kept.
-    pub(crate) fn kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Failure> {
+    pub(crate) fn kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
         let place = home.join(name);
         let shown = place.display();
-        let index = index::read(&place).map_err(|why| Failure::BadInput(format!("{shown}: {why}")))?;
+        let index = index::read(&place).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
         let measured = read_text(&place.join(SCENARIO)).unwrap_or_default();
         let problem = match index {
             None => "no figures",
@@ -44,20 +44,20 @@ impl Store {
             }
             index => return Ok(index),
         };
-        Err(Failure::BadInput(format!("--kept: {shown} has {problem}")))
+        Err(Error::BadInput(format!("--kept: {shown} has {problem}")))
     }
 
     /// Another file of --kept. `None` without --kept.
-    pub(crate) fn kept_text(&self, file: &str) -> Result<Option<String>, Failure> {
+    pub(crate) fn kept_text(&self, file: &str) -> Result<Option<String>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
         let path = home.join(file);
         let text = read_text(&path);
-        text.map(Some).map_err(|why| Failure::BadInput(format!("--kept: {}: {why}", path.display())))
+        text.map(Some).map_err(|why| Error::BadInput(format!("--kept: {}: {why}", path.display())))
     }
 }
 
 /// Writes the figures of a result, with its scenario file. [`Store::kept`] reads them.
-pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> Result<(), Failure> {
+pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> Result<(), Error> {
     directory.write(Index::NAME, index.json().as_bytes())?;
     directory.write(SCENARIO, scenario.as_bytes())
 }

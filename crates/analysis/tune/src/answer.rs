@@ -3,8 +3,8 @@
 use std::fmt;
 
 use rumormill_protocol::{Product, text::paragraph, units};
-use rumormill_report::{Role, Tried};
-use rumormill_scenario::import::{Change, nothing_in, shown};
+use rumormill_report::{Candidate, Role};
+use rumormill_scenario::import::{SettingsChange, nothing_in, shown};
 
 use crate::{
     choice::Choice,
@@ -27,7 +27,7 @@ pub(crate) struct Answer<'a, 'search> {
     pub(crate) search: &'a Search<'search>,
     pub(crate) found: &'a Found,
     /// The changed settings, with the lines of the configuration file.
-    pub(crate) change: &'a Change,
+    pub(crate) change: &'a SettingsChange,
 }
 
 impl fmt::Display for Answer<'_, '_> {
@@ -43,7 +43,7 @@ impl fmt::Display for Answer<'_, '_> {
         }
         out.write_str(&self.table())?;
         out.write_str(&paragraph("", &self.evidence()))?;
-        let Change { lines, place, .. } = self.change;
+        let SettingsChange { lines, place, .. } = self.change;
         if lines.is_empty() { Ok(()) } else { write!(out, "\nLines for {place}:\n{lines}") }
     }
 }
@@ -205,7 +205,7 @@ impl Answer<'_, '_> {
 
     /// The settings for the page, fastest first: the current and the recommended ones, and those that are cheaper than all faster ones.
     /// All of them keep the limit for false deaths, except perhaps the current ones.
-    pub(crate) fn tradeoff(&self) -> Vec<Tried> {
+    pub(crate) fn tradeoff(&self) -> Vec<Candidate> {
         let Search { formula, limits, current, alternatives, .. } = self.search;
         let mut all = vec![(self.figures(*current), *current)];
         for &choice in alternatives {
@@ -227,7 +227,7 @@ impl Answer<'_, '_> {
                 cheapest = wire;
             }
             if is_best || role.is_some() {
-                tried.push(Tried {
+                tried.push(Candidate {
                     settings: choice.words(*current),
                     detection_seconds: detection,
                     wire_bytes_per_second: wire,

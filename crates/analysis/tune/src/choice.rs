@@ -37,7 +37,7 @@ pub(crate) struct Choice {
 
 impl Choice {
     /// The settings of a node.
-    pub(crate) fn of(node: &ProtocolSettings, product: Option<&Product>) -> Self {
+    pub(crate) fn from_settings(node: &ProtocolSettings, product: Option<&Product>) -> Self {
         let preset = node.preset.filter(|_| product.is_some_and(Product::has_only_presets));
         Self { preset, ..Self::single(&node.read()) }
     }
@@ -48,7 +48,7 @@ impl Choice {
         Self { preset: None, probe_interval, probe_timeout, suspicion_mult, retransmit_mult }
     }
 
-    fn of_preset(name: &'static str) -> Self {
+    fn from_preset(name: &'static str) -> Self {
         let values = preset_values(name);
         let settings = MemberlistSettings::read(|setting| {
             let own = values.iter().find(|(own, _)| *own == setting.name);
@@ -102,7 +102,7 @@ impl Choice {
     /// The presets of a product that has a key for them.
     fn presets(self, product: Option<&Product>) -> impl Iterator<Item = Self> {
         let names = product.filter(|_| self.preset.is_some()).map_or(&[][..], |product| product.presets);
-        names.iter().map(|name| Self::of_preset(name))
+        names.iter().map(|name| Self::from_preset(name))
     }
 
     /// The shortest suspicion in a cluster of this size, in seconds.
@@ -151,12 +151,12 @@ impl Choice {
     }
 
     /// The steps that lead from `current` to these settings. Each step changes one more setting.
-    pub(crate) fn changes(self, current: Self) -> Vec<Change> {
+    pub(crate) fn changes(self, current: Self) -> Vec<SettingChoice> {
         if let (Some(before), Some(after)) = (current.preset, self.preset)
             && before != after
         {
             let [before, after] = [before, after].map(SettingValue::Name);
-            return vec![Change { name: PRESET, before, after, reached: self }];
+            return vec![SettingChoice { name: PRESET, before, after, reached: self }];
         }
         let mut changes = Vec::new();
         let mut reached = current;
@@ -170,7 +170,7 @@ impl Choice {
                 "suspicion_mult" => reached.suspicion_mult = self.suspicion_mult,
                 _ => reached.retransmit_mult = self.retransmit_mult,
             }
-            changes.push(Change { name, before, after, reached });
+            changes.push(SettingChoice { name, before, after, reached });
         }
         changes
     }
@@ -210,7 +210,7 @@ fn with<T: Copy + PartialEq>(product: Option<&Product>, setting: &str, values: &
 }
 
 /// A change of one setting.
-pub(crate) struct Change {
+pub(crate) struct SettingChoice {
     pub(crate) name: &'static str,
     pub(crate) before: SettingValue,
     pub(crate) after: SettingValue,
@@ -234,7 +234,7 @@ mod tests {
         draft.set(&format!("protocol={protocol}")).expect("a protocol");
         let scenario = draft.finish().expect("a valid scenario");
         let product = product(&scenario, registry.protocols()).expect("valid defaults");
-        let current = Choice::of(&scenario.node, product);
+        let current = Choice::from_settings(&scenario.node, product);
         let all = current.alternatives(product).into_iter().chain(current.suspicions(product));
         all.flat_map(|choice| choice.changes(current)).map(|change| change.name).collect()
     }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::{RunResult, statistics::median};
 use rumormill_models::ValkeySettings;
 use rumormill_protocol::{text::paragraph, units};
-use rumormill_report::{Per, Role, Tradeoff, Tried};
-use rumormill_scenario::import::{self, Change};
+use rumormill_report::{Candidate, Per, Role, Tradeoff};
+use rumormill_scenario::import::{self, SettingsChange};
 use rumormill_sweep::{Plan, Quiet, SweepProgress};
 
 use crate::{Recommendation, Tune};
@@ -22,7 +22,7 @@ const SHORT: Duration = Duration::from_secs(2);
 
 /// The runs with one value.
 struct Outage {
-    change: Change,
+    change: SettingsChange,
     /// The line of the configuration file.
     line: String,
     /// The time until a shard without a primary was served again, in seconds: the median, and the longest one.
@@ -35,16 +35,13 @@ struct Outage {
 }
 
 /// Compares the values, and proposes the longest one that keeps the limit.
-pub(crate) fn recommend(
-    tune: &Tune<'_>,
-    progress: &mut dyn SweepProgress,
-) -> Result<Recommendation, Failure> {
+pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Result<Recommendation, Error> {
     let registry = tune.registry;
     let scenario = tune.draft.clone().finish()?;
     if scenario.faults.is_empty() {
         let problem =
             "the scenario has no fault: give it one that ends primaries, such as a crash of \"zone:a\"";
-        return Err(Failure::BadInput(problem.into()));
+        return Err(Error::BadInput(problem.into()));
     }
     let product = import::product(&scenario, registry.protocols())?;
     let home = tune.claim_directory()?;
@@ -66,8 +63,8 @@ pub(crate) fn recommend(
         let mut change = import::change(&scenario.node, &node, product);
         let line = format!("cluster-node-timeout {timeout}");
         change.lines = format!("{line}\n");
-        let outage = Outage::of(&results, change, line)
-            .ok_or_else(|| Failure::BadInput("no shard lost its primary: let a zone crash".into()))?;
+        let outage = Outage::from_results(&results, change, line)
+            .ok_or_else(|| Error::BadInput("no shard lost its primary: let a zone crash".into()))?;
         progress.say(&format!("{}: {} without a primary", outage.line, units::seconds(outage.usual)));
         outages.push(outage);
     }
@@ -93,7 +90,7 @@ pub(crate) fn recommend(
     };
     let mut tried = Vec::new();
     for (index, outage) in outages.iter().enumerate() {
-        tried.push(Tried {
+        tried.push(Candidate {
             settings: outage.line.clone(),
             detection_seconds: outage.longest,
             wire_bytes_per_second: outage.wire,
@@ -118,7 +115,7 @@ pub(crate) fn recommend(
 
 impl Outage {
     /// The figures of these runs. `None` if no shard lost its primary.
-    fn of(results: &[RunResult], change: Change, line: String) -> Option<Self> {
+    fn from_results(results: &[RunResult], change: SettingsChange, line: String) -> Option<Self> {
         let mut usual = Vec::new();
         let mut longest = 0.0_f64;
         let mut refused = Vec::new();
@@ -128,12 +125,12 @@ impl Outage {
             wire += run.wire_rate() / results.len() as f64;
             false_deaths += run.detection.false_positives as f64 / results.len() as f64;
             let Some(shards) = &run.shards else { continue };
-            let times = shards.unserved_us.of_all();
+            let times = shards.unserved_us.including_missing();
             if times.max > 0 {
                 usual.push(times.p50 as f64 / 1e6);
                 longest = longest.max(times.max as f64 / 1e6);
             }
-            refused.push(shards.refused_us.of_all().max as f64 / 1e6);
+            refused.push(shards.refused_us.including_missing().max as f64 / 1e6);
         }
         let usual = median(&usual)?;
         let refused = median(&refused)?;

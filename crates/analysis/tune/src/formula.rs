@@ -7,7 +7,7 @@ use rumormill_scenario::Scenario;
 
 use crate::{
     choice::{Choice, SUSPICION_MULT_MAX},
-    trial::Measured,
+    trial::TrialResult,
 };
 
 /// If this quantile is at the limit, the 99th percentile of 600 crashes breaks it by chance in 5 % of all cases: more than 6 crashes are slower,
@@ -48,7 +48,7 @@ pub(crate) struct Formula {
 /// Simulated settings, and how much their figures differ from the formulas.
 struct Simulated {
     choice: Choice,
-    measured: Measured,
+    measured: TrialResult,
     /// Additional time of detection in seconds: gossip, and nodes that stand still when the news arrives.
     later: f64,
     /// Factor for the false deaths.
@@ -83,7 +83,7 @@ impl Formula {
     }
 
     /// Corrects the formulas with simulated figures of these settings.
-    pub(crate) fn correct(&mut self, choice: Choice, measured: Measured) {
+    pub(crate) fn correct(&mut self, choice: Choice, measured: TrialResult) {
         self.simulated.retain(|one| one.choice != choice);
         let all = &self.crashes[choice.suspicion_mult];
         // The 90th percentile depends less on chance than the 99th.
@@ -98,7 +98,7 @@ impl Formula {
     }
 
     /// The simulated figures of these settings.
-    pub(crate) fn measured(&self, choice: Choice) -> Option<&Measured> {
+    pub(crate) fn measured(&self, choice: Choice) -> Option<&TrialResult> {
         self.simulated.iter().find(|one| one.choice == choice).map(|one| &one.measured)
     }
 

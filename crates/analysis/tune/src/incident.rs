@@ -5,13 +5,13 @@ mod answer;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::RunResult;
 use rumormill_models::MemberlistSettings;
 use rumormill_protocol::{Product, SettingValue};
-use rumormill_report::{Outcome, Per, Role, Tradeoff, Tried, before_after, deaths};
+use rumormill_report::{Candidate, IncidentOutcome, Per, Role, Tradeoff, before_after, deaths};
 use rumormill_scenario::{
-    Fault, FaultKind, FaultSettings, ProtocolSettings, Scenario, Series, Victims, import,
+    Fault, FaultKind, FaultSettings, Matrix, ProtocolSettings, Scenario, Victims, import,
 };
 use rumormill_sweep::{Plan, Quiet, SweepProgress, files::RunDirectory};
 
@@ -48,14 +48,14 @@ pub(crate) fn recommend(
     tune: &Tune<'_>,
     limits: Limits,
     progress: &mut dyn SweepProgress,
-) -> Result<Recommendation, Failure> {
+) -> Result<Recommendation, Error> {
     let mut series = tune.draft.clone().series()?;
     let scenario = &mut series.cells[0].scenario;
     scenario.phases.cool_down = scenario.phases.cool_down.max(COOL_DOWN);
     let before = scenario.node.clone();
     let name = scenario.name.clone();
     let product = import::product(scenario, tune.registry.protocols())?;
-    let settings = Choice::of(&before, product);
+    let settings = Choice::from_settings(&before, product);
     // If users of the product cannot change the suspicion, the search finds what its authors would have to change.
     let fixed = product.filter(|product| product.fixes_detector());
     let suspicions = settings.suspicions(product.filter(|_| fixed.is_none()));
@@ -104,14 +104,14 @@ struct Search<'a> {
     home: &'a RunDirectory,
     progress: &'a mut dyn SweepProgress,
     /// The incident with the current settings, for the search and for the kept results.
-    incident: Series,
-    whole: Series,
+    incident: Matrix,
+    whole: Matrix,
     /// The settings to choose from, from the shortest suspicion to the longest one. They are numbered from 1.
     suspicions: Vec<Choice>,
     /// The number of the current settings.
     current: usize,
     /// The outcome for each number of tested settings.
-    tested: BTreeMap<usize, Outcome>,
+    tested: BTreeMap<usize, IncidentOutcome>,
 }
 
 /// Whether the scenario has a fault that happens once. Others go on all the time, such as pauses that recur.
@@ -122,7 +122,7 @@ pub(crate) fn is_incident(scenario: &Scenario) -> bool {
 }
 
 /// The incident, followed by crashes if it has none. So each kept result also has the time of detection.
-fn with_crashes(mut series: Series) -> Result<Series, Failure> {
+fn with_crashes(mut series: Matrix) -> Result<Matrix, Error> {
     let scenario = &mut series.cells[0].scenario;
     if scenario.faults.iter().all(|fault| fault.kind != FaultKind::Crash) {
         let crashes = (scenario.cluster.nodes / 100).max(1);
@@ -144,7 +144,7 @@ fn with_crashes(mut series: Series) -> Result<Series, Failure> {
 }
 
 /// The incident without the quiet time after its last fault. Runs go on until the last suspicion has ended.
-fn shortened(mut series: Series) -> Result<Series, Failure> {
+fn shortened(mut series: Matrix) -> Result<Matrix, Error> {
     let scenario = &mut series.cells[0].scenario;
     let ends = scenario.faults.iter().map(|fault| fault.at + fault.over + fault.lasts.unwrap_or_default());
     let last = ends.max().unwrap_or_default() + Duration::from_secs(1);
@@ -155,11 +155,11 @@ fn shortened(mut series: Series) -> Result<Series, Failure> {
 
 impl Search<'_> {
     /// Finds the shortest suspicion that keeps the limits.
-    fn run(&mut self) -> Result<Found, Failure> {
+    fn run(&mut self) -> Result<Found, Error> {
         let current = self.current;
         let limits = self.limits;
         let now = self.keep(current, NOW)?;
-        let outcome = Outcome::of(&now);
+        let outcome = IncidentOutcome::from_results(&now);
         let has_few_deaths = outcome.deaths_per_run() <= limits.false_deaths;
         if has_few_deaths && outcome.slowest_detection <= limits.detection {
             let proposed = self.keep(current, PROPOSED)?;
@@ -183,7 +183,7 @@ impl Search<'_> {
     }
 
     /// Says whether more gossip helps, if users of the product can ask for it. Otherwise, the text is empty.
-    fn more_gossip(&self, product: &Product) -> Result<String, Failure> {
+    fn more_gossip(&self, product: &Product) -> Result<String, Error> {
         let now = self.node(self.current)?;
         let settings = now.read::<MemberlistSettings>();
         let mut draft = self.tune.draft.clone();
@@ -203,7 +203,7 @@ impl Search<'_> {
         let more = draft.series()?.cells.remove(0).scenario.node;
         let runs = INCIDENTS_MIN * 3;
         let [now, more] = [self.measure(now, 3, runs, None)?, self.measure(more, 3, runs, None)?]
-            .map(|results| Outcome::of(&results).runs_with_deaths);
+            .map(|results| IncidentOutcome::from_results(&results).runs_with_deaths);
         let words = words.join(" and ");
         Ok(if more < now {
             format!(
@@ -215,7 +215,7 @@ impl Search<'_> {
     }
 
     /// The limits that can be kept instead of the requested ones. Empty if these settings keep those.
-    fn nearest(&mut self, now: &Outcome, number: usize) -> Result<Vec<String>, Failure> {
+    fn nearest(&mut self, now: &IncidentOutcome, number: usize) -> Result<Vec<String>, Error> {
         let limits = self.limits;
         let reached = self.tested[&number].clone();
         let within = |seconds: f64| format!("--detect-within {}s", (seconds * ROOM).ceil());
@@ -238,7 +238,7 @@ impl Search<'_> {
     }
 
     /// The settings of a node.
-    fn node(&self, number: usize) -> Result<ProtocolSettings, Failure> {
+    fn node(&self, number: usize) -> Result<ProtocolSettings, Error> {
         let mut draft = self.tune.draft.clone();
         if number != self.current {
             self.suspicions[number - 1].apply(&mut draft)?;
@@ -247,13 +247,13 @@ impl Search<'_> {
     }
 
     /// The longest suspicion with which all nodes are expected to know of a crash in this time.
-    fn slowest(&self, now: &Outcome, detection: f64) -> usize {
+    fn slowest(&self, now: &IncidentOutcome, detection: f64) -> usize {
         let is_fast = |number: &usize| self.expected_detection(now, *number)[1] <= detection;
         (1..=self.suspicions.len()).rev().find(is_fast).unwrap_or(1)
     }
 
     /// The median and the longest time in which all nodes are expected to know of a crash, in seconds.
-    fn expected_detection(&self, now: &Outcome, number: usize) -> [f64; 2] {
+    fn expected_detection(&self, now: &IncidentOutcome, number: usize) -> [f64; 2] {
         let nodes = self.whole.cells[0].scenario.cluster.nodes;
         let [new, old] =
             [number, self.current].map(|number| self.suspicions[number - 1].suspicion_seconds(nodes));
@@ -261,7 +261,7 @@ impl Search<'_> {
     }
 
     /// The shortest suspicion above `low` and up to `high` that keeps the limit for false deaths. `None` if `high` breaks it.
-    fn least(&mut self, mut low: usize, mut high: usize) -> Result<Option<usize>, Failure> {
+    fn least(&mut self, mut low: usize, mut high: usize) -> Result<Option<usize>, Error> {
         if high <= low || !self.prevents(high)? {
             return Ok(None);
         }
@@ -278,7 +278,7 @@ impl Search<'_> {
 
     /// Whether these settings keep the limit for false deaths in half of the incidents. The kept results confirm the answer of the search
     /// with more.
-    fn prevents(&mut self, number: usize) -> Result<bool, Failure> {
+    fn prevents(&mut self, number: usize) -> Result<bool, Error> {
         let incidents = self.incidents() / 2;
         let accepted = self.limits.false_deaths * incidents as f64;
         let mut results = Vec::new();
@@ -286,7 +286,7 @@ impl Search<'_> {
         // The kept results have the first seed. If a value has too many false deaths soon, the other incidents are left out.
         for seed in [1, 2] {
             results.extend(self.measure(self.node(number)?, seed, incidents / 2, None)?);
-            let outcome = Outcome::of(&results);
+            let outcome = IncidentOutcome::from_results(&results);
             false_deaths = outcome.deaths_per_run() * outcome.runs as f64;
             self.tested.insert(number, outcome);
             if false_deaths > accepted {
@@ -303,10 +303,10 @@ impl Search<'_> {
     }
 
     /// Measures the incidents of the report, and keeps their results.
-    fn keep(&mut self, number: usize, name: &str) -> Result<Vec<RunResult>, Failure> {
+    fn keep(&mut self, number: usize, name: &str) -> Result<Vec<RunResult>, Error> {
         let home = self.home.within(name)?;
         let results = self.measure(self.node(number)?, 0, self.incidents(), Some(&home))?;
-        self.tested.insert(number, Outcome::of(&results));
+        self.tested.insert(number, IncidentOutcome::from_results(&results));
         self.say(number);
         Ok(results)
     }
@@ -317,7 +317,7 @@ impl Search<'_> {
         seed: u64,
         incidents: u64,
         home: Option<&RunDirectory>,
-    ) -> Result<Vec<RunResult>, Failure> {
+    ) -> Result<Vec<RunResult>, Error> {
         let mut series = if home.is_some() { self.whole.clone() } else { self.incident.clone() };
         series.repetitions = incidents;
         let scenario = &mut series.cells[0].scenario;
@@ -332,8 +332,8 @@ impl Search<'_> {
     }
 
     /// The tested values for the page.
-    fn tried(&self, found: &Found) -> Vec<Tried> {
-        let now = Outcome::of(&found.now);
+    fn tried(&self, found: &Found) -> Vec<Candidate> {
+        let now = IncidentOutcome::from_results(&found.now);
         let mut tried = Vec::new();
         for (&number, outcome) in &self.tested {
             let role = match number {
@@ -342,7 +342,7 @@ impl Search<'_> {
                 _ => None,
             };
             let is_estimate = outcome.detection == 0.0;
-            tried.push(Tried {
+            tried.push(Candidate {
                 settings: self.words(number),
                 detection_seconds: match is_estimate {
                     true => self.expected_detection(&now, number)[0],

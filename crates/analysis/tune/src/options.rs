@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_scenario::Draft;
 use rumormill_sweep::files::NewDirectory;
 
@@ -46,14 +46,14 @@ impl Limits {
 
 impl Tune<'_> {
     /// Locks the directory for the report.
-    pub(crate) fn claim_directory(&self) -> Result<NewDirectory, Failure> {
+    pub(crate) fn claim_directory(&self) -> Result<NewDirectory, Error> {
         NewDirectory::claim(self.out, "tune")
     }
 
     /// The limits, whose false deaths count per hour or per incident.
-    pub(crate) fn limits(&self, is_incident: bool) -> Result<Limits, Failure> {
+    pub(crate) fn limits(&self, is_incident: bool) -> Result<Limits, Error> {
         let Some(detect_within) = self.detect_within else {
-            return Err(Failure::BadInput("--detect-within is missing: give a time such as 20s".into()));
+            return Err(Error::BadInput("--detect-within is missing: give a time such as 20s".into()));
         };
         let per_hour = self.false_deaths_per_hour;
         let (option, false_deaths) = match is_incident {
@@ -71,6 +71,6 @@ impl Tune<'_> {
         } else {
             return Ok(Limits { detection: detect_within.as_secs_f64(), false_deaths });
         };
-        Err(Failure::BadInput(problem))
+        Err(Error::BadInput(problem))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_report::{PAGE, Tradeoff, tradeoff_page};
 use rumormill_sweep::files::NewDirectory;
 
@@ -21,7 +21,7 @@ impl Recommendation {
     ///
     /// # Errors
     /// If a file cannot be written or moved.
-    pub fn save(&self) -> Result<PathBuf, Failure> {
+    pub fn save(&self) -> Result<PathBuf, Error> {
         self.home.draft.write(PAGE, tradeoff_page(&self.page).as_bytes())?;
         self.home.finish()?;
         Ok(self.home.path().join(PAGE))

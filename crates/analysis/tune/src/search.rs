@@ -1,13 +1,13 @@
 //! The search: formulas choose settings, and simulated runs confirm them.
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_protocol::units;
 
 use crate::{
     choice::Choice,
     formula::{Expected, Formula},
     options::Limits,
-    trial::{Effort, Laboratory, Measured},
+    trial::{Effort, Laboratory, TrialResult},
 };
 
 /// The largest number of tests. Most searches need three.
@@ -37,16 +37,16 @@ pub(crate) struct Found {
     /// If they do not keep the limits, no others do. These are the nearest.
     pub(crate) keeps_limits: bool,
     /// The figures if stops last twice as long and twice as many packets are lost.
-    pub(crate) harder: Option<Measured>,
+    pub(crate) harder: Option<TrialResult>,
     /// If they break the limits then: the figures of the current settings in the same conditions.
-    pub(crate) harder_now: Option<Measured>,
+    pub(crate) harder_now: Option<TrialResult>,
     /// If they break the limits then: settings that kept them in a simulation.
     pub(crate) safer: Option<Choice>,
 }
 
 impl Search<'_> {
     /// Finds the best settings.
-    pub(crate) fn run(&mut self) -> Result<Found, Failure> {
+    pub(crate) fn run(&mut self) -> Result<Found, Error> {
         // Large clusters have fewer crashes and hours, because each takes longer to simulate.
         let nodes = self.nodes as f64;
         let few = Effort { crashes: (160_000 / self.nodes).clamp(1, 180), hours: (200.0 / nodes).min(1.0) };
@@ -122,7 +122,7 @@ impl Search<'_> {
     }
 
     /// Whether simulated figures keep both limits.
-    pub(crate) fn keeps_limits(&self, measured: &Measured) -> bool {
+    pub(crate) fn keeps_limits(&self, measured: &TrialResult) -> bool {
         self.limits.are_kept(measured.detection(0.99), measured.certain_deaths_per_hour())
     }
 

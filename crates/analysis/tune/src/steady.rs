@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_protocol::units;
 use rumormill_report::{Per, Tradeoff};
-use rumormill_scenario::import::{self, Change};
+use rumormill_scenario::import::{self, SettingsChange};
 use rumormill_sweep::SweepProgress;
 
 use crate::{
@@ -30,7 +30,7 @@ pub(crate) fn recommend(
     limits: Limits,
     seed: u64,
     progress: &mut dyn SweepProgress,
-) -> Result<Recommendation, Failure> {
+) -> Result<Recommendation, Error> {
     let laboratory = Laboratory {
         draft: tune.draft.clone(),
         pause: tune.pause,
@@ -43,7 +43,7 @@ pub(crate) fn recommend(
     let scenario = laboratory.scenario(None, 1)?;
     let home = tune.claim_directory()?;
     let product = import::product(&scenario, tune.registry.protocols())?;
-    let current = Choice::of(&scenario.node, product);
+    let current = Choice::from_settings(&scenario.node, product);
     let alternatives = current.alternatives(product);
     let has_stress = !scenario.faults.is_empty() || scenario.network.loss > 0.0;
     let formula = Formula::new(&scenario);
@@ -55,7 +55,7 @@ pub(crate) fn recommend(
     // If no setting of the product keeps the limits, the search finds what its authors would have to change.
     let mut fixed = None;
     if let Some(own) = product.filter(|product| !found.keeps_limits && product.fixes_detector()) {
-        let change = Change::default();
+        let change = SettingsChange::default();
         let first = Answer { product, fixed: None, search: &search, found: &found, change: &change };
         fixed = Some((own, first.reachable()));
         search.alternatives = current.alternatives(None);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_harness as harness;
-use rumormill_harness::{Failure, Registry, Variant};
+use rumormill_harness::{Error, Registry, Variant};
 use rumormill_metrics::{Histogram, detection};
 use rumormill_scenario::{Draft, Fault, FaultKind, FaultSettings, Scenario, Victims};
 use rumormill_sim::{Sim, simulate_all};
@@ -42,7 +42,7 @@ pub(crate) struct Effort {
 
 /// The figures of all runs with the same settings.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Measured {
+pub(crate) struct TrialResult {
     /// The times until all nodes knew of a crash. If some node never learned of it, this is the time until the end of the run.
     pub(crate) detections: Histogram,
     pub(crate) false_deaths: u64,
@@ -52,12 +52,12 @@ pub(crate) struct Measured {
     wire: [f64; 3],
 }
 
-impl Measured {
-    fn of(Run { variant: planned, has_added_crashes }: &Run, done: &harness::Measured) -> Self {
+impl TrialResult {
+    fn from_run(Run { variant: planned, has_added_crashes }: &Run, done: &harness::MeasuredVariant) -> Self {
         let run = &done.variant;
         let seconds = run.measured_seconds;
         let mut measured = Self { false_deaths: run.detection.false_positives, seconds, ..Self::default() };
-        if let Some(known) = done.record.histograms.of(detection::ALL_DEAD) {
+        if let Some(known) = done.record.histograms.get(detection::ALL_DEAD) {
             measured.detections.add(known);
         }
         if let Some(unknown) = &run.detection.all_dead_us.at_least {
@@ -145,7 +145,7 @@ struct Run {
 
 impl Laboratory<'_> {
     /// The scenario with these settings. Stops last `harder` times as long, and `harder` times as many packets are lost.
-    pub(crate) fn scenario(&self, choice: Option<Choice>, harder: u32) -> Result<Scenario, Failure> {
+    pub(crate) fn scenario(&self, choice: Option<Choice>, harder: u32) -> Result<Scenario, Error> {
         let mut draft = self.draft.clone();
         if let Some(choice) = choice {
             choice.apply(&mut draft)?;
@@ -178,7 +178,7 @@ impl Laboratory<'_> {
     ///
     /// # Errors
     /// If a simulation fails, or the user interrupts the search.
-    pub(crate) fn test(&mut self, choice: Choice, harder: u32, effort: Effort) -> Result<Measured, Failure> {
+    pub(crate) fn test(&mut self, choice: Choice, harder: u32, effort: Effort) -> Result<TrialResult, Error> {
         let runs = self.plan(&self.scenario(Some(choice), harder)?, effort)?;
         let work = &mut self.work;
         if work.planned == 0.0 {
@@ -187,20 +187,20 @@ impl Laboratory<'_> {
         let variants: Vec<_> = runs.iter().map(|run| run.variant.clone()).collect();
         let mut results = vec![None; runs.len()];
         simulate_all(&variants, &self.progress.interruption(), |at, measured| {
-            results[at] = Some(Measured::of(&runs[at], &measured));
+            results[at] = Some(TrialResult::from_run(&runs[at], &measured));
             work.done += runs[at].work();
             let share = (work.done / work.planned).min(1.0);
             let elapsed = work.begun.elapsed();
             self.progress.share(share, Some(elapsed.mul_f64(1.0 / share - 1.0)), elapsed);
         })?;
         self.progress.check_interruption()?;
-        let mut all = Measured::default();
+        let mut all = TrialResult::default();
         results.iter().flatten().for_each(|result| all.add(result));
         Ok(all)
     }
 
     /// The runs of a test, each with its own seed. The faults happen all the time, so runs can have any length.
-    fn plan(&mut self, scenario: &Scenario, effort: Effort) -> Result<Vec<Run>, Failure> {
+    fn plan(&mut self, scenario: &Scenario, effort: Effort) -> Result<Vec<Run>, Error> {
         let crashes = (scenario.cluster.nodes / 10).clamp(1, CRASHES_OF_RUN);
         let crashing = (CRASH_EVERY * crashes as u32).max(CRASHING_MIN);
         let quiet = HOUR.mul_f64(effort.hours / effort.hours.ceil().max(2.0));
@@ -214,7 +214,7 @@ impl Laboratory<'_> {
         Ok(runs)
     }
 
-    fn run(&mut self, scenario: &Scenario, length: Duration, crashes: usize) -> Result<Run, Failure> {
+    fn run(&mut self, scenario: &Scenario, length: Duration, crashes: usize) -> Result<Run, Error> {
         let mut scenario = scenario.clone();
         let nodes = scenario.cluster.nodes;
         scenario.phases.measure = length;
@@ -233,7 +233,7 @@ impl Laboratory<'_> {
         self.seed += 1;
         scenario.update_plan()?;
         let protocol = self.registry.named("protocol", &scenario.protocol)?;
-        let world = Arc::new(Sim::of(&scenario.run));
+        let world = Arc::new(Sim::from_settings(&scenario.run));
         Ok(Run { variant: Variant::new(scenario, protocol, world), has_added_crashes: crashes > 0 })
     }
 }

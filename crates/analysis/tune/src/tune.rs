@@ -1,6 +1,6 @@
 //! Chooses the search that fits a scenario.
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_models::{MemberlistSettings, ValkeySettings};
 use rumormill_scenario::Scenario;
 use rumormill_sweep::SweepProgress;
@@ -17,24 +17,24 @@ impl Tune<'_> {
     ///
     /// # Errors
     /// If the scenario or a limit cannot be tuned, if a simulation fails, or if the user interrupts the search.
-    pub fn run(&self, progress: &mut dyn SweepProgress) -> Result<Recommendation, Failure> {
+    pub fn run(&self, progress: &mut dyn SweepProgress) -> Result<Recommendation, Error> {
         let cells = self.draft.clone().series()?.cells;
         if cells.len() > 1 {
-            return Err(Failure::BadInput(
+            return Err(Error::BadInput(
                 "the scenario has a [matrix], and tune takes one scenario: leave it out".into(),
             ));
         }
         let scenario = &cells[0].scenario;
         if scenario.epidemic.is_some() {
             let problem = "spread makes the scenario an epidemic, and tune is for clusters: use run";
-            return Err(Failure::BadInput(problem.into()));
+            return Err(Error::BadInput(problem.into()));
         }
         if scenario.node.is::<ValkeySettings>() {
             return failover::recommend(self, progress);
         }
         if !tunes_suspicions(scenario) {
             let protocol = &scenario.protocol;
-            return Err(Failure::BadInput(format!(
+            return Err(Error::BadInput(format!(
                 "protocol is {protocol}, and tune supports only products that use memberlist, Redis and Valkey: add --protocol consul, swarm, loki or redis"
             )));
         }
@@ -43,7 +43,7 @@ impl Tune<'_> {
         if is_incident {
             if self.pause.is_some() {
                 let problem = "--stress pause: the scenario has a fault that happens once, so give the pause as a [[fault]]";
-                return Err(Failure::BadInput(problem.into()));
+                return Err(Error::BadInput(problem.into()));
             }
             return incident::recommend(self, limits, progress);
         }

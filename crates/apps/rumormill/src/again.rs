@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Failure, Registry};
-use rumormill_metrics::{RunResult, Variant};
+use rumormill_harness::{Error, Registry};
+use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_scenario::Scenario;
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
@@ -11,7 +11,7 @@ use rumormill_sweep::files::{read_text, result::SCENARIO};
 const STATES: [&str; 3] = ["full", "delta", "digest"];
 
 /// The settings, apart from the common scenario, with which a variant was measured.
-pub(crate) fn own_setting(result: &RunResult, variant: &Variant) -> Option<String> {
+pub(crate) fn own_setting(result: &RunResult, variant: &VariantResult) -> Option<String> {
     let others = || result.variants.iter().filter(|other| other.name != variant.name);
     if others().any(|other| other.protocol != variant.protocol) {
         Some(format!("protocol={}", variant.protocol))
@@ -29,19 +29,19 @@ pub(crate) fn own_setting(result: &RunResult, variant: &Variant) -> Option<Strin
 pub(crate) fn scenario(
     directory: &Path,
     result: &RunResult,
-    variant: &Variant,
+    variant: &VariantResult,
     registry: &Registry,
-) -> Result<Scenario, Failure> {
+) -> Result<Scenario, Error> {
     if variant.is_library() && registry.protocols().find(&variant.protocol).is_err() {
         // A result of others must not start a program.
         let command = variant.follows.as_deref().unwrap_or("COMMAND");
         let problem = format!(
             "this command started the nodes of this run: add --library {command:?} to start it again"
         );
-        return Err(Failure::BadInput(problem));
+        return Err(Error::BadInput(problem));
     }
     let mut draft = registry.draft();
-    draft.overlay(&read_text(&directory.join(SCENARIO)).map_err(Failure::BadInput)?)?;
+    draft.overlay(&read_text(&directory.join(SCENARIO)).map_err(Error::BadInput)?)?;
     if let Some(own) = own_setting(result, variant) {
         draft.set(&own)?;
     }

@@ -21,7 +21,7 @@ mod view;
 use std::{ffi::OsString, path::PathBuf};
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_metrics::RESULT_SCHEMA;
 use rumormill_scenario::RUMORMILL;
 
@@ -87,7 +87,7 @@ const TEMPLATE: &str = "\
 
 /// The commands with their descriptions, by purpose.
 fn groups() -> String {
-    let all = Command::augment_subcommands(clap::Command::new("rumormill"));
+    let all = CliCommand::augment_subcommands(clap::Command::new("rumormill"));
     let mut text = String::new();
     for (purpose, names) in GROUPS {
         text += &format!("{purpose}:\n");
@@ -106,47 +106,47 @@ fn groups() -> String {
 #[command(name = "rumormill", version = VERSION, help_template = TEMPLATE, before_help = groups(), after_help = EXAMPLES, after_long_help = MORE_EXAMPLES, subcommand_required = true, disable_help_subcommand = true)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    pub(crate) command: Command,
+    pub(crate) command: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
+pub(crate) enum CliCommand {
     /// Compares replication by full state, deltas and digests, or several protocols
     #[command(after_help = compare::EXAMPLES, after_long_help = compare::MORE_EXAMPLES)]
-    Compare(compare::Compare),
+    Compare(compare::CompareArgs),
     /// Measures one scenario
     #[command(after_help = run::EXAMPLES, after_long_help = run::MORE_EXAMPLES)]
-    Run(run::Run),
+    Run(run::RunArgs),
     /// Compares two results, and ends with exit code 1 if anything became worse
     #[command(after_help = diff::EXAMPLES)]
-    Diff(diff::Diff),
+    Diff(diff::DiffArgs),
     /// Measures two versions of a program in turn, and ends with exit code 1 if the new one is worse
     #[command(after_help = gate::EXAMPLES)]
-    Gate(gate::GateArguments),
+    Gate(gate::GateArgs),
     /// Finds the cheapest settings that keep your limits
     #[command(after_help = tune::EXAMPLES)]
-    Tune(tune::TuneArguments),
+    Tune(tune::TuneArgs),
     /// Finds the smallest fault that breaks a cluster
     #[command(after_help = hunt::EXAMPLES)]
-    Hunt(hunt::HuntArguments),
+    Hunt(hunt::HuntArgs),
     /// Checks whether this machine can run a number of real nodes
     #[command(after_help = doctor::EXAMPLES)]
-    Doctor(doctor::Doctor),
+    Doctor(doctor::DoctorArgs),
     /// Shows a cluster in a web page, and simulates it after each click
     #[command(after_help = view::EXAMPLES)]
-    View(view::View),
+    View(view::ViewArgs),
     /// Tells why something went wrong in a result: which node did what, and which message caused it
     #[command(after_help = explain::EXAMPLES)]
-    Explain(explain::Explain),
+    Explain(explain::ExplainArgs),
     /// Writes the report and the other files of a kept result again
     #[command(after_help = report::EXAMPLES)]
-    Report(report::Report),
+    Report(report::ReportArgs),
     /// Repeats published results, and compares them with the publications
     #[command(after_help = reproduce::EXAMPLES)]
-    Reproduce(reproduce::ReproduceArguments),
+    Reproduce(reproduce::ReproduceArgs),
     /// Explains the keys of a scenario
     #[command(after_help = keys::EXAMPLES)]
-    Keys(keys::Keys),
+    Keys(keys::KeysArgs),
     /// Tries the recipe of a program
     #[command(subcommand)]
     Recipe(recipe::RecipeCommand),
@@ -160,7 +160,7 @@ pub(crate) enum Command {
     Completions(Completions),
     /// Runs some of the nodes for a coordinator, which starts this command itself
     #[command(hide = true)]
-    Agent(agent::Agent),
+    Agent(agent::AgentArgs),
 }
 
 const COMPLETIONS_EXAMPLES: &str = "\
@@ -176,11 +176,11 @@ pub(crate) struct Completions {
     pub(crate) shell: clap_complete::Shell,
 }
 
-impl Command {
+impl CliCommand {
     /// The command lines that start libraries as all nodes. A scenario file can have one too, which is shown before it starts.
     fn libraries(&self) -> Vec<String> {
         let of = |option: &Option<String>, file: &Option<PathBuf>| {
-            option.clone().or_else(|| library::of_file(file.as_deref()?)).into_iter().collect()
+            option.clone().or_else(|| library::command_in_file(file.as_deref()?)).into_iter().collect()
         };
         match self {
             Self::Run(asked) => of(&asked.library, &asked.source.file),
@@ -194,7 +194,7 @@ impl Command {
     }
 
     /// Carries out the command and returns its exit code.
-    pub(crate) fn carry_out(self, registry: &Registry) -> Result<u8, Failure> {
+    pub(crate) fn carry_out(self, registry: &Registry) -> Result<u8, Error> {
         let mut registry = registry.clone();
         registry.extend(rumormill_external::all(&self.libraries(), &interruption::flag()));
         let registry = &registry;
@@ -224,7 +224,7 @@ impl Command {
 /// The parsed command line.
 #[derive(Debug)]
 pub(crate) enum Request {
-    Work(Box<Command>),
+    Work(Box<CliCommand>),
     /// The text of --help or --version.
     Text(String),
 }
@@ -233,7 +233,7 @@ impl Arguments {
     pub(crate) fn read(
         line: impl IntoIterator<Item = OsString>,
         registry: &Registry,
-    ) -> Result<Request, Failure> {
+    ) -> Result<Request, Error> {
         let matches = name_protocols(Self::command(), registry).try_get_matches_from(line);
         match matches.and_then(|matches| Self::from_arg_matches(&matches)) {
             Ok(arguments) => Ok(Request::Work(Box::new(arguments.command))),
@@ -242,9 +242,9 @@ impl Arguments {
                     Ok(Request::Text(error.render().to_string()))
                 }
                 ErrorKind::MissingSubcommand | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-                    Err(Failure::BadInput(missing_command()))
+                    Err(Error::BadInput(missing_command()))
                 }
-                _ => Err(Failure::BadInput(sentence(&error.render().to_string()))),
+                _ => Err(Error::BadInput(sentence(&error.render().to_string()))),
             },
         }
     }
@@ -313,7 +313,7 @@ fn sentence(message: &str) -> String {
 
 /// The command of a valid command line.
 #[cfg(test)]
-fn parse(line: &str) -> Command {
+fn parse(line: &str) -> CliCommand {
     let line = ["rumormill"].into_iter().chain(line.split_whitespace());
     match Arguments::read(line.map(Into::into), &crate::standard_registry()) {
         Ok(Request::Work(command)) => *command,

@@ -1,6 +1,6 @@
 //! The exit codes of all commands. `rumormill --help` lists them.
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 
 /// Success.
 pub(crate) const DONE: u8 = 0;
@@ -15,10 +15,10 @@ pub(crate) const NOT_COMPARABLE: u8 = 4;
 pub(crate) const FAILED: u8 = 5;
 
 /// The exit code after a failure.
-pub(crate) const fn after(failure: &Failure) -> u8 {
+pub(crate) const fn after(failure: &Error) -> u8 {
     match failure {
-        Failure::BadInput(_) => 2,
-        Failure::Interrupted => NOT_VALID,
-        Failure::Undone(_) => FAILED,
+        Error::BadInput(_) => 2,
+        Error::Interrupted => NOT_VALID,
+        Error::Undone(_) => FAILED,
     }
 }

@@ -24,7 +24,7 @@ use commands::{Arguments, Request};
 use rumormill_protocol::LIBRARY;
 use terminal::output;
 
-pub use rumormill_harness::{Failure, Registry};
+pub use rumormill_harness::{Error, Registry};
 pub use rumormill_protocol as protocol;
 pub use rumormill_scenario::{RUMORMILL, Scenario};
 pub use rumormill_sim::simulate;

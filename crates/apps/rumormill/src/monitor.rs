@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Experiment, Failure, Interrupted, Observer, Phase, Progress, Snapshot};
+use rumormill_harness::{Error, Experiment, Interrupted, LiveStatus, Observer, Phase, Progress};
 use rumormill_sweep::SweepProgress;
 
 use crate::{
@@ -21,7 +21,7 @@ pub(crate) struct Monitor {
 
 impl Monitor {
     /// Starts to handle signals.
-    pub(crate) fn open(quiet: bool) -> Result<Self, Failure> {
+    pub(crate) fn open(quiet: bool) -> Result<Self, Error> {
         interruption::watch(quiet)?;
         Ok(Self { display: Display::stderr(quiet), live: None, directory: PathBuf::new() })
     }
@@ -35,7 +35,7 @@ impl SweepProgress for Monitor {
         }
     }
 
-    fn end_run(&mut self, has_result: bool) -> Result<(), Failure> {
+    fn end_run(&mut self, has_result: bool) -> Result<(), Error> {
         self.live.as_mut().map_or(Ok(()), |live| live.end(has_result))
     }
 
@@ -60,7 +60,7 @@ impl Progress for Monitor {
         }
     }
 
-    fn tick(&mut self, snapshot: &Snapshot) {
+    fn tick(&mut self, snapshot: &LiveStatus) {
         self.display.tick(snapshot);
         if let Some(live) = &mut self.live {
             live.tick(snapshot);

@@ -7,10 +7,10 @@ use std::{
 
 use clap::{ArgAction, Args, value_parser};
 use humantime::format_duration;
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{Figure, Limit};
 use rumormill_report::Detail;
-use rumormill_scenario::{Draft, Scenario, Series, import, presets};
+use rumormill_scenario::{Draft, Matrix, Scenario, import, presets};
 use rumormill_sweep::files::{Existing, read_text};
 
 use crate::{terminal::output, watch::WatchOption};
@@ -136,21 +136,21 @@ impl Common {
 }
 
 /// Parses the limits of --require. Relative limits such as +10% are only valid if two results are compared.
-pub(crate) fn limits(asked: &[String], compares: bool) -> Result<Vec<Limit>, Failure> {
+pub(crate) fn limits(asked: &[String], compares: bool) -> Result<Vec<Limit>, Error> {
     let mut limits = Vec::new();
     for text in asked {
         let limit = Limit::parse(text, compares);
-        limits.push(limit.map_err(|problem| Failure::BadInput(format!("--require \"{text}\" {problem}")))?);
+        limits.push(limit.map_err(|problem| Error::BadInput(format!("--require \"{text}\" {problem}")))?);
     }
     Ok(limits)
 }
 
 /// The figures that an option names.
-pub(crate) fn figures(option: &str, names: &[String]) -> Result<Vec<Figure>, Failure> {
+pub(crate) fn figures(option: &str, names: &[String]) -> Result<Vec<Figure>, Error> {
     let mut figures = Vec::new();
     for name in names {
         let unknown = || {
-            Failure::BadInput(format!("{option} {name}: give names of figures, such as bandwidth,detection"))
+            Error::BadInput(format!("{option} {name}: give names of figures, such as bandwidth,detection"))
         };
         figures.push(Figure::find(name).ok_or_else(unknown)?);
     }
@@ -164,15 +164,15 @@ pub(crate) fn series(
     common: &Common,
     compared: &[String],
     registry: &Registry,
-) -> Result<Series, Failure> {
+) -> Result<Matrix, Error> {
     let mut draft = registry.draft();
     draft.read_files(Path::new(""), read_text);
     match (&source.file, &source.preset) {
         (Some(path), _) => overlay(&mut draft, path)
-            .map_err(|problem| Failure::BadInput(format!("{}: {problem}", path.display())))?,
+            .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?,
         (None, Some(name)) => draft.lay_preset(name)?,
         (None, None) => {
-            return Err(Failure::BadInput("either SCENARIO.toml, --preset or --list is missing".into()));
+            return Err(Error::BadInput("either SCENARIO.toml, --preset or --list is missing".into()));
         }
     }
     draft.compare(compared)?;
@@ -195,7 +195,7 @@ pub(crate) fn overlay(draft: &mut Draft, path: &Path) -> Result<(), String> {
 }
 
 /// Applies the options to a scenario: first the named ones, then the configuration file, then `--set` in the given order.
-fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Failure> {
+fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Error> {
     for (option, key, value) in [
         ("--on", "on", &common.on),
         ("--fidelity", "fidelity", &common.fidelity),
@@ -214,7 +214,7 @@ fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Failure> {
         let option = format!("--seconds {text}");
         let Some(measure) = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok())
         else {
-            return Err(Failure::BadInput(format!("{option}: give a number of seconds, such as 30")));
+            return Err(Error::BadInput(format!("{option}: give a number of seconds, such as 30")));
         };
         set(draft, &option, &format!("phases.measure={}", format_duration(measure)))?;
     }
@@ -232,9 +232,9 @@ fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Failure> {
 }
 
 /// Applies the gossip settings of the file of --config.
-pub(crate) fn apply_config(draft: &mut Draft, path: &Path) -> Result<(), Failure> {
+pub(crate) fn apply_config(draft: &mut Draft, path: &Path) -> Result<(), Error> {
     let path_text = path.display();
-    let of_file = |problem: String| Failure::BadInput(format!("--config {path_text}: {problem}"));
+    let of_file = |problem: String| Error::BadInput(format!("--config {path_text}: {problem}"));
     let text = read_text(path).map_err(of_file)?;
     let imported = import::apply(draft, &text).map_err(|error| of_file(error.to_string()))?;
     if !imported.has_settings {
@@ -244,15 +244,15 @@ pub(crate) fn apply_config(draft: &mut Draft, path: &Path) -> Result<(), Failure
     Ok(())
 }
 
-pub(crate) fn set(draft: &mut Draft, option: &str, setting: &str) -> Result<(), Failure> {
-    draft.set(setting).map_err(|error| Failure::BadInput(format!("{option}: {error}")))
+pub(crate) fn set(draft: &mut Draft, option: &str, setting: &str) -> Result<(), Error> {
+    draft.set(setting).map_err(|error| Error::BadInput(format!("{option}: {error}")))
 }
 
 /// Returns an error if the scenario is an epidemic and the command needs a cluster.
-pub(crate) fn refuse_epidemic(scenario: &Scenario, command: &str) -> Result<(), Failure> {
+pub(crate) fn refuse_epidemic(scenario: &Scenario, command: &str) -> Result<(), Error> {
     if scenario.epidemic.is_none() {
         return Ok(());
     }
     let problem = format!("spread makes the scenario an epidemic, and {command} is for clusters: use run");
-    Err(Failure::BadInput(problem))
+    Err(Error::BadInput(problem))
 }

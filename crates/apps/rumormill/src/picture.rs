@@ -6,25 +6,25 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_sweep::files::{unusable, write};
 
 /// The program of librsvg that converts an SVG picture.
 const CONVERTER: &str = "rsvg-convert";
 
 /// Writes an SVG picture to a file whose name ends in `.svg`, `.pdf` or `.png`.
-pub(crate) fn save_picture(file: &Path, picture: &str) -> Result<(), Failure> {
+pub(crate) fn save_picture(file: &Path, picture: &str) -> Result<(), Error> {
     let ending = file.extension().and_then(|ending| ending.to_str()).unwrap_or_default().to_lowercase();
     if !["svg", "pdf", "png"].contains(&ending.as_str()) {
         let problem = format!("--picture {}: the name must end in .svg, .pdf or .png", file.display());
-        return Err(Failure::BadInput(problem));
+        return Err(Error::BadInput(problem));
     }
     let content = if ending == "svg" { picture.as_bytes().to_vec() } else { converted(picture, &ending)? };
     write(file, &content).map_err(|error| unusable(&format!("cannot write {}", file.display()), &error))
 }
 
 /// Converts an SVG picture to `pdf` or `png`. A PNG has twice the size, so that it is sharp on slides.
-fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Failure> {
+fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Error> {
     let zoom = if format == "png" { "--zoom=2" } else { "--zoom=1" };
     let started = Command::new(CONVERTER)
         .args(["--format", format, zoom])
@@ -33,7 +33,7 @@ fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Failure> {
         .stderr(Stdio::null())
         .spawn();
     let mut converter = started.map_err(|_| {
-        Failure::BadInput(format!(
+        Error::BadInput(format!(
             "--picture: a {format} file needs the program {CONVERTER}. Install it (apt install librsvg2-bin), or \
              choose a file name that ends in .svg"
         ))
@@ -43,6 +43,6 @@ fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Failure> {
     let output = sent.and_then(|()| converter.wait_with_output());
     match output {
         Ok(output) if output.status.success() => Ok(output.stdout),
-        _ => Err(Failure::Undone(format!("{CONVERTER} could not make a {format} file"))),
+        _ => Err(Error::Undone(format!("{CONVERTER} could not make a {format} file"))),
     }
 }

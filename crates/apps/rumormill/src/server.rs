@@ -17,7 +17,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_web::SITE;
 use serde::Serialize;
 use tokio::{
@@ -46,9 +46,9 @@ pub(crate) struct Server {
 
 impl Server {
     /// Serves the page together with `routes`. Port 0 means any free port.
-    pub(crate) fn open(port: u16, routes: Router) -> Result<Self, Failure> {
+    pub(crate) fn open(port: u16, routes: Router) -> Result<Self, Error> {
         Self::start(port, routes)
-            .map_err(|error| Failure::BadInput(format!("cannot use port {port} for the page: {error}")))
+            .map_err(|error| Error::BadInput(format!("cannot use port {port} for the page: {error}")))
     }
 
     fn start(port: u16, routes: Router) -> io::Result<Self> {

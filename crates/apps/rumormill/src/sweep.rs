@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Failure, Observer, Registry, Variant};
-use rumormill_metrics::Status;
+use rumormill_harness::{Error, Observer, Registry, Variant};
+use rumormill_metrics::VerdictStatus;
 use rumormill_report::{Index, PAGE, comparison, matrix, worst};
 use rumormill_sweep::{
-    Destination, OneRun, Outcome, Plan, Summary,
+    Destination, OneRun, Outcome, Plan, SweepSummary,
     files::result::{self, RESULT},
 };
 
@@ -23,7 +23,7 @@ use crate::{
 pub(crate) const COMMIT: &str = env!("RUMORMILL_COMMIT");
 
 /// Runs everything that is not finished yet, prints the results, and returns the exit code.
-pub(crate) fn execute(mut plan: Plan<'_>, options: &Common, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn execute(mut plan: Plan<'_>, options: &Common, registry: &Registry) -> Result<u8, Error> {
     plan.commit = COMMIT;
     plan.limits = limits(&options.require, false)?;
     // The page of --watch shows one run.
@@ -45,7 +45,7 @@ pub(crate) fn execute(mut plan: Plan<'_>, options: &Common, registry: &Registry)
 }
 
 /// Starts the page of --watch.
-fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Failure> {
+fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Error> {
     let live = Live::open(port, &plan.first().scenario.name, registry)?;
     output::complain(&format!("the page of this run is {}", live.server().url));
     // A new browser would end with the sandbox of the programs. A simulation can end before the browser shows it.
@@ -57,7 +57,7 @@ fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Fa
 }
 
 /// Prints the figures of a run, even if its result could not be saved. Returns the exit code.
-fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -> Result<u8, Failure> {
+fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -> Result<u8, Error> {
     let OneRun { result, records, saved, broken_limits } = run;
     let place = match &saved {
         Ok(saved) if saved.files.is_ok() => {
@@ -88,11 +88,11 @@ fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -
 
 /// Prints the table of all runs, and where its files are. Returns the exit code.
 fn show_several(
-    summary: Summary,
+    summary: SweepSummary,
     home: &Path,
     options: &Common,
     monitor: &mut Monitor,
-) -> Result<u8, Failure> {
+) -> Result<u8, Error> {
     let place = place("Report of all runs", summary.directory.path(), Index::PAGE, home);
     if options.json {
         monitor.say(&place);
@@ -106,11 +106,11 @@ fn show_several(
     }
 }
 
-const fn exit_code(status: Status, keeps_limits: bool) -> u8 {
+const fn exit_code(status: VerdictStatus, keeps_limits: bool) -> u8 {
     match status {
-        Status::Valid if keeps_limits => DONE,
-        Status::Valid => LIMIT_BROKEN,
-        Status::Saturated | Status::Invalid => NOT_VALID,
+        VerdictStatus::Valid if keeps_limits => DONE,
+        VerdictStatus::Valid => LIMIT_BROKEN,
+        VerdictStatus::Saturated | VerdictStatus::Invalid => NOT_VALID,
     }
 }
 

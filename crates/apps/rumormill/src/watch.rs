@@ -11,7 +11,7 @@ use std::{
 
 use axum::{Json, Router, http::header, response::Response, routing::get};
 use clap::Args;
-use rumormill_harness::{Experiment, Failure, NEW_LOGS, Phase, Registry, Snapshot};
+use rumormill_harness::{Error, Experiment, LiveStatus, NEW_LOGS, Phase, Registry};
 use rumormill_report::Exposition;
 use rumormill_sweep::files::{inventory, logs::CHANGES};
 use rumormill_web::{Part, Watch};
@@ -44,7 +44,7 @@ pub(crate) struct WatchOption {
 pub(crate) struct Live {
     watch: Watch,
     shown: Shown,
-    kept: Option<Kept>,
+    kept: Option<KeptChanges>,
     scenario: String,
     /// The last field, because the server waits for pages that still read the end of the run.
     server: Server,
@@ -52,11 +52,11 @@ pub(crate) struct Live {
 
 /// The data for the server.
 #[derive(Clone, Default)]
-struct Shown(Arc<Mutex<Variant>>);
+struct Shown(Arc<Mutex<WatchedVariant>>);
 
 /// The variant that runs now.
 #[derive(Default)]
-struct Variant {
+struct WatchedVariant {
     name: String,
     /// Counts the variants of all runs.
     number: u32,
@@ -68,7 +68,7 @@ struct Variant {
 }
 
 /// The file with the changes of a variant.
-struct Kept {
+struct KeptChanges {
     file: File,
     /// The bytes that still fit.
     left: usize,
@@ -76,7 +76,7 @@ struct Kept {
 
 impl Live {
     /// Starts the server.
-    pub(crate) fn open(port: u16, scenario: &str, registry: &Registry) -> Result<Self, Failure> {
+    pub(crate) fn open(port: u16, scenario: &str, registry: &Registry) -> Result<Self, Error> {
         let shown = Shown::default();
         let server = Server::open(port, shown.routes())?;
         Ok(Self { watch: Watch::new(registry), shown, kept: None, scenario: scenario.to_owned(), server })
@@ -98,14 +98,14 @@ impl Live {
         let changes = directory.join(NEW_LOGS).join(variant);
         let made = fs::create_dir_all(&changes).and_then(|()| File::create(changes.join(CHANGES)));
         let mut shown = self.shown.lock();
-        *shown = Variant {
+        *shown = WatchedVariant {
             name: variant.to_owned(),
             number: shown.number + 1,
             changes: changes.join(CHANGES),
-            ..Variant::default()
+            ..WatchedVariant::default()
         };
         match made {
-            Ok(file) => self.kept = Some(Kept { file, left: KEPT_BYTES_MAX }),
+            Ok(file) => self.kept = Some(KeptChanges { file, left: KEPT_BYTES_MAX }),
             Err(error) => {
                 output::complain(&format!(
                     "the page does not show {variant}: {}: {error}",
@@ -116,7 +116,7 @@ impl Live {
     }
 
     /// A run has ended. Without a result, its last changes are removed.
-    pub(crate) fn end(&mut self, has_result: bool) -> Result<(), Failure> {
+    pub(crate) fn end(&mut self, has_result: bool) -> Result<(), Error> {
         self.finish();
         let changes = self.shown.lock().changes.clone();
         let home = changes.ancestors().nth(3).filter(|_| !has_result && changes.exists());
@@ -135,7 +135,7 @@ impl Live {
     }
 
     /// Shows what happened since the last call.
-    pub(crate) fn tick(&mut self, snapshot: &Snapshot) {
+    pub(crate) fn tick(&mut self, snapshot: &LiveStatus) {
         let part = self.watch.tick(snapshot);
         self.keep(&part);
         let mut shown = self.shown.lock();
@@ -152,7 +152,7 @@ impl Live {
     }
 }
 
-impl Kept {
+impl KeptChanges {
     fn add(&mut self, line: &str) -> Result<(), String> {
         self.left = self.left.checked_sub(line.len()).ok_or("it keeps at most 50 MB")?;
         self.file.write_all(line.as_bytes()).map_err(|error| error.to_string())
@@ -160,7 +160,7 @@ impl Kept {
 }
 
 impl Shown {
-    fn lock(&self) -> MutexGuard<'_, Variant> {
+    fn lock(&self) -> MutexGuard<'_, WatchedVariant> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -206,14 +206,14 @@ impl Shown {
     }
 }
 
-impl Variant {
+impl WatchedVariant {
     /// The first view of the page.
     fn start(&self) -> Value {
         json!({"runs": [self.name], "number": self.number, "live": true})
     }
 }
 
-fn exposition(scenario: &str, variant: &str, snapshot: &Snapshot) -> String {
+fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
     let mut exposition = Exposition::default();
     let labels = [("scenario", scenario), ("variant", variant)];
     for phase in [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown] {

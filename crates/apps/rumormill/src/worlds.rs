@@ -10,7 +10,7 @@ pub(crate) mod programs;
 use std::sync::Arc;
 
 use rumormill_fleet::Processes;
-use rumormill_harness::{Backend, Experiment, Failure, Registry, Variant};
+use rumormill_harness::{Backend, Error, Experiment, Registry, Variant};
 use rumormill_local::{Capacity, Local};
 use rumormill_scenario::{Crypto, Fidelity, Scenario, WorldKind as Name};
 use rumormill_sim::Sim;
@@ -19,7 +19,7 @@ use crate::{options::Common, terminal::output};
 use fleet::{FleetArguments, VERSION};
 
 /// Creates the experiment of a scenario in virtual time: an epidemic, or one simulated cluster.
-pub(crate) fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Failure> {
+pub(crate) fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
     rumormill_epidemic::experiment(&scenario).unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn variant(
     common: &Common,
     fleet: Option<&FleetArguments>,
     registry: &Registry,
-) -> Result<Variant, Failure> {
+) -> Result<Variant, Error> {
     if scenario.run.on == Name::Programs {
         return programs::variant(scenario);
     }
@@ -47,11 +47,11 @@ pub(crate) fn world(
     scenario: &Scenario,
     common: &Common,
     fleet: Option<&FleetArguments>,
-) -> Result<Arc<dyn Backend>, Failure> {
+) -> Result<Arc<dyn Backend>, Error> {
     Ok(match scenario.run.on {
         Name::Sim => {
             let shards = common.shards.map(usize::from);
-            Arc::new(Sim { shards, force: common.force, ..Sim::of(&scenario.run) })
+            Arc::new(Sim { shards, force: common.force, ..Sim::from_settings(&scenario.run) })
         }
         Name::Local | Name::Programs => match capacity(common) {
             Capacity { processes: 1, force } => Arc::new(Local { force }),
@@ -62,7 +62,7 @@ pub(crate) fn world(
             None => {
                 let problem =
                     "compare runs on local, with --processes if need be, or on sim: use run for a fleet";
-                return Err(Failure::BadInput(problem.into()));
+                return Err(Error::BadInput(problem.into()));
             }
         },
     })
@@ -73,28 +73,28 @@ pub(crate) fn refuse_stray_options(
     scenario: &Scenario,
     variants: &[Variant],
     common: &Common,
-) -> Result<(), Failure> {
+) -> Result<(), Error> {
     let worlds: Vec<_> = variants.iter().map(|variant| variant.world.name()).collect();
     if let Some(option) = common.option_of_sim().filter(|_| !worlds.contains(&Name::Sim)) {
-        return Err(Failure::BadInput(format!("{option} is an option of the world sim: add --on sim")));
+        return Err(Error::BadInput(format!("{option} is an option of the world sim: add --on sim")));
     }
     let has_packets = variants.iter().any(|variant| variant.world.fidelity() == Some(Fidelity::Quic));
     if scenario.run.crypto == Crypto::Real && !has_packets {
         let problem = "--crypto real needs --fidelity quic: messages alone are not encrypted";
-        return Err(Failure::BadInput(problem.into()));
+        return Err(Error::BadInput(problem.into()));
     }
     if common.processes.is_some() && !worlds.contains(&Name::Local) {
         let problem = "--processes is an option of the world local: add --on local";
-        return Err(Failure::BadInput(problem.into()));
+        return Err(Error::BadInput(problem.into()));
     }
     Ok(())
 }
 
 /// Returns an error if an option of fleets is given for another world.
-pub(crate) fn refuse_fleet_options(world: Name, fleet: &FleetArguments) -> Result<(), Failure> {
+pub(crate) fn refuse_fleet_options(world: Name, fleet: &FleetArguments) -> Result<(), Error> {
     match fleet.given().filter(|_| world != Name::Fleet) {
         Some(option) => {
-            Err(Failure::BadInput(format!("{option} is an option of the world fleet: add --on fleet")))
+            Err(Error::BadInput(format!("{option} is an option of the world fleet: add --on fleet")))
         }
         None => Ok(()),
     }

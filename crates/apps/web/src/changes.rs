@@ -12,20 +12,20 @@ const SUMMED_OVER: Duration = Duration::from_millis(10);
 /// A change that the page shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(into = "[u32; 4]")]
-pub struct Change {
+pub struct PageUpdate {
     /// The time since the run began, in milliseconds.
     pub at: u32,
     /// The kind of this change.
-    pub kind: Kind,
+    pub kind: UpdateKind,
     /// The node that changed.
     pub node: u32,
-    /// The new value. [`Kind`] has its meaning.
+    /// The new value. [`UpdateKind`] has its meaning.
     pub value: u32,
 }
 
 /// The kinds of changes. The page has the same numbers (`site/replay.js`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum UpdateKind {
     /// The node started. The value is 0.
     Started = 0,
     /// The node crashed or left. The value is 0.
@@ -44,25 +44,25 @@ pub enum Kind {
     Traffic = 7,
 }
 
-impl Change {
+impl PageUpdate {
     /// The numbers for the page.
     pub(crate) const fn numbers(&self) -> [u32; 4] {
         [self.at, self.kind as u32, self.node, self.value]
     }
 }
 
-impl From<Change> for [u32; 4] {
-    fn from(change: Change) -> Self {
+impl From<PageUpdate> for [u32; 4] {
+    fn from(change: PageUpdate) -> Self {
         change.numbers()
     }
 }
 
 /// Collects the changes since the page was last shown any.
 #[derive(Default)]
-pub(crate) struct Changes {
+pub(crate) struct PageUpdates {
     /// Events and actions that are not yet among the changes.
     happened: Vec<(Time, NodeId, Happening)>,
-    new: Vec<Change>,
+    new: Vec<PageUpdate>,
     /// The writes of the run with their numbers.
     writes: BTreeMap<Dot, u32>,
     opinions: Opinions,
@@ -77,14 +77,14 @@ enum Happening {
     Event(Event),
 }
 
-impl Changes {
+impl PageUpdates {
     /// Notes a change of the whole run.
-    pub(crate) fn note(&mut self, at: Time, kind: Kind, value: u32) {
+    pub(crate) fn note(&mut self, at: Time, kind: UpdateKind, value: u32) {
         self.add(at, kind, NodeId(0), value);
     }
 
-    fn add(&mut self, at: Time, kind: Kind, node: NodeId, value: u32) {
-        self.new.push(Change { at: milliseconds(at), kind, node: node.0, value });
+    fn add(&mut self, at: Time, kind: UpdateKind, node: NodeId, value: u32) {
+        self.new.push(PageUpdate { at: milliseconds(at), kind, node: node.0, value });
     }
 
     /// Notes an action on a node.
@@ -112,9 +112,9 @@ impl Changes {
                 self.sum_up(at);
             }
             match happening {
-                Happening::Started => self.add(at, Kind::Started, node, 0),
+                Happening::Started => self.add(at, UpdateKind::Started, node, 0),
                 Happening::Stopped => {
-                    self.add(at, Kind::Stopped, node, 0);
+                    self.add(at, UpdateKind::Stopped, node, 0);
                     self.opinions.forget(node);
                 }
                 Happening::Event(event) => self.apply(at, node, event),
@@ -127,12 +127,12 @@ impl Changes {
             Event::Wrote { dot, .. } => {
                 let number = self.writes.len() as u32 + 1;
                 self.writes.insert(dot, number);
-                self.add(at, Kind::Wrote, node, number);
+                self.add(at, UpdateKind::Wrote, node, number);
             }
             Event::Applied(dot) | Event::Received(dot) => {
                 // Writes of the boot have no number.
                 if let Some(&number) = self.writes.get(&dot) {
-                    self.add(at, Kind::Received, node, number);
+                    self.add(at, UpdateKind::Received, node, number);
                 }
             }
             Event::Suspected(member) => self.opinions.suspects(node, member),
@@ -146,13 +146,13 @@ impl Changes {
     fn sum_up(&mut self, at: Time) {
         self.summed = at;
         for (member, suspected_by, dead_by) in self.opinions.changed() {
-            self.add(at, Kind::Suspected, member, suspected_by);
-            self.add(at, Kind::Dead, member, dead_by);
+            self.add(at, UpdateKind::Suspected, member, suspected_by);
+            self.add(at, UpdateKind::Dead, member, dead_by);
         }
     }
 
     /// Returns the new changes until this time, in the order of time.
-    pub(crate) fn take(&mut self, until: Time) -> Vec<Change> {
+    pub(crate) fn take(&mut self, until: Time) -> Vec<PageUpdate> {
         self.settle(until);
         self.sum_up(until);
         self.new.sort_by_key(|change| change.at);

@@ -17,8 +17,8 @@ mod watch;
 #[cfg(not(target_family = "wasm"))]
 pub use crate::site::SITE;
 pub use crate::{
-    changes::{Change, Kind},
-    outline::{Outline, outline},
+    changes::{PageUpdate, UpdateKind},
+    outline::{PageControls, outline},
     simulate::{Finished, Page, simulate},
     story::{Told, story},
     watch::{Part, Watch},

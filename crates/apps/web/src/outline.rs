@@ -11,7 +11,7 @@ const MEMORY_BYTES_MAX: f64 = 2e9;
 
 /// The values for the controls of the page.
 #[derive(Clone, Debug, Serialize)]
-pub struct Outline {
+pub struct PageControls {
     /// The names of all protocols.
     protocols: Vec<&'static str>,
     /// The names of all built-in topologies.
@@ -56,7 +56,7 @@ pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Stri
         return Err("a page can only simulate: add the line on = \"sim\"".to_owned());
     }
     let factory = registry.named("protocol", &scenario.protocol).map_err(|failure| failure.to_string())?;
-    Sim::of(&scenario.run)
+    Sim::from_settings(&scenario.run)
         .check_memory(&scenario, factory, MEMORY_BYTES_MAX)
         .map_err(|why| format!("{why}; use rumormill run for larger clusters"))?;
     Ok(scenario)
@@ -66,12 +66,12 @@ pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Stri
 ///
 /// # Errors
 /// If the text is not a scenario that a page can simulate.
-pub fn outline(text: &str, registry: &Registry) -> Result<Outline, String> {
-    scenario(text, registry).map(|scenario| Outline::of(&scenario, registry))
+pub fn outline(text: &str, registry: &Registry) -> Result<PageControls, String> {
+    scenario(text, registry).map(|scenario| PageControls::from_scenario(&scenario, registry))
 }
 
-impl Outline {
-    pub(crate) fn of(scenario: &Scenario, registry: &Registry) -> Self {
+impl PageControls {
+    pub(crate) fn from_scenario(scenario: &Scenario, registry: &Registry) -> Self {
         // Programs have no factory, and a page does not simulate them.
         let factory = registry.named("protocol", &scenario.protocol).ok();
         let mut cuts = Vec::new();
@@ -99,7 +99,7 @@ impl Outline {
             zone_of_nodes: if scenario.zones.is_empty() { Vec::new() } else { scenario.zone_of_nodes() },
             real_time: !scenario.run.on.has_virtual_time(),
             memory_bytes: factory
-                .map_or(0.0, |factory| Sim::of(&scenario.run).memory_bytes(scenario, factory)),
+                .map_or(0.0, |factory| Sim::from_settings(&scenario.run).memory_bytes(scenario, factory)),
         }
     }
 }

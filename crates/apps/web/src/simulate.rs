@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_harness::{Observer, Phase, Progress, Registry, Snapshot};
+use rumormill_harness::{LiveStatus, Observer, Phase, Progress, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_report::{PAGE, exports};
 use serde::Serialize;
@@ -61,7 +61,7 @@ impl Progress for Viewer<'_> {
         self.watch.phase(phase);
     }
 
-    fn tick(&mut self, snapshot: &Snapshot) {
+    fn tick(&mut self, snapshot: &LiveStatus) {
         self.page.show(self.watch.tick(snapshot));
     }
 
@@ -78,7 +78,7 @@ mod tests {
     use rumormill_harness::Silent;
 
     use super::*;
-    use crate::{Change, Kind};
+    use crate::{PageUpdate, UpdateKind};
 
     const SCENARIO: &str = r#"
         on = "sim"
@@ -91,7 +91,7 @@ mod tests {
 
     /// A page that closes after some parts.
     struct Seen {
-        changes: Vec<Change>,
+        changes: Vec<PageUpdate>,
         parts_left: usize,
     }
 
@@ -107,13 +107,13 @@ mod tests {
         }
     }
 
-    fn changes(scenario: &str) -> Vec<Change> {
+    fn changes(scenario: &str) -> Vec<PageUpdate> {
         let mut seen = Seen { changes: Vec::new(), parts_left: usize::MAX };
         simulate(scenario, &crate::registry(), &mut seen).expect("a valid scenario");
         seen.changes
     }
 
-    fn of(changes: &[Change], kind: Kind) -> Vec<Change> {
+    fn of(changes: &[PageUpdate], kind: UpdateKind) -> Vec<PageUpdate> {
         changes.iter().copied().filter(|change| change.kind == kind).collect()
     }
 
@@ -121,14 +121,15 @@ mod tests {
     fn the_page_sees_a_write_and_a_crash_reach_everybody() {
         let seen = changes(SCENARIO);
         assert!(seen.is_sorted_by_key(|change| change.at));
-        let began = seen.iter().find(|change| change.kind == Kind::Measured).expect("it is measured").at;
-        assert_eq!(of(&seen, Kind::Started).len(), 20);
-        let writes = of(&seen, Kind::Wrote);
+        let began =
+            seen.iter().find(|change| change.kind == UpdateKind::Measured).expect("it is measured").at;
+        assert_eq!(of(&seen, UpdateKind::Started).len(), 20);
+        let writes = of(&seen, UpdateKind::Wrote);
         assert_eq!((writes.len(), writes[0].at - began), (1, 1_000));
-        assert_eq!(of(&seen, Kind::Received).len(), 19);
-        let crashes = of(&seen, Kind::Stopped);
+        assert_eq!(of(&seen, UpdateKind::Received).len(), 19);
+        let crashes = of(&seen, UpdateKind::Stopped);
         assert_eq!((crashes.len(), crashes[0].at - began, crashes[0].node), (1, 2_000, 7));
-        let dead = of(&seen, Kind::Dead);
+        let dead = of(&seen, UpdateKind::Dead);
         assert_eq!(dead.last().map(|change| (change.node, change.value)), Some((7, 19)));
     }
 
@@ -138,7 +139,7 @@ mod tests {
             let mut seen = Seen { changes: Vec::new(), parts_left };
             let ended = simulate(SCENARIO, &crate::registry(), &mut seen);
             assert!(ended.is_err() && seen.parts_left == 0);
-            assert_eq!(of(&seen.changes, Kind::Started).len(), if parts_left == 0 { 0 } else { 20 });
+            assert_eq!(of(&seen.changes, UpdateKind::Started).len(), if parts_left == 0 { 0 } else { 20 });
         }
     }
 
@@ -171,7 +172,7 @@ mod tests {
             let without = with.lines().filter(|line| !line.contains("fault")).collect::<Vec<_>>().join("\n");
             let [with, without] = [with, without].map(|text| {
                 let mut seen = changes(&text);
-                let crash = of(&seen, Kind::Measured)[0].at + 2_000;
+                let crash = of(&seen, UpdateKind::Measured)[0].at + 2_000;
                 seen.retain(|change| change.at < crash);
                 seen
             });

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
-use rumormill_harness::{Failure, Observer, Registry};
+use rumormill_harness::{Error, Observer, Registry};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::Scenario;
 use serde::Serialize;
@@ -44,7 +44,7 @@ fn tell(
     tests: bool,
     registry: &Registry,
     observer: &mut dyn Observer,
-) -> Result<Told, Failure> {
+) -> Result<Told, Error> {
     let experiment = rumormill_sim::simulated(scenario, registry)?;
     let variant = &experiment.variants[0];
     let (mut story, figures) =

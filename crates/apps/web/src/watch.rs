@@ -3,14 +3,14 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Cluster, Phase, Registry, Snapshot, Stamped, Tap, Variant};
+use rumormill_harness::{Action, Cluster, LiveStatus, Phase, Registry, Stamped, Tap, Variant};
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 use serde::Serialize;
 
 use crate::{
-    Change, Kind, Outline,
-    changes::{Changes, milliseconds},
+    PageControls, PageUpdate, UpdateKind,
+    changes::{PageUpdates, milliseconds},
 };
 
 /// Events of real nodes can arrive this much later than they happened.
@@ -27,12 +27,12 @@ pub struct Watch {
 /// The cluster that runs now.
 #[derive(Default)]
 struct Watched {
-    changes: Changes,
+    changes: PageUpdates,
     now: Time,
     /// How much later events can arrive.
     lateness: Duration,
     /// Set until the page has it.
-    outline: Option<Outline>,
+    outline: Option<PageControls>,
 }
 
 /// The next part of a run.
@@ -40,11 +40,11 @@ struct Watched {
 pub struct Part {
     /// The scenario of a run that has just begun.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub outline: Option<Outline>,
+    pub outline: Option<PageControls>,
     /// The time since the run began, in milliseconds. There will be no more changes before it.
     pub until: u32,
     /// The changes since the last part, in the order of time.
-    pub changes: Vec<Change>,
+    pub changes: Vec<PageUpdate>,
 }
 
 impl Watch {
@@ -67,15 +67,15 @@ impl Watch {
         if phase == Phase::Measure {
             let mut watched = self.lock();
             let now = watched.now;
-            watched.changes.note(now, Kind::Measured, 0);
+            watched.changes.note(now, UpdateKind::Measured, 0);
         }
     }
 
     /// Returns what happened since the last call.
-    pub fn tick(&self, snapshot: &Snapshot) -> Part {
+    pub fn tick(&self, snapshot: &LiveStatus) -> Part {
         let mut watched = self.lock();
         let now = watched.now;
-        watched.changes.note(now, Kind::Traffic, snapshot.wire_bytes_per_node_per_second as u32);
+        watched.changes.note(now, UpdateKind::Traffic, snapshot.wire_bytes_per_node_per_second as u32);
         let until = earlier(now, watched.lateness);
         watched.part(until)
     }
@@ -102,7 +102,7 @@ fn earlier(time: Time, by: Duration) -> Time {
 impl Tap for Watch {
     fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
         let lateness = if cluster.equipment().real_time { LATENESS } else { Duration::ZERO };
-        let outline = Some(Outline::of(scenario, &self.registry));
+        let outline = Some(PageControls::from_scenario(scenario, &self.registry));
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
     }
 

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use rumormill_harness::{Backend, Equipment, Experiment, Failure, Measured, Observer, Variant, repeat};
+use rumormill_harness::{Backend, Equipment, Error, Experiment, MeasuredVariant, Observer, Variant, repeat};
 use rumormill_metrics::{self as measure, EpidemicTheory, Problem, Record, Rounds, StandardErrors, mean};
 use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop, WorldKind};
 
@@ -12,7 +12,7 @@ use crate::{Course, Epidemic};
 const NAME: &str = "epidemic";
 
 /// Creates the experiment of an epidemic scenario. `None` if the scenario describes a cluster.
-pub fn experiment(scenario: &Scenario) -> Option<Result<Experiment, Failure>> {
+pub fn experiment(scenario: &Scenario) -> Option<Result<Experiment, Error>> {
     let backend = Arc::new(EpidemicBackend(scenario.epidemic.clone()?));
     let variant = Variant::without_factory(scenario.clone(), NAME, backend);
     Some(Experiment::new(scenario.clone(), vec![variant]))
@@ -32,7 +32,7 @@ impl Backend for EpidemicBackend {
         WorldKind::Sim
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
         let settings = &self.0;
         let nodes = variant.scenario.cluster.nodes as u32;
         let seed = variant.scenario.run.seed;
@@ -43,13 +43,14 @@ impl Backend for EpidemicBackend {
         let is_interrupted = (courses.len() as u64) < settings.repetitions;
         let verdict = is_interrupted.then(Problem::interrupted).into_iter().collect();
         let report = report(settings, nodes, &courses);
-        let mut variant = measure::Variant::of_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
+        let mut variant =
+            measure::VariantResult::from_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
         variant.world = Some(self.name());
-        Ok(Measured { variant, record: Record::default(), equipment: Equipment::default() })
+        Ok(MeasuredVariant { variant, record: Record::default(), equipment: Equipment::default() })
     }
 }
 
-fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> measure::Epidemic {
+fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> measure::EpidemicResult {
     let EpidemicSettings { spread, fanout, clock, stop, k, .. } = *settings;
     let stops = stop != Stop::Never;
     let (copies_per_node, copies_error) = mean_share(courses, nodes, |course| course.copies_until_last);
@@ -60,7 +61,7 @@ fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> measur
     let (complete, complete_error) = mean(&complete);
     let mut theory = theory(settings, nodes);
     theory.residue_of_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
-    measure::Epidemic {
+    measure::EpidemicResult {
         spread: spread.name().to_owned(),
         fanout: u64::from(fanout),
         clock: clock.name().to_owned(),

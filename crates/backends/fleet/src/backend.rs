@@ -2,7 +2,7 @@
 
 use std::{env, fmt, time::Duration};
 
-use rumormill_harness::{Backend, Failure, Measured, Observer, Variant, cores, raise_descriptor_limit};
+use rumormill_harness::{Backend, Error, MeasuredVariant, Observer, Variant, cores, raise_descriptor_limit};
 use rumormill_local::{Capacity, check_processes, threads};
 use rumormill_metrics::Reduction;
 use rumormill_scenario::WorldKind;
@@ -72,12 +72,12 @@ impl Backend for Fleet {
     }
 
     /// Each agent checks its own machine.
-    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+    fn check(&self, variant: &Variant) -> Result<(), Error> {
         check_processes(self.launcher.agents(), variant.scenario.cluster.nodes)
     }
 
     /// Starts the agents, waits until they answer, and measures their cluster.
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let nodes = variant.scenario.nodes_ever();
         let spec = FleetSpec {
@@ -94,7 +94,7 @@ impl Backend for Fleet {
         };
         let mut agents = Vec::new();
         for command in self.launcher.commands(&self.program) {
-            agents.push(command.start(spec.log).map_err(Failure::Undone)?);
+            agents.push(command.start(spec.log).map_err(Error::Undone)?);
         }
         let say = &mut |sentence: &str| observer.say(&format!("{}: {sentence}", variant.name));
         let cluster = FleetCluster::launch(agents, &spec, say)?;
@@ -138,7 +138,7 @@ impl Backend for Processes {
         true
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+    fn check(&self, variant: &Variant) -> Result<(), Error> {
         self.capacity.check(variant)
     }
 
@@ -146,7 +146,7 @@ impl Backend for Processes {
         self.capacity.reduction(variant)
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
         self.capacity.announce(variant, observer)?;
         self.fleet.run(variant, observer)
     }

@@ -8,7 +8,7 @@ use std::{
 use rumormill_harness::{
     Action, Census, Cluster, ClusterError, Equipment, Inspection, Interrupted, Pulse, Stamped,
 };
-use rumormill_metrics::{ClockOffset, Fleet, LoadReport};
+use rumormill_metrics::{ClockOffset, FleetResult, LoadReport};
 use rumormill_protocol::{IpVersion, NodeId, Time};
 
 use crate::{
@@ -291,9 +291,9 @@ impl Cluster for FleetCluster {
         Ok(all)
     }
 
-    fn fleet(&mut self) -> Option<Fleet> {
+    fn fleet(&mut self) -> Option<FleetResult> {
         self.note_clocks();
-        Some(Fleet {
+        Some(FleetResult {
             agents: self.agents.iter().map(AgentLink::report).collect(),
             time_uncertainty_us: time_uncertainty_us(self.agents.iter().map(|link| link.uncertainty_ns_max)),
             negative_latencies: 0,

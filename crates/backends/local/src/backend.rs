@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rumormill_harness::{Backend, Failure, Measured, Observer, Variant, raise_descriptor_limit};
+use rumormill_harness::{Backend, Error, MeasuredVariant, Observer, Variant, raise_descriptor_limit};
 use rumormill_metrics::Reduction;
 use rumormill_scenario::WorldKind;
 
@@ -32,7 +32,7 @@ impl Backend for Local {
         WorldKind::Local
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+    fn check(&self, variant: &Variant) -> Result<(), Error> {
         self.capacity().check(variant)
     }
 
@@ -40,7 +40,7 @@ impl Backend for Local {
         self.capacity().reduction(variant)
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
         self.capacity().announce(variant, observer)?;
         raise_descriptor_limit();
         let scenario = &variant.scenario;

@@ -2,7 +2,7 @@
 
 use humantime::format_duration;
 use rumormill_harness::{
-    self as harness, Failure, MEMORY_SHARE, Observer, Resources, SPARE_DESCRIPTORS, Variant, how_many,
+    self as harness, Error, MEMORY_SHARE, Observer, Resources, SPARE_DESCRIPTORS, Variant, how_many,
 };
 use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Reduction};
 use rumormill_protocol::{Footprint, IpVersion, units};
@@ -19,7 +19,7 @@ const SLOW_CLOCKS: [&str; 2] = ["hpet", "acpi_pm"];
 
 /// One resource: what the cluster needs, what the machine has, and a fix.
 #[derive(Clone, Debug, Serialize)]
-pub struct Row {
+pub struct ResourceCheck {
     /// The name of the resource.
     pub resource: &'static str,
     /// The need of the cluster, with its unit.
@@ -83,7 +83,7 @@ impl Capacity {
     ///
     /// # Errors
     /// If it needs more than the machine has, with a fix.
-    pub fn check(&self, variant: &Variant) -> Result<(), Failure> {
+    pub fn check(&self, variant: &Variant) -> Result<(), Error> {
         let scenario = &variant.scenario;
         check_processes(self.processes, scenario.cluster.nodes)?;
         self.refuse(self.examine(
@@ -106,7 +106,7 @@ impl Capacity {
     ///
     /// # Errors
     /// If the nodes of the variant are no protocol.
-    pub fn announce(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<(), Failure> {
+    pub fn announce(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<(), Error> {
         let scenario = &variant.scenario;
         let needs = Needs::new(scenario, &variant.require_factory()?.footprint(scenario), self.processes);
         observer.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(harness::cores())));
@@ -114,7 +114,12 @@ impl Capacity {
     }
 
     /// Compares the need of a scenario with a machine, one row per resource.
-    pub fn examine(&self, scenario: &Scenario, footprint: &Footprint, there: &Resources) -> Vec<Row> {
+    pub fn examine(
+        &self,
+        scenario: &Scenario,
+        footprint: &Footprint,
+        there: &Resources,
+    ) -> Vec<ResourceCheck> {
         let needs = Needs::new(scenario, footprint, self.processes);
         let mut rows = vec![
             descriptors(scenario, self.processes, &needs, there),
@@ -132,11 +137,11 @@ impl Capacity {
     }
 
     /// Returns an error if one of these resources is not enough.
-    fn refuse(&self, mut rows: Vec<Row>) -> Result<(), Failure> {
+    fn refuse(&self, mut rows: Vec<ResourceCheck>) -> Result<(), Error> {
         rows.retain(|row| row.verdict == Grade::Lacking || row.verdict == Grade::Doubtful && !self.force);
         // Report definite limits before estimates.
         match rows.into_iter().rev().max_by_key(|row| row.verdict) {
-            Some(row) => Err(Failure::BadInput(row.refusal)),
+            Some(row) => Err(Error::BadInput(row.refusal)),
             None => Ok(()),
         }
     }
@@ -146,22 +151,22 @@ impl Capacity {
 ///
 /// # Errors
 /// If there are more processes than nodes.
-pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Failure> {
+pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Error> {
     if processes <= nodes {
         return Ok(());
     }
-    Err(Failure::BadInput(format!(
+    Err(Error::BadInput(format!(
         "cluster.nodes is {nodes}, but there are {processes} processes: each needs at least one node"
     )))
 }
 
-fn row(resource: &'static str, needed: String, there: Option<String>) -> Row {
+fn row(resource: &'static str, needed: String, there: Option<String>) -> ResourceCheck {
     let verdict = if there.is_some() { Grade::Fits } else { Grade::Unknown };
     let there = there.unwrap_or_else(|| "not known".to_owned());
-    Row { resource, needed, there, verdict, fix: None, refusal: String::new() }
+    ResourceCheck { resource, needed, there, verdict, fix: None, refusal: String::new() }
 }
 
-fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, there: &Resources) -> Row {
+fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, there: &Resources) -> ResourceCheck {
     let nodes = scenario.nodes_ever() as u64;
     let needed = needs.descriptors;
     let limit = there.descriptors.map(|limit| match limit {
@@ -179,7 +184,7 @@ fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, there: &Res
         None => String::new(),
     };
     let of_what = if processes > 1 { "of each process " } else { "" };
-    Row {
+    ResourceCheck {
         verdict: Grade::Lacking,
         refusal: format!(
             "{}, which takes {} file descriptors {of_what}(one per node and {SPARE_DESCRIPTORS} more), but a process may \
@@ -194,13 +199,13 @@ fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, there: &Res
     }
 }
 
-fn ports(scenario: &Scenario, needs: &Needs, there: &Resources) -> Row {
+fn ports(scenario: &Scenario, needs: &Needs, there: &Resources) -> ResourceCheck {
     let addresses = addresses(scenario.network.ip);
     let all = there.ports.map(|ports| ports * u64::from(addresses));
     let row = row("UDP ports", units::count(needs.ports), all.map(units::count));
     let Some(all) = all.filter(|&all| all < needs.ports) else { return row };
     let fix = "sudo sysctl -w net.ipv4.ip_local_port_range=\"1024 65535\"";
-    Row {
+    ResourceCheck {
         verdict: Grade::Lacking,
         refusal: format!(
             "{}, which needs as many UDP ports, but the system provides only {} on {addresses} address{}: no more nodes fit; \
@@ -215,14 +220,14 @@ fn ports(scenario: &Scenario, needs: &Needs, there: &Resources) -> Row {
 }
 
 /// Checks that the nodes can use the configured IP version. IPv4 is always available.
-fn ipv6(scenario: &Scenario, there: &Resources) -> Row {
+fn ipv6(scenario: &Scenario, there: &Resources) -> ResourceCheck {
     let needed = scenario.network.ip == IpVersion::V6;
     let row = row("IPv6", yes_or_no(needed), there.ipv6.map(yes_or_no));
     if !needed || there.ipv6 != Some(false) {
         return row;
     }
     let fix = "sudo sysctl -w net.ipv6.conf.lo.disable_ipv6=0";
-    Row {
+    ResourceCheck {
         verdict: Grade::Lacking,
         refusal: format!(
             "network.ip is 6, but this machine has no IPv6 on its loopback interface: switch it on with {fix}, give 4, or \
@@ -237,7 +242,7 @@ fn yes_or_no(yes: bool) -> String {
     if yes { "yes" } else { "no" }.to_owned()
 }
 
-fn memory(scenario: &Scenario, needs: &Needs, there: &Resources) -> Row {
+fn memory(scenario: &Scenario, needs: &Needs, there: &Resources) -> ResourceCheck {
     let needed = needs.memory_bytes;
     let available = there.memory_available_bytes.map(|bytes| units::bytes(bytes as f64));
     let row = row("memory", units::bytes(needed), available);
@@ -250,7 +255,7 @@ fn memory(scenario: &Scenario, needs: &Needs, there: &Resources) -> Row {
     // so the stated number fits.
     let fits = fewer(scenario.nodes_ever(), usable / needed);
     let fix = format!("--nodes {fits}, or --on sim");
-    Row {
+    ResourceCheck {
         verdict: Grade::Lacking,
         refusal: format!(
             "{}, which needs about {} of memory, but {} are available and {} of them usable: about {fits} nodes fit; \
@@ -265,19 +270,19 @@ fn memory(scenario: &Scenario, needs: &Needs, there: &Resources) -> Row {
     }
 }
 
-fn swap(there: &Resources) -> Row {
+fn swap(there: &Resources) -> ResourceCheck {
     let out = there.swapped_out_bytes;
     let row = row("swapped out", "0 B".into(), out.map(|bytes| units::bytes(bytes as f64)));
     let Some(bytes) = out.filter(|&bytes| bytes > 0) else { return row };
     let returns = there.memory_available_bytes.is_some_and(|available| available > 2 * bytes);
     let fix = if returns { "sudo swapoff -a && sudo swapon -a" } else { "free memory" };
-    Row { verdict: Grade::Tight, fix: Some(fix.to_owned()), ..row }
+    ResourceCheck { verdict: Grade::Tight, fix: Some(fix.to_owned()), ..row }
 }
 
-fn cores(nodes: usize, needs: &Needs, there: &Resources) -> Row {
+fn cores(nodes: usize, needs: &Needs, there: &Resources) -> ResourceCheck {
     let Some(needed) = needs.cores else {
         let row = row("cores", "not estimated".into(), Some(there.cores.to_string()));
-        return Row { verdict: Grade::Unknown, ..row };
+        return ResourceCheck { verdict: Grade::Unknown, ..row };
     };
     let share = needed / there.cores as f64;
     let row = row("cores", units::significant(needed), Some(there.cores.to_string()));
@@ -289,9 +294,9 @@ fn cores(nodes: usize, needs: &Needs, there: &Resources) -> Row {
         fewer(nodes, BUSY_WARNING_SHARE / share)
     );
     if share <= BUSY_SATURATED_SHARE {
-        return Row { verdict: Grade::Tight, fix: Some(fix), ..row };
+        return ResourceCheck { verdict: Grade::Tight, fix: Some(fix), ..row };
     }
-    Row {
+    ResourceCheck {
         verdict: Grade::Doubtful,
         refusal: format!(
             "cluster.nodes is {nodes}, which keeps about {} cores busy with these settings, but this machine has {} \
@@ -306,14 +311,14 @@ fn cores(nodes: usize, needs: &Needs, there: &Resources) -> Row {
 }
 
 /// The traffic of full state or digests, if the protocol sends them periodically.
-fn state(scenario: &Scenario, footprint: &Footprint, there: &Resources) -> Option<Row> {
+fn state(scenario: &Scenario, footprint: &Footprint, there: &Resources) -> Option<ResourceCheck> {
     let exchange = footprint.state_exchange.as_ref()?;
     let needed = full_state::bytes_per_second(exchange);
     let carried = full_state::carried_bytes_per_second(scenario, footprint, there.cores);
     let row = row(exchange.name, units::bytes_per_second(needed), Some(units::bytes_per_second(carried)));
     let Some(reduction) = full_state::reduction(scenario, footprint, there.cores) else { return Some(row) };
     let interval = format_duration(full_state::used_interval(&reduction));
-    Some(Row {
+    Some(ResourceCheck {
         verdict: Grade::Doubtful,
         fix: Some(format!("--set {}={interval}, less state, or --on sim", exchange.interval_key)),
         refusal: full_state::refusal(exchange, &reduction),
@@ -322,17 +327,17 @@ fn state(scenario: &Scenario, footprint: &Footprint, there: &Resources) -> Optio
 }
 
 /// Checks a socket buffer. The default size is enough, except for bursts.
-fn buffer(resource: &'static str, setting: &str, largest: Option<u64>) -> Row {
+fn buffer(resource: &'static str, setting: &str, largest: Option<u64>) -> ResourceCheck {
     let wanted = BUFFER_BYTES as u64;
     let largest_size = largest.map(|bytes| units::bytes(bytes as f64));
     let row = row(resource, units::bytes(wanted as f64), largest_size);
     if largest.is_none_or(|largest| largest >= wanted) {
         return row;
     }
-    Row { verdict: Grade::Tight, fix: Some(format!("sudo sysctl -w {setting}={wanted}")), ..row }
+    ResourceCheck { verdict: Grade::Tight, fix: Some(format!("sudo sysctl -w {setting}={wanted}")), ..row }
 }
 
-fn clock(there: &Resources) -> Row {
+fn clock(there: &Resources) -> ResourceCheck {
     let row = row("clock", "fast".into(), there.clock_source.clone());
     if !there.clock_source.as_deref().is_some_and(|clock| SLOW_CLOCKS.contains(&clock)) {
         return row;
@@ -341,7 +346,7 @@ fn clock(there: &Resources) -> Row {
     let fix = faster.map(|clock| {
         format!("echo {clock} | sudo tee /sys/devices/system/clocksource/clocksource0/current_clocksource")
     });
-    Row { verdict: Grade::Tight, fix, ..row }
+    ResourceCheck { verdict: Grade::Tight, fix, ..row }
 }
 
 /// `nodes` × `share`, rounded down to two significant digits.
@@ -382,7 +387,7 @@ mod tests {
         capacity.refuse(examine(settings, machine)).err().map(|failure| failure.to_string())
     }
 
-    fn examine(settings: &[&str], machine: &Resources) -> Vec<Row> {
+    fn examine(settings: &[&str], machine: &Resources) -> Vec<ResourceCheck> {
         let scenario = scenario(settings);
         Capacity { processes: 1, force: false }.examine(&scenario, &footprint(&scenario), machine)
     }

@@ -89,7 +89,7 @@ impl KernelWatch {
 
     fn state(&self, tables: &Tables) -> KernelCounters {
         KernelCounters {
-            sockets: Sockets::of(self.host, &tables.udp, &tables.udp6, &self.ours),
+            sockets: Sockets::parse(self.host, &tables.udp, &tables.udp6, &self.ours),
             dropped_before: self.device(tables).map_or(0, |device| device.dropped),
             raw_sockets: tables.raw.lines().skip(1).chain(tables.raw6.lines().skip(1)).count(),
             tcp_segments: counter(&tables.snmp, "Tcp:", "OutSegs"),

@@ -23,7 +23,7 @@ mod testing;
 
 pub use backend::Local;
 pub use bound_sockets::BoundSockets;
-pub use capacity::{Capacity, Grade, Row, check_processes};
+pub use capacity::{Capacity, Grade, ResourceCheck, check_processes};
 pub use cluster::{LocalCluster, Share};
 pub use needs::Needs;
 pub use socket::{BUFFER_BYTES, addresses};

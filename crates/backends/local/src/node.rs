@@ -16,7 +16,7 @@ use crate::{
 const BATCH: usize = 64;
 
 /// A node with its socket. It exists for the whole run, and each restart creates a new [`QuicNode`].
-pub(crate) struct Node {
+pub(crate) struct LocalNode {
     /// Position in the shard.
     index: usize,
     port: Port,
@@ -30,7 +30,7 @@ pub(crate) struct Node {
     waits_to_dial: bool,
 }
 
-impl Node {
+impl LocalNode {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(index: usize, port: Port, template: &QuicTemplate, id: NodeId) -> Self {
         let life = Lifecycle::new(template, id);

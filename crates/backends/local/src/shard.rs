@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use crate::{
-    node::Node,
+    node::LocalNode,
     port::{Numbers, Port},
     shard_state::{DIALERS_AT_ONCE, ShardState},
 };
@@ -93,7 +93,7 @@ struct Shard {
 }
 
 struct NodeTask {
-    node: RefCell<Node>,
+    node: RefCell<LocalNode>,
     /// Notified if the deadline may have changed.
     moved: Notify,
 }
@@ -106,7 +106,7 @@ impl Shard {
             let seed = stream(template.seed, Purpose::Network, Some(id));
             let socket = UdpSocket::from_std(socket)?;
             let port = Port::new(socket, network.clone(), id, seed, numbers.clone());
-            let node = RefCell::new(Node::new(index, port, template, id));
+            let node = RefCell::new(LocalNode::new(index, port, template, id));
             nodes.push(Rc::new(NodeTask { node, moved: Notify::new() }));
         }
         Ok(Self { common, nodes, state: Rc::new(RefCell::new(ShardState::new())) })

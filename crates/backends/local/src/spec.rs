@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_harness::{Failure, NodeFactory, cores, idle_timeout, network};
+use rumormill_harness::{Error, NodeFactory, cores, idle_timeout, network};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{LinkConfig, MakeNode};
 use rumormill_scenario::{Scenario, WorldKind};
@@ -55,7 +55,7 @@ impl LocalSpec {
     ///
     /// # Errors
     /// If the protocol refuses the scenario.
-    pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Failure> {
+    pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Error> {
         let links = factory.limits(scenario, WorldKind::Local)?;
         let usual = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, WorldKind::Local));
         Ok(Self { network: network(scenario), idle_timeout: idle_timeout(&links), links, ..usual })

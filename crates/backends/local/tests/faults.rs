@@ -118,7 +118,7 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
 fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     let diary = Diary::default();
     let mut cluster = acquainted(5, &diary);
-    act(&mut cluster, ZERO, Action::Pace(Pace::of(0.1)));
+    act(&mut cluster, ZERO, Action::Pace(Pace::from_share(0.1)));
     let before = ledger(&mut cluster, ZERO);
     let begun = cluster.now();
     rest(&mut cluster, Duration::from_millis(500));
@@ -126,7 +126,7 @@ fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     // One round per 20 ms of its own clock, and one round that was already due.
     let rounds = ((cluster.now() - begun).as_millis() / 10).div_ceil(20) as u64 + 1;
     assert!(sent <= rounds * u64::from(FRIENDS), "{sent} messages in {rounds} rounds");
-    act(&mut cluster, ZERO, Action::Pace(Pace::of(1.0)));
+    act(&mut cluster, ZERO, Action::Pace(Pace::from_share(1.0)));
     let heard = diary.count(1, 0, is_greeting);
     run_until(&mut cluster, |_| diary.count(1, 0, is_greeting) > heard + 10);
 }

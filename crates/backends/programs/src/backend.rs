@@ -3,9 +3,9 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Failure, Measured, NEW_LOGS, Observer, Resources, Variant, network, raise_descriptor_limit,
+    Backend, Error, MeasuredVariant, NEW_LOGS, Observer, Resources, Variant, network, raise_descriptor_limit,
 };
-use rumormill_metrics::{self as measure, Family, Gap, Problem, Status, turnover};
+use rumormill_metrics::{self as measure, Family, Gap, Problem, VerdictStatus, turnover};
 use rumormill_protocol::{IpVersion, Unreported};
 use rumormill_scenario::{Boot, Fault, FaultKind, Scenario, WorldKind};
 
@@ -25,35 +25,35 @@ const MARGIN: Duration = Duration::from_secs(180);
 
 /// The backend `programs`, with the program that runs as each node.
 #[derive(Debug)]
-struct Programs {
+struct ProgramsBackend {
     recipe: Arc<Recipe>,
     /// Parts of the scenario that the program does not support.
-    unsupported: Vec<Unsupported>,
+    unsupported: Vec<UnsupportedSetting>,
 }
 
-impl fmt::Display for Programs {
+impl fmt::Display for ProgramsBackend {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str("--program")
     }
 }
 
-impl Backend for Programs {
+impl Backend for ProgramsBackend {
     fn name(&self) -> WorldKind {
         WorldKind::Programs
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Failure> {
-        self.recipe.ask_version().map_err(Failure::BadInput)?;
+    fn check(&self, variant: &Variant) -> Result<(), Error> {
+        self.recipe.ask_version().map_err(Error::BadInput)?;
         capacity::check(&variant.scenario, &Resources::here())
     }
 
     /// The logs of the nodes go to a directory with the name of the variant.
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let Variant { scenario, name, .. } = variant;
         let phases = &scenario.phases;
         let congestion_control = scenario.network.congestion_control.name();
-        let version = self.recipe.ask_version().map_err(Failure::BadInput)?;
+        let version = self.recipe.ask_version().map_err(Error::BadInput)?;
         let (cluster, endings) = launch(Spec {
             recipe: self.recipe.clone(),
             nodes: scenario.nodes_ever(),
@@ -72,7 +72,7 @@ impl Backend for Programs {
         // A program that ended unexpectedly makes the run invalid, even if a fault restarted its node later.
         let endings = endings.sentences();
         if !endings.is_empty() {
-            result.verdict.status = Status::Invalid;
+            result.verdict.status = VerdictStatus::Invalid;
             result.verdict.reasons.extend(endings);
         }
         Ok(measured)
@@ -81,7 +81,7 @@ impl Backend for Programs {
 
 /// A feature that a program does not have or does not log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Unsupported {
+enum UnsupportedSetting {
     Writes,
     SharedKeys,
     Consensus,
@@ -93,7 +93,7 @@ enum Unsupported {
     Deaths,
 }
 
-impl Unsupported {
+impl UnsupportedSetting {
     /// The name in a warning.
     const fn name(self) -> &'static str {
         match self {
@@ -112,12 +112,12 @@ impl Unsupported {
     /// The parts that the result lacks.
     fn gaps(self) -> Vec<Gap> {
         match self {
-            Self::Writes => Gap::of_unreported(Unreported::Writes),
+            Self::Writes => Gap::for_unreported(Unreported::Writes),
             Self::SharedKeys => vec![Gap::Family(Family::Conflicts)],
             Self::Consensus => vec![Gap::Family(Family::Consensus)],
             Self::Joins | Self::Leaves => vec![Gap::Family(Family::Turnover)],
             Self::Clocks | Self::Blocks => Vec::new(),
-            Self::Suspicions => Gap::of_unreported(Unreported::Suspicions),
+            Self::Suspicions => Gap::for_unreported(Unreported::Suspicions),
             Self::Deaths => vec![
                 Gap::Family(Family::Detection),
                 turnover::RESTARTS_DECLARED_DEAD.gap(),
@@ -127,12 +127,12 @@ impl Unsupported {
     }
 }
 
-impl Programs {
+impl ProgramsBackend {
     /// Adds the list of missing figures to a result.
-    fn complete(&self, measured: &mut measure::Variant) {
+    fn complete(&self, measured: &mut measure::VariantResult) {
         measured.unsupported.extend(self.unsupported.iter().flat_map(|what| what.gaps()));
         // Programs do not report their messages, and the switch sees only UDP and TCP packets.
-        measured.unsupported.extend(Gap::of_unknown_messages());
+        measured.unsupported.extend(Gap::for_unknown_messages());
         let what: Vec<_> = self.unsupported.iter().map(|what| what.name()).collect();
         if !what.is_empty() {
             measured.verdict.add(Problem::unsupported(&what));
@@ -164,15 +164,15 @@ pub fn protocol(program: &str) -> String {
 ///
 /// # Errors
 /// If the recipe cannot be read, or the program cannot run the scenario.
-pub fn variant(scenario: &Scenario) -> Result<Variant, Failure> {
-    let (name, recipe) = Recipe::load(&scenario.protocol).map_err(Failure::BadInput)?;
+pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
+    let (name, recipe) = Recipe::load(&scenario.protocol).map_err(Error::BadInput)?;
     refuse(&name, &recipe, scenario)?;
     let mut scenario = scenario.clone();
     scenario.run.on = WorldKind::Programs;
     let unsupported = fit(&mut scenario, &recipe);
     // The warm-up lasts until the traffic is steady.
     if let Some(steady_after) = &recipe.steady_after {
-        scenario.phases.warm_up = scenario.phases.warm_up.max(steady_after.of(scenario.cluster.nodes));
+        scenario.phases.warm_up = scenario.phases.warm_up.max(steady_after.for_nodes(scenario.cluster.nodes));
     }
     scenario.update_plan()?;
     let traits = &mut scenario.node.traits;
@@ -183,26 +183,26 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Failure> {
     traits.sends_single_writes = recipe.events.copy.is_some();
     // Protocol names have static lifetime. A command line names only a few programs.
     let name: &'static str = name.leak();
-    let world = Programs { recipe: Arc::new(recipe), unsupported };
+    let world = ProgramsBackend { recipe: Arc::new(recipe), unsupported };
     Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(world)) })
 }
 
 /// Removes the parts of a scenario that a program does not support, and returns them.
-fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupported> {
+fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
     let (events, workload) = (&recipe.events, &mut scenario.workload);
     let mut unsupported = Vec::new();
     let can_write = recipe.write.is_some() && events.value.is_some();
     if !can_write && (workload.writes_per_second > 0.0 || !scenario.writes.is_empty()) {
-        unsupported.push(Unsupported::Writes);
+        unsupported.push(UnsupportedSetting::Writes);
         workload.writes_per_second = 0.0;
         scenario.writes.clear();
     }
     if workload.hot_keys > 0 || workload.deletes > 0.0 {
-        unsupported.push(Unsupported::SharedKeys);
+        unsupported.push(UnsupportedSetting::SharedKeys);
         (workload.hot_keys, workload.deletes) = (0, 0.0);
     }
     if workload.proposals_per_second > 0.0 {
-        unsupported.push(Unsupported::Consensus);
+        unsupported.push(UnsupportedSetting::Consensus);
         workload.proposals_per_second = 0.0;
     }
     // A node that knows only its peers reports neither joins nor failures, and the run does not wait for them.
@@ -212,13 +212,13 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupported> {
     let [traced_leaves, traced_joins] =
         [false, true].map(|joins| scenario.trace.iter().any(|one| one.joins == joins));
     if joins || !can_join && (workload.joins_per_second > 0.0 || traced_joins) {
-        unsupported.push(Unsupported::Joins);
+        unsupported.push(UnsupportedSetting::Joins);
         workload.joins_per_second = 0.0;
     }
     let can_leave = recipe.leave.is_some() && events.left.is_some();
     let leaves = remove_faults(&mut scenario.faults, !can_leave, |kind| *kind == FaultKind::Leave);
     if leaves || !can_leave && (workload.leaves_per_second > 0.0 || traced_leaves) {
-        unsupported.push(Unsupported::Leaves);
+        unsupported.push(UnsupportedSetting::Leaves);
         workload.leaves_per_second = 0.0;
     }
     // A node can only leave after its join, so a trace stays whole.
@@ -226,19 +226,19 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupported> {
         scenario.trace.clear();
     }
     if remove_faults(&mut scenario.faults, true, |kind| kind.concerns_clocks()) {
-        unsupported.push(Unsupported::Clocks);
+        unsupported.push(UnsupportedSetting::Clocks);
     }
     if remove_faults(&mut scenario.faults, true, |kind| *kind == FaultKind::Block) {
-        unsupported.push(Unsupported::Blocks);
+        unsupported.push(UnsupportedSetting::Blocks);
     }
     if has_partial_view {
         return unsupported;
     }
     if events.suspect.is_none() {
-        unsupported.push(Unsupported::Suspicions);
+        unsupported.push(UnsupportedSetting::Suspicions);
     }
     if events.dead.is_none() {
-        unsupported.push(Unsupported::Deaths);
+        unsupported.push(UnsupportedSetting::Deaths);
         // Otherwise the run would wait until all nodes report the crash.
         remove_faults(&mut scenario.faults, true, |kind| *kind == FaultKind::Crash);
     }
@@ -252,7 +252,7 @@ fn remove_faults(faults: &mut Vec<Fault>, lacks: bool, is_kind: fn(&FaultKind) -
     faults.len() < before
 }
 
-fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Failure> {
+fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error> {
     let nodes = scenario.nodes_ever();
     let problem = if scenario.network.ip == IpVersion::V6 {
         "network.ip is 6, but programs support only IPv4: set it to 4".to_owned()
@@ -272,7 +272,7 @@ fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Failur
     } else {
         return Ok(());
     };
-    Err(Failure::BadInput(problem))
+    Err(Error::BadInput(problem))
 }
 
 #[cfg(test)]
@@ -330,7 +330,7 @@ mod tests {
             refused.to_string().starts_with("write.bytes is 300, but mine takes at most 200"),
             "{refused}"
         );
-        assert_eq!(fit(&mut scenario, &recipe(""))[0], Unsupported::Writes);
+        assert_eq!(fit(&mut scenario, &recipe(""))[0], UnsupportedSetting::Writes);
         assert!(!scenario.has_writes());
     }
 }

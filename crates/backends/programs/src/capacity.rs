@@ -1,12 +1,12 @@
 //! How many nodes of a program fit on this machine.
 
-use rumormill_harness::{Failure, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, how_many};
+use rumormill_harness::{Error, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, how_many};
 use rumormill_metrics::BUSY_WARNING_SHARE;
 use rumormill_protocol::units;
 use rumormill_scenario::Scenario;
 use serde::Serialize;
 
-use crate::{DESCRIPTORS_PER_NODE, Footprint, NODES_MAX};
+use crate::{DESCRIPTORS_PER_NODE, NODES_MAX, ProgramFootprint};
 
 /// One resource, and the number of nodes for which it is enough.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -27,13 +27,13 @@ const fn nodes_by_descriptors(limit: u64) -> u64 {
 }
 
 /// Refuses a run with more programs than this process can connect.
-pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Failure> {
+pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Error> {
     let nodes = scenario.nodes_ever() as u64;
     let Some(limit) = there.descriptors.filter(|&limit| nodes_by_descriptors(limit) < nodes) else {
         return Ok(());
     };
     let needed = nodes * DESCRIPTORS_PER_NODE + SPARE_DESCRIPTORS;
-    Err(Failure::BadInput(format!(
+    Err(Error::BadInput(format!(
         "{}, which takes {} file descriptors ({DESCRIPTORS_PER_NODE} per program and {SPARE_DESCRIPTORS} more), but a process \
          may open {}: at most {} programs fit; raise the limit of this shell with sudo prlimit --pid $$ \
          --nofile={needed}:{needed}, and see rumormill doctor --program for memory and cores",
@@ -45,7 +45,7 @@ pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Failur
 }
 
 /// Compares the measured need of a node with a machine, one entry per resource.
-pub fn rooms(footprint: &Footprint, there: &Resources) -> Vec<Room> {
+pub fn rooms(footprint: &ProgramFootprint, there: &Resources) -> Vec<Room> {
     let mut rooms = Vec::new();
     if let Some(bytes) = there.memory_available_bytes {
         let bytes = bytes as f64;
@@ -101,7 +101,7 @@ mod tests {
             let mut draft = draft("idle");
             draft.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
             let failure = check(&draft.finish().expect("a valid scenario"), &machine()).err()?;
-            assert!(matches!(failure, Failure::BadInput(_)));
+            assert!(matches!(failure, Error::BadInput(_)));
             Some(failure.to_string())
         };
         // (20,000 - 64) / 6
@@ -115,7 +115,7 @@ mod tests {
     fn the_scarcest_resource_limits_the_number() {
         let cores = |each: f64| [(4, 4.0 * each), (12, 12.0 * each)];
         let least = |memory_bytes, each| {
-            let rooms = rooms(&Footprint { memory_bytes, cores: cores(each) }, &machine());
+            let rooms = rooms(&ProgramFootprint { memory_bytes, cores: cores(each) }, &machine());
             let least = rooms.into_iter().min_by_key(|room| room.nodes).expect("a resource");
             (least.resource, least.nodes)
         };

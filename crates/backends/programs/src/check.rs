@@ -8,7 +8,7 @@ use rumormill_protocol::{Command, NodeId, Status, WarmBoot};
 
 use crate::{
     cluster::{Matches, ProgramCluster},
-    finding::Finding,
+    finding::PatternFinding,
     footprint::{CALM, advance},
     recipe::Recipe,
     says::Says,
@@ -32,7 +32,7 @@ const WRITE_BYTES: usize = 64;
 #[derive(Clone, Debug)]
 pub struct Checked {
     /// The patterns that were tried.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<PatternFinding>,
     /// The first step that failed, with the end of a log. The check ends with it.
     pub failure: Option<String>,
 }
@@ -71,7 +71,7 @@ pub fn check(
         time_limit: TIME_LIMIT,
         interrupted: interrupted.clone(),
     })?;
-    let mut trial = Trial { cluster, recipe, tried: BTreeSet::new(), interrupted, say };
+    let mut trial = RecipeTrial { cluster, recipe, tried: BTreeSet::new(), interrupted, say };
     let failure = match trial.steps() {
         Ok(()) => None,
         Err(CheckEnd::Failed(sentence)) => Some(sentence),
@@ -80,12 +80,12 @@ pub fn check(
     let mut findings = Vec::new();
     for says in trial.tried {
         let (lines, about, is_known) = trial.cluster.matches().get(&says).cloned().unwrap_or_default();
-        findings.push(Finding { key: trial.recipe.key(says), lines, about, is_known });
+        findings.push(PatternFinding { key: trial.recipe.key(says), lines, about, is_known });
     }
     Ok(Checked { findings, failure })
 }
 
-struct Trial<'a> {
+struct RecipeTrial<'a> {
     cluster: ProgramCluster,
     recipe: Arc<Recipe>,
     /// The patterns that a step has awaited.
@@ -94,7 +94,7 @@ struct Trial<'a> {
     say: &'a mut dyn FnMut(&str),
 }
 
-impl Trial<'_> {
+impl RecipeTrial<'_> {
     fn steps(&mut self) -> Result<(), CheckEnd> {
         let [seed, witness, other] = [0, 1, 2].map(NodeId);
         let seeds = self.cluster.contacts()[..1].to_vec();

@@ -25,7 +25,7 @@ use crate::{
     says::Says,
     spec::{Endings, Spec},
     suspicions::Suspicions,
-    switch::Switch,
+    switch::PacketSwitch,
     watchdog::Watchdog,
 };
 
@@ -64,7 +64,7 @@ pub(crate) struct ProgramCluster {
     waiting: VecDeque<NodeId>,
     /// The earliest start of the next node.
     next_start: Instant,
-    switch: Switch,
+    switch: PacketSwitch,
     lines: Receiver<LogLine>,
     events: Vec<Stamped>,
     suspicions: Suspicions,

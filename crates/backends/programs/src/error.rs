@@ -4,7 +4,7 @@ use thiserror::Error;
 
 /// The reason why programs cannot run as nodes.
 #[derive(Debug, Error)]
-pub enum Error {
+pub enum ProgramError {
     /// A permission is missing.
     #[error(
         "cannot {what}: {source}; programs run in namespaces of their own, so run rumormill as root, or allow user namespaces \

@@ -1,6 +1,6 @@
 /// The result of a check for one pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct PatternFinding {
     /// The key of the pattern in the recipe, such as `events.dead`.
     pub key: &'static str,
     /// Lines that matched.
@@ -11,7 +11,7 @@ pub struct Finding {
     pub is_known: bool,
 }
 
-impl Finding {
+impl PatternFinding {
     /// Whether the pattern works.
     pub const fn is_good(&self) -> bool {
         self.lines > 0 && self.is_known

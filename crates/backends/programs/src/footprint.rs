@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, ClusterError, Interrupted, Load};
+use rumormill_harness::{Action, Cluster, ClusterError, Interrupted, LoadMeter};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot};
 
@@ -22,7 +22,7 @@ const MEASURE: Duration = Duration::from_secs(10);
 
 /// The resources of an idle cluster of programs.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Footprint {
+pub struct ProgramFootprint {
     /// Memory of one node in bytes.
     pub memory_bytes: f64,
     /// For two sizes of the cluster, the number of nodes and the cores that all of them keep busy.
@@ -33,7 +33,11 @@ pub struct Footprint {
 ///
 /// # Errors
 /// If the programs cannot run, or if the user interrupts the measurement.
-pub fn measure(recipe: Recipe, logs: PathBuf, interrupted: Interrupted) -> Result<Footprint, ClusterError> {
+pub fn measure(
+    recipe: Recipe,
+    logs: PathBuf,
+    interrupted: Interrupted,
+) -> Result<ProgramFootprint, ClusterError> {
     let [few, all] = SIZES;
     let mut cluster = ProgramCluster::launch(Spec {
         recipe: Arc::new(recipe),
@@ -71,14 +75,14 @@ pub fn measure(recipe: Recipe, logs: PathBuf, interrupted: Interrupted) -> Resul
         }
         advance(&mut cluster, CALM, &interrupted)?;
         cluster.stop_requests(true);
-        let (usage, load) = (Usage::now(), Load::start());
+        let (usage, load) = (Usage::now(), LoadMeter::start());
         advance(&mut cluster, MEASURE, &interrupted)?;
         let report = usage.add_to(load.stop());
         cluster.stop_requests(false);
         memory_bytes = memory_bytes_of_all() as f64 / nodes as f64;
         *cores = (nodes, report.cpu_seconds / report.wall_seconds);
     }
-    Ok(Footprint { memory_bytes, cores })
+    Ok(ProgramFootprint { memory_bytes, cores })
 }
 
 /// Runs the cluster for this time, or until the user interrupts it.
@@ -97,7 +101,7 @@ pub(crate) fn advance(
     Ok(())
 }
 
-impl Footprint {
+impl ProgramFootprint {
     /// The number of idle nodes that keep this many cores busy. One part of the CPU time grows with the number
     /// of nodes. The other part grows with its square, because each node handles news of all others.
     pub fn nodes_on(&self, cores: f64) -> f64 {
@@ -118,7 +122,7 @@ mod tests {
 
     #[test]
     fn cpu_time_that_grows_with_the_square_limits_large_clusters() {
-        let on_two_cores = |cores| Footprint { memory_bytes: 1.0, cores }.nodes_on(2.0).round();
+        let on_two_cores = |cores| ProgramFootprint { memory_bytes: 1.0, cores }.nodes_on(2.0).round();
         // 1 % of a core for each node.
         assert_eq!(on_two_cores([(4, 0.04), (12, 0.12)]), 200.0);
         // 0.01 % of a core for each pair of nodes: 141² pairs.

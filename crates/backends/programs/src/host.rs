@@ -19,7 +19,7 @@ use rumormill_metrics::host_name;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::{
-    Error,
+    ProgramError,
     address::{PREFIX_BITS, address},
 };
 
@@ -64,7 +64,7 @@ impl VirtualHost {
         count: usize,
         congestion_control: &str,
         interrupted: &Interrupted,
-    ) -> Result<(Vec<Self>, Vec<SyncDevice>), Error> {
+    ) -> Result<(Vec<Self>, Vec<SyncDevice>), ProgramError> {
         // A thread that creates a namespace moves into it. So a separate thread creates the namespaces.
         let numbers = (0..count).take_while(|_| !interrupted());
         let made = thread::scope(|scope| {
@@ -74,14 +74,17 @@ impl VirtualHost {
         let made = made.map_err(|source| match source.raw_os_error().map(Errno::from_raw) {
             // Limits of this process or of the system, which root has too.
             Some(Errno::EMFILE | Errno::ENFILE | Errno::ENOSPC | Errno::ENOMEM) => {
-                Error::System { what: "make a network of its own for each node", source }
+                ProgramError::System { what: "make a network of its own for each node", source }
             }
-            _ => Error::Refused { what: "make a network of its own for each node", source },
+            _ => ProgramError::Refused { what: "make a network of its own for each node", source },
         })?;
         let (hosts, devices): (Vec<Self>, _) = made.into_iter().unzip();
         for host in &hosts {
             let set = host.inside(|| fs::write(CONGESTION_CONTROL, congestion_control));
-            set.map_err(|source| Error::CongestionControl { name: congestion_control.to_owned(), source })?;
+            set.map_err(|source| ProgramError::CongestionControl {
+                name: congestion_control.to_owned(),
+                source,
+            })?;
         }
         Ok((hosts, devices))
     }

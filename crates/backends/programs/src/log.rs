@@ -78,7 +78,7 @@ impl LogReader {
         let (name, ip) = (&host.name, host.address.to_string());
         let log = self.open(name)?;
         let patterns =
-            self.patterns.iter().map(|(says, pattern)| (*says, pattern.of_node(name, &ip))).collect();
+            self.patterns.iter().map(|(says, pattern)| (*says, pattern.for_node(name, &ip))).collect();
         let reader = Self { patterns, ..self.clone() };
         let thread = thread::Builder::new().name(format!("log-{name}"));
         thread.spawn(move || reader.read(node, life, output, log)).map(drop)

@@ -165,7 +165,7 @@ impl ProgramNode {
                 let _ = common.run(id, &values, command);
             }
             let Some(view) = &common.recipe.view else { return };
-            let alive = view.alive.of_node(&values.name, &values.ip);
+            let alive = view.alive.for_node(&values.name, &values.ip);
             let mut known = 0;
             while !common.is_measuring.load(Ordering::Relaxed)
                 && known < common.expected.load(Ordering::Relaxed)

@@ -20,7 +20,7 @@ impl Pattern {
     }
 
     /// The pattern for the output of one node.
-    pub(crate) fn of_node(&self, name: &str, ip: &str) -> Self {
+    pub(crate) fn for_node(&self, name: &str, ip: &str) -> Self {
         if !self.text.mentions("name") && !self.text.mentions("ip") {
             return self.clone();
         }
@@ -63,7 +63,7 @@ mod tests {
             id: Pattern,
         }
         let own: Own = toml::from_str(r"id = 'join node=(\w{4}) addr={ip}:'").expect("it is valid");
-        let found = |ip: &str, line| own.id.of_node("n1", ip).find(line).map(str::to_owned);
+        let found = |ip: &str, line| own.id.for_node("n1", ip).find(line).map(str::to_owned);
         assert_eq!(found("10.77.0.2", "join node=01AB addr=10.77.0.2:9094"), Some("01AB".to_owned()));
         assert_eq!(found("10.77.0.2", "join node=01AB addr=10.77.0.21:9094"), None);
         assert_eq!(found("10.77.0.2", "join node=01AB addr=10.77.012:9094"), None);

@@ -29,7 +29,7 @@ use nix::{
 };
 
 use crate::{
-    Error,
+    ProgramError,
     host::VirtualHost,
     spec::{RENO, never},
 };
@@ -65,22 +65,26 @@ pub fn serve_as_init() -> bool {
 ///
 /// # Errors
 /// If the system does not allow namespaces.
-pub fn enter() -> Result<Option<u8>, Error> {
+pub fn enter() -> Result<Option<u8>, ProgramError> {
     if env::var_os(ROLE).is_some_and(|role| role == COORDINATOR) && parent_id() == 0 {
         let nothing = None::<&str>;
         mount(nothing, "/", nothing, MsFlags::MS_REC | MsFlags::MS_PRIVATE, nothing)
             .and_then(|()| mount(Some("proc"), "/proc", Some("proc"), MsFlags::empty(), nothing))
-            .map_err(|errno| Error::Refused { what: "mount /proc in the sandbox", source: errno.into() })?;
+            .map_err(|errno| ProgramError::Refused {
+                what: "mount /proc in the sandbox",
+                source: errno.into(),
+            })?;
         // This test with one node finds missing permissions before the run begins.
         return VirtualHost::all(1, RENO, &never()).map(|_| None);
     }
-    let program = env::current_exe().map_err(|source| Error::System { what: "find this program", source })?;
+    let program =
+        env::current_exe().map_err(|source| ProgramError::System { what: "find this program", source })?;
     separate()?;
     let status = supervise(&program);
-    let status = status.map_err(|source| Error::System { what: "start the sandbox", source })?;
+    let status = status.map_err(|source| ProgramError::System { what: "start the sandbox", source })?;
     match status.code() {
         Some(code) => Ok(Some(u8::try_from(code).unwrap_or(u8::MAX))),
-        None => Err(Error::Killed(status.signal().unwrap_or_default())),
+        None => Err(ProgramError::Killed(status.signal().unwrap_or_default())),
     }
 }
 
@@ -100,7 +104,7 @@ fn supervise(program: &Path) -> io::Result<ExitStatus> {
 
 /// Creates new PID and mount namespaces for the children of this process. Without root, this needs a user
 /// namespace.
-fn separate() -> Result<(), Error> {
+fn separate() -> Result<(), ProgramError> {
     let own = CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNS;
     let (user, group) = (geteuid(), getegid());
     let mut separated = unshare(own);
@@ -108,12 +112,12 @@ fn separate() -> Result<(), Error> {
     if needs_user {
         separated = unshare(own | CloneFlags::CLONE_NEWUSER);
     }
-    separated.map_err(|errno| Error::Refused { what: "make namespaces", source: errno.into() })?;
+    separated.map_err(|errno| ProgramError::Refused { what: "make namespaces", source: errno.into() })?;
     if needs_user {
         fs::write("/proc/self/setgroups", "deny")
             .and_then(|()| fs::write("/proc/self/uid_map", format!("0 {user} 1")))
             .and_then(|()| fs::write("/proc/self/gid_map", format!("0 {group} 1")))
-            .map_err(|source| Error::Refused { what: "become root of a user namespace", source })?;
+            .map_err(|source| ProgramError::Refused { what: "become root of a user namespace", source })?;
     }
     Ok(())
 }

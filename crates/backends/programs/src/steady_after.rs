@@ -48,7 +48,7 @@ impl TryFrom<Given> for SteadyAfter {
 
 impl SteadyAfter {
     /// The time for this number of nodes. Larger clusters than the recipe names have the last time.
-    pub fn of(&self, nodes: usize) -> Duration {
+    pub fn for_nodes(&self, nodes: usize) -> Duration {
         let fitting = self.times.range(nodes..).next().or_else(|| self.times.last_key_value());
         fitting.map_or(Duration::ZERO, |(_, time)| *time)
     }
@@ -70,7 +70,7 @@ mod tests {
     fn memberlist_is_steady_after_the_first_full_exchange_of_each_node() {
         let seconds = |program: &str, nodes: usize| {
             let (_, recipe) = Recipe::load(program).expect("built in");
-            recipe.steady_after.expect("it is given").of(nodes).as_secs()
+            recipe.steady_after.expect("it is given").for_nodes(nodes).as_secs()
         };
         assert_eq!(
             [3, 32, 33, 64, 100, 1_000].map(|nodes| seconds("serf", nodes)),
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn a_mistake_is_named() {
-        assert_eq!(parse("'90s'").map(|steady| steady.of(500)), Ok(Duration::from_secs(90)));
+        assert_eq!(parse("'90s'").map(|steady| steady.for_nodes(500)), Ok(Duration::from_secs(90)));
         for (mistake, problem) in [
             ("60", "needs a time such as"),
             ("'soon'", "\"soon\" is no time of at most 1h"),

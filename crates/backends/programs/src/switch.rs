@@ -43,7 +43,7 @@ const TIMER: u64 = u64::MAX;
 const BELL: u64 = u64::MAX - 1;
 
 /// The handle of the switch. Its thread ends with it.
-pub(crate) struct Switch {
+pub(crate) struct PacketSwitch {
     requests: Option<Sender<SwitchRequest>>,
     bell: Arc<EventFd>,
     late_ns: Arc<AtomicU64>,
@@ -69,7 +69,7 @@ enum SwitchRequest {
     Ledgers(SyncSender<Vec<Ledger>>),
 }
 
-impl Switch {
+impl PacketSwitch {
     /// Starts a switch for these devices, in the order of nodes. All nodes are disconnected at first.
     pub(crate) fn start(
         epoch: Instant,
@@ -158,7 +158,7 @@ impl Switch {
     }
 }
 
-impl Drop for Switch {
+impl Drop for PacketSwitch {
     fn drop(&mut self) {
         self.requests = None;
         self.ring();

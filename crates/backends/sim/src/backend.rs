@@ -3,8 +3,8 @@
 use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Cluster, ClusterError, Failure, MEMORY_SHARE, Measured, Observer, Resources, Variant, cores,
-    idle_timeout, network,
+    Backend, Cluster, ClusterError, Error, MEMORY_SHARE, MeasuredVariant, Observer, Resources, Variant,
+    cores, idle_timeout, network,
 };
 #[cfg(not(target_family = "wasm"))]
 use rumormill_net::tls::real::{self, Authority};
@@ -55,7 +55,7 @@ impl Backend for Sim {
         }
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Failure> {
+    fn check(&self, variant: &Variant) -> Result<(), Error> {
         let factory = variant.require_factory()?;
         if self.force {
             return Ok(());
@@ -63,7 +63,7 @@ impl Backend for Sim {
         let Some(available) = Resources::here().memory_available_bytes else { return Ok(()) };
         let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_SHARE);
         problem.map_err(|why| {
-            Failure::BadInput(format!("{why}; lower cluster.nodes, free memory, or try it with --force"))
+            Error::BadInput(format!("{why}; lower cluster.nodes, free memory, or try it with --force"))
         })
     }
 
@@ -75,7 +75,7 @@ impl Backend for Sim {
         threads(scenario.nodes_ever())
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
         let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
         let links = factory.limits(scenario, self.name())?;
@@ -86,7 +86,7 @@ impl Backend for Sim {
 
 impl Sim {
     /// The backend that a scenario asks for.
-    pub const fn of(run: &RunSettings) -> Self {
+    pub const fn from_settings(run: &RunSettings) -> Self {
         Self { fidelity: run.fidelity, crypto: run.crypto, shards: None, force: false }
     }
 

@@ -16,7 +16,7 @@ use crate::{
     contention::Contention,
     fingerprint::Fingerprint,
     message::{MessageNode, Template},
-    node::Node,
+    node::SimNode,
     shard::{Followed, Shard, by_number},
     simulated::Simulated,
     sockets::SocketNode,
@@ -99,7 +99,7 @@ impl<M: Simulated> SimCluster<M> {
         let mut all = Vec::new();
         for number in 0..shards {
             let ids = (number..nodes).step_by(shards).map(|id| NodeId(id as u32));
-            let nodes = ids.map(|id| Node::new(&template, id, Arc::clone(&uplink), seed));
+            let nodes = ids.map(|id| SimNode::new(&template, id, Arc::clone(&uplink), seed));
             let mut shard = Shard::new(number, shards, nodes.collect());
             shard.conductor.clone_from(&conductor);
             all.push(shard);
@@ -250,7 +250,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         let now = self.now;
-        let sent = |node: &Node<M>| node.census(now).ledger.wire_bytes(ip);
+        let sent = |node: &SimNode<M>| node.census(now).ledger.wire_bytes(ip);
         Ok(by_number(self.ask(|shard| shard.nodes().iter().map(sent).collect())))
     }
 

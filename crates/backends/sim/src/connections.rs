@@ -9,7 +9,7 @@ use std::{
 use rumormill_harness::TransitTimes;
 use rumormill_net::{CloseReason, Directory, Generation, Ledger, LinkAction, Links, NodeGeneration};
 use rumormill_protocol::{
-    AnyNode, Cause, Channel, Command, Event, LinkEvent, Message, NodeId, Output, Sizes, Time, View,
+    AnyNode, BoxedMessage, Cause, Channel, Command, Event, LinkEvent, NodeId, Output, Sizes, Time, View,
 };
 
 use crate::{
@@ -91,7 +91,7 @@ pub(crate) struct OutgoingMessage {
     pub(crate) channel: Channel,
     pub(crate) cause: Cause,
     pub(crate) sizes: Sizes,
-    pub(crate) message: Message,
+    pub(crate) message: BoxedMessage,
 }
 
 /// A node with its connections.
@@ -105,7 +105,7 @@ pub(crate) struct ConnectedNode<T: ConnectionModel> {
     pub(crate) directory: Directory,
     pub(crate) ends: BTreeMap<ConnectionId, T::End>,
     /// Requests of the protocol that are carried out after the current packet.
-    requests: VecDeque<Output<Message>>,
+    requests: VecDeque<Output<BoxedMessage>>,
     /// Events, each with the delays of its message.
     events: VecDeque<(Event, Option<TransitTimes>)>,
     /// The delays of the message that the protocol handles, if the transport knows them.

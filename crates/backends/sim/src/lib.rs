@@ -3,9 +3,9 @@
 //! [`Sim`] is the backend. In a test, [`simulate()`] is enough:
 //!
 //! ```
-//! use rumormill_harness::{Failure, Registry};
+//! use rumormill_harness::{Error, Registry};
 //!
-//! fn main() -> Result<(), Failure> {
+//! fn main() -> Result<(), Error> {
 //!     let registry = Registry::new([rumormill_node::all()]);
 //!     // One of 20 nodes crashes.
 //!     let result = rumormill_sim::simulate(&registry, "crash", &["cluster.nodes=20", "fault.nodes=1"])?;

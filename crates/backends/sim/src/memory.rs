@@ -1,6 +1,6 @@
 //! Estimates the memory of a simulated cluster. docs/METHOD.md lists the constants.
 
-use rumormill_harness::{Failure, NodeFactory, how_many};
+use rumormill_harness::{Error, NodeFactory, how_many};
 use rumormill_protocol::units;
 use rumormill_scenario::{Fidelity, Scenario};
 
@@ -43,7 +43,7 @@ impl Sim {
         scenario: &Scenario,
         factory: &NodeFactory,
         usable_bytes: f64,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), Error> {
         let needed = self.memory_bytes(scenario, factory);
         if needed <= usable_bytes {
             return Ok(());
@@ -57,7 +57,7 @@ impl Sim {
         }
         // Two significant digits.
         let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
-        Err(Failure::BadInput(format!(
+        Err(Error::BadInput(format!(
             "{}, which needs about {} of memory, but {} are usable: about {} nodes fit",
             how_many(scenario),
             units::bytes(needed),

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// A node with its packets.
-pub(crate) struct Node<M: Simulated> {
+pub(crate) struct SimNode<M: Simulated> {
     pub(crate) life: Lifecycle<M>,
     /// Packets that arrived during a pause.
     paused: Vec<Incoming<M::Packet>>,
@@ -42,7 +42,7 @@ struct Arrived {
     lost: Duration,
 }
 
-impl<M: Simulated> Node<M> {
+impl<M: Simulated> SimNode<M> {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(template: &M::Template, me: NodeId, network: Arc<NetworkConfig>, seed: u64) -> Self {
         Self {
@@ -50,7 +50,7 @@ impl<M: Simulated> Node<M> {
             paused: Vec::new(),
             blocked: None,
             released: Vec::new(),
-            downlink: Downlink::of(me, &network).map(Box::new),
+            downlink: Downlink::for_node(me, &network).map(Box::new),
             uplink: Uplink::new(network, me, stream(seed, Purpose::Network, Some(me))),
             sent: 0,
             received_wire_bytes: 0,

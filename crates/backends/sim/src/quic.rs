@@ -28,7 +28,7 @@ impl Simulated for QuicNode {
 
     fn handle_packet(&mut self, now: Time, from: NodeId, packet: Datagram) {
         if packet.to_port == self.address().port() {
-            let ip = address(IpVersion::of(self.address().ip()), from).ip();
+            let ip = address(IpVersion::from_address(self.address().ip()), from).ip();
             self.handle_datagram(now, SocketAddr::new(ip, packet.from_port), None, packet.payload);
         }
     }

@@ -5,7 +5,7 @@ use rumormill_protocol::{Conductor, NodeId, NodeSet, Time};
 
 use crate::{
     fingerprint::Fingerprint,
-    node::Node,
+    node::SimNode,
     simulated::{Incoming, SentPacket, Simulated},
     wheel::{QueuedEvent, What, Wheel},
 };
@@ -17,7 +17,7 @@ const NEVER: Time = Time(u64::MAX);
 pub(crate) struct Shard<M: Simulated> {
     number: usize,
     shards: usize,
-    nodes: Vec<Node<M>>,
+    nodes: Vec<SimNode<M>>,
     /// For each node: the time at which it must be woken, and the time for which a timeout is queued. They
     /// are stored in separate vectors, so that an outdated timeout does not access the node. That access
     /// would dominate the cost.
@@ -59,7 +59,7 @@ impl Followed {
 }
 
 impl<M: Simulated> Shard<M> {
-    pub(crate) fn new(number: usize, shards: usize, nodes: Vec<Node<M>>) -> Self {
+    pub(crate) fn new(number: usize, shards: usize, nodes: Vec<SimNode<M>>) -> Self {
         Self {
             number,
             shards,
@@ -101,7 +101,7 @@ impl<M: Simulated> Shard<M> {
         Self { nodes: by_number(nodes), due: by_number(due), armed: by_number(armed), ..joined }
     }
 
-    pub(crate) fn nodes(&self) -> &[Node<M>] {
+    pub(crate) fn nodes(&self) -> &[SimNode<M>] {
         &self.nodes
     }
 

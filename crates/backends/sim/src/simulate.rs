@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Experiment, Failure, Interrupted, Measured, Observer, Phase, Progress, Registry, Silent, Snapshot,
+    Error, Experiment, Interrupted, LiveStatus, MeasuredVariant, Observer, Phase, Progress, Registry, Silent,
     Variant, pool, room_for,
 };
 use rumormill_metrics::RunResult;
@@ -15,14 +15,14 @@ use crate::Sim;
 ///
 /// # Errors
 /// If the protocol of the scenario does not exist or cannot run it, or if the scenario is an epidemic.
-pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Failure> {
+pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
     if scenario.epidemic.is_some() {
-        return Err(Failure::BadInput(
+        return Err(Error::BadInput(
             "spread makes this an epidemic, which has no cluster: use rumormill run".to_owned(),
         ));
     }
     let factory = registry.named("protocol", &scenario.protocol)?;
-    let variant = Variant::new(scenario.clone(), factory, Arc::new(Sim::of(&scenario.run)));
+    let variant = Variant::new(scenario.clone(), factory, Arc::new(Sim::from_settings(&scenario.run)));
     Experiment::new(scenario, vec![variant])
 }
 
@@ -30,7 +30,7 @@ pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, 
 ///
 /// # Errors
 /// If there is no such preset or setting, or the protocol refuses the scenario.
-pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<RunResult, Failure> {
+pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<RunResult, Error> {
     let mut draft = registry.draft();
     draft.lay_preset(preset)?;
     for setting in settings {
@@ -48,16 +48,16 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
 pub fn simulate_all(
     variants: &[Variant],
     interrupted: &Interrupted,
-    mut finish: impl FnMut(usize, Measured),
-) -> Result<(), Failure> {
+    mut finish: impl FnMut(usize, MeasuredVariant),
+) -> Result<(), Error> {
     let mut memory_bytes = 1.0f64;
     for variant in variants {
         memory_bytes = memory_bytes.max(variant.world.memory_needed(variant));
     }
     let mut failure = None;
-    let simulate = |number: usize, tell: &dyn Fn((usize, Result<Measured, Failure>))| {
+    let simulate = |number: usize, tell: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {
         if !interrupted() {
-            tell((number, variants[number].on_one_thread().measure(&mut Quiet(interrupted))));
+            tell((number, variants[number].on_one_thread().measure(&mut NoProgress(interrupted))));
         }
     };
     pool(room_for(memory_bytes), variants.len(), simulate, |news| match news {
@@ -69,19 +69,19 @@ pub fn simulate_all(
 }
 
 /// Passes on interruptions, and shows nothing.
-struct Quiet<'a>(&'a Interrupted);
+struct NoProgress<'a>(&'a Interrupted);
 
-impl Progress for Quiet<'_> {
+impl Progress for NoProgress<'_> {
     fn phase(&mut self, _: Phase, _: Option<Duration>) {}
 
-    fn tick(&mut self, _: &Snapshot) {}
+    fn tick(&mut self, _: &LiveStatus) {}
 
     fn interrupted(&self) -> bool {
         (self.0)()
     }
 }
 
-impl Observer for Quiet<'_> {
+impl Observer for NoProgress<'_> {
     fn interruption(&self) -> Interrupted {
         self.0.clone()
     }

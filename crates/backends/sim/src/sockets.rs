@@ -10,8 +10,8 @@ use std::{
 use rumormill_harness::TransitTimes;
 use rumormill_net::{Carrier, Generation, Ledger, NetworkConfig, NodeGeneration};
 use rumormill_protocol::{
-    AnyNode, Cause, Channel, Command, Conductor, Event, Later, LinkEvent, Message, NodeId, Output, Sizes,
-    Status, Time, Transport, View,
+    AnyNode, BoxedMessage, Cause, Channel, Command, Conductor, Event, Later, LinkEvent, NodeId, Output,
+    Sizes, Status, Time, Transport, View,
 };
 
 use crate::{
@@ -64,7 +64,7 @@ pub(crate) struct SocketNode {
     /// Segments that are sent later: retransmissions, and messages that wait for the TCP window.
     later: Later<Departure>,
     /// Requests of the protocol that `transmit` carries out.
-    requests: VecDeque<Output<Message>>,
+    requests: VecDeque<Output<BoxedMessage>>,
     events: VecDeque<Event>,
     ledger: Ledger,
     dials: u64,
@@ -77,7 +77,7 @@ struct TcpExchange {
     peer: NodeId,
     gives_up: Time,
     /// The message to send after the handshake, with its cause.
-    request: Option<(Cause, Message)>,
+    request: Option<(Cause, BoxedMessage)>,
     /// Whether there is an answer.
     has_answer: bool,
 }
@@ -96,20 +96,20 @@ pub(crate) struct SocketFlight {
 
 #[derive(Clone, Debug)]
 enum FlightContent {
-    Datagram(Message),
+    Datagram(BoxedMessage),
     /// The client's first segment. `Welcome` is the answer, with the generation of the server.
     Hello(ConnectionId),
     Welcome(ConnectionId, u32),
     /// The node does not listen.
     Refusal(ConnectionId),
     /// A message on an open connection, and the answer if the receiver does not know the connection.
-    Message(Connection, Message),
+    Message(Connection, BoxedMessage),
     Reset,
-    Request(ConnectionId, Message),
+    Request(ConnectionId, BoxedMessage),
     /// A message on a connection without an answer.
-    Note(ConnectionId, Message),
+    Note(ConnectionId, BoxedMessage),
     /// Closes the connection, with or without a message.
-    Answer(ConnectionId, Option<Message>),
+    Answer(ConnectionId, Option<BoxedMessage>),
     /// The receiver's downlink had no room for these segments. Has their number and size.
     Lost(Box<FlightContent>, (u32, u32)),
 }
@@ -357,7 +357,7 @@ impl SocketNode {
         self.requests = VecDeque::new();
     }
 
-    fn obey(&mut self, now: Time, output: Output<Message>) {
+    fn obey(&mut self, now: Time, output: Output<BoxedMessage>) {
         match output {
             Output::Send { to, channel, cause, message } => self.send(now, to, channel, cause, message),
             Output::Event(event) => self.events.push_back(event),
@@ -382,7 +382,7 @@ impl SocketNode {
         self.moves.get(&node).copied().unwrap_or_default()
     }
 
-    fn send(&mut self, now: Time, to: NodeId, channel: Channel, cause: Cause, message: Message) {
+    fn send(&mut self, now: Time, to: NodeId, channel: Channel, cause: Cause, message: BoxedMessage) {
         assert!(to != self.generation.node, "a protocol must not send to itself");
         self.ledger.checks += u64::from(cause == Cause::Probe);
         if channel == Channel::Datagram {
@@ -462,7 +462,13 @@ impl SocketNode {
         self.push_message(now, peer, content, Some((cause, sizes)));
     }
 
-    fn answer(&mut self, now: Time, peer: NodeId, name: ConnectionId, message: Option<(Cause, Message)>) {
+    fn answer(
+        &mut self,
+        now: Time,
+        peer: NodeId,
+        name: ConnectionId,
+        message: Option<(Cause, BoxedMessage)>,
+    ) {
         tcp::count_segments(&self.shortcut, &mut self.ledger, peer, tcp::CLOSE_ACCEPTOR);
         let sizes = message.as_ref().map(|(cause, message)| (*cause, message.sizes()));
         let content = FlightContent::Answer(name, message.map(|(_, message)| message));
@@ -599,7 +605,7 @@ impl SocketNode {
 
     /// TCP's timeouts between this node and another.
     fn timeouts(&self, to: NodeId) -> TcpTimeouts {
-        TcpTimeouts::of(self.network.path(self.generation.node, to))
+        TcpTimeouts::for_path(self.network.path(self.generation.node, to))
     }
 }
 

@@ -111,7 +111,7 @@ impl ConnectionModel for TcpStreams {
         let (at, content, load) = match said {
             Control::Hello => (now, Content::Hello, (1, tcp::HELLO_BYTES)),
             Control::Welcome => {
-                let round_trip = TcpTimeouts::of(node.model.network.path(node.me, to)).round_trip;
+                let round_trip = TcpTimeouts::for_path(node.model.network.path(node.me, to)).round_trip;
                 (now + round_trip * SECURITY_ROUND_TRIPS, Content::Welcome, SECURITY)
             }
             Control::Confirm => (now, Content::Confirm, SECURITY),

@@ -48,7 +48,7 @@ pub(crate) struct TcpTimeouts {
 }
 
 impl TcpTimeouts {
-    pub(crate) fn of(path: Path) -> Self {
+    pub(crate) fn for_path(path: Path) -> Self {
         Self { round_trip: 2 * path.latency + path.jitter }
     }
 
@@ -90,7 +90,7 @@ mod tests {
     fn a_long_message_waits_for_the_window_to_grow() {
         let path = NetworkConfig { latency: Duration::from_millis(5), ..NetworkConfig::default() }
             .path(NodeId(0), NodeId(1));
-        let timeouts = TcpTimeouts::of(path);
+        let timeouts = TcpTimeouts::for_path(path);
         // Within 0, 1, 2 and 3 round trips, 10, 30, 70 and 150 segments can be sent.
         let waits =
             [1, 10, 11, 30, 31, 70, 71, 150, 151].map(|segments| timeouts.slow_start(segments).as_millis());

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use rumormill_metrics::Reduction;
 use rumormill_scenario::{Fidelity, Scenario, WorldKind};
 
-use crate::{Failure, Measured, Observer, Variant};
+use crate::{Error, MeasuredVariant, Observer, Variant};
 
 /// A place where the nodes of a variant run, with its options. `Display` shows the command-line options that
 /// select the backend, without options that do not affect results.
@@ -17,13 +17,13 @@ pub trait Backend: fmt::Display + Send + Sync {
     ///
     /// # Errors
     /// If the cluster cannot start or continue.
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<Measured, Failure>;
+    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error>;
 
     /// Checks that a variant can run here, before anything starts.
     ///
     /// # Errors
     /// If it cannot, with the reason and a fix.
-    fn check(&self, _variant: &Variant) -> Result<(), Failure> {
+    fn check(&self, _variant: &Variant) -> Result<(), Error> {
         Ok(())
     }
 

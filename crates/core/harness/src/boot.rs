@@ -1,7 +1,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rand_distr::Poisson;
-use rumormill_metrics::{Boot as BootReport, Histogram, INITIAL_WRITE, bytes_by_cause, is_member};
+use rumormill_metrics::{BootResult as BootReport, Histogram, INITIAL_WRITE, bytes_by_cause, is_member};
 use rumormill_protocol::{
     Command, Contact, Dot, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time, WarmBoot,
     generator, stream,
@@ -11,7 +11,7 @@ use crate::{
     Action, Look, Stamped,
     load::{key, value},
     progress::Ticker,
-    stop::Stop,
+    stop::Abort,
     tap::Tapped,
 };
 use rumormill_scenario::{Boot, Scenario};
@@ -47,7 +47,7 @@ pub(crate) fn boot(
     ticker: &mut Ticker<'_>,
     report: &mut BootReport,
     record: &mut dyn FnMut(Stamped),
-) -> Result<(), Stop> {
+) -> Result<(), Abort> {
     let mut contacts = cluster.contacts();
     // The remaining nodes join later.
     contacts.truncate(scenario.cluster.nodes);
@@ -132,7 +132,7 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
         .collect()
 }
 
-fn join(scenario: &Scenario, cluster: &mut Tapped<'_>, node: NodeId, seeds: &[Contact]) -> Result<(), Stop> {
+fn join(scenario: &Scenario, cluster: &mut Tapped<'_>, node: NodeId, seeds: &[Contact]) -> Result<(), Abort> {
     cluster.act(node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
     for Entry { key, value, .. } in entries(scenario, node) {
         cluster.act(node, Action::Command(Command::Put { number: INITIAL_WRITE, key, value }))?;
@@ -161,7 +161,7 @@ pub(crate) fn random_members(
             break;
         }
         let drawn = members[random.random_range(0..members.len())];
-        let fits = topics.of(drawn.id).contains(topics.next_of(node, turn));
+        let fits = topics.node_topics(drawn.id).contains(topics.next_of(node, turn));
         let is_new = fits && drawn.id != node && chosen.iter().all(|one| one.id != drawn.id);
         if is_new {
             chosen.push(drawn);
@@ -195,7 +195,7 @@ impl<'a> Looks<'a> {
         cluster: &mut Tapped<'_>,
         ticker: &mut Ticker<'_>,
         record: &mut dyn FnMut(Stamped),
-    ) -> Result<(), Stop> {
+    ) -> Result<(), Abort> {
         let nodes = self.knew_all.len();
         let give_up = self.began + cluster.boot_max(nodes);
         let mut in_a_row = 0;

@@ -1,6 +1,6 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_metrics::{Census, Equipment, Fleet, LoadReport, Look, Stamped};
+use rumormill_metrics::{Census, Equipment, FleetResult, LoadReport, Look, Stamped};
 use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
 
@@ -117,8 +117,8 @@ pub trait Cluster {
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError>;
 
     /// The agents that run the nodes, and how well their clocks agree. `None` if this process runs all nodes.
-    /// The caller fills in the bytes of each agent and [`Fleet::negative_latencies`].
-    fn fleet(&mut self) -> Option<Fleet> {
+    /// The caller fills in the bytes of each agent and [`FleetResult::negative_latencies`].
+    fn fleet(&mut self) -> Option<FleetResult> {
         None
     }
 

@@ -6,7 +6,7 @@ use humantime::format_duration;
 use rumormill_protocol::text::list;
 use rumormill_scenario::{RUMORMILL, Scenario};
 
-use crate::{Failure, Registry, Variant};
+use crate::{Error, Registry, Variant};
 
 mod run;
 
@@ -24,7 +24,7 @@ impl Experiment {
     ///
     /// # Errors
     /// If a variant cannot run.
-    pub fn new(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Failure> {
+    pub fn new(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Error> {
         for variant in &variants {
             variant.world.check(variant)?;
             if let Some(factory) = &variant.factory {
@@ -38,7 +38,7 @@ impl Experiment {
                 "workload.proposals_per_second is {proposals}, but nodes cannot propose values with {}: use --protocol {RUMORMILL}, or leave it out",
                 list(&protocols)
             );
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         }
         Ok(Self { scenario, variants })
     }
@@ -47,7 +47,7 @@ impl Experiment {
     ///
     /// # Errors
     /// If these make more nodes leave than are available.
-    pub fn repetition(&self, number: u64) -> Result<Self, Failure> {
+    pub fn repetition(&self, number: u64) -> Result<Self, Error> {
         let mut repeated = self.clone();
         repeated.scenario = repeated.scenario.repetition(number)?;
         for variant in &mut repeated.variants {

@@ -9,7 +9,7 @@ use rumormill_scenario::{
     Boot, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario, WorldKind, without_effect,
 };
 
-use crate::Failure;
+use crate::Error;
 
 /// Creates the nodes of one protocol for a scenario. Backends know a protocol only through this type.
 #[derive(Clone)]
@@ -32,20 +32,20 @@ impl NodeFactory {
     ///
     /// # Errors
     /// If it cannot, with the reason.
-    pub fn check(&self, scenario: &Scenario, backend: WorldKind) -> Result<(), Failure> {
+    pub fn check(&self, scenario: &Scenario, backend: WorldKind) -> Result<(), Error> {
         let protocol = self.name();
         let transport = self.spec.transport();
         let moves = scenario.plan.faults.iter().any(PlannedFault::moves);
         let follows_moves = transport == Transport::Quic || scenario.node.traits.follows_moves;
         if moves && !(backend.has_virtual_time() && follows_moves) {
-            return Err(Failure::BadInput(format!(
+            return Err(Error::BadInput(format!(
                 "fault.address is \"new\", but {protocol} on {backend} cannot change an address: use --on sim with --protocol {RUMORMILL} or memberlist"
             )));
         }
         let filters = scenario.faults.iter().any(|fault| fault.kind == FaultKind::Filter);
         let has_packets = transport == Transport::Sockets || scenario.run.fidelity == Fidelity::Quic;
         if filters && backend.has_virtual_time() && !has_packets {
-            return Err(Failure::BadInput(format!(
+            return Err(Error::BadInput(format!(
                 "fault.kind is \"filter\", but {protocol} with fidelity message has no QUIC packets: use --fidelity quic"
             )));
         }
@@ -56,8 +56,8 @@ impl NodeFactory {
     ///
     /// # Errors
     /// If the protocol refuses the scenario.
-    pub fn limits(&self, scenario: &Scenario, backend: WorldKind) -> Result<LinkConfig, Failure> {
-        self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Failure::BadInput(reason))
+    pub fn limits(&self, scenario: &Scenario, backend: WorldKind) -> Result<LinkConfig, Error> {
+        self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Error::BadInput(reason))
     }
 
     /// Estimates the resources of a node.

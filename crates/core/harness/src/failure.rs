@@ -6,7 +6,7 @@ use crate::ClusterError;
 
 /// Why a run failed. `Display` gives one sentence for the user.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum Error {
     /// The input is invalid. Nothing was started or written.
     BadInput(String),
     /// The run started but could not finish.
@@ -15,7 +15,7 @@ pub enum Failure {
     Interrupted,
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::BadInput(sentence) | Self::Undone(sentence) => f.write_str(sentence),
@@ -24,9 +24,9 @@ impl fmt::Display for Failure {
     }
 }
 
-impl std::error::Error for Failure {}
+impl std::error::Error for Error {}
 
-impl From<ClusterError> for Failure {
+impl From<ClusterError> for Error {
     fn from(error: ClusterError) -> Self {
         match error {
             ClusterError::Interrupted => Self::Interrupted,
@@ -35,7 +35,7 @@ impl From<ClusterError> for Failure {
     }
 }
 
-impl From<ScenarioError> for Failure {
+impl From<ScenarioError> for Error {
     fn from(error: ScenarioError) -> Self {
         Self::BadInput(error.to_string())
     }

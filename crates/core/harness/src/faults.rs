@@ -131,7 +131,7 @@ impl<'a> FaultInjector<'a> {
                     pace *= 1.0 + other.settings.drift;
                 }
             }
-            actions.push((node, Action::Pace(Pace::of(pace))));
+            actions.push((node, Action::Pace(Pace::from_share(pace))));
         }
         actions
     }

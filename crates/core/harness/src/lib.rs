@@ -34,9 +34,9 @@ pub use change::Change;
 pub use cluster::{Cluster, ClusterError, Interrupted, Transfer, contacts};
 pub use experiment::Experiment;
 pub use factory::{NodeFactory, how_many};
-pub use failure::Failure;
+pub use failure::Error;
 pub use machine::{
-    Load, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
+    LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
     interface_counters, room_for,
 };
 #[cfg(unix)]
@@ -44,11 +44,11 @@ pub use machine::{Lock, raise_descriptor_limit};
 pub use network::{idle_timeout, network};
 pub use observer::{NEW_LOGS, Observer, Silent};
 pub use pool::{at_once, pool, repeat};
-pub use progress::{Light, Progress, Snapshot, Strain};
+pub use progress::{Light, LiveStatus, Progress, Strain};
 pub use registry::{Registry, SpecialNodes};
 pub use runner::run_variant;
 pub use tap::Tap;
-pub use variant::{Measured, Variant};
+pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
     Census, Delivery, Equipment, Interface, Look, Phase, Stall, Stamped, TransitTimes,

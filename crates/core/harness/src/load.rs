@@ -16,7 +16,7 @@ pub(crate) use self::{
 use crate::schedule::ScheduledStep;
 
 /// One kind of load: steps at times that are fixed before the run.
-pub(crate) trait Load {
+pub(crate) trait LoadGenerator {
     /// The time of the next step.
     fn next_at(&self) -> Option<Time>;
 
@@ -26,12 +26,16 @@ pub(crate) trait Load {
 
 /// All loads of a scenario, from the start of the warm-up to the end of the measured phase. If steps have the same time, those of earlier
 /// loads come first.
-pub(crate) fn of_scenario(scenario: &Scenario, start: Time, writers: &Writers) -> Vec<Box<dyn Load>> {
+pub(crate) fn from_scenario(
+    scenario: &Scenario,
+    start: Time,
+    writers: &Writers,
+) -> Vec<Box<dyn LoadGenerator>> {
     let measured = start + scenario.phases.warm_up;
     let end = measured + scenario.phases.measure;
     vec![
         Box::new(proposals::Proposals::new(scenario, measured)),
-        Box::new(fixed_writes::FixedWrites::new(scenario, measured, writers)),
+        Box::new(fixed_writes::FixedWriteGenerator::new(scenario, measured, writers)),
         Box::new(random_writes::RandomWrites::new(scenario, start..measured, Purpose::WarmUp, writers)),
         Box::new(random_writes::RandomWrites::new(scenario, measured..end, Purpose::Workload, writers)),
     ]

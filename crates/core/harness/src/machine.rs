@@ -17,7 +17,7 @@ pub(crate) use kernel::descriptor_limit;
 #[cfg(unix)]
 pub use kernel::raise_descriptor_limit;
 pub(crate) use load::Gauge;
-pub use load::{Load, busy_share};
+pub use load::{LoadMeter, busy_share};
 #[cfg(unix)]
 pub use lock::Lock;
 pub use proc::interface_counters;

@@ -1,6 +1,6 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
-use crate::{Interrupted, Phase, Progress, Snapshot};
+use crate::{Interrupted, LiveStatus, Phase, Progress};
 
 /// The directory for logs that are written during a run, below [`Observer::directory`]. Each variant has a directory in it.
 pub const NEW_LOGS: &str = "logs.new";
@@ -37,7 +37,7 @@ pub struct Silent;
 impl Progress for Silent {
     fn phase(&mut self, _: Phase, _: Option<Duration>) {}
 
-    fn tick(&mut self, _: &Snapshot) {}
+    fn tick(&mut self, _: &LiveStatus) {}
 }
 
 impl Observer for Silent {}

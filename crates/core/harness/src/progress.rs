@@ -2,12 +2,12 @@ use std::time::Duration;
 
 use rumormill_metrics::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US,
-    LAG_WARNING_US, LoadReport, Phase, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, Series,
+    LAG_WARNING_US, LoadReport, Phase, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, TimeSeries,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 use web_time::Instant;
 
-use crate::{Cluster, ClusterError, Look, NodeLook, machine::Gauge, stop::Stop};
+use crate::{Cluster, ClusterError, Look, NodeLook, machine::Gauge, stop::Abort};
 use rumormill_scenario::Scenario;
 
 /// Interval between two progress snapshots.
@@ -28,7 +28,7 @@ pub trait Progress {
     fn phase(&mut self, phase: Phase, lasts: Option<Duration>);
 
     /// Called about once per second.
-    fn tick(&mut self, snapshot: &Snapshot);
+    fn tick(&mut self, snapshot: &LiveStatus);
 
     /// The time since the phase began. Called several times per second, even if snapshots are rare because the cluster is large.
     fn clock(&mut self, _elapsed: Duration) {}
@@ -41,7 +41,7 @@ pub trait Progress {
 
 /// The state of a run at one moment.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Snapshot {
+pub struct LiveStatus {
     /// The time since the run began.
     pub at: Time,
     /// The current phase.
@@ -91,7 +91,7 @@ pub enum Light {
 }
 
 impl Light {
-    fn of(value: f64, warning: f64, saturated: f64) -> Self {
+    fn from_thresholds(value: f64, warning: f64, saturated: f64) -> Self {
         match value {
             value if value > saturated => Self::Saturated,
             value if value > warning => Self::Warning,
@@ -101,16 +101,20 @@ impl Light {
 }
 
 impl Strain {
-    fn of(lag_p99_us: u64, load: &LoadReport, dropped_share: f64) -> Self {
+    fn from_load(lag_p99_us: u64, load: &LoadReport, dropped_share: f64) -> Self {
         let swapped_in = load.swapped_in_pages.is_some_and(|pages| pages > 0);
         let stalled = load.memory_stalled_share.unwrap_or(0.0);
         Self {
-            lag: Light::of(lag_p99_us as f64, LAG_WARNING_US as f64, LAG_SATURATED_US as f64),
-            cpu: Light::of(load.machine_busy_share.unwrap_or(0.0), BUSY_WARNING_SHARE, BUSY_SATURATED_SHARE),
-            drops: Light::of(dropped_share, 0.0, DROPS_SATURATED_SHARE),
+            lag: Light::from_thresholds(lag_p99_us as f64, LAG_WARNING_US as f64, LAG_SATURATED_US as f64),
+            cpu: Light::from_thresholds(
+                load.machine_busy_share.unwrap_or(0.0),
+                BUSY_WARNING_SHARE,
+                BUSY_SATURATED_SHARE,
+            ),
+            drops: Light::from_thresholds(dropped_share, 0.0, DROPS_SATURATED_SHARE),
             memory: match swapped_in {
                 true => Light::Saturated,
-                false => Light::of(stalled, STALLED_WARNING_SHARE, STALLED_SATURATED_SHARE),
+                false => Light::from_thresholds(stalled, STALLED_WARNING_SHARE, STALLED_SATURATED_SHARE),
             },
         }
     }
@@ -135,7 +139,7 @@ pub(crate) struct Ticker<'a> {
     look_took: Duration,
     /// Nodes that have not joined yet or have left. They count as down.
     absent: NodeSet,
-    series: Series,
+    series: TimeSeries,
     ip: IpVersion,
     wall: Instant,
     /// The step of cluster time between two checks for interruption.
@@ -170,7 +174,7 @@ impl<'a> Ticker<'a> {
             last_lag: Histogram::default(),
             look_took: Duration::ZERO,
             absent: NodeSet::default(),
-            series: Series::new(ip),
+            series: TimeSeries::new(ip),
             ip,
             wall: Instant::now(),
             step: STEP_LEAST,
@@ -198,15 +202,15 @@ impl<'a> Ticker<'a> {
         }
     }
 
-    /// Returns [`Stop::Interrupted`] if the user wants the run to end.
-    pub(crate) fn check(&self) -> Result<(), Stop> {
-        if self.progress.interrupted() { Err(Stop::Interrupted) } else { Ok(()) }
+    /// Returns [`Abort::Interrupted`] if the user wants the run to end.
+    pub(crate) fn check(&self) -> Result<(), Abort> {
+        if self.progress.interrupted() { Err(Abort::Interrupted) } else { Ok(()) }
     }
 
     /// Runs a cluster until `until`, unless the run is interrupted. The machine can need minutes for one
     /// second of a simulated cluster, so the step size follows the wall clock. The step size does not change
     /// the result.
-    pub(crate) fn go_on(&mut self, cluster: &mut dyn Cluster, until: Time) -> Result<(), Stop> {
+    pub(crate) fn go_on(&mut self, cluster: &mut dyn Cluster, until: Time) -> Result<(), Abort> {
         loop {
             let (began, now) = (Instant::now(), cluster.now());
             let end = until.min(now + self.step);
@@ -282,7 +286,7 @@ impl<'a> Ticker<'a> {
             known_pairs,
             lag_p99_us,
         });
-        self.progress.tick(&Snapshot {
+        self.progress.tick(&LiveStatus {
             at: now,
             phase: self.phase,
             elapsed: now - self.began,
@@ -293,7 +297,10 @@ impl<'a> Ticker<'a> {
             lag_p99_us,
             nodes_agreed,
             left: self.left(now),
-            strain: self.gauge.as_mut().map(|gauge| Strain::of(lag_p99_us, &gauge.look(), dropped_share)),
+            strain: self
+                .gauge
+                .as_mut()
+                .map(|gauge| Strain::from_load(lag_p99_us, &gauge.look(), dropped_share)),
         });
         (self.last, self.last_wire_bytes, self.last_lag) = (now, wire_bytes, look.lag.clone());
         (self.last_packets, self.last_drops) = (packets, look.kernel_drops);
@@ -305,7 +312,7 @@ impl<'a> Ticker<'a> {
     }
 
     /// The time series of the run.
-    pub(crate) fn into_series(self) -> Series {
+    pub(crate) fn into_series(self) -> TimeSeries {
         self.series
     }
 
@@ -328,12 +335,12 @@ mod tests {
     }
 
     #[derive(Default)]
-    struct Seen(Vec<Snapshot>);
+    struct Seen(Vec<LiveStatus>);
 
     impl Progress for Seen {
         fn phase(&mut self, _: Phase, _: Option<Duration>) {}
 
-        fn tick(&mut self, snapshot: &Snapshot) {
+        fn tick(&mut self, snapshot: &LiveStatus) {
             self.0.push(*snapshot);
         }
     }
@@ -377,13 +384,13 @@ mod tests {
     fn ratings_follow_the_limits_of_the_verdict() {
         let load = |busy| LoadReport { machine_busy_share: Some(busy), ..LoadReport::default() };
         let good = Strain { lag: Light::Good, cpu: Light::Good, drops: Light::Good, memory: Light::Good };
-        assert_eq!(Strain::of(25_000, &load(0.65), 0.0), good);
+        assert_eq!(Strain::from_load(25_000, &load(0.65), 0.0), good);
         let warned = Strain { lag: Light::Warning, cpu: Light::Warning, drops: Light::Warning, ..good };
-        assert_eq!(Strain::of(100_000, &load(0.9), 0.001), warned);
+        assert_eq!(Strain::from_load(100_000, &load(0.9), 0.001), warned);
         let swapping = LoadReport { swapped_in_pages: Some(1), ..load(0.91) };
         let all = Light::Saturated;
         assert_eq!(
-            Strain::of(100_001, &swapping, 0.002),
+            Strain::from_load(100_001, &swapping, 0.002),
             Strain { lag: all, cpu: all, drops: all, memory: all }
         );
     }

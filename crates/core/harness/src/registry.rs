@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rumormill_protocol::{AnySpec, NodeId, ProtocolSpec, spec};
 use rumormill_scenario::{Draft, Protocols, Scenario};
 
-use crate::{Failure, NodeFactory};
+use crate::{Error, NodeFactory};
 
 /// The available protocols by name. Each crate of protocols lists its own in a function `all`.
 #[derive(Clone, Default)]
@@ -78,12 +78,12 @@ impl Registry {
     ///
     /// # Errors
     /// If there is no such protocol, or if the name is the recipe of a program.
-    pub fn named(&self, option: &str, protocol: &str) -> Result<&NodeFactory, Failure> {
+    pub fn named(&self, option: &str, protocol: &str) -> Result<&NodeFactory, Error> {
         let found =
-            self.protocols.find(protocol).map_err(|error| Failure::BadInput(format!("{option}: {error}")))?;
+            self.protocols.find(protocol).map_err(|error| Error::BadInput(format!("{option}: {error}")))?;
         // A scenario accepts recipes too, and they have no factory.
         self.factories.iter().find(|factory| factory.name() == found.name).ok_or_else(|| {
-            Failure::BadInput(format!(
+            Error::BadInput(format!(
                 "{option} names {protocol}, the recipe of a program: use run --program, or compare --programs"
             ))
         })

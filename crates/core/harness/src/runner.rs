@@ -1,19 +1,20 @@
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    Boot, Ending, LoadReport, Recorder, Recording, Start, TimedCensus, Variant, statistics::BATCHES,
+    BootResult, Ending, InitialState, LoadReport, Recorder, Recording, TimedCensus, VariantResult,
+    statistics::BATCHES,
 };
 use rumormill_protocol::{Command, Event, NodeId, Time};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    Action, Cluster, ClusterError, Load, Phase, Progress, Stamped, Tap,
+    Action, Cluster, ClusterError, LoadMeter, Phase, Progress, Stamped, Tap,
     boot::{boot, initial_writes, replaced_writes},
     faults::FaultInjector,
     progress::Ticker,
     schedule::{Schedule, ScheduledStep},
     steady::settle,
-    stop::Stop,
+    stop::Abort,
     tap::Tapped,
 };
 
@@ -39,7 +40,7 @@ pub fn run_variant(
     mut cluster: Box<dyn Cluster>,
     taps: &[Arc<dyn Tap>],
     progress: &mut dyn Progress,
-) -> Result<(Variant, Recording), ClusterError> {
+) -> Result<(VariantResult, Recording), ClusterError> {
     let result = run(scenario, variant, protocol, Tapped::new(scenario, cluster.as_mut(), taps), progress);
     cluster.shut_down();
     result
@@ -51,7 +52,7 @@ fn run<'a>(
     protocol: &str,
     mut cluster: Tapped<'a>,
     progress: &'a mut dyn Progress,
-) -> Result<(Variant, Recording), ClusterError> {
+) -> Result<(VariantResult, Recording), ClusterError> {
     let mut ticker = Ticker::new(progress, cluster.now(), scenario, cluster.equipment().real_time);
     let mut formed = Formed::default();
     let mut ended = formed.form(scenario, &mut cluster, &mut ticker);
@@ -60,7 +61,7 @@ fn run<'a>(
         ended = run.remaining_phases();
     }
     match ended {
-        Err(Stop::Failed(error)) => Err(error),
+        Err(Abort::Failed(error)) => Err(error),
         // An interrupted run keeps what it has measured until now.
         ended => run.finish(variant, protocol, formed, ended.is_err()),
     }
@@ -68,7 +69,7 @@ fn run<'a>(
 
 /// A cluster that has formed.
 struct Formed {
-    boot: Boot,
+    boot: BootResult,
     /// Whether traffic was steady at the end.
     is_steady: bool,
     /// The last event of each node about its leader, its shard and its initial writes.
@@ -77,7 +78,7 @@ struct Formed {
 
 impl Default for Formed {
     fn default() -> Self {
-        Self { boot: Boot::default(), is_steady: true, events: Vec::new() }
+        Self { boot: BootResult::default(), is_steady: true, events: Vec::new() }
     }
 }
 
@@ -88,7 +89,7 @@ impl Formed {
         scenario: &Scenario,
         cluster: &mut Tapped<'_>,
         ticker: &mut Ticker<'_>,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), Abort> {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
         ticker.note(newcomers.map(|number| NodeId(number as u32)), false);
         ticker.begin(Phase::Boot, cluster.now(), None);
@@ -120,7 +121,7 @@ struct Run<'a> {
     schedule: Schedule,
     recorder: Recorder<'a>,
     /// Measures the load of the machine during the measured phase.
-    load: Option<Load>,
+    load: Option<LoadMeter>,
     load_report: LoadReport,
     /// Events with a time in the future, because the clocks of several hosts differ.
     early: Vec<Stamped>,
@@ -130,7 +131,7 @@ impl<'a> Run<'a> {
     fn new(scenario: &'a Scenario, cluster: Tapped<'a>, ticker: Ticker<'a>, formed: &Formed) -> Self {
         let start = cluster.now();
         let residents = (0..scenario.cluster.nodes as u32).map(NodeId);
-        let state = Start {
+        let state = InitialState {
             at: start,
             nodes: cluster.nodes(),
             equipment: cluster.equipment(),
@@ -153,7 +154,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn remaining_phases(&mut self) -> Result<(), Stop> {
+    fn remaining_phases(&mut self) -> Result<(), Abort> {
         let (phases, start) = (&self.scenario.phases, self.cluster.now());
         let time = start + phases.warm_up..start + phases.warm_up + phases.measure;
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
@@ -168,12 +169,12 @@ impl<'a> Run<'a> {
     }
 
     /// Runs the measured phase, with a census after each part.
-    fn measure(&mut self, time: &Range<Time>) -> Result<(), Stop> {
+    fn measure(&mut self, time: &Range<Time>) -> Result<(), Abort> {
         let census = self.census()?;
         self.recorder.begin_measured(census);
         self.cluster.begin_load();
         let is_alone = self.cluster.equipment().uses_one_thread;
-        self.load = Some(if is_alone { Load::of_thread() } else { Load::start() });
+        self.load = Some(if is_alone { LoadMeter::for_thread() } else { LoadMeter::start() });
         let length = time.end - time.start;
         for part in 1..=BATCHES {
             let began = self.cluster.now();
@@ -197,7 +198,7 @@ impl<'a> Run<'a> {
         protocol: &str,
         formed: Formed,
         is_interrupted: bool,
-    ) -> Result<(Variant, Recording), ClusterError> {
+    ) -> Result<(VariantResult, Recording), ClusterError> {
         self.drain();
         self.stop_load();
         let ending = Ending {
@@ -216,7 +217,7 @@ impl<'a> Run<'a> {
     }
 
     /// Runs the cluster until `end` and carries out the scheduled actions before it.
-    fn advance(&mut self, end: Time) -> Result<(), Stop> {
+    fn advance(&mut self, end: Time) -> Result<(), Abort> {
         let mut slice = self.cluster.now() + SLICE;
         loop {
             let stop = slice.min(end);
@@ -237,7 +238,7 @@ impl<'a> Run<'a> {
     }
 
     /// Carries out all actions that are scheduled for `due` or earlier.
-    fn act(&mut self, due: Time) -> Result<(), Stop> {
+    fn act(&mut self, due: Time) -> Result<(), Abort> {
         while let Some((intended, step)) = self.schedule.pop(due) {
             match step {
                 ScheduledStep::Write { writer, key, value } => {
@@ -306,7 +307,7 @@ impl<'a> Run<'a> {
         intended: Time,
         mut actions: Vec<(NodeId, Action)>,
         record: impl FnOnce(&mut Recorder<'_>, Time),
-    ) -> Result<(), Stop> {
+    ) -> Result<(), Abort> {
         // A node that is down cannot be paused or blocked. A node that is about to leave still needs its
         // faults to end, because it has to say goodbye first.
         let recorder = &self.recorder;
@@ -338,7 +339,7 @@ impl<'a> Run<'a> {
         self.act_on_all(at, actions)
     }
 
-    fn act_on_all(&mut self, at: Time, actions: Vec<(NodeId, Action)>) -> Result<(), Stop> {
+    fn act_on_all(&mut self, at: Time, actions: Vec<(NodeId, Action)>) -> Result<(), Abort> {
         for (node, action) in actions {
             self.ticker.check()?;
             self.cluster.act_at(at, node, action)?;
@@ -347,7 +348,7 @@ impl<'a> Run<'a> {
     }
 
     /// Waits until everything that was started has finished, or until `end`.
-    fn cool_down(&mut self, end: Time) -> Result<(), Stop> {
+    fn cool_down(&mut self, end: Time) -> Result<(), Abort> {
         while self.cluster.now() < end {
             let done = self.schedule.next_at().is_none()
                 && !self.recorder.can_alarm(self.cluster.now())
@@ -421,7 +422,7 @@ impl<'a> Run<'a> {
     }
 
     /// Asks all live nodes for their final view of members and data.
-    fn inspect(&mut self) -> Result<(), Stop> {
+    fn inspect(&mut self) -> Result<(), Abort> {
         let (nodes, now) = (self.cluster.nodes(), self.cluster.now());
         let members = if self.cluster.equipment().has_partial_views(self.scenario) {
             Vec::new()

@@ -4,9 +4,9 @@ use std::{
 };
 
 use rumormill_protocol::{Key, NodeId, Time, Value};
-use rumormill_scenario::{FaultKind, Plan, PlannedFault, Scenario};
+use rumormill_scenario::{FaultKind, FaultPlan, PlannedFault, Scenario};
 
-use crate::load::{self, Load, Writers};
+use crate::load::{self, LoadGenerator, Writers};
 
 /// Time between two answers of the discovery service, if nodes come and go.
 const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
@@ -21,7 +21,7 @@ const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
 pub(crate) struct Schedule {
     /// Starts and ends of faults, joins and leaves, in the order of time.
     events: VecDeque<(Time, ScheduledStep)>,
-    loads: Vec<Box<dyn Load>>,
+    loads: Vec<Box<dyn LoadGenerator>>,
     writers: Writers,
 }
 
@@ -54,7 +54,7 @@ pub(crate) enum ScheduledStep {
 
 impl Schedule {
     /// Creates the schedule of a scenario whose warm-up begins at `start`.
-    pub(crate) fn new(scenario: &Scenario, plan: &Plan, start: Time) -> Self {
+    pub(crate) fn new(scenario: &Scenario, plan: &FaultPlan, start: Time) -> Self {
         let (measured, head_start) = (start + scenario.phases.warm_up, scenario.phases.head_start);
         // Times of faults count from here.
         let faults_from = start + (scenario.phases.warm_up - head_start);
@@ -92,7 +92,7 @@ impl Schedule {
         }
         events.sort_by_key(|(at, _)| *at);
         let writers = Writers::new(scenario.cluster.nodes, down);
-        Self { events: events.into(), loads: load::of_scenario(scenario, start, &writers), writers }
+        Self { events: events.into(), loads: load::from_scenario(scenario, start, &writers), writers }
     }
 
     /// The time of the next action.
@@ -176,7 +176,7 @@ mod tests {
 
     /// The writes of the measured phase, with their times since its start.
     fn measured_writes(scenario: &Scenario) -> Vec<(Duration, ScheduledStep)> {
-        let mut schedule = Schedule::new(scenario, &Plan::default(), Time::ZERO);
+        let mut schedule = Schedule::new(scenario, &FaultPlan::default(), Time::ZERO);
         let begin = Time::ZERO + scenario.phases.warm_up;
         let all = std::iter::from_fn(|| schedule.pop(Time(u64::MAX)));
         all.filter(|(at, _)| *at >= begin).map(|(at, step)| (at - begin, step)).collect()
@@ -219,7 +219,7 @@ mod tests {
             recurrence: None,
         };
         let faults = vec![restart(10, &[0, 1]), restart(25, &[2, 3]), restart(40, &[0, 1, 2, 3])];
-        let plan = Plan { faults, ..Plan::default() };
+        let plan = FaultPlan { faults, ..FaultPlan::default() };
         let mut schedule = Schedule::new(&scenario(), &plan, Time::ZERO);
         let all = std::iter::from_fn(|| schedule.pop(Time(u64::MAX)));
         let writes = all.filter(|(_, step)| matches!(step, ScheduledStep::Write { .. }));

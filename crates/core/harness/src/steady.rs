@@ -1,8 +1,8 @@
 use std::time::Duration;
 
-use rumormill_metrics::Boot;
+use rumormill_metrics::BootResult;
 
-use crate::{Stamped, progress::Ticker, stop::Stop, tap::Tapped};
+use crate::{Stamped, progress::Ticker, stop::Abort, tap::Tapped};
 use rumormill_scenario::Scenario;
 
 /// The shortest window for comparing traffic.
@@ -26,9 +26,9 @@ pub(crate) fn settle(
     scenario: &Scenario,
     cluster: &mut Tapped<'_>,
     ticker: &mut Ticker<'_>,
-    report: &mut Boot,
+    report: &mut BootResult,
     record: &mut dyn FnMut(Stamped),
-) -> Result<bool, Stop> {
+) -> Result<bool, Abort> {
     let window = WINDOW_LEAST.max(2 * scenario.node.traits.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
     let began = cluster.now();
@@ -57,7 +57,7 @@ fn pass(
     ticker: &mut Ticker<'_>,
     time: Duration,
     record: &mut dyn FnMut(Stamped),
-) -> Result<(), Stop> {
+) -> Result<(), Abort> {
     let end = cluster.now() + time;
     while cluster.now() < end {
         ticker.check()?;

@@ -1,14 +1,14 @@
 use crate::ClusterError;
 
 /// Why a run ends early.
-pub(crate) enum Stop {
+pub(crate) enum Abort {
     /// The user interrupted the run. The measurements so far are kept.
     Interrupted,
     /// The cluster cannot continue.
     Failed(ClusterError),
 }
 
-impl From<ClusterError> for Stop {
+impl From<ClusterError> for Abort {
     fn from(error: ClusterError) -> Self {
         Self::Failed(error)
     }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use rumormill_metrics::{self as measure, Problem, Record, Reduction, Replication};
+use rumormill_metrics::{self as measure, Problem, Record, Reduction, ReplicationResult};
 use rumormill_scenario::{Scenario, without_effect};
 
-use crate::{Backend, Cluster, Equipment, Failure, NodeFactory, Observer, Registry, Tap, run_variant};
+use crate::{Backend, Cluster, Equipment, Error, NodeFactory, Observer, Registry, Tap, run_variant};
 
 /// One variant of the result.
 #[derive(Clone)]
@@ -21,7 +21,7 @@ pub struct Variant {
     /// The backend that runs the nodes.
     pub world: Arc<dyn Backend>,
     /// How the nodes share their state, if the variants differ in that.
-    pub replication: Option<Replication>,
+    pub replication: Option<ReplicationResult>,
     /// If set, nodes exchange state at a longer interval than requested.
     pub reduction: Option<Reduction>,
     /// Problems that are known before the run. They become a part of the verdict.
@@ -73,10 +73,9 @@ impl Variant {
     ///
     /// # Errors
     /// If the variant has none.
-    pub fn require_factory(&self) -> Result<&NodeFactory, Failure> {
-        let missing = || {
-            Failure::BadInput(format!("{} is no protocol, so it cannot run with {}", self.name, self.world))
-        };
+    pub fn require_factory(&self) -> Result<&NodeFactory, Error> {
+        let missing =
+            || Error::BadInput(format!("{} is no protocol, so it cannot run with {}", self.name, self.world));
         self.factory.as_ref().ok_or_else(missing)
     }
 
@@ -97,7 +96,7 @@ impl Variant {
     ///
     /// # Errors
     /// If its cluster cannot start or continue.
-    pub fn measure(&self, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    pub fn measure(&self, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
         for Problem { text, .. } in &self.warnings {
             observer.say(&format!("{}: {text}", self.name));
         }
@@ -108,7 +107,11 @@ impl Variant {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    pub fn drive(&self, cluster: Box<dyn Cluster>, observer: &mut dyn Observer) -> Result<Measured, Failure> {
+    pub fn drive(
+        &self,
+        cluster: Box<dyn Cluster>,
+        observer: &mut dyn Observer,
+    ) -> Result<MeasuredVariant, Error> {
         let equipment = cluster.equipment();
         let (mut variant, recording) =
             run_variant(&self.scenario, self.name, self.protocol, cluster, &self.taps, observer)?;
@@ -124,14 +127,14 @@ impl Variant {
             opinions: Some(recording.opinions),
             nodes: recording.nodes,
         };
-        Ok(Measured { variant, record, equipment })
+        Ok(MeasuredVariant { variant, record, equipment })
     }
 }
 
 /// A measured variant.
-pub struct Measured {
+pub struct MeasuredVariant {
     /// The metrics.
-    pub variant: measure::Variant,
+    pub variant: measure::VariantResult,
     /// The recorded data behind them.
     pub record: Record,
     /// The properties of the cluster.

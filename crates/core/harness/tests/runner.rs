@@ -5,8 +5,8 @@ mod clockwork;
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use clockwork::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
-use rumormill_harness::{Phase, Progress, Snapshot, Stall, run_variant};
-use rumormill_metrics::{Family, Gap, Histograms, Recording, Status, Variant};
+use rumormill_harness::{LiveStatus, Phase, Progress, Stall, run_variant};
+use rumormill_metrics::{Family, Gap, Histograms, Recording, VariantResult, VerdictStatus};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
 use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario};
@@ -36,7 +36,7 @@ impl Progress for Seen {
         self.ticks = 0;
     }
 
-    fn tick(&mut self, snapshot: &Snapshot) {
+    fn tick(&mut self, snapshot: &LiveStatus) {
         self.rates.push(snapshot.wire_bytes_per_node_per_second);
         self.ticks += 1;
         self.check(snapshot.at);
@@ -66,15 +66,15 @@ fn scenario(boot: &str, faults: &str) -> Scenario {
     draft.finish().expect("a valid scenario")
 }
 
-fn run_with(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> Variant {
+fn run_with(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> VariantResult {
     record(scenario, cluster, seen).0
 }
 
-fn record(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> (Variant, Recording) {
+fn record(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> (VariantResult, Recording) {
     run_variant(scenario, "delta", "clockwork", cluster, &[], seen).expect("clockwork goes on")
 }
 
-fn run(faults: &str) -> Variant {
+fn run(faults: &str) -> VariantResult {
     run_with(&scenario("warm", faults), Clockwork::new(10), &mut Seen::default())
 }
 
@@ -93,7 +93,12 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
     let mut cluster = Clockwork::new(10);
     cluster.neighbours = Some(2);
     let variant = run_with(&scenario, cluster, &mut Seen::default());
-    assert_eq!((variant.verdict.status, variant.boot.nodes_up), (Status::Valid, 10), "{:?}", variant.verdict);
+    assert_eq!(
+        (variant.verdict.status, variant.boot.nodes_up),
+        (VerdictStatus::Valid, 10),
+        "{:?}",
+        variant.verdict
+    );
     assert_eq!((variant.detection.failures, variant.detection.undetected), (1, 0));
     assert!(variant.unsupported.contains(&Gap::Family(Family::Detection)));
     assert_eq!(variant.convergence.unconverged_writes, 0);
@@ -108,7 +113,7 @@ fn figures_match_the_delays_of_the_cluster() {
         assert!(seen.rates.len() >= 48, "{} ticks", seen.rates.len());
         assert_eq!(
             (variant.verdict.status, variant.verdict.warnings.len()),
-            (Status::Valid, 0),
+            (VerdictStatus::Valid, 0),
             "{variant:?}"
         );
         let (report, everybody) = (&variant.boot, 10);
@@ -143,7 +148,7 @@ fn figures_match_the_delays_of_the_cluster() {
 fn the_recorded_data_match_the_figures() {
     let (variant, recording) = record(&scenario("warm", CRASH), Clockwork::new(10), &mut Seen::default());
     for metric in Histograms::rows() {
-        let kept = recording.histograms.of(metric).map(rumormill_metrics::Histogram::summary);
+        let kept = recording.histograms.get(metric).map(rumormill_metrics::Histogram::summary);
         assert_eq!(kept.unwrap_or_default(), metric.summary(&variant), "{}", metric.path());
     }
     assert_eq!(variant.convergence.awaited_pairs, variant.convergence.pairs_us.count);
@@ -163,7 +168,7 @@ fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
     let mut cluster = Clockwork::new(10);
     cluster.boots = false;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
-    assert_eq!(variant.verdict.status, Status::Invalid);
+    assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
     assert!(variant.verdict.reasons[0].contains("Only 9 of 10 nodes"), "{variant:?}");
     assert!((60.0..61.0).contains(&variant.boot.seconds), "{}", variant.boot.seconds);
 }
@@ -173,7 +178,7 @@ fn constant_partner_changes_do_not_prevent_the_boot() {
     let mut cluster = Clockwork::new(10);
     cluster.rotates = true;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
-    assert_eq!((variant.verdict.status, variant.boot.nodes_up), (Status::Valid, 10));
+    assert_eq!((variant.verdict.status, variant.boot.nodes_up), (VerdictStatus::Valid, 10));
     assert!(variant.boot.seconds < 1.0, "{}", variant.boot.seconds);
 }
 
@@ -235,7 +240,7 @@ fn restarted_nodes_are_found_again_and_catch_up() {
         let (pairs, writes) = (variant.convergence.pairs_us.count, variant.convergence.writes);
         assert!((8 * writes + 1..9 * writes).contains(&pairs), "{pairs} pairs of {writes} writes");
         assert!(near(variant.convergence.pairs_us.max, SPREAD), "{:?}", variant.convergence);
-        assert_eq!(variant.verdict.status, Status::Valid, "{:?}", variant.verdict);
+        assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     }
 }
 
@@ -322,7 +327,7 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
         assert_eq!(seen.phases.last(), Some(&phase));
         let since = seen.interrupted.get().expect("it was interrupted");
         assert!(clock.get() - since <= Duration::from_millis(200), "{phase}: {:?}", clock.get() - since);
-        assert_eq!(variant.verdict.status, Status::Invalid);
+        assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
         assert!(variant.verdict.reasons[0].contains("interrupted"), "{:?}", variant.verdict.reasons);
         assert!((variant.measured_seconds - seconds).abs() <= 1.2, "{phase}: {}", variant.measured_seconds);
         let writes = variant.convergence.writes as f64;
@@ -338,7 +343,7 @@ struct Until(Rc<Cell<Time>>, Time);
 
 impl Progress for Until {
     fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-    fn tick(&mut self, _: &Snapshot) {}
+    fn tick(&mut self, _: &LiveStatus) {}
 
     fn interrupted(&self) -> bool {
         self.0.get() >= self.1
@@ -360,7 +365,7 @@ fn a_slow_simulation_can_be_interrupted_quickly() {
         &mut Until(clock.clone(), end),
     )
     .expect("clockwork goes on");
-    assert_eq!(variant.verdict.status, Status::Invalid);
+    assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
     assert!(clock.get() - end <= Duration::from_millis(20), "{:?}", clock.get());
 }
 
@@ -370,7 +375,7 @@ fn an_interruption_before_the_start_prevents_all_actions() {
     let did = cluster.did.clone();
     let seen = &mut Seen { interrupted: Cell::new(Some(Time::ZERO)), ..Seen::default() };
     let variant = run_with(&scenario("join", ""), cluster, seen);
-    assert_eq!((did.get(), variant.verdict.status), (0, Status::Invalid));
+    assert_eq!((did.get(), variant.verdict.status), (0, VerdictStatus::Invalid));
 }
 
 #[test]
@@ -415,7 +420,7 @@ fn nodes_of_a_join_storm_become_known_and_catch_up() {
     assert_eq!(scenario.nodes_ever(), 15);
     let (variant, recording) = record(&scenario, Clockwork::with_newcomers(10, 5), &mut Seen::default());
     assert_eq!((variant.nodes, variant.boot.nodes_up, variant.boot.known_pairs), (10, 10, 100));
-    assert_eq!(variant.verdict.status, Status::Valid, "{:?}", variant.verdict);
+    assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     let report = &variant.faults[0];
     assert_eq!((report.nodes, report.until_us, report.healed_us), (5, None, micros(HEARD)));
     let turnover = variant.turnover;

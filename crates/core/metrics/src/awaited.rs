@@ -93,7 +93,7 @@ mod tests {
             awaited.came(s(after));
         }
         (0..6).for_each(|_| awaited.missing(s(30)));
-        let (summary, all) = (awaited.summary(), awaited.summary().of_all());
+        let (summary, all) = (awaited.summary(), awaited.summary().including_missing());
         assert_eq!((summary.count, summary.at_least.map(|all| all.missing)), (4, Some(6)));
         assert!(is_about(all.p50, 30) && is_about(all.max, 30), "{summary:?}");
         assert!(summary.is_bound(all.p50) && !summary.is_bound(summary.max));
@@ -110,7 +110,7 @@ mod tests {
         let mut awaited = Awaited::default();
         (1..=9).for_each(|after| awaited.came(s(after)));
         awaited.missing(s(20));
-        let all = awaited.summary().of_all();
+        let all = awaited.summary().including_missing();
         assert!(is_about(all.p50, 5) && !all.is_bound(all.p50), "{all:?}");
         assert!(is_about(all.p99, 20) && all.is_bound(all.p99), "{all:?}");
     }
@@ -120,7 +120,7 @@ mod tests {
         let mut awaited = Awaited::default();
         (1..=1_000).for_each(|after| awaited.came(Duration::from_millis(after)));
         awaited.missing(Duration::from_millis(5));
-        let all = awaited.summary().of_all();
+        let all = awaited.summary().including_missing();
         assert!(!all.is_bound(all.p50) && !all.is_bound(all.p99) && all.is_bound(all.max), "{all:?}");
     }
 

@@ -17,12 +17,12 @@ use crate::{
     Better::{Higher, Lower, Neither},
     Family, Figure, FigureSpec, Item,
     Level::{Compared, Exported, Full, Listed, Main, Matrix, Subject},
-    Percentiles, Reduction, Section, Spread,
+    Percentiles, Reduction, Section, SpreadResult,
     Statistic::{Max, Mean, P50, P99},
-    Summary, Variant,
+    Summary, VariantResult,
     field::{Readable, field},
     figure::Cases,
-    figure_spec::{Group, ItemSpec},
+    figure_spec::{ItemSpec, MetricGroup},
 };
 
 pub(crate) use collector::{finish, seed_differences, wire_parts};
@@ -35,7 +35,7 @@ pub(crate) use collector::{finish, seed_differences, wire_parts};
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Bandwidth {
     /// Bytes on the wire.
-    pub wire_bytes_per_node_per_second: Spread,
+    pub wire_bytes_per_node_per_second: SpreadResult,
     /// The histogram of bandwidth. One sample is the number of bytes on the wire that one node sent in one second of the phase. A node
     /// has a sample for each second in which it was up. If the phase ends within a second, the last samples cover less time.
     #[serde(default)]
@@ -163,10 +163,11 @@ impl Bandwidth {
         // The rate of a node that was up only briefly says little.
         let longest = lived().map(|(_, seconds)| seconds).fold(0.0, f64::max);
         let stayed = lived().filter(|&(_, seconds)| seconds >= longest * SHORTEST_SHARE);
-        let over_nodes =
-            Spread::over(stayed.map(|(ledger, seconds)| ledger.wire_bytes(ip) as f64 / seconds).collect());
+        let over_nodes = SpreadResult::over(
+            stayed.map(|(ledger, seconds)| ledger.wire_bytes(ip) as f64 / seconds).collect(),
+        );
         Self {
-            wire_bytes_per_node_per_second: Spread { mean: layers.wire, ..over_nodes },
+            wire_bytes_per_node_per_second: SpreadResult { mean: layers.wire, ..over_nodes },
             layers_bytes_per_node_per_second: layers,
             by_cause_bytes_per_node_per_second: wire_bytes_by_cause(&total, ip)
                 .map(|(cause, bytes)| (cause.to_owned(), rate(bytes as f64)))
@@ -264,7 +265,7 @@ pub fn wire_bytes_by_cause(ledger: &Ledger, ip: IpVersion) -> impl Iterator<Item
     messages.into_iter().chain(of_transport).chain(remainder).collect::<Vec<_>>().into_iter()
 }
 
-const ROW: Group = Group::new(Family::Bandwidth, Basis::Bytes, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Bandwidth, Basis::Bytes, Cases::None);
 
 /// The row of `bandwidth.wire_bytes_per_node_per_second.mean`.
 #[rustfmt::skip]
@@ -277,7 +278,7 @@ pub const TCP: FigureSpec = ROW.one(field!(bandwidth.tcp_bytes_per_node_per_seco
 pub const BUSIEST_NODE: FigureSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full);
 /// The row of `bandwidth.sent_bytes_per_second`.
 #[rustfmt::skip]
-pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).of_rates().with_histogram();
+pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).measuring_rates().with_histogram();
 /// The row of `bandwidth.cluster_wire_bytes_per_second`.
 #[rustfmt::skip]
 pub const CLUSTER: FigureSpec = ROW.one(field!(bandwidth.cluster_wire_bytes_per_second), "bandwidth-cluster", "Bandwidth of the whole cluster", Rate, Lower, Full);
@@ -295,10 +296,10 @@ pub const MESSAGES: FigureSpec = ROW.one(field!(bandwidth.messages_per_node_per_
 pub const CONTROL_MESSAGES: FigureSpec = ROW.one(field!(bandwidth.control_messages_per_write), "control", "Messages per write that carry no write", Plain, Lower, Listed);
 /// The row of `transport.messages_dropped`.
 #[rustfmt::skip]
-pub const DROPPED: FigureSpec = Group { family: Family::Transport, ..ROW }.one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full);
+pub const DROPPED: FigureSpec = MetricGroup { family: Family::Transport, ..ROW }.one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full);
 /// The row of `checks_per_period`.
 #[rustfmt::skip]
-pub const CHECKS: FigureSpec = Group { family: Family::Machine, ..ROW }.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
+pub const CHECKS: FigureSpec = MetricGroup { family: Family::Machine, ..ROW }.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
 /// The row of `bandwidth.layers_bytes_per_node_per_second.payload`.
 #[rustfmt::skip]
 pub const PAYLOAD: FigureSpec = ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.payload), "payload", "Messages", Rate, Lower, Full);
@@ -343,7 +344,7 @@ pub(crate) fn by_layer() -> Section {
 
 /// The rows of the causes that these variants have.
 #[rustfmt::skip]
-pub(crate) fn by_cause(variants: &[Variant]) -> Section {
+pub(crate) fn by_cause(variants: &[VariantResult]) -> Section {
     Section::new("The same bytes by cause")
         .with(each_cause(variants))
 }
@@ -366,15 +367,15 @@ pub fn cause_path(cause: &str) -> String {
 }
 
 /// The causes with at least 0.5 % of the wire bytes of a variant, the largest first.
-pub fn causes(variants: &[Variant]) -> Vec<String> {
+pub fn causes(variants: &[VariantResult]) -> Vec<String> {
     let large = shares(variants).into_iter().take_while(|&(_, share)| share >= SMALL_SHARE);
     large.map(|(cause, _)| cause.to_owned()).collect()
 }
 
 /// Each cause with its largest share of the wire bytes of any variant. The largest share comes first.
-fn shares(variants: &[Variant]) -> Vec<(&str, f64)> {
+fn shares(variants: &[VariantResult]) -> Vec<(&str, f64)> {
     let mut shares = BTreeMap::<&str, f64>::new();
-    for Variant { bandwidth, .. } in variants {
+    for VariantResult { bandwidth, .. } in variants {
         let wire = bandwidth.wire_bytes_per_node_per_second.mean;
         let wire = if wire > 0.0 { wire } else { f64::INFINITY };
         for (cause, bytes) in &bandwidth.by_cause_bytes_per_node_per_second {
@@ -387,12 +388,12 @@ fn shares(variants: &[Variant]) -> Vec<(&str, f64)> {
     shares
 }
 
-fn each_cause(variants: &[Variant]) -> Vec<Figure> {
-    shares(variants).into_iter().map(|(cause, share)| of_cause(cause, share)).collect()
+fn each_cause(variants: &[VariantResult]) -> Vec<Figure> {
+    shares(variants).into_iter().map(|(cause, share)| for_cause(cause, share)).collect()
 }
 
 /// The bytes for a cause. Tables leave out a cause with a small share.
-pub(crate) fn of_cause(cause: &str, share: f64) -> Figure {
+pub(crate) fn for_cause(cause: &str, share: f64) -> Figure {
     let row = ItemSpec {
         item: Item::Cause(cause.to_owned()),
         field: BY_CAUSE,
@@ -501,7 +502,7 @@ mod tests {
         assert_eq!(alone, beside_a_dead_node);
         assert_eq!(
             Bandwidth::from_ledgers(&[], &[], IpVersion::V6).wire_bytes_per_node_per_second,
-            Spread::default()
+            SpreadResult::default()
         );
     }
 }

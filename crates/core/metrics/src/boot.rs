@@ -13,16 +13,16 @@ use crate::{
     Better::{Higher, Lower},
     Family, FigureSpec,
     Level::{Full, Subject},
-    Percentiles, Section, Summary, Variant,
+    Percentiles, Section, Summary, VariantResult,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 /// The start of the cluster, before the measured phase.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Boot {
+pub struct BootResult {
     /// `warm` (all nodes start with the complete member list) or `join` (nodes join through seed nodes).
     pub mode: String,
     /// Nodes that were up at the end of the boot: they knew all members and had their connections.
@@ -50,9 +50,9 @@ pub struct Boot {
 }
 
 /// An interrupted run does not measure the block.
-const ROW: Group = Group {
+const ROW: MetricGroup = MetricGroup {
     is_measured: |of| !of.boot.mode.is_empty(),
-    ..Group::new(Family::Boot, Basis::Times, Cases::None)
+    ..MetricGroup::new(Family::Boot, Basis::Times, Cases::None)
 };
 
 /// The row of `boot.seconds`.
@@ -67,7 +67,7 @@ pub const WIRE_BYTES: FigureSpec = ROW.one(field!(boot.wire_bytes_per_node), "bo
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
-pub(crate) fn section(variants: &[Variant]) -> Section {
+pub(crate) fn section(variants: &[VariantResult]) -> Section {
     // With a warm boot, all nodes know each other from the start.
     let joins = if variants.iter().any(|variant| variant.boot.mode == "join") { Subject } else { Full };
     Section::new("Boot")

@@ -7,12 +7,12 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
-    Figure, Item, Section, Statistic, Variant, bandwidth, boot, conflicts, consensus, convergence, detection,
-    election, epidemic, fault, load, membership, queues, shards, turnover,
+    Figure, Item, Section, Statistic, VariantResult, bandwidth, boot, conflicts, consensus, convergence,
+    detection, election, epidemic, fault, load, membership, queues, shards, turnover,
 };
 
 /// All figures, with those of the causes, failures and faults of these variants.
-fn catalogue(variants: &[Variant]) -> Vec<Section> {
+fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
     vec![
         bandwidth::section(),
         bandwidth::by_layer(),
@@ -49,7 +49,7 @@ pub fn all_sections() -> Vec<Section> {
 
 /// The figures that at least one of these variants has. Faults are always included, because charts refer to
 /// them by number.
-pub fn sections(variants: &[Variant]) -> Vec<Section> {
+pub fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let mut sections = catalogue(variants);
     for section in &mut sections {
         section.figures.retain(|figure| {
@@ -75,7 +75,7 @@ impl Figure {
         let of_name =
             name_or_path.strip_prefix(bandwidth::OF_CAUSE).filter(|cause| bandwidth::is_cause(cause));
         let of_path = name_or_path.strip_prefix(&bandwidth::cause_path(""));
-        Some(bandwidth::of_cause(of_path.or(of_name)?, 1.0))
+        Some(bandwidth::for_cause(of_path.or(of_name)?, 1.0))
     }
 
     /// The maximum of the samples whose median this figure is. `None` for other figures.

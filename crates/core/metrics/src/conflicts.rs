@@ -13,7 +13,7 @@ use crate::{
     Section,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::ConflictsCollector;
@@ -39,7 +39,7 @@ pub struct Conflicts {
     pub invented_pairs: u64,
 }
 
-const ROW: Group = Group::new(Family::Conflicts, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Conflicts, Basis::Times, Cases::None);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

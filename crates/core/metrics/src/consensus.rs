@@ -13,7 +13,7 @@ use crate::{
     Percentiles, Section, Summary,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::ConsensusCollector;
@@ -21,7 +21,7 @@ pub(crate) use collector::ConsensusCollector;
 /// Whether nodes agreed on one of the proposed values in each slot. A slot is one numbered decision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Consensus {
+pub struct ConsensusResult {
     /// Slots for which nodes proposed values in the measured phase.
     pub proposals: u64,
     /// Slots whose agreed value reached all nodes that were up in the whole run. After a rolling restart of all nodes,
@@ -62,7 +62,7 @@ pub enum OpenReason {
     RunEnded,
 }
 
-const ROW: Group = Group::new(
+const ROW: MetricGroup = MetricGroup::new(
     Family::Consensus,
     Basis::Times,
     Cases::Counted(|of| Some(of.consensus.as_ref()?.proposals as f64)),

@@ -18,10 +18,10 @@ use crate::{
     Level::{Compared, Full, Listed, Main, Matrix, Subject},
     Percentiles, Section,
     Statistic::Mean,
-    Summary, Variant, ZoneConvergence,
+    Summary, VariantResult, ZoneConvergence,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::ConvergenceCollector;
@@ -140,7 +140,7 @@ pub struct WritesAt {
     pub control_messages_per_write: Option<f64>,
 }
 
-const ROW: Group = Group::new(Family::Convergence, Basis::Times, Cases::Counted(made_writes));
+const ROW: MetricGroup = MetricGroup::new(Family::Convergence, Basis::Times, Cases::Counted(made_writes));
 
 /// The row of `convergence.writes`.
 #[rustfmt::skip]
@@ -174,7 +174,7 @@ pub const UNCONVERGED: FigureSpec = ROW.one(field!(convergence.unconverged_write
 pub const UNMADE: FigureSpec = ROW.one(field!(convergence.unmade_writes), "unmade", "Writes that were never made", Count, Lower, Compared).cases(Cases::Counted(planned_writes));
 /// The row of `staleness.share`.
 #[rustfmt::skip]
-pub const STALE_READS: FigureSpec = Group { family: Family::Staleness, ..ROW }.one(field!(staleness?.share), "stale", "Stale reads", Share, Lower, Main);
+pub const STALE_READS: FigureSpec = MetricGroup { family: Family::Staleness, ..ROW }.one(field!(staleness?.share), "stale", "Stale reads", Share, Lower, Main);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -206,11 +206,11 @@ pub(crate) fn section() -> Section {
 }
 
 /// The number of writes that nodes made. `None` if they do not report writes.
-fn made_writes(of: &Variant) -> Option<f64> {
+fn made_writes(of: &VariantResult) -> Option<f64> {
     (!WRITES.figure().is_unreported(of)).then_some(of.convergence.writes as f64)
 }
 
 /// The number of writes, including those that were never made.
-fn planned_writes(of: &Variant) -> Option<f64> {
+fn planned_writes(of: &VariantResult) -> Option<f64> {
     Some(made_writes(of)? + UNMADE.figure().value(of)?)
 }

@@ -16,10 +16,10 @@ use crate::{
     Better::{Lower, Neither},
     Family, Figure, FigureSpec, Item, Level,
     Level::{Compared, Full, Listed, Main, Matrix, Subject},
-    Measured, Percentiles, Section, Summary, Variant, ZoneDetection,
+    MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
     field::{Readable, field},
     figure::Cases,
-    figure_spec::{Group, ItemSpec},
+    figure_spec::{ItemSpec, MetricGroup},
 };
 
 pub(crate) use collector::DetectionCollector;
@@ -196,14 +196,17 @@ pub struct FailureTimes {
     pub all_dead_us: Option<u64>,
 }
 
-const OF_FAILURES: Group =
-    Group::new(Family::Detection, Basis::Times, Cases::Counted(|of| Some(of.detection.failures as f64)));
+const OF_FAILURES: MetricGroup = MetricGroup::new(
+    Family::Detection,
+    Basis::Times,
+    Cases::Counted(|of| Some(of.detection.failures as f64)),
+);
 /// The times of nodes that notice a partition or recover together are not independent.
-const OF_CLUSTER: Group = Group::new(Family::Detection, Basis::Times, Cases::One);
+const OF_CLUSTER: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::One);
 /// False alarms that count once for each accused node.
-const OF_NODES: Group = Group::new(Family::Detection, Basis::Times, Cases::NodeSeconds);
+const OF_NODES: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::NodeSeconds);
 /// False alarms that count once for each observer.
-const OF_PAIRS: Group = Group::new(Family::Detection, Basis::Times, Cases::PairSeconds);
+const OF_PAIRS: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::PairSeconds);
 
 /// The row of `detection.failures`.
 #[rustfmt::skip]
@@ -265,7 +268,7 @@ pub const NO_FALSE_DEATH: FigureSpec = OF_CLUSTER.one(field!(detection.no_false_
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
-pub(crate) fn section(variants: &[Variant]) -> Section {
+pub(crate) fn section(variants: &[VariantResult]) -> Section {
     Section::new("Detection of failures")
         .with(FAILURES)
         .with(FIRST_SUSPECT)
@@ -302,24 +305,24 @@ pub(crate) fn section(variants: &[Variant]) -> Section {
 const FAILURES_LISTED: usize = 5;
 
 /// The times of single failures. Results have them if there are too few failures for percentiles.
-fn each_failure(variants: &[Variant]) -> Vec<Figure> {
+fn each_failure(variants: &[VariantResult]) -> Vec<Figure> {
     let all = variants.iter().map(|variant| &variant.detection.each).max_by_key(|all| all.len());
     let all = all.map_or(&[][..], Vec::as_slice);
     let main = if (2..=FAILURES_LISTED).contains(&all.len()) { Main } else { Full };
     let mut figures = Vec::new();
     for (index, FailureTimes { node, .. }) in all.iter().enumerate() {
         let label = format!("First node suspects node {node}");
-        figures.push(of_failure(index, "first_suspect_us", label, Full, |times| times.first_suspect_us));
+        figures.push(failure_time(index, "first_suspect_us", label, Full, |times| times.first_suspect_us));
         let label = format!("First node declares node {node} dead");
-        figures.push(of_failure(index, "first_dead_us", label, Full, |times| times.first_dead_us));
+        figures.push(failure_time(index, "first_dead_us", label, Full, |times| times.first_dead_us));
         let label = format!("All nodes know that node {node} is dead");
-        figures.push(of_failure(index, "all_dead_us", label, main, |times| times.all_dead_us));
+        figures.push(failure_time(index, "all_dead_us", label, main, |times| times.all_dead_us));
     }
     figures
 }
 
 /// One time of the failure with this index.
-fn of_failure(
+fn failure_time(
     index: usize,
     key: &str,
     label: String,
@@ -341,11 +344,11 @@ fn of_failure(
 
 impl Detection {
     /// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a lower bound.
-    fn recovery(&self) -> Option<Measured> {
+    fn recovery(&self) -> Option<MetricValue> {
         match &self.at_least {
             // A live node that is considered dead at the end keeps the views from healing.
             Some(all) if self.no_false_death_us.is_none() => {
-                Some(Measured { value: all.recovery_us as f64, is_bound: true, is_of_all: true })
+                Some(MetricValue { value: all.recovery_us as f64, is_bound: true, is_of_all: true })
             }
             _ => self.no_false_death_us.read(None),
         }

@@ -13,7 +13,7 @@ use crate::{
     Percentiles, Section, Summary,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::ElectionCollector;
@@ -22,7 +22,7 @@ pub(crate) use collector::ElectionCollector;
 /// crashes, except while it is paused. Times cover the measured phase and the cool-down.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Election {
+pub struct ElectionResult {
     /// How often all live nodes followed a new live leader, or the same leader in a new term.
     pub elections: u64,
     /// For each election, the time in which not all live nodes followed the same live leader. After a crash
@@ -36,7 +36,7 @@ pub struct Election {
     pub not_following: u64,
 }
 
-const ROW: Group = Group::new(Family::Election, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times, Cases::None);
 
 /// The row of `election.agreement_us`.
 #[rustfmt::skip]

@@ -11,12 +11,12 @@ use crate::{
     Better::{Higher, Lower, Neither},
     Family, FigureSpec,
     Level::{Full, Matrix},
-    Measured, Section, Statistic,
+    MetricValue, Section, Statistic,
     Statistic::Mean,
-    Variant, Verdict,
+    VariantResult, Verdict,
     field::{Readable, field},
     figure::{Cases, ErrorEstimate::OfRepetitions},
-    figure_spec::Group,
+    figure_spec::MetricGroup,
     statistics::BATCHES,
 };
 
@@ -24,7 +24,7 @@ use crate::{
 /// rounds. A round is one period of a node's clock.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Epidemic {
+pub struct EpidemicResult {
     /// Direction in which the rumor spreads: `push`, `pull` or `push-pull`.
     pub spread: String,
     /// Number of nodes that a node calls per tick of its clock.
@@ -138,7 +138,7 @@ pub struct Milestone<'a> {
     pub theory: Option<f64>,
 }
 
-impl Epidemic {
+impl EpidemicResult {
     /// The rounds until 50, 90, 99 and 100 % of the nodes knew.
     pub fn milestones(&self) -> [Milestone<'_>; 4] {
         [
@@ -171,9 +171,9 @@ pub fn mean(values: &[f64]) -> (f64, f64) {
     (mean, (squares / (count - 1.0).max(1.0) / count.max(1.0)).sqrt())
 }
 
-impl Variant {
+impl VariantResult {
     /// Creates a variant for an epidemic. Its figures about clusters stay empty and are not written.
-    pub fn of_epidemic(name: String, nodes: u64, verdict: Verdict, epidemic: Epidemic) -> Self {
+    pub fn from_epidemic(name: String, nodes: u64, verdict: Verdict, epidemic: EpidemicResult) -> Self {
         let (protocol, epidemic) = (name.clone(), Some(epidemic));
         Self { protocol, name, nodes, verdict, epidemic, ..Self::default() }
     }
@@ -181,30 +181,31 @@ impl Variant {
 
 /// The part of a variant that is written for an epidemic.
 #[derive(Serialize)]
-struct Written<'a> {
+struct SerializedEpidemic<'a> {
     name: &'a str,
     protocol: &'a str,
     world: Option<WorldKind>,
     nodes: u64,
     verdict: &'a Verdict,
-    epidemic: &'a Epidemic,
+    epidemic: &'a EpidemicResult,
 }
 
-impl Serialize for Variant {
+impl Serialize for VariantResult {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Some(epidemic) = &self.epidemic else { return Self::serialize(self, serializer) };
         let Self { name, protocol, world, nodes, verdict, .. } = self;
-        Written { name, protocol, world: *world, nodes: *nodes, verdict, epidemic }.serialize(serializer)
+        SerializedEpidemic { name, protocol, world: *world, nodes: *nodes, verdict, epidemic }
+            .serialize(serializer)
     }
 }
 
-impl<'de> Deserialize<'de> for Variant {
+impl<'de> Deserialize<'de> for VariantResult {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Self::deserialize(deserializer)
     }
 }
 
-const ROW: Group = Group::new(Family::Epidemic, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Epidemic, Basis::Times, Cases::None);
 
 /// The row of `epidemic.rounds_to_50.mean`.
 #[rustfmt::skip]
@@ -244,7 +245,7 @@ pub(crate) fn section() -> Section {
 }
 
 /// The standard error of a mean over all repetitions.
-fn error_of_mean(of: &Variant, error: fn(&StandardErrors) -> f64) -> Option<f64> {
+fn error_of_mean(of: &VariantResult, error: fn(&StandardErrors) -> f64) -> Option<f64> {
     let epidemic = of.epidemic.as_ref()?;
     credible(error(&epidemic.standard_errors), epidemic.repetitions)
 }
@@ -261,7 +262,7 @@ fn credible(error: f64, repetitions: u64) -> Option<f64> {
 }
 
 impl Readable for Rounds {
-    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+    fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         self.mean.read(None).filter(|_| statistic == Some(Mean) && self.reached > 0)
     }
 }
@@ -285,21 +286,21 @@ mod tests {
 
     #[test]
     fn an_epidemic_is_written_without_figures_about_clusters() {
-        let epidemic = Epidemic {
+        let epidemic = EpidemicResult {
             spread: "push".into(),
             k: Some(2),
             residue: 0.04,
             rounds_to_50: Rounds::over(vec![10.0, 11.0]),
             theory: EpidemicTheory { residue: Some(0.06), ..EpidemicTheory::default() },
-            ..Epidemic::default()
+            ..EpidemicResult::default()
         };
-        let variant = Variant::of_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
+        let variant = VariantResult::from_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
         let json = serde_json::to_value(&variant).expect("a variant is plain data");
         let keys: Vec<_> = json.as_object().expect("an object").keys().map(String::as_str).collect();
         assert_eq!(keys, ["epidemic", "name", "nodes", "protocol", "verdict", "world"]);
         for key in ["mean", "sd", "p99"] {
             assert!(json["epidemic"]["rounds_to_50"].get(key).is_some());
         }
-        assert_eq!(serde_json::from_value::<Variant>(json).expect("written above"), variant);
+        assert_eq!(serde_json::from_value::<VariantResult>(json).expect("written above"), variant);
     }
 }

@@ -11,10 +11,10 @@ use crate::{
     Better::Neither,
     Family, Figure, Item,
     Level::Full,
-    RecoveryAtLeast, Section, Variant,
+    RecoveryAtLeast, Section, VariantResult,
     field::Readable,
     figure::Cases,
-    figure_spec::{Group, ItemSpec},
+    figure_spec::{ItemSpec, MetricGroup},
 };
 
 pub(crate) use collector::RecoveryCollector;
@@ -103,11 +103,11 @@ impl FaultReport {
     }
 }
 
-const ROW: Group = Group::new(Family::Faults, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Faults, Basis::Times, Cases::None);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
-pub(crate) fn section(variants: &[Variant]) -> Section {
+pub(crate) fn section(variants: &[VariantResult]) -> Section {
     Section::new("Faults, and the time from their end until they healed")
         .with(each_fault(variants))
 }
@@ -116,7 +116,7 @@ pub(crate) fn section(variants: &[Variant]) -> Section {
 const FAULTS_MAX: usize = 40;
 
 /// One figure for each of the first faults. Charts mark a fault with its number.
-fn each_fault(variants: &[Variant]) -> Vec<Figure> {
+fn each_fault(variants: &[VariantResult]) -> Vec<Figure> {
     let all = variants.iter().map(|variant| &variant.faults).max_by_key(|all| all.len());
     let mut figures = Vec::new();
     for (index, fault) in all.into_iter().flatten().take(FAULTS_MAX).enumerate() {

@@ -4,7 +4,7 @@ use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    FEW_FAILURES, Family, Figure, Statistic, Variant,
+    FEW_FAILURES, Family, Figure, Statistic, VariantResult,
     bandwidth::{PACKETS, WIRE},
     catalogue::sections,
 };
@@ -57,7 +57,7 @@ impl Difference {
 
 /// Compares all variants with the last one, figure by figure. The allowed difference of convergence times is
 /// at least one gossip interval, because a write waits up to that long.
-pub fn differences(variants: &[Variant], gossip_interval_us: u64) -> Vec<Difference> {
+pub fn differences(variants: &[VariantResult], gossip_interval_us: u64) -> Vec<Difference> {
     let Some((reference, others)) = variants.split_last() else { return Vec::new() };
     let mut figures: Vec<_> = sections(variants).into_iter().flat_map(|section| section.figures).collect();
     // Percentiles above the median vary too much between runs, and the machine's own costs differ between
@@ -74,8 +74,8 @@ pub fn differences(variants: &[Variant], gossip_interval_us: u64) -> Vec<Differe
 
 fn difference(
     figure: &Figure,
-    variant: &Variant,
-    reference: &Variant,
+    variant: &VariantResult,
+    reference: &VariantResult,
     gossip_interval_us: f64,
 ) -> Option<Difference> {
     let (value, expected) = (figure.compared(variant)?, figure.compared(reference)?);
@@ -102,7 +102,7 @@ fn difference(
 }
 
 /// Whether the variant has enough cases, and its run did not end before them.
-fn is_known(figure: &Figure, of: &Variant) -> bool {
+fn is_known(figure: &Figure, of: &VariantResult) -> bool {
     figure.cases(of).is_none_or(|cases| cases >= FEW_FAILURES as f64)
         && !figure.get(of).is_some_and(|measured| measured.is_bound)
 }
@@ -110,7 +110,7 @@ fn is_known(figure: &Figure, of: &Variant) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Bandwidth, Convergence, Detection, Spread, Summary};
+    use crate::{Bandwidth, Convergence, Detection, SpreadResult, Summary};
 
     fn summary(count: u64, us: u64) -> Summary {
         Summary { count, p50: us, ..Summary::default() }
@@ -124,14 +124,14 @@ mod tests {
         packets: f64,
         detection: (u64, u64),
         convergence: (u64, u64),
-    ) -> Variant {
+    ) -> VariantResult {
         let ((failures, dead_us), (writes, all_us)) = (detection, convergence);
-        Variant {
+        VariantResult {
             name: name.into(),
             nodes: 10,
             measured_seconds: 60.0,
             bandwidth: Bandwidth {
-                wire_bytes_per_node_per_second: Spread { mean: wire, ..Spread::default() },
+                wire_bytes_per_node_per_second: SpreadResult { mean: wire, ..SpreadResult::default() },
                 by_cause_bytes_per_node_per_second: [("probe", wire * 0.5), ("leave", wire * 0.001)]
                     .map(|(cause, bytes)| (cause.to_owned(), bytes))
                     .into(),
@@ -144,7 +144,7 @@ mod tests {
                 first_dead_us: summary(failures, dead_us),
                 ..Detection::default()
             },
-            ..Variant::default()
+            ..VariantResult::default()
         }
     }
 
@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(nothing.share(), None);
     }
 
-    fn pair() -> [Variant; 2] {
+    fn pair() -> [VariantResult; 2] {
         ["sim", "local"].map(|name| variant(name, 1.0, 1.0, (0, 0), (0, 0)))
     }
 }

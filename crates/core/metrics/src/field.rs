@@ -1,10 +1,10 @@
 //! Reads the numbers of a variant, and names their places in `result.json`.
 
-use crate::{Spread, Summary, Variant};
+use crate::{SpreadResult, Summary, VariantResult};
 
 /// The value of a figure in a variant.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Measured {
+pub struct MetricValue {
     /// The number, in the unit of the figure.
     pub value: f64,
     /// Whether the number is a lower bound, because the run ended first.
@@ -63,9 +63,9 @@ pub(crate) struct Field {
     pub(crate) path: &'static str,
     /// The statistic to read, if the field describes many samples.
     pub(crate) statistic: Option<Statistic>,
-    pub(crate) read: fn(&Variant, Option<Statistic>) -> Option<Measured>,
+    pub(crate) read: fn(&VariantResult, Option<Statistic>) -> Option<MetricValue>,
     /// Reads the whole field, if it is a summary.
-    pub(crate) summary: fn(&Variant) -> Option<Summary>,
+    pub(crate) summary: fn(&VariantResult) -> Option<Summary>,
 }
 
 impl Field {
@@ -75,7 +75,10 @@ impl Field {
     }
 
     /// Replaces the function that reads the field.
-    pub(crate) const fn read_by(self, read: fn(&Variant, Option<Statistic>) -> Option<Measured>) -> Self {
+    pub(crate) const fn read_by(
+        self,
+        read: fn(&VariantResult, Option<Statistic>) -> Option<MetricValue>,
+    ) -> Self {
         Self { read, ..self }
     }
 }
@@ -105,7 +108,7 @@ pub(crate) use field;
 /// The type of a field that figures can read.
 pub(crate) trait Readable {
     /// The number, or the statistic of many samples. `None` if there is none.
-    fn read(&self, statistic: Option<Statistic>) -> Option<Measured>;
+    fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue>;
 
     /// The field itself, if it is a summary.
     fn summary(&self) -> Option<Summary> {
@@ -114,19 +117,19 @@ pub(crate) trait Readable {
 }
 
 impl Readable for f64 {
-    fn read(&self, _: Option<Statistic>) -> Option<Measured> {
-        self.is_finite().then_some(Measured { value: *self, is_bound: false, is_of_all: false })
+    fn read(&self, _: Option<Statistic>) -> Option<MetricValue> {
+        self.is_finite().then_some(MetricValue { value: *self, is_bound: false, is_of_all: false })
     }
 }
 
 impl Readable for u64 {
-    fn read(&self, _: Option<Statistic>) -> Option<Measured> {
+    fn read(&self, _: Option<Statistic>) -> Option<MetricValue> {
         (*self as f64).read(None)
     }
 }
 
 impl<T: Readable> Readable for Option<T> {
-    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+    fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         self.as_ref()?.read(statistic)
     }
 
@@ -135,8 +138,8 @@ impl<T: Readable> Readable for Option<T> {
     }
 }
 
-impl Readable for Spread {
-    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+impl Readable for SpreadResult {
+    fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         match statistic? {
             Statistic::Mean => self.mean.read(None),
             Statistic::P50 => self.p50.read(None),
@@ -149,12 +152,12 @@ impl Readable for Spread {
 
 /// Percentiles include events that had not happened when the run ended. The mean does not, so such events make it a lower bound.
 impl Readable for Summary {
-    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
-        let all = self.of_all();
+    fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
+        let all = self.including_missing();
         let is_incomplete = self.at_least.is_some();
         let value = match statistic? {
             Statistic::Mean => {
-                let mean = Measured { value: self.mean as f64, is_bound: is_incomplete, is_of_all: false };
+                let mean = MetricValue { value: self.mean as f64, is_bound: is_incomplete, is_of_all: false };
                 return (self.count > 0).then_some(mean);
             }
             Statistic::P50 => all.p50,
@@ -164,7 +167,7 @@ impl Readable for Summary {
             Statistic::Max => all.max,
         };
         let measured =
-            Measured { value: value as f64, is_bound: self.is_bound(value), is_of_all: is_incomplete };
+            MetricValue { value: value as f64, is_bound: self.is_bound(value), is_of_all: is_incomplete };
         (self.count > 0 || is_incomplete).then_some(measured)
     }
 

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use derive_more::Debug;
 use rumormill_protocol::Unit;
 
-use crate::{Basis, Family, Gap, Measured, Percentiles, Statistic, Variant, statistics::DIFFERENCE_95};
+use crate::{
+    Basis, Family, Gap, MetricValue, Percentiles, Statistic, VariantResult, statistics::DIFFERENCE_95,
+};
 
 /// A number that the variants of a result may have.
 #[derive(Clone, Debug)]
@@ -40,7 +42,7 @@ pub struct Figure {
     pub(crate) read: Arc<Read>,
 }
 
-type Read = dyn Fn(&Variant) -> Option<Measured> + Send + Sync;
+type Read = dyn Fn(&VariantResult) -> Option<MetricValue> + Send + Sync;
 
 /// One of several things in a result that have their own figures.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +95,7 @@ pub(crate) enum Cases {
     /// The figure counts its cases.
     Itself,
     /// The function returns the number, such as that of writes or failures.
-    Counted(fn(&Variant) -> Option<f64>),
+    Counted(fn(&VariantResult) -> Option<f64>),
     /// A false alarm can happen to each node in each second.
     NodeSeconds,
     /// Like `NodeSeconds`, but each observer counts.
@@ -103,10 +105,10 @@ pub(crate) enum Cases {
 /// The source of the standard error of a figure.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ErrorEstimate {
-    /// [`Variant::standard_errors`], if the collector of the family estimates it.
+    /// [`VariantResult::standard_errors`], if the collector of the family estimates it.
     Recorded,
     /// The function returns the error of a mean over the repetitions of an epidemic.
-    OfRepetitions(fn(&Variant) -> Option<f64>),
+    OfRepetitions(fn(&VariantResult) -> Option<f64>),
 }
 
 /// Figures under one heading.
@@ -139,7 +141,7 @@ impl PartialEq for Figure {
 
 impl Figure {
     /// Reads the figure. `None` if the variant does not have it.
-    pub fn get(&self, of: &Variant) -> Option<Measured> {
+    pub fn get(&self, of: &VariantResult) -> Option<MetricValue> {
         let fits = (self.family == Family::Epidemic) == of.epidemic.is_some();
         if !fits || self.is_unreported(of) || of.missing.contains(&self.path) {
             None
@@ -149,18 +151,18 @@ impl Figure {
     }
 
     /// The number, if the variant has the figure.
-    pub fn value(&self, of: &Variant) -> Option<f64> {
+    pub fn value(&self, of: &VariantResult) -> Option<f64> {
         self.get(of).map(|measured| measured.value)
     }
 
-    /// The path of the value that includes events which had not happened when the run ended. See [`Measured::is_of_all`].
+    /// The path of the value that includes events which had not happened when the run ended. See [`MetricValue::is_of_all`].
     pub fn path_of_all(&self) -> String {
         let (block, key) = self.path.rsplit_once('.').unwrap_or(("", &self.path));
         format!("{block}.at_least.{key}")
     }
 
     /// Whether the nodes of the variant do not report the figure.
-    pub fn is_unreported(&self, of: &Variant) -> bool {
+    pub fn is_unreported(&self, of: &VariantResult) -> bool {
         of.unsupported.iter().any(|gap| match gap {
             Gap::Family(family) => *family == self.family,
             Gap::Field(field) => field == self.field,
@@ -176,7 +178,7 @@ impl Figure {
     }
 
     /// The value for comparisons. A cause without bytes has the value 0.
-    pub(crate) fn compared(&self, of: &Variant) -> Option<f64> {
+    pub(crate) fn compared(&self, of: &VariantResult) -> Option<f64> {
         self.value(of).or_else(|| self.cause().map(|_| 0.0))
     }
 
@@ -197,7 +199,7 @@ impl Figure {
 
     /// The number of cases behind the figure, such as writes or failures. False alarms have as many cases as the run has
     /// node-seconds. `None` for other figures.
-    pub fn cases(&self, of: &Variant) -> Option<f64> {
+    pub fn cases(&self, of: &VariantResult) -> Option<f64> {
         let nodes = of.nodes as f64;
         match self.cases {
             Cases::None => None,
@@ -210,7 +212,7 @@ impl Figure {
     }
 
     /// The standard error, as far as the run itself knows it.
-    pub(crate) fn standard_error(&self, of: &Variant) -> Option<f64> {
+    pub(crate) fn standard_error(&self, of: &VariantResult) -> Option<f64> {
         match self.error {
             ErrorEstimate::Recorded => of.standard_errors.get(&self.path).copied(),
             ErrorEstimate::OfRepetitions(error) => error(of),
@@ -219,18 +221,18 @@ impl Figure {
 
     /// The standard error of a mean over the repetitions of an epidemic. `None` for other figures, and for fewer than 10
     /// repetitions, because the estimate is then too inaccurate.
-    pub fn error_of_repetitions(&self, of: &Variant) -> Option<f64> {
+    pub fn error_of_repetitions(&self, of: &VariantResult) -> Option<f64> {
         self.standard_error(of).filter(|_| self.family == Family::Epidemic)
     }
 
     /// How much the figure can differ with another seed, as a share of it. `None` if the run does not show it.
-    pub fn seed_difference(&self, of: &Variant) -> Option<f64> {
+    pub fn seed_difference(&self, of: &VariantResult) -> Option<f64> {
         if let Some(share) = of.seed_differences.get(&self.path) {
             return Some(*share);
         }
         // The errors of bytes belong to a fixed number of writes.
         let is_time = self.unit == Unit::Micros && self.statistic.is_some();
-        let Measured { value, is_bound, .. } = self.get(of)?;
+        let MetricValue { value, is_bound, .. } = self.get(of)?;
         let error = self.standard_error(of)?;
         (is_time && !is_bound && value > 0.0).then(|| DIFFERENCE_95 * error / value)
     }

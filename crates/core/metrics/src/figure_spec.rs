@@ -1,26 +1,26 @@
-//! The rows of the catalogue. Each family makes its rows from a [`Group`], and names those that other code needs.
+//! The rows of the catalogue. Each family makes its rows from a [`MetricGroup`], and names those that other code needs.
 
 use std::sync::Arc;
 
 use rumormill_protocol::Unit;
 
 use crate::{
-    Basis, Better, Family, Figure, Gap, Item, Level, Measured, Statistic, Summary, Variant,
+    Basis, Better, Family, Figure, Gap, Item, Level, MetricValue, Statistic, Summary, VariantResult,
     field::Field,
     figure::{Cases, ErrorEstimate},
 };
 
 /// The properties that several rows of a family share.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Group {
+pub(crate) struct MetricGroup {
     pub(crate) family: Family,
     pub(crate) basis: Basis,
     pub(crate) cases: Cases,
     /// Whether the variant has the figures. Otherwise their fields only have defaults.
-    pub(crate) is_measured: fn(&Variant) -> bool,
+    pub(crate) is_measured: fn(&VariantResult) -> bool,
 }
 
-impl Group {
+impl MetricGroup {
     pub(crate) const fn new(family: Family, basis: Basis, cases: Cases) -> Self {
         Self { family, basis, cases, is_measured: |_| true }
     }
@@ -57,7 +57,7 @@ impl Group {
 /// The row of one figure, such as [`bandwidth::WIRE`](crate::bandwidth::WIRE).
 #[derive(Clone, Copy, Debug)]
 pub struct FigureSpec {
-    group: Group,
+    group: MetricGroup,
     field: Field,
     name: &'static str,
     label: &'static str,
@@ -176,7 +176,7 @@ impl Percentiles {
     }
 
     /// The summary in a variant. It is empty if the variant lacks the block.
-    pub fn summary(self, of: &Variant) -> Summary {
+    pub fn summary(self, of: &VariantResult) -> Summary {
         (self.median.field.summary)(of).unwrap_or_default()
     }
 
@@ -208,7 +208,7 @@ impl Percentiles {
     }
 
     /// Makes the samples rates in bytes per second. The short name of the median then ends in `-p50`.
-    pub(crate) const fn of_rates(mut self) -> Self {
+    pub(crate) const fn measuring_rates(mut self) -> Self {
         self.median.unit = Unit::Rate;
         self.median.suffix = Suffix::NameAndLabel;
         self
@@ -220,7 +220,7 @@ impl Percentiles {
     }
 
     /// Marks times without service. The table of several runs also shows the longest one.
-    pub(crate) const fn of_outages(self) -> Self {
+    pub(crate) const fn measuring_outages(self) -> Self {
         Self { max: Level::Listed, ..self }
     }
 
@@ -258,8 +258,8 @@ impl ItemSpec {
     /// The figure, which `read` finds in a variant.
     pub(crate) fn figure(
         self,
-        group: Group,
-        read: impl Fn(&Variant) -> Option<Measured> + Send + Sync + 'static,
+        group: MetricGroup,
+        read: impl Fn(&VariantResult) -> Option<MetricValue> + Send + Sync + 'static,
     ) -> Figure {
         let Self { item, field, key, name, label, unit, better, level } = self;
         Figure {

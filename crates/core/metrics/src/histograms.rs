@@ -33,13 +33,13 @@ impl Histograms {
     }
 
     /// The distribution of a row, if it has any times.
-    pub fn of(&self, row: Percentiles) -> Option<&Histogram> {
+    pub fn get(&self, row: Percentiles) -> Option<&Histogram> {
         self.kept.get(row.path())
     }
 
     /// All stored distributions, in the order of [`rows`](Self::rows).
     pub fn iter(&self) -> impl Iterator<Item = (Percentiles, &Histogram)> {
-        Self::rows().filter_map(|row| Some((row, self.of(row)?)))
+        Self::rows().filter_map(|row| Some((row, self.get(row)?)))
     }
 }
 
@@ -48,12 +48,16 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::{Variant, detection};
+    use crate::{VariantResult, detection};
 
     #[test]
     fn a_path_leads_to_the_summary_in_the_written_variant() {
-        let mut variant =
-            Variant::of_epidemic("one".into(), 1, crate::Verdict::default(), crate::Epidemic::default());
+        let mut variant = VariantResult::from_epidemic(
+            "one".into(),
+            1,
+            crate::Verdict::default(),
+            crate::EpidemicResult::default(),
+        );
         variant.epidemic = None;
         variant.convergence.t99_us.p50 = 99;
         variant.detection.all_dead_us.p50 = 100;

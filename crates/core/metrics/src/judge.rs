@@ -10,7 +10,7 @@ use rumormill_protocol::{
     units::{bytes, count, duration_us, percent},
 };
 
-use crate::{Leaderless, Problem, QueueDepths, Split, Variant, Verdict};
+use crate::{Leaderless, Problem, QueueDepths, Split, VariantResult, Verdict};
 
 pub use machine::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, LAG_SATURATED_US, LAG_WARNING_US,
@@ -156,7 +156,7 @@ pub struct RealTime {
 }
 
 /// Decides whether the figures of a variant can be trusted. Each problem is named once.
-pub fn judge(variant: &Variant, conditions: &Conditions) -> Verdict {
+pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     let mut verdict = Verdict::default();
     completeness(&mut verdict, variant, conditions);
     if let Some(real_time) = &conditions.real_time {
@@ -174,7 +174,7 @@ pub fn judge(variant: &Variant, conditions: &Conditions) -> Verdict {
     verdict
 }
 
-fn completeness(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
+fn completeness(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     let (nodes, interrupted) = (of.nodes, seen.interrupted);
     let measuring_began = !interrupted || of.measured_seconds > 0.0;
     if interrupted {
@@ -234,7 +234,7 @@ const fn cause(refusal: Refusal) -> &'static str {
     }
 }
 
-fn writes(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
+fn writes(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     let (refused, due) = (of.convergence.refused_writes, seen.writes_due);
     // Without any writes, the refusals already made the run invalid.
     if let Some(why) = seen.refusal
@@ -246,7 +246,7 @@ fn writes(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
     }
 }
 
-fn transport(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
+fn transport(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     let transport = &of.transport;
     if transport.crowded_out > 0 {
         verdict.add(Problem::warning(format!(
@@ -315,7 +315,7 @@ fn queues(verdict: &mut Verdict, QueueDepths { members, intents, writes, warning
     }
 }
 
-fn agreement(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
+fn agreement(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     if let Some(why) = seen.leaderless {
         verdict.add(Problem::warning(why.to_string()));
     }
@@ -338,7 +338,7 @@ fn agreement(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
 }
 
 /// Conditions under which the figures describe another cluster than the reader may expect.
-fn circumstances(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
+fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     if let Some(change) = of.boot.last_change
         && !seen.steady
     {
@@ -387,7 +387,7 @@ fn circumstances(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
     }
 }
 
-fn traffic(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
+fn traffic(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     let reported = of.bandwidth.handed_over_wire_bytes;
     if let Some(kernel) = of.bandwidth.kernel_wire_bytes
         && kernel.abs_diff(reported) as f64 > reported as f64 * KERNEL_WARNING_SHARE

@@ -55,20 +55,20 @@ mod zone_times;
 
 pub use awaited::Awaited;
 pub use bandwidth::{Bandwidth, Layers, bytes_by_cause, cause_path, causes, wire_bytes_by_cause};
-pub use boot::{Boot, is_member};
+pub use boot::{BootResult, is_member};
 pub use catalogue::{all_sections, figures, sections};
 pub use census::{Census, Equipment, Interface, Look, TimedCensus};
 pub use conflicts::Conflicts;
-pub use consensus::{Consensus, OpenReason, OpenSlots};
+pub use consensus::{ConsensusResult, OpenReason, OpenSlots};
 pub use convergence::{Convergence, LastTimes, WritesAt};
 pub use detection::{DeathsInReach, Detection, FailureTimes, FalseDeathSpan, RecoveryAtLeast};
-pub use election::Election;
-pub use epidemic::{Epidemic, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
+pub use election::ElectionResult;
+pub use epidemic::{EpidemicResult, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
 pub use event::{Delivery, INITIAL_WRITE, Stamped, TransitTimes};
 pub use family::{Family, Gap};
 pub use fault::FaultReport;
 pub use fidelity::{Difference, differences};
-pub use field::{Measured, Statistic};
+pub use field::{MetricValue, Statistic};
 pub use figure::{Better, Figure, Item, Level, Section};
 pub use figure_spec::{FigureSpec, Percentiles};
 pub use histogram::Histogram;
@@ -81,20 +81,21 @@ pub use judge::{
 pub use limit::Limit;
 pub use load::LoadReport;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
-pub use membership::Membership;
+pub use membership::MembershipResult;
 pub(crate) use noise::{Part, alarm_errors, time_errors};
 pub use phase::Phase;
 pub use problem::Problem;
 pub use queues::{QueueDepth, QueueDepths};
 pub use record::Record;
-pub use recorder::{Ending, Recorder, Start};
+pub use recorder::{Ending, InitialState, Recorder};
 pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
 pub use regression::{
-    Answer, Cell, Compared, Counted, Diff, Finding, Growth, Method, Row, across, can_answer, diff, growths,
+    Compared, ComparedCell, ComparedMetric, CountedRuns, Diff, Finding, Growth, Method, VersionAnswer,
+    across, can_answer, diff, growths,
 };
 pub use result::*;
 pub use schema::RESULT_SCHEMA;
-pub use series::{SAMPLES_MAX, Sample, Series, Span};
+pub use series::{SAMPLES_MAX, Sample, Span, TimeSeries};
 pub use shards::{Shards, UnservedAt};
 pub use split::{Leaderless, Split};
 pub use stall::Stall;

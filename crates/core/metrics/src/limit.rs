@@ -2,7 +2,7 @@ use std::fmt;
 
 use rumormill_protocol::{Unit, units};
 
-use crate::{Figure, Measured, Variant};
+use crate::{Figure, MetricValue, VariantResult};
 
 /// A limit for a figure, such as `detection.all_dead_us.p99 <= 15s`. With a second result, a limit can also
 /// bound the change, as in `bandwidth <= +10%`.
@@ -52,8 +52,8 @@ impl Limit {
 
     /// Explains how a variant breaks the limit. `None` if it keeps the limit. `old` is the value in the
     /// earlier result.
-    pub fn broken_by(&self, variant: &Variant, old: Option<f64>) -> Option<String> {
-        let new = self.figure.get(variant).map(|Measured { value, is_bound, .. }| (value, is_bound));
+    pub fn broken_by(&self, variant: &VariantResult, old: Option<f64>) -> Option<String> {
+        let new = self.figure.get(variant).map(|MetricValue { value, is_bound, .. }| (value, is_bound));
         self.broken_by_value(&variant.name, new, old)
     }
 

@@ -11,7 +11,7 @@ use crate::{
     Percentiles, Section,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 /// The load that the measured phase put on this process and its machine. Shares of CPU refer to all cores
@@ -40,11 +40,11 @@ pub struct LoadReport {
     pub peak_rss_bytes: u64,
 }
 
-const ROW: Group = Group::new(Family::Machine, Basis::Facts, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Machine, Basis::Facts, Cases::None);
 
 /// The row of `scheduler_lag_us`.
 #[rustfmt::skip]
-pub const SCHEDULER_LAG: Percentiles = Group { family: Family::Scheduler, ..ROW }.times(field!(scheduler_lag_us), "lag", "Nodes woken late by", Exported, Full).with_histogram();
+pub const SCHEDULER_LAG: Percentiles = MetricGroup { family: Family::Scheduler, ..ROW }.times(field!(scheduler_lag_us), "lag", "Nodes woken late by", Exported, Full).with_histogram();
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

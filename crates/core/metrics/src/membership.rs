@@ -13,7 +13,7 @@ use crate::{
     Section,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::MembershipCollector;
@@ -21,7 +21,7 @@ pub(crate) use collector::MembershipCollector;
 /// The member lists of live nodes at the end of the run. Counts pairs of an observer and a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Membership {
+pub struct MembershipResult {
     /// Nodes that were up at the end.
     pub observers: u64,
     /// Members whose state was compared.
@@ -41,9 +41,9 @@ pub struct Membership {
 }
 
 /// An interrupted run does not measure the block.
-const ROW: Group = Group {
+const ROW: MetricGroup = MetricGroup {
     is_measured: |of| of.membership.observers > 0,
-    ..Group::new(Family::Membership, Basis::Times, Cases::None)
+    ..MetricGroup::new(Family::Membership, Basis::Times, Cases::None)
 };
 
 /// The row of `membership.suspect_pairs`.

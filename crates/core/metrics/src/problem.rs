@@ -1,10 +1,10 @@
-use crate::Status;
+use crate::VerdictStatus;
 
 /// A problem of a measurement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The status that it causes. After a warning, the figures are still valid.
-    pub status: Status,
+    pub status: VerdictStatus,
     /// Two sentences: the problem, and the remedy.
     pub text: String,
     /// Whether the run ended before everything was measured.
@@ -14,18 +14,18 @@ pub struct Problem {
 }
 
 impl Problem {
-    const fn new(status: Status, text: String) -> Self {
+    const fn new(status: VerdictStatus, text: String) -> Self {
         Self { status, text, is_unfinished: false, only_times: false }
     }
 
     /// A problem that the reader of the figures should know.
     pub const fn warning(text: String) -> Self {
-        Self::new(Status::Valid, text)
+        Self::new(VerdictStatus::Valid, text)
     }
 
     /// The machine was overloaded. That changed times and bytes.
     pub const fn saturated(text: String) -> Self {
-        Self::new(Status::Saturated, text)
+        Self::new(VerdictStatus::Saturated, text)
     }
 
     /// The machine was overloaded. That changed only times.
@@ -35,7 +35,7 @@ impl Problem {
 
     /// Data is missing.
     pub const fn invalid(text: String) -> Self {
-        Self::new(Status::Invalid, text)
+        Self::new(VerdictStatus::Invalid, text)
     }
 
     /// The run was interrupted.

@@ -10,11 +10,11 @@ use crate::{
     Better::Lower,
     Family,
     Level::Full,
-    Measured, Section, Statistic,
+    MetricValue, Section, Statistic,
     Statistic::{Max, Mean},
     field::{Readable, field},
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::QueuesCollector;
@@ -45,7 +45,7 @@ pub struct QueueDepth {
     pub max: u64,
 }
 
-const ROW: Group = Group::new(Family::Queues, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Queues, Basis::Times, Cases::None);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -62,7 +62,7 @@ pub(crate) fn section() -> Section {
 }
 
 impl Readable for QueueDepth {
-    fn read(&self, statistic: Option<Statistic>) -> Option<Measured> {
+    fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         match statistic? {
             Mean => self.mean.read(None),
             Max => self.max.read(None),

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{RunResult, SCHEMA_VERSION, Variant, bandwidth::WIRE, figures};
+use crate::{RunResult, SCHEMA_VERSION, VariantResult, bandwidth::WIRE, figures};
 
 impl RunResult {
     /// Reads the content of `result.json`.
@@ -18,7 +18,7 @@ impl RunResult {
                 result.schema_version
             ));
         }
-        for &Variant { ref name, measured_seconds, ref bandwidth, .. } in &result.variants {
+        for &VariantResult { ref name, measured_seconds, ref bandwidth, .. } in &result.variants {
             let wire = bandwidth.wire_bytes_per_node_per_second.mean;
             for (path, figure) in [("measured_seconds", measured_seconds), (&WIRE.path(), wire)] {
                 if figure < 0.0 {
@@ -58,7 +58,7 @@ fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
 }
 
 /// The figures that a variant has only because the type has defaults for missing keys.
-fn missing(variant: &Variant, json: &Value) -> Vec<String> {
+fn missing(variant: &VariantResult, json: &Value) -> Vec<String> {
     let mut missing = Vec::new();
     for figure in figures() {
         let is_there = figure.path.split('.').try_fold(json, |block, key| block.get(key)).is_some();

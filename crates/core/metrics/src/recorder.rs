@@ -17,14 +17,14 @@ use crate::{
     Equipment, Look, TimedCensus,
     collector::{Departure, DepartureKind, Observation},
     traffic::Meter,
-    truth::{Asked, GroundTruth, Pair, Zones},
+    truth::{Asked, GroundTruth, Pair, ZoneMap},
 };
 use collectors::Collectors;
 pub use result::Ending;
 
 /// The state of a cluster when its warm-up begins.
 #[derive(Debug)]
-pub struct Start {
+pub struct InitialState {
     /// The beginning of the warm-up.
     pub at: Time,
     /// The number of all nodes, including those that join later.
@@ -55,7 +55,7 @@ pub struct Recorder<'a> {
 
 impl<'a> Recorder<'a> {
     /// Creates the recorder of a run of this scenario.
-    pub fn new(scenario: &'a Scenario, start: &Start) -> Self {
+    pub fn new(scenario: &'a Scenario, start: &InitialState) -> Self {
         let residents = scenario.cluster.nodes.min(start.nodes);
         let begin = start.at + scenario.phases.warm_up;
         let measured = begin..begin + scenario.phases.measure;
@@ -67,7 +67,7 @@ impl<'a> Recorder<'a> {
                 truth.writes.began_with(Dot { writer, counter: start.initial_writes + replaced });
             }
         }
-        truth.zones = Zones::of_scenario(scenario);
+        truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.topics = scenario.topics();
         truth.writes.from_origin = start.equipment.writes_count_from_origin;
         if scenario.workload.counted == CountedNodes::Healthy {

@@ -1,6 +1,6 @@
 use rumormill_protocol::{Event, Time};
 
-use crate::{Histograms, Series, collector::Observation, time::micros, truth::GroundTruth};
+use crate::{Histograms, TimeSeries, collector::Observation, time::micros, truth::GroundTruth};
 
 /// The detailed data behind the figures of a variant. It is too large for `result.json`, so it is stored in
 /// separate files.
@@ -9,7 +9,7 @@ pub struct Recording {
     /// The distributions behind the summaries.
     pub histograms: Histograms,
     /// The course of the run over time.
-    pub series: Series,
+    pub series: TimeSeries,
     /// The changes of opinions in the measured phase and after it.
     pub opinions: Opinions,
     /// The traffic of each node, by its number.

@@ -13,17 +13,17 @@ use std::collections::BTreeSet;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-pub use versions::{Answer, Counted, Growth, can_answer, growths};
+pub use versions::{CountedRuns, Growth, VersionAnswer, can_answer, growths};
 
 use crate::{
-    Better, Figure, RunResult, Statistic, Variant,
+    Better, Figure, RunResult, Statistic, VariantResult,
     bandwidth::WIRE,
     catalogue::sections,
     detection, mean,
     statistics::{Moderated, fisher, holm, mann_whitney, median, repetitions_needed, smallest},
     turnover,
 };
-use figure::{Kind, OWN_FREEDOM, Samples, Value, is_bound};
+use figure::{Kind, OWN_FREEDOM, SampleValue, Samples, is_bound};
 
 /// The default for the smallest relative change that counts.
 const MIN_EFFECT: f64 = 0.05;
@@ -58,16 +58,16 @@ struct Rules<'a> {
 
 /// The runs of one cell of a matrix, or of a scenario without a matrix.
 #[derive(Clone, Debug)]
-pub struct Cell {
+pub struct ComparedCell {
     /// The settings that identify the cell. Empty without a matrix.
     pub name: String,
     /// The repetitions.
     pub runs: Vec<RunResult>,
 }
 
-impl Cell {
+impl ComparedCell {
     /// The variants of all runs that have this name.
-    pub fn variants(&self, name: &str) -> Vec<Variant> {
+    pub fn variants(&self, name: &str) -> Vec<VariantResult> {
         let all = self.runs.iter().flat_map(|run| &run.variants);
         all.filter(|variant| variant.name == name).cloned().collect()
     }
@@ -96,7 +96,7 @@ pub struct Diff {
     /// The probability that a comparison of equal programs finds at least one change.
     pub family_level: f64,
     /// All figures, sorted by cell and variant.
-    pub rows: Vec<Row>,
+    pub rows: Vec<ComparedMetric>,
 }
 
 /// The method of comparison.
@@ -111,7 +111,7 @@ pub enum Method {
 
 /// One figure on both sides.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Row {
+pub struct ComparedMetric {
     /// The cell of the matrix. Empty without a matrix.
     pub cell: String,
     /// Name of the variant.
@@ -185,7 +185,7 @@ pub enum Finding {
 
 impl Diff {
     /// The figures that became worse.
-    pub fn regressions(&self) -> impl Iterator<Item = &Row> {
+    pub fn regressions(&self) -> impl Iterator<Item = &ComparedMetric> {
         self.rows.iter().filter(|row| row.finding == Finding::Worse)
     }
 
@@ -197,7 +197,7 @@ impl Diff {
 
 /// Compares two results. `min_effect` is the smallest change that counts, relative to the old figure. The
 /// default is 0 for simulations with the same messages, and 5 % otherwise.
-pub fn diff(old: &[Cell], new: &[Cell], min_effect: Option<f64>) -> Compared {
+pub fn diff(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Compared {
     let incomparable = comparable::incomparable(old, new);
     if incomparable.is_empty() || !comparable::invalid(old, new).is_empty() {
         return across(old, new, min_effect);
@@ -207,20 +207,20 @@ pub fn diff(old: &[Cell], new: &[Cell], min_effect: Option<f64>) -> Compared {
 
 /// Compares two settings of one experiment. Unlike [`diff`], this allows the settings to differ. Cells and
 /// variants are matched by name, and `new` must contain each of `old`.
-pub fn across(old: &[Cell], new: &[Cell], min_effect: Option<f64>) -> Compared {
+pub fn across(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Compared {
     let invalid = comparable::invalid(old, new);
     if invalid.is_empty() { Compared::Done(judge(old, new, min_effect)) } else { Compared::NotValid(invalid) }
 }
 
-fn judge(old: &[Cell], new: &[Cell], min_effect: Option<f64>) -> Diff {
-    let pairs: Vec<(&Cell, &Cell)> = old
+fn judge(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Diff {
+    let pairs: Vec<(&ComparedCell, &ComparedCell)> = old
         .iter()
         .filter_map(|cell| Some((cell, new.iter().find(|other| other.name == cell.name)?)))
         .collect();
     let exact = pairs.iter().all(|(old, new)| same_course(&old.runs, &new.runs));
     let (method, usual) = if exact { (Method::Exact, 0.0) } else { (Method::Statistical, MIN_EFFECT) };
     let min_effect = min_effect.unwrap_or(usual);
-    let tests = pairs.iter().flat_map(|(old, new)| of_cell(old, new)).collect();
+    let tests = pairs.iter().flat_map(|(old, new)| cell_tests(old, new)).collect();
     let repetitions = [old, new].map(|cells| cells.iter().map(|cell| cell.runs.len()).min().unwrap_or(0));
     let rules = Rules { method, level: FAMILY_LEVEL, min_effect: &|_| min_effect };
     let mut rows = rows(tests, &rules, repetitions);
@@ -240,7 +240,7 @@ fn same_course(old: &[RunResult], new: &[RunResult]) -> bool {
         })
 }
 
-fn same_messages(old: &Variant, new: &Variant) -> bool {
+fn same_messages(old: &VariantResult, new: &VariantResult) -> bool {
     (old.event_hash.is_some() || old.epidemic.is_some())
         && old.epidemic == new.epidemic
         && old.bandwidth.messages_per_node_per_second == new.bandwidth.messages_per_node_per_second
@@ -249,9 +249,9 @@ fn same_messages(old: &Variant, new: &Variant) -> bool {
 }
 
 /// The tests of all figures that a cell has on both sides.
-fn of_cell(old: &Cell, new: &Cell) -> Vec<Test> {
+fn cell_tests(old: &ComparedCell, new: &ComparedCell) -> Vec<Test> {
     let mut tests = Vec::new();
-    for Variant { name, .. } in old.runs.first().into_iter().flat_map(|run| &run.variants) {
+    for VariantResult { name, .. } in old.runs.first().into_iter().flat_map(|run| &run.variants) {
         let all = [old.variants(name), new.variants(name)].concat();
         let sides = [old, new].map(|cell| side(&cell.runs, name));
         for figure in sections(&all).into_iter().flat_map(|section| section.figures) {
@@ -264,7 +264,7 @@ fn of_cell(old: &Cell, new: &Cell) -> Vec<Test> {
 }
 
 /// The runs that have a variant with this name.
-fn side<'a>(runs: &'a [RunResult], name: &str) -> Vec<(&'a RunResult, &'a Variant)> {
+fn side<'a>(runs: &'a [RunResult], name: &str) -> Vec<(&'a RunResult, &'a VariantResult)> {
     let all = runs.iter().flat_map(|run| run.variants.iter().map(move |variant| (run, variant)));
     all.filter(|(_, variant)| variant.name == name).collect()
 }
@@ -275,7 +275,7 @@ struct Test {
     variant: String,
     samples: Samples,
     /// The middle of the values of each side.
-    middles: [Value; 2],
+    middles: [SampleValue; 2],
     /// The half-width of the confidence interval of the change.
     noise: Option<f64>,
     /// The p-value of the rank test.
@@ -303,8 +303,11 @@ impl Test {
             values.each_ref().map(|side| side.iter().map(|value| value.adjusted).collect::<Vec<_>>());
         let repeated = olds.len() > 1 && news.len() > 1 && !in_pairs;
         let noise = of_parts.or_else(|| own_noise(&samples)).or_else(|| assumed_noise(&olds, &news));
-        let moderated =
-            if *in_pairs { Moderated::of_pairs(&olds, &news) } else { Moderated::new([&olds, &news], noise) };
+        let moderated = if *in_pairs {
+            Moderated::from_pairs(&olds, &news)
+        } else {
+            Moderated::new([&olds, &news], noise)
+        };
         let difference = mean(&news).0 - mean(&olds).0;
         let rank = repeated.then(|| mann_whitney(&olds, &news));
         let (probability, reason) = match kind {
@@ -353,7 +356,7 @@ impl Test {
 
     /// Judges a figure of runs that simulated the same messages. If the middle does not show a regression, the row shows the run that changed
     /// most.
-    fn exactly(mut self, rules: &Rules<'_>) -> Row {
+    fn exactly(mut self, rules: &Rules<'_>) -> ComparedMetric {
         let Samples { figure, values, kind, .. } = &self.samples;
         let min_effect = (rules.min_effect)(figure);
         let sign = if figure.better == Better::Higher { -1.0 } else { 1.0 };
@@ -375,16 +378,16 @@ impl Test {
             && sign * (new.adjusted - old.adjusted) <= 0.0
             && let Some((_, old, new)) = pairs.iter().max_by(|one, other| one.0.total_cmp(&other.0))
         {
-            self.middles = [old, new].map(|value| Value { adjusted: value.measured, ..**value });
+            self.middles = [old, new].map(|value| SampleValue { adjusted: value.measured, ..**value });
         }
         let reason = self.reason.take().filter(|_| finding == Finding::NotJudged);
         let decision = Decision { probability: None, corrected: None, finding, repetitions_needed: None };
         Self { noise: None, rank_probability: None, reason, ..self }.row(decision)
     }
 
-    fn row(self, decision: Decision) -> Row {
+    fn row(self, decision: Decision) -> ComparedMetric {
         let (change, [old, new]) = (self.change(), self.middles);
-        Row {
+        ComparedMetric {
             cell: self.cell,
             variant: self.variant,
             figure: self.samples.figure,
@@ -408,7 +411,7 @@ impl Test {
 
 /// Decides about all figures together. Bytes on the wire are a family of their own, because most users care about
 /// them. Otherwise the large number of other figures could hide their change.
-fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<Row> {
+fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<ComparedMetric> {
     if rules.method == Method::Exact {
         return tests.into_iter().map(|test| test.exactly(rules)).collect();
     }
@@ -478,13 +481,18 @@ fn independent(sides: &[Vec<(u64, u64)>; 2]) -> f64 {
 }
 
 /// The middle of the values of one side. If fewer than half of the runs have a count above 0, the median would hide them.
-fn middle(kind: &Kind, side: &[Value]) -> Value {
-    let of = |value: fn(&Value) -> f64| {
+fn middle(kind: &Kind, side: &[SampleValue]) -> SampleValue {
+    let of = |value: fn(&SampleValue) -> f64| {
         let values: Vec<f64> = side.iter().map(value).collect();
         if matches!(kind, Kind::Count(_)) { mean(&values).0 } else { median(&values).unwrap_or(0.0) }
     };
     let adjusted = of(|value| value.adjusted);
-    Value { measured: of(|value| value.measured), adjusted, error: None, is_bound: is_bound(side, adjusted) }
+    SampleValue {
+        measured: of(|value| value.measured),
+        adjusted,
+        error: None,
+        is_bound: is_bound(side, adjusted),
+    }
 }
 
 /// A distance as a share of the old value. `None` if the old value is 0.
@@ -505,7 +513,7 @@ fn turned(sides: &[Vec<(u64, u64)>; 2], better: Better) -> Finding {
 }
 
 /// For each run, whether it ended before this time was over.
-fn unreached(values: &[Vec<Value>; 2]) -> [Vec<(u64, u64)>; 2] {
+fn unreached(values: &[Vec<SampleValue>; 2]) -> [Vec<(u64, u64)>; 2] {
     values.each_ref().map(|side| side.iter().map(|value| (u64::from(value.is_bound), 1)).collect())
 }
 
@@ -530,7 +538,7 @@ fn assumed_noise(olds: &[f64], news: &[f64]) -> Option<(f64, f64)> {
 }
 
 /// If total bytes went down, growth in a single category is not a regression.
-fn outweigh(rows: &mut [Row]) {
+fn outweigh(rows: &mut [ComparedMetric]) {
     let mut shrank = BTreeSet::new();
     for row in rows.iter().filter(|row| row.figure.is(WIRE) && row.finding == Finding::Better) {
         shrank.insert((row.cell.clone(), row.variant.clone()));

@@ -1,4 +1,4 @@
-//! The schema of `result.json`. Read [`RunResult`] first, then [`Variant`].
+//! The schema of `result.json`. Read [`RunResult`] first, then [`VariantResult`].
 
 mod concern;
 mod environment;
@@ -23,8 +23,8 @@ pub use self::{
     transport::*, verdict::*, zones::*,
 };
 use crate::{
-    Bandwidth, Boot, Conflicts, Consensus, Convergence, Detection, Difference, Election, Epidemic,
-    FaultReport, Gap, LoadReport, Membership, QueueDepths, Shards, Turnover,
+    Bandwidth, BootResult, Conflicts, ConsensusResult, Convergence, Detection, Difference, ElectionResult,
+    EpidemicResult, FaultReport, Gap, LoadReport, MembershipResult, QueueDepths, Shards, Turnover,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -60,7 +60,7 @@ pub struct RunResult {
     /// The worst status of all variants, with the reasons and warnings of each.
     pub verdict: Verdict,
     /// The variants in the requested order.
-    pub variants: Vec<Variant>,
+    pub variants: Vec<VariantResult>,
     /// If variants differ only in their world: the difference between each variant and the final one of the list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Difference>,
@@ -78,7 +78,7 @@ impl RunResult {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(remote = "Self")]
-pub struct Variant {
+pub struct VariantResult {
     /// Name of the variant.
     pub name: String,
     /// Name of the protocol.
@@ -89,7 +89,7 @@ pub struct Variant {
     pub follows: Option<String>,
     /// How the nodes share their state. Only the variants of a comparison of full state with deltas have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replication: Option<Replication>,
+    pub replication: Option<ReplicationResult>,
     /// Things that users do not find while a live member counts as dead, such as `services in DNS`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hides: Option<String>,
@@ -117,7 +117,7 @@ pub struct Variant {
     pub verdict: Verdict,
     /// The start of the cluster.
     #[serde(default)]
-    pub boot: Boot,
+    pub boot: BootResult,
     /// Sent bytes and packets.
     #[serde(default)]
     pub bandwidth: Bandwidth,
@@ -138,7 +138,7 @@ pub struct Variant {
     pub turnover: Turnover,
     /// The member lists at the end.
     #[serde(default)]
-    pub membership: Membership,
+    pub membership: MembershipResult,
     /// Faults of the scenario, in order of time.
     #[serde(default)]
     pub faults: Vec<FaultReport>,
@@ -147,13 +147,13 @@ pub struct Variant {
     pub concerns: Vec<Concern>,
     /// Whether there was one leader. Missing if nodes elect none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub election: Option<Election>,
+    pub election: Option<ElectionResult>,
     /// Whether each shard had a primary. Missing if nodes serve no shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<Shards>,
     /// Whether nodes agreed on proposed values. Missing if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub consensus: Option<Consensus>,
+    pub consensus: Option<ConsensusResult>,
     /// Direct liveness checks per protocol period, for the whole cluster.
     #[serde(default)]
     pub checks_per_period: f64,
@@ -165,7 +165,7 @@ pub struct Variant {
     pub queues: Option<QueueDepths>,
     /// Connections and packets.
     #[serde(default)]
-    pub transport: Transport,
+    pub transport: TransportCounts,
     /// Load of the machine in the measured phase. The fields are part of this object.
     #[serde(flatten)]
     pub load: LoadReport,
@@ -196,13 +196,13 @@ pub struct Variant {
     pub missing: Vec<String>,
     /// The figures of an epidemic. The figures of a cluster are then missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub epidemic: Option<Epidemic>,
+    pub epidemic: Option<EpidemicResult>,
     /// The agents that ran the nodes. Missing if the world is not `fleet`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fleet: Option<Fleet>,
+    pub fleet: Option<FleetResult>,
 }
 
-impl Variant {
+impl VariantResult {
     /// Whether the nodes were a library in another process. A result shows this only in the name of the protocol.
     pub fn is_library(&self) -> bool {
         self.protocol.starts_with(LIBRARY)
@@ -222,7 +222,7 @@ mod tests {
     use crate::{Figure, Layers, RecoveryAtLeast};
 
     fn result() -> RunResult {
-        let variant = Variant {
+        let variant = VariantResult {
             name: "delta".into(),
             protocol: "rumormill".into(),
             world: Some(WorldKind::Local),
@@ -230,13 +230,18 @@ mod tests {
             nodes: 10,
             measured_seconds: 60.0,
             bandwidth: Bandwidth {
-                wire_bytes_per_node_per_second: Spread { mean: 0.1, p50: 1.0 / 3.0, p99: 1e9, max: 1e-9 },
+                wire_bytes_per_node_per_second: SpreadResult {
+                    mean: 0.1,
+                    p50: 1.0 / 3.0,
+                    p99: 1e9,
+                    max: 1e-9,
+                },
                 layers_bytes_per_node_per_second: Layers { wire: 0.1, ..Layers::default() },
                 ..Bandwidth::default()
             },
             checks_per_period: 0.98,
             load: LoadReport { machine_busy_share: Some(0.25), ..LoadReport::default() },
-            ..Variant::default()
+            ..VariantResult::default()
         };
         RunResult {
             schema_version: SCHEMA_VERSION,
@@ -248,7 +253,7 @@ mod tests {
             scenario_toml: None,
             changed_settings: None,
             environment: Environment::default(),
-            verdict: Verdict::of_run(std::slice::from_ref(&variant)),
+            verdict: Verdict::from_variants(std::slice::from_ref(&variant)),
             variants: vec![variant],
             differences: Vec::new(),
         }

@@ -14,7 +14,7 @@ pub const SAMPLES_MAX: usize = 1_024;
 /// When there are [`SAMPLES_MAX`] samples, every other one is removed, and the distance doubles. So a series
 /// takes at most 1 MB.
 #[derive(Clone, Debug, Default)]
-pub struct Series {
+pub struct TimeSeries {
     samples: Vec<Sample>,
     /// Number of snapshots per sample, a power of 2. 0 means 1.
     looks_each: u64,
@@ -47,7 +47,7 @@ pub struct Sample {
     pub lag_p99_us: u64,
 }
 
-impl Series {
+impl TimeSeries {
     /// An empty series of a cluster that uses this IP version.
     pub fn new(ip: IpVersion) -> Self {
         Self { ip, ..Self::default() }
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn rates_count_the_bytes_between_two_samples() {
-        let mut series = Series::default();
+        let mut series = TimeSeries::default();
         [1, 2, 4].into_iter().for_each(|second| series.look(sample(second)));
         series.measure_from(Duration::from_secs(1));
         let spans = series.spans();
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn a_long_series_has_few_samples_at_equal_distances() {
-        let mut series = Series::default();
+        let mut series = TimeSeries::default();
         (1..=10_000).for_each(|second| series.look(sample(second)));
         let spans = series.spans();
         assert!((SAMPLES_MAX / 2..SAMPLES_MAX).contains(&spans.len()), "{}", spans.len());

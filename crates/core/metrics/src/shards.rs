@@ -16,7 +16,7 @@ use crate::{
     Summary,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::ShardsCollector;
@@ -61,11 +61,11 @@ pub struct UnservedAt {
     pub shards: u64,
 }
 
-const ROW: Group = Group::new(Family::Shards, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Shards, Basis::Times, Cases::None);
 
 /// The row of `shards.unserved_us`.
 #[rustfmt::skip]
-pub const UNSERVED: Percentiles = ROW.times(field!(shards?.unserved_us), "unserved", "A shard without a primary is served again", Matrix, Main).of_outages();
+pub const UNSERVED: Percentiles = ROW.times(field!(shards?.unserved_us), "unserved", "A shard without a primary is served again", Matrix, Main).measuring_outages();
 /// The row of `shards.refused_us.p50`.
 #[rustfmt::skip]
 pub const REFUSED: FigureSpec = ROW.one(field!(shards?.refused_us).at(P50), "queries-refused", "All queries were refused for", Micros, Lower, Matrix);

@@ -10,10 +10,10 @@ use rumormill_protocol::{Cause, Counter, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    Census, Fleet, Histogram, NodeTraffic, Part, TimedCensus, Transport, WritesAt,
+    Census, FleetResult, Histogram, NodeTraffic, Part, TimedCensus, TransportCounts, WritesAt,
     statistics::BATCHES,
     time::micros,
-    truth::{GroundTruth, Zones},
+    truth::{GroundTruth, ZoneMap},
 };
 pub(crate) use meter::{AlarmCounts, Meter};
 
@@ -74,11 +74,11 @@ impl<'a> Traffic<'a> {
         self.ledgers.iter().map(|ledger| ledger.messages[cause.index()]).sum()
     }
 
-    pub(crate) fn transport(&self) -> Transport {
+    pub(crate) fn transport(&self) -> TransportCounts {
         let before = &self.before.census;
         let after = &self.after.census;
         let dropped = |census: &Census| census.nodes.iter().map(|node| node.messages_dropped).sum::<u64>();
-        Transport::from_ledgers(
+        TransportCounts::from_ledgers(
             &self.ledgers,
             after.kernel_drops.saturating_sub(before.kernel_drops),
             dropped(after).saturating_sub(dropped(before)),
@@ -123,8 +123,8 @@ impl<'a> Traffic<'a> {
     }
 
     /// The traffic of each node, by its number.
-    pub(crate) fn of_nodes(&self) -> Vec<NodeTraffic> {
-        let zones = Zones::of_scenario(self.scenario);
+    pub(crate) fn by_node(&self) -> Vec<NodeTraffic> {
+        let zones = ZoneMap::from_scenario(self.scenario);
         let mut nodes = Vec::with_capacity(self.ledgers.len());
         for ((id, ledger), &up_seconds) in (0..).map(NodeId).zip(&self.ledgers).zip(&self.live_seconds) {
             nodes.push(NodeTraffic {
@@ -138,7 +138,7 @@ impl<'a> Traffic<'a> {
     }
 
     /// Fills in the traffic of each agent's nodes.
-    pub(crate) fn of_agents(&self, mut fleet: Fleet) -> Fleet {
+    pub(crate) fn add_to_agents(&self, mut fleet: FleetResult) -> FleetResult {
         let ip = self.scenario.network.ip;
         for agent in &mut fleet.agents {
             let nodes = agent.first_node as usize..(agent.first_node + agent.nodes) as usize;

@@ -19,13 +19,13 @@ use rumormill_scenario::PlannedFault;
 use catch_up::CatchUp;
 use disappeared::Disappeared;
 use false_alarms::FalseAlarms;
-pub(crate) use faults::{Fault, Faults};
+pub(crate) use faults::{ActiveFault, Faults};
 use joins::Joins;
 pub(crate) use lives::Lives;
 pub(crate) use pending::Pending;
 pub(crate) use receivers::{Receiver, Receivers};
 pub(crate) use writes::{Arrival, Asked, Reach, Writes};
-pub(crate) use zones::Zones;
+pub(crate) use zones::ZoneMap;
 
 /// The facts that several families of metrics need. Only the recorder changes them, and collectors read them.
 ///
@@ -50,7 +50,7 @@ pub(crate) struct GroundTruth {
     pub(crate) suspicions: FalseAlarms,
     /// Live members that observers consider dead.
     pub(crate) deaths: FalseAlarms,
-    pub(crate) zones: Zones,
+    pub(crate) zones: ZoneMap,
     /// Whether each node knows only some members. In that case the run does not wait until all nodes know about joins, leaves and failures.
     pub(crate) has_partial_views: bool,
 }
@@ -74,7 +74,7 @@ impl GroundTruth {
             catch_up: CatchUp::new(residents, booted > 0),
             suspicions: FalseAlarms::new(measured.clone()),
             deaths: FalseAlarms::new(measured.clone()),
-            zones: Zones::default(),
+            zones: ZoneMap::default(),
             has_partial_views: false,
             measured,
         }

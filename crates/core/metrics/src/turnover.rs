@@ -14,7 +14,7 @@ use crate::{
     Percentiles, Section, Summary,
     field::field,
     figure::Cases,
-    figure_spec::Group,
+    figure_spec::MetricGroup,
 };
 
 pub(crate) use collector::TurnoverCollector;
@@ -63,10 +63,10 @@ impl Turnover {
 }
 
 /// The times of nodes that join or leave together are not independent.
-const ROW: Group = Group::new(Family::Turnover, Basis::Times, Cases::One);
-const OF_MOVES: Group =
-    Group { is_measured: |of| of.turnover.joined + of.turnover.left > 0, cases: Cases::Itself, ..ROW };
-const OF_RESTARTS: Group = Group { is_measured: |of| of.turnover.restarts > 0, ..ROW };
+const ROW: MetricGroup = MetricGroup::new(Family::Turnover, Basis::Times, Cases::One);
+const OF_MOVES: MetricGroup =
+    MetricGroup { is_measured: |of| of.turnover.joined + of.turnover.left > 0, cases: Cases::Itself, ..ROW };
+const OF_RESTARTS: MetricGroup = MetricGroup { is_measured: |of| of.turnover.restarts > 0, ..ROW };
 
 /// The row of `turnover.restarts_declared_dead`.
 #[rustfmt::skip]
@@ -76,7 +76,7 @@ pub const RESTARTS_DECLARED_DEAD: FigureSpec = OF_RESTARTS.one(field!(turnover.r
 pub const RESTART_DEAD: Percentiles = ROW.times(field!(turnover.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
 /// The row of `turnover.restart_missing_us`.
 #[rustfmt::skip]
-pub const RESTART_MISSING: Percentiles = ROW.times(field!(turnover.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).of_outages().not_compared();
+pub const RESTART_MISSING: Percentiles = ROW.times(field!(turnover.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
 /// The row of `turnover.known_us`.
 #[rustfmt::skip]
 pub const KNOWN: Percentiles = ROW.times(field!(turnover.known_us), "join-known", "All nodes know a new node", Main, Full);

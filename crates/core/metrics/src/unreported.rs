@@ -2,11 +2,11 @@
 
 use rumormill_protocol::Unreported;
 
-use crate::{Family, Gap, Variant, bandwidth, detection, membership};
+use crate::{Family, Gap, VariantResult, bandwidth, detection, membership};
 
 impl Gap {
     /// The gaps of nodes that do not report something. The first one shows that they do not.
-    pub fn of_unreported(unreported: Unreported) -> Vec<Self> {
+    pub fn for_unreported(unreported: Unreported) -> Vec<Self> {
         match unreported {
             Unreported::Writes => vec![Self::Family(Family::Convergence), Self::Family(Family::Staleness)],
             Unreported::Deaths => vec![Self::Family(Family::Detection)],
@@ -23,7 +23,7 @@ impl Gap {
     }
 
     /// The gaps of a protocol whose nodes know only some of the members.
-    pub fn of_partial_views() -> Vec<Self> {
+    pub fn for_partial_views() -> Vec<Self> {
         vec![
             Self::Family(Family::Detection),
             Self::Family(Family::Membership),
@@ -33,7 +33,7 @@ impl Gap {
     }
 
     /// The gaps of nodes whose packets are visible, but whose messages are not.
-    pub fn of_unknown_messages() -> Vec<Self> {
+    pub fn for_unknown_messages() -> Vec<Self> {
         vec![
             bandwidth::MESSAGES.gap(),
             bandwidth::PAYLOAD.gap(),
@@ -44,10 +44,10 @@ impl Gap {
     }
 }
 
-impl Variant {
+impl VariantResult {
     /// Whether the nodes of the variant do not report something. Nodes that report no deaths report no suspicions either.
     pub fn lacks(&self, unreported: Unreported) -> bool {
-        self.unsupported.contains(&Gap::of_unreported(unreported)[0])
+        self.unsupported.contains(&Gap::for_unreported(unreported)[0])
             || unreported == Unreported::Suspicions && self.lacks(Unreported::Deaths)
     }
 }
@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn files_contain_the_paths_of_gaps() {
-        let gaps = Gap::of_partial_views();
+        let gaps = Gap::for_partial_views();
         let text = serde_json::to_string(&gaps).expect("gaps are plain data");
         assert_eq!(text, r#"["detection","membership","turnover","boot.known_pairs"]"#);
         assert_eq!(serde_json::from_str::<Vec<Gap>>(&text).expect("written above"), gaps);
@@ -67,8 +67,10 @@ mod tests {
 
     #[test]
     fn a_gap_covers_all_percentiles_of_its_field_and_no_other_field() {
-        let variant =
-            Variant { unsupported: Gap::of_unreported(Unreported::Suspicions), ..Variant::default() };
+        let variant = VariantResult {
+            unsupported: Gap::for_unreported(Unreported::Suspicions),
+            ..VariantResult::default()
+        };
         assert!(variant.lacks(Unreported::Suspicions) && !variant.lacks(Unreported::Deaths));
         assert!(detection::FIRST_SUSPECT.at(Statistic::P99).figure().is_unreported(&variant));
         assert!(!detection::FIRST_DEAD.at(Statistic::P99).figure().is_unreported(&variant));

@@ -2,12 +2,12 @@ use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::NodeId;
 
-use crate::{Awaited, ZoneConvergence, ZoneDetection, truth::Zones};
+use crate::{Awaited, ZoneConvergence, ZoneDetection, truth::ZoneMap};
 
 /// The times that events at one node took to reach another node, by the zones of both nodes.
 #[derive(Debug)]
 pub(crate) struct ZoneTimes<'a> {
-    zones: &'a Zones,
+    zones: &'a ZoneMap,
     /// By zone of the receiver, then by zone of the origin. The key `None` has the times from all origins.
     times: BTreeMap<&'a str, BTreeMap<Option<&'a str>, Awaited>>,
     /// The times until events reached all nodes of a zone.
@@ -15,7 +15,7 @@ pub(crate) struct ZoneTimes<'a> {
 }
 
 impl<'a> ZoneTimes<'a> {
-    pub(crate) const fn new(zones: &'a Zones) -> Self {
+    pub(crate) const fn new(zones: &'a ZoneMap) -> Self {
         Self { zones, times: BTreeMap::new(), of_all: BTreeMap::new() }
     }
 

@@ -24,7 +24,7 @@ pub(crate) enum ConnectionPhase {
 }
 
 impl ConnectionPhase {
-    pub(crate) fn of(connection: &quinn_proto::Connection) -> Self {
+    pub(crate) fn from_connection(connection: &quinn_proto::Connection) -> Self {
         match () {
             () if connection.is_handshaking() => Self::Handshaking,
             () if connection.is_closed() => Self::Closed,
@@ -36,7 +36,7 @@ impl ConnectionPhase {
 impl Class {
     /// Determines the class by the state of the connection and by the frames that the packet added to its
     /// statistics.
-    pub(crate) fn of(state: ConnectionPhase, before: &FrameStats, after: &FrameStats) -> Self {
+    pub(crate) fn from_frames(state: ConnectionPhase, before: &FrameStats, after: &FrameStats) -> Self {
         // A closed connection sends only close packets, and quinn-proto does not count their frame.
         if state == ConnectionPhase::Closed {
             Self::Close
@@ -106,7 +106,7 @@ mod tests {
         let sent = |add: fn(&mut FrameStats)| {
             let mut after = before;
             add(&mut after);
-            Class::of(ConnectionPhase::Open, &before, &after)
+            Class::from_frames(ConnectionPhase::Open, &before, &after)
         };
         assert_eq!(sent(|frames| frames.acks = 1), Class::Ack);
         assert_eq!(sent(|frames| (frames.acks, frames.stream) = (1, 1)), Class::Data);
@@ -114,7 +114,7 @@ mod tests {
         assert_eq!(sent(|frames| (frames.acks, frames.crypto) = (1, 1)), Class::Handshake);
         let mut after = before;
         after.acks = 1;
-        assert_eq!(Class::of(ConnectionPhase::Handshaking, &before, &after), Class::Handshake);
-        assert_eq!(Class::of(ConnectionPhase::Closed, &before, &after), Class::Close);
+        assert_eq!(Class::from_frames(ConnectionPhase::Handshaking, &before, &after), Class::Handshake);
+        assert_eq!(Class::from_frames(ConnectionPhase::Closed, &before, &after), Class::Close);
     }
 }

@@ -92,7 +92,7 @@ impl NetworkConfig {
     /// The path of packets between two nodes.
     pub fn path(&self, from: NodeId, to: NodeId) -> Path {
         match &self.zones {
-            Some(zones) => *zones.path(zones.of(from), zones.of(to)),
+            Some(zones) => *zones.path(zones.zone(from), zones.zone(to)),
             None => self.own_path(),
         }
     }
@@ -103,7 +103,7 @@ impl NetworkConfig {
         ledger.packets += packets;
         ledger.quic_bytes += bytes;
         if let Some(zones) = &self.zones {
-            *ledger.to_zone(zones.of(to)) += bytes + packets * self.ip.header_bytes();
+            *ledger.to_zone(zones.zone(to)) += bytes + packets * self.ip.header_bytes();
         }
     }
 

@@ -11,7 +11,7 @@ impl Pace {
     const RIGHT: Self = Self(NonZeroU32::new(1_000_000).expect("not zero"));
 
     /// Converts a factor, where 1.0 is the correct speed. Values below one millionth become one millionth.
-    pub fn of(share: f64) -> Self {
+    pub fn from_share(share: f64) -> Self {
         Self(NonZeroU32::new((share * 1e6).round() as u32).unwrap_or(NonZeroU32::MIN))
     }
 }

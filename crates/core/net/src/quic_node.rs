@@ -17,7 +17,7 @@ use crate::{
     connection::{Connection, Stage},
     directory::Directory,
     links::Links,
-    table::Table,
+    table::ConnectionTable,
     transport,
 };
 
@@ -101,7 +101,7 @@ pub struct QuicNode {
     started: bool,
     links: Links<ConnectionHandle, QueuedMessage<Box<[u8]>>>,
     directory: Directory,
-    connections: Table,
+    connections: ConnectionTable,
     responses: VecDeque<Response>,
     events: VecDeque<Event>,
     ledger: Ledger,
@@ -125,7 +125,8 @@ impl QuicNode {
         data: BytesMut,
     ) {
         self.ledger.packets_received += 1;
-        self.ledger.wire_bytes_received += data.len() as u64 + IpVersion::of(from.ip()).header_bytes();
+        self.ledger.wire_bytes_received +=
+            data.len() as u64 + IpVersion::from_address(from.ip()).header_bytes();
         // Only a datagram with a short header can cause a stateless reset.
         let short_header = data.first().is_some_and(|first| first & 0x80 == 0);
         let mut answer = Vec::new();
@@ -203,7 +204,7 @@ impl QuicNode {
         let instant = self.clock.instant(now);
         while let Some(handle) = self.connections.sender() {
             if let Some(Connection { quic, unsent, .. }) = self.connections.at(handle) {
-                let state = ConnectionPhase::of(quic);
+                let state = ConnectionPhase::from_connection(quic);
                 let before = quic.stats().frame_tx;
                 if let Some(transmit) = quic.poll_transmit(instant, 1, buf) {
                     let after = quic.stats().frame_tx;
@@ -211,7 +212,7 @@ impl QuicNode {
                         true => unsent.leave(transmit.size, &mut self.ledger),
                         false => 0,
                     };
-                    let class = Class::of(state, &before, &after);
+                    let class = Class::from_frames(state, &before, &after);
                     class.count(transmit.size, message_bytes, &mut self.ledger);
                     return Some(Transmit::new(&transmit));
                 }
@@ -276,7 +277,7 @@ impl NodeGeneration for QuicNode {
             started: false,
             links: Links::new(start.me, links),
             directory: Directory::new(template.book.clone()),
-            connections: Table::default(),
+            connections: ConnectionTable::default(),
             responses: VecDeque::new(),
             events: VecDeque::new(),
             ledger: Ledger::default(),

@@ -10,7 +10,7 @@ use crate::connection::Connection;
 /// After an event, a connection first sends its packets. Then its timers and events are handled. Connections
 /// without an event are not touched.
 #[derive(Default)]
-pub(crate) struct Table {
+pub(crate) struct ConnectionTable {
     slots: Vec<Option<Slot>>,
     /// The next timeout of each slot. This is a separate vector, because it is scanned at every wake-up.
     deadlines: Vec<Time>,
@@ -34,7 +34,7 @@ enum Attention {
 
 const NEVER: Time = Time(u64::MAX);
 
-impl Table {
+impl ConnectionTable {
     pub(crate) const fn len(&self) -> usize {
         self.len
     }

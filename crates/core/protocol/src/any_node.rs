@@ -6,7 +6,7 @@ use crate::{
 };
 
 /// A message of any protocol.
-pub type Message = Box<dyn AnyMessage>;
+pub type BoxedMessage = Box<dyn AnyMessage>;
 
 /// The methods of [`Wire`] for a message whose type is not known.
 pub trait AnyMessage: Any + Send {
@@ -17,7 +17,7 @@ pub trait AnyMessage: Any + Send {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes;
 
     /// Returns a copy of the message.
-    fn copy(&self) -> Message;
+    fn copy(&self) -> BoxedMessage;
 }
 
 impl<M: Wire + Clone + Send + 'static> AnyMessage for M {
@@ -29,12 +29,12 @@ impl<M: Wire + Clone + Send + 'static> AnyMessage for M {
         Wire::encode(self, out)
     }
 
-    fn copy(&self) -> Message {
+    fn copy(&self) -> BoxedMessage {
         Box::new(self.clone())
     }
 }
 
-impl Clone for Message {
+impl Clone for BoxedMessage {
     #[inline]
     fn clone(&self) -> Self {
         self.as_ref().copy()
@@ -51,13 +51,13 @@ impl fmt::Debug for dyn AnyMessage {
 /// [`Protocol`].
 pub trait AnyNode: Send {
     /// Handles a message of the same protocol.
-    fn handle_message(&mut self, now: Time, from: NodeId, message: Message);
+    fn handle_message(&mut self, now: Time, from: NodeId, message: BoxedMessage);
 
     /// Decodes a message of the protocol.
     ///
     /// # Errors
     /// If the bytes are no valid message.
-    fn decode(&self, bytes: &[u8]) -> Result<Message, DecodeError>;
+    fn decode(&self, bytes: &[u8]) -> Result<BoxedMessage, DecodeError>;
 
     /// See [`Protocol::handle_link`].
     fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent);
@@ -75,16 +75,16 @@ pub trait AnyNode: Send {
     fn handle_paused(&mut self, now: Time, paused: bool);
 
     /// See [`Protocol::still_sends`].
-    fn still_sends(&self, to: NodeId, message: &Message, waited: Duration) -> bool;
+    fn still_sends(&self, to: NodeId, message: &BoxedMessage, waited: Duration) -> bool;
 
     /// See [`Protocol::is_urgent`].
-    fn is_urgent(&self, message: &Message) -> bool;
+    fn is_urgent(&self, message: &BoxedMessage) -> bool;
 
     /// See [`Protocol::stream_limits`].
     fn stream_limits(&self) -> StreamLimits;
 
     /// See [`Protocol::poll_output`].
-    fn poll_output(&mut self) -> Option<Output<Message>>;
+    fn poll_output(&mut self) -> Option<Output<BoxedMessage>>;
 
     /// See [`Protocol::poll_timeout`].
     fn poll_timeout(&self) -> Option<Time>;
@@ -125,7 +125,7 @@ impl<P: Protocol + Send + 'static> AnyProtocol for Configured<P> {
     }
 
     fn node(&self, start: &Start, now: Time) -> Box<dyn AnyNode> {
-        Box::new(Typed(P::new(self.0.of(start.me), start, now)))
+        Box::new(Typed(P::new(self.0.get(start.me), start, now)))
     }
 }
 
@@ -133,13 +133,13 @@ impl<P: Protocol + Send + 'static> AnyProtocol for Configured<P> {
 struct Typed<P>(P);
 
 impl<P: Protocol + Send> AnyNode for Typed<P> {
-    fn handle_message(&mut self, now: Time, from: NodeId, message: Message) {
+    fn handle_message(&mut self, now: Time, from: NodeId, message: BoxedMessage) {
         let message: Box<dyn Any> = message;
         let message = message.downcast().expect("all nodes of a cluster have the same protocol");
         self.0.handle_message(now, from, *message);
     }
 
-    fn decode(&self, bytes: &[u8]) -> Result<Message, DecodeError> {
+    fn decode(&self, bytes: &[u8]) -> Result<BoxedMessage, DecodeError> {
         Ok(Box::new(P::Message::decode(bytes)?))
     }
 
@@ -163,11 +163,11 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
         self.0.handle_paused(now, paused);
     }
 
-    fn still_sends(&self, to: NodeId, message: &Message, waited: Duration) -> bool {
+    fn still_sends(&self, to: NodeId, message: &BoxedMessage, waited: Duration) -> bool {
         typed(message).is_none_or(|message| self.0.still_sends(to, message, waited))
     }
 
-    fn is_urgent(&self, message: &Message) -> bool {
+    fn is_urgent(&self, message: &BoxedMessage) -> bool {
         typed(message).is_some_and(P::is_urgent)
     }
 
@@ -175,7 +175,7 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
         self.0.stream_limits()
     }
 
-    fn poll_output(&mut self) -> Option<Output<Message>> {
+    fn poll_output(&mut self) -> Option<Output<BoxedMessage>> {
         Some(match self.0.poll_output()? {
             Output::Connect(peer) => Output::Connect(peer),
             Output::Disconnect(peer) => Output::Disconnect(peer),
@@ -197,7 +197,7 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
     }
 }
 
-fn typed<M: 'static>(message: &Message) -> Option<&M> {
+fn typed<M: 'static>(message: &BoxedMessage) -> Option<&M> {
     let message: &dyn Any = message.as_ref();
     message.downcast_ref()
 }

@@ -26,7 +26,7 @@ impl<C> Configs<C> {
     }
 
     /// The settings of one node.
-    pub fn of(&self, node: NodeId) -> &C {
+    pub fn get(&self, node: NodeId) -> &C {
         let group = self.groups.iter().find(|(members, _)| members.contains(node));
         group.map_or(&self.common, |(_, config)| config)
     }

@@ -78,7 +78,7 @@ pub enum Event {
 
 impl Refusal {
     /// The reason why every node refuses this key or value. `None` if their lengths are allowed.
-    pub fn of(key: &str, value: &[u8]) -> Option<Self> {
+    pub fn check(key: &str, value: &[u8]) -> Option<Self> {
         match (key.len(), value.len()) {
             (0, _) => Some(Self::KeyLength),
             (length, _) if length > MAX_KEY_BYTES => Some(Self::KeyLength),

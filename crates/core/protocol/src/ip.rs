@@ -29,7 +29,7 @@ impl IpVersion {
     }
 
     /// The version of an address. An IPv4 address that is mapped into IPv6 counts as IPv4.
-    pub const fn of(address: IpAddr) -> Self {
+    pub const fn from_address(address: IpAddr) -> Self {
         match address.to_canonical() {
             IpAddr::V4(_) => Self::V4,
             IpAddr::V6(_) => Self::V6,
@@ -95,10 +95,13 @@ mod tests {
             assert_eq!(serde_json::to_string(&version).expect("a number"), number);
             assert_eq!(serde_json::from_str::<IpVersion>(number).expect("a version"), version);
             assert_eq!(version.loopback().to_string(), address);
-            assert_eq!([version.loopback(), version.any()].map(IpVersion::of), [version; 2]);
+            assert_eq!([version.loopback(), version.any()].map(IpVersion::from_address), [version; 2]);
             assert_eq!(version.to_string(), format!("IPv{number}"));
         }
         assert!(serde_json::from_str::<IpVersion>("5").is_err());
-        assert_eq!(IpVersion::of("::ffff:10.0.0.1".parse().expect("a literal address")), IpVersion::V4);
+        assert_eq!(
+            IpVersion::from_address("::ffff:10.0.0.1".parse().expect("a literal address")),
+            IpVersion::V4
+        );
     }
 }

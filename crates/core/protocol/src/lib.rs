@@ -33,7 +33,7 @@ mod unreported;
 mod view;
 mod wire;
 
-pub use any_node::{AnyMessage, AnyNode, AnyProtocol, MakeNode, Message, make_nodes};
+pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, make_nodes};
 pub use any_spec::{AnySpec, NodeSetup, spec};
 pub use cause::Cause;
 pub use command::{
@@ -58,7 +58,7 @@ pub use random::{Purpose, Random, generator, stream};
 pub use serde_message::{Identity, SerdeMessage};
 pub use settings::{
     Contradiction, Declaration, Declared, Preset, ProtocolTraits, Range, Resolved, Scope, Setting,
-    SettingType, Settings, Value as SettingValue,
+    SettingType, SettingValue, Settings,
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
 pub use time::Time;

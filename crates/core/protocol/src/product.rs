@@ -1,6 +1,6 @@
 //! Products that use a protocol: their defaults, and their names for settings.
 
-use crate::SettingValue as Value;
+use crate::SettingValue;
 
 /// A product that uses a protocol. A scenario can name the product instead of the protocol.
 #[derive(Clone, Copy, Debug)]
@@ -14,7 +14,7 @@ pub struct Product {
     /// A sentence about the nodes that gossip, if not all nodes of the product do.
     pub note: &'static str,
     /// The settings whose defaults differ from those of the protocol.
-    pub values: &'static [(&'static str, Value)],
+    pub values: &'static [(&'static str, SettingValue)],
     /// The presets that the product has, its default first.
     pub presets: &'static [&'static str],
     /// The format of its configuration file.
@@ -22,7 +22,7 @@ pub struct Product {
     /// The settings that users of the product can change, with its names for them. All others are fixed.
     pub keys: &'static [ProductKey],
     /// Further keys that the configuration file needs, with their defaults. Such a file must have all keys.
-    pub required: &'static [(&'static str, Value)],
+    pub required: &'static [(&'static str, SettingValue)],
 }
 
 /// Software that has no model of its own. If a user asks for it, rumormill names the nearest protocol or product.
@@ -151,7 +151,7 @@ impl ProductKey {
     }
 
     /// A key that applies only to one preset.
-    pub const fn of_preset(preset: &'static str, setting: &'static str, path: &'static str) -> Self {
+    pub const fn for_preset(preset: &'static str, setting: &'static str, path: &'static str) -> Self {
         Self { preset: Some(preset), ..Self::same(setting, path) }
     }
 

@@ -17,7 +17,7 @@ pub struct Setting {
     /// The allowed values.
     pub range: Range,
     /// The default.
-    pub default: fn() -> Value,
+    pub default: fn() -> SettingValue,
     /// Whether nodes with different values can form one cluster.
     pub scope: Scope,
 }
@@ -72,7 +72,7 @@ pub enum Range {
 
 /// The value of a setting.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Value {
+pub enum SettingValue {
     /// A duration.
     Duration(Duration),
     /// A whole number.
@@ -106,21 +106,21 @@ impl Range {
 /// A type that a setting can have. [`choices!`](crate::choices) declares further ones.
 pub trait SettingType: Copy {
     /// Converts to the value in a scenario.
-    fn to_value(self) -> Value;
+    fn to_value(self) -> SettingValue;
 
     /// Converts from the value in a scenario. `None` if it has another type.
-    fn from_value(value: Value) -> Option<Self>;
+    fn from_value(value: SettingValue) -> Option<Self>;
 }
 
 macro_rules! setting_type {
     ($($Type:ty: $Variant:ident as $Held:ty),+) => {$(
         impl SettingType for $Type {
-            fn to_value(self) -> Value {
-                Value::$Variant(self as $Held)
+            fn to_value(self) -> SettingValue {
+                SettingValue::$Variant(self as $Held)
             }
 
-            fn from_value(value: Value) -> Option<Self> {
-                let Value::$Variant(value) = value else { return None };
+            fn from_value(value: SettingValue) -> Option<Self> {
+                let SettingValue::$Variant(value) = value else { return None };
                 Some(value as $Type)
             }
         }
@@ -130,22 +130,22 @@ macro_rules! setting_type {
 setting_type!(usize: Whole as u64, u32: Whole as u64, u64: Whole as u64, f64: Number as f64, bool: Flag as bool);
 
 impl SettingType for Duration {
-    fn to_value(self) -> Value {
-        Value::Duration(self)
+    fn to_value(self) -> SettingValue {
+        SettingValue::Duration(self)
     }
 
-    fn from_value(value: Value) -> Option<Self> {
-        if let Value::Duration(value) = value { Some(value) } else { None }
+    fn from_value(value: SettingValue) -> Option<Self> {
+        if let SettingValue::Duration(value) = value { Some(value) } else { None }
     }
 }
 
 impl SettingType for &'static str {
-    fn to_value(self) -> Value {
-        Value::Name(self)
+    fn to_value(self) -> SettingValue {
+        SettingValue::Name(self)
     }
 
-    fn from_value(value: Value) -> Option<Self> {
-        if let Value::Name(value) = value { Some(value) } else { None }
+    fn from_value(value: SettingValue) -> Option<Self> {
+        if let SettingValue::Name(value) = value { Some(value) } else { None }
     }
 }
 
@@ -155,13 +155,13 @@ pub trait Declared: Clone + Default + PartialEq + Send + Sync + 'static {
     const SETTINGS: &'static [Setting];
 
     /// Creates the settings. `value` is called once per setting, and must return a value within its range.
-    fn read(value: impl FnMut(&Setting) -> Value) -> Self;
+    fn read(value: impl FnMut(&Setting) -> SettingValue) -> Self;
 
     /// The values of all settings, in their order.
-    fn values(&self) -> Vec<Value>;
+    fn values(&self) -> Vec<SettingValue>;
 
     /// Creates the settings from named values. A setting keeps its default if its value is missing or has another type.
-    fn from_values(values: &[(&str, Value)]) -> Self {
+    fn from_values(values: &[(&str, SettingValue)]) -> Self {
         Self::read(|setting| {
             let default = (setting.default)();
             let own = values.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
@@ -213,16 +213,16 @@ pub struct Declaration {
 }
 
 /// [`Declaration::resolve`] for one type of settings.
-type Resolve = fn(&SetValue<'_>, &[(&str, Value)]) -> Result<Resolved, Contradiction>;
+type Resolve = fn(&SetValue<'_>, &[(&str, SettingValue)]) -> Result<Resolved, Contradiction>;
 
 /// Returns the value that the user has set for a setting, if any.
-type SetValue<'a> = dyn Fn(&Setting) -> Option<Value> + 'a;
+type SetValue<'a> = dyn Fn(&Setting) -> Option<SettingValue> + 'a;
 
 /// Settings that are complete and do not contradict each other.
 #[derive(Clone, Debug)]
 pub struct Resolved {
     /// The values of all settings, in their order.
-    pub values: Vec<Value>,
+    pub values: Vec<SettingValue>,
     /// See [`Settings::traits`].
     pub traits: ProtocolTraits,
 }
@@ -243,12 +243,19 @@ impl Declaration {
     ///
     /// # Errors
     /// If two settings contradict each other.
-    pub fn resolve(&self, set: &SetValue<'_>, preset: &[(&str, Value)]) -> Result<Resolved, Contradiction> {
+    pub fn resolve(
+        &self,
+        set: &SetValue<'_>,
+        preset: &[(&str, SettingValue)],
+    ) -> Result<Resolved, Contradiction> {
         (self.resolve)(set, preset)
     }
 }
 
-fn resolve<S: Settings>(set: &SetValue<'_>, preset: &[(&str, Value)]) -> Result<Resolved, Contradiction> {
+fn resolve<S: Settings>(
+    set: &SetValue<'_>,
+    preset: &[(&str, SettingValue)],
+) -> Result<Resolved, Contradiction> {
     let mut settings = S::read(|setting| {
         let of_preset = preset.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
         set(setting).or(of_preset).unwrap_or_else(setting.default)
@@ -266,7 +273,7 @@ pub struct Preset {
     /// Source of the values.
     pub meaning: &'static str,
     /// The settings that differ from the defaults.
-    pub values: &'static [(&'static str, Value)],
+    pub values: &'static [(&'static str, SettingValue)],
 }
 
 /// Two valid settings that contradict each other.

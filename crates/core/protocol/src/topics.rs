@@ -49,7 +49,7 @@ impl Topics {
     }
 
     /// The topics of a node.
-    pub fn of(&self, node: NodeId) -> TopicSet {
+    pub fn node_topics(&self, node: NodeId) -> TopicSet {
         let mut topics = TopicSet::default();
         let mut random = mix(self.seed ^ u64::from(node.0));
         // Few draws find the topics of a small set, and those that are missing in a large one.
@@ -64,14 +64,14 @@ impl Topics {
     }
 
     /// The topic of a write. The first write of each node has a random one.
-    pub fn of_write(&self, write: Dot) -> u8 {
+    pub fn write_topic(&self, write: Dot) -> u8 {
         let count = u64::from(self.count);
         ((mix(self.seed ^ u64::from(write.writer.0)) % count + write.counter % count) % count) as u8
     }
 
     /// The topic whose subscribers a node looks for at this attempt to find a peer. It takes its topics in turn.
     pub fn next_of(&self, node: NodeId, turn: usize) -> u8 {
-        let own = self.of(node);
+        let own = self.node_topics(node);
         own.iter().nth(turn % own.len()).unwrap_or_default()
     }
 }
@@ -125,10 +125,10 @@ mod tests {
             let topics = Topics::new(count, share, 7);
             let (mut subscribers, mut writes) = (vec![0; count], vec![0; count]);
             for node in (0..10_000).map(NodeId) {
-                let own = topics.of(node);
+                let own = topics.node_topics(node);
                 assert_eq!(own.len(), each);
                 own.iter().for_each(|topic| subscribers[usize::from(topic)] += 1);
-                let topic = topics.of_write(Dot { writer: node, counter: 1 });
+                let topic = topics.write_topic(Dot { writer: node, counter: 1 });
                 assert!(own.contains(topics.next_of(node, 9)));
                 writes[usize::from(topic)] += 1;
             }
@@ -152,9 +152,9 @@ mod tests {
         let topics = Topics::new(128, 0.0625, 1).with_groups([(all, 1.0)]);
         for node in (0..100).map(NodeId) {
             let is_super = [3, 70].contains(&node.0);
-            assert_eq!(topics.of(node).len(), if is_super { 128 } else { 8 });
+            assert_eq!(topics.node_topics(node).len(), if is_super { 128 } else { 8 });
             let mut written = TopicSet::default();
-            (1..=128).for_each(|counter| written.insert(topics.of_write(Dot { writer: node, counter })));
+            (1..=128).for_each(|counter| written.insert(topics.write_topic(Dot { writer: node, counter })));
             assert_eq!(written.len(), 128, "one write for each topic");
         }
     }

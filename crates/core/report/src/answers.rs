@@ -8,9 +8,9 @@ mod missed;
 mod questions;
 
 use rumormill_metrics::{
-    Basis, ConcernKind, Family, FigureSpec, Measured, Record, RunResult,
+    Basis, ConcernKind, Family, FigureSpec, MetricValue, Record, RunResult,
     Statistic::P50,
-    Status, Variant,
+    VariantResult, VerdictStatus,
     bandwidth::WIRE,
     convergence::UNCONVERGED,
     detection::{DEATHS_IN_REACH, UNDETECTED},
@@ -20,7 +20,7 @@ use rumormill_metrics::{
 use crate::{
     Index,
     chart_bar::{Bar, bar},
-    estimates::{Row, cells},
+    estimates::{VariantRuns, cells},
     figures::{
         LONGER, SLOW_WRITES, busiest, has_slow_writes, is_mostly_handshakes, plus_minus, share_of_handshakes,
     },
@@ -130,15 +130,15 @@ fn all_answers(result: &RunResult) -> String {
         });
     }
     let doubt = match result.verdict.status {
-        Status::Valid => None,
-        Status::Saturated if result.verdict.trusts(Basis::Bytes) => {
+        VerdictStatus::Valid => None,
+        VerdictStatus::Saturated if result.verdict.trusts(Basis::Bytes) => {
             answers.retain(|answer| answer.question == BANDWIDTH);
             Some("This machine was too busy, so the times are not valid.".to_owned())
         }
-        Status::Saturated => {
+        VerdictStatus::Saturated => {
             return "This machine was too slow for the run. The figures are not valid.".to_owned();
         }
-        Status::Invalid => return "The run is incomplete. The figures are not valid.".to_owned(),
+        VerdictStatus::Invalid => return "The run is incomplete. The figures are not valid.".to_owned(),
     };
     let first = leading(result);
     let sentences = answers.into_iter().filter_map(|answer| answer.sentence);
@@ -148,11 +148,11 @@ fn all_answers(result: &RunResult) -> String {
 }
 
 /// Summarises many runs: what happened or the range of costs, and then how many are valid. If some are not, this comes first.
-pub(crate) fn of_index(index: &Index) -> String {
+pub(crate) fn summarise_index(index: &Index) -> String {
     let finished = index.runs.iter().filter_map(|run| run.verdict);
     let valid = finished.filter(|status| status.is_valid()).count();
     let runs = format!("{valid} of {} runs are valid.", index.runs.len());
-    let mut rows: Vec<_> = cells(index).into_iter().flatten().filter(Row::is_valid).collect();
+    let mut rows: Vec<_> = cells(index).into_iter().flatten().filter(VariantRuns::is_valid).collect();
     let answer = match &rows[..] {
         [] => return runs,
         [only] => repeated(only),
@@ -173,7 +173,7 @@ pub(crate) fn of_index(index: &Index) -> String {
 }
 
 /// Sentences about the repetitions of one scenario.
-fn repeated(row: &Row<'_>) -> String {
+fn repeated(row: &VariantRuns<'_>) -> String {
     let mut sentences = Vec::new();
     let deaths: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(&DEATHS_IN_REACH.path())).collect();
     let with_deaths = deaths.iter().filter(|deaths| **deaths > 0.0).count();
@@ -199,21 +199,21 @@ fn repeated(row: &Row<'_>) -> String {
 }
 
 /// A sentence with the mean of a figure in place of `{}`. `None` if the mean is only a lower bound.
-fn mean_sentence(row: &Row<'_>, figure: FigureSpec, sentence: &str) -> Option<String> {
+fn mean_sentence(row: &VariantRuns<'_>, figure: FigureSpec, sentence: &str) -> Option<String> {
     let figure = figure.figure();
     let estimate = row.estimate(&figure.path).filter(|estimate| !estimate.is_bound)?;
     Some(sentence.replace("{}", &estimate.shown(figure.unit)) + ".")
 }
 
 /// The runs in which a count is above 0, such as `2 of 5`. `None` if there are none.
-fn runs_with(row: &Row<'_>, count: FigureSpec) -> Option<String> {
+fn runs_with(row: &VariantRuns<'_>, count: FigureSpec) -> Option<String> {
     let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(&count.path())).collect();
     let above_zero = counts.iter().filter(|count| **count > 0.0).count();
     (above_zero > 0).then(|| format!("{above_zero} of {}", counts.len()))
 }
 
 /// How long shards had no primary. The worst run counts, because users of the shard then have no service.
-fn outage(row: &Row<'_>) -> Option<String> {
+fn outage(row: &VariantRuns<'_>) -> Option<String> {
     let usual = row.estimate(&UNSERVED.path()).filter(|usual| !usual.is_bound)?;
     let worst = row.worst(&UNSERVED.figure()).filter(|worst| !worst.is_bound)?;
     let [usual, worst] = [usual.interval.mean, worst.range[1]].map(|us| units::duration_us(us as u64));
@@ -223,9 +223,9 @@ fn outage(row: &Row<'_>) -> Option<String> {
 }
 
 /// The cheapest and the most expensive of several settings or protocols.
-fn costs(rows: &[Row<'_>]) -> String {
-    let mean = |row: &&Row<'_>| row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean);
-    let order = |one: &&Row<'_>, two: &&Row<'_>| mean(one).total_cmp(&mean(two));
+fn costs(rows: &[VariantRuns<'_>]) -> String {
+    let mean = |row: &&VariantRuns<'_>| row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean);
+    let order = |one: &&VariantRuns<'_>, two: &&VariantRuns<'_>| mean(one).total_cmp(&mean(two));
     let (Some(cheap), Some(dear)) = (rows.iter().min_by(order), rows.iter().max_by(order)) else {
         return String::new();
     };
@@ -261,7 +261,7 @@ pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
 }
 
 /// Gives each bar the colour of its variant. No bar is marked as the best one, because one run cannot exclude chance.
-fn colour_by_variant(answer: &mut Answer, variants: &[Variant]) {
+fn colour_by_variant(answer: &mut Answer, variants: &[VariantResult]) {
     if let Shown::Bars(bars) = &mut answer.shown {
         for bar in bars {
             bar.variant = variants.iter().position(|variant| variant.name == bar.name);
@@ -270,13 +270,13 @@ fn colour_by_variant(answer: &mut Answer, variants: &[Variant]) {
 }
 
 /// How long all queries were refused. `None` if clients did not notice it, because they repeat a query for some time.
-fn refused(variants: &[Variant]) -> Option<Answer> {
+fn refused(variants: &[VariantResult]) -> Option<Answer> {
     let is_noticed =
-        |one: &Variant| measured(one, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_US);
+        |one: &VariantResult| measured(one, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_US);
     times(&REFUSED, variants).filter(|_| variants.iter().any(is_noticed))
 }
 
-fn detection(variants: &[Variant]) -> Option<Answer> {
+fn detection(variants: &[VariantResult]) -> Option<Answer> {
     let mut answer = times(&DETECTION, variants)?;
     if !answer.meaning.starts_with(DETECTION.meaning) {
         return Some(answer);
@@ -293,17 +293,17 @@ fn detection(variants: &[Variant]) -> Option<Answer> {
 }
 
 /// How long live nodes were considered dead after a fault. `None` if there were none.
-fn recovery(variants: &[Variant]) -> Option<Answer> {
+fn recovery(variants: &[VariantResult]) -> Option<Answer> {
     let is_needed = variants.iter().any(|variant| variant.detection.no_false_death_us != Some(0));
     times(&RECOVERY, variants).filter(|_| is_needed)
 }
 
-fn partition(variants: &[Variant]) -> Option<Answer> {
+fn partition(variants: &[VariantResult]) -> Option<Answer> {
     let all_know = variants.iter().all(|variant| variant.detection.partition_us.is_some());
     times(if all_know { &PARTITION } else { &SHORT_PARTITION }, variants)
 }
 
-fn writes(variants: &[Variant]) -> Option<Answer> {
+fn writes(variants: &[VariantResult]) -> Option<Answer> {
     let mut answer = times(&WRITES, variants)?;
     if variants.iter().any(|variant| WRITES.unfinished(variant).is_some()) {
         return Some(answer);
@@ -324,11 +324,11 @@ fn writes(variants: &[Variant]) -> Option<Answer> {
     Some(answer)
 }
 
-fn is_about_the_start(variant: &Variant) -> bool {
+fn is_about_the_start(variant: &VariantResult) -> bool {
     variant.boot.mode == "join" && variant.convergence.writes == 0 && variant.faults.is_empty()
 }
 
-fn measured(variant: &Variant, row: FigureSpec) -> Option<(Unit, Measured)> {
+fn measured(variant: &VariantResult, row: FigureSpec) -> Option<(Unit, MetricValue)> {
     // With few failures, tables have the longest time instead of the median.
     let figure = row.figure();
     let are_few = figure.family == Family::Detection && !variant.detection.each.is_empty();
@@ -337,17 +337,17 @@ fn measured(variant: &Variant, row: FigureSpec) -> Option<(Unit, Measured)> {
 }
 
 /// A bar for a figure. Times have one unit, so that bars can be compared.
-fn bar_of(name: &str, (unit, measured): (Unit, Measured)) -> Bar {
+fn bar_of(name: &str, (unit, measured): (Unit, MetricValue)) -> Bar {
     let value = if unit == Unit::Seconds { measured.value * 1e6 } else { measured.value };
     bar(name, value, text((unit, measured)))
 }
 
-fn text((unit, measured): (Unit, Measured)) -> String {
+fn text((unit, measured): (Unit, MetricValue)) -> String {
     format!("{}{}", if measured.is_bound { LONGER } else { "" }, unit.show(measured.value))
 }
 
 /// Answers a question about times. A time that is only a lower bound never stands in a sentence about an event that happened.
-fn times(question: &Times, variants: &[Variant]) -> Option<Answer> {
+fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     let main = question.main();
     let (mut bars, mut happened, mut unfinished) = (Vec::new(), Vec::new(), Vec::new());
     for variant in variants {
@@ -426,7 +426,7 @@ fn informative(bars: Vec<Bar>) -> Shown {
     if differ { Shown::Bars(bars) } else { Shown::Nothing }
 }
 
-fn cost(variants: &[Variant], records: &[Record]) -> Option<Answer> {
+fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
     // An interrupted run may have measured nothing.
     if variants.iter().all(|variant| variant.wire_rate() == 0.0 && variant.measured_seconds == 0.0) {
         return None;

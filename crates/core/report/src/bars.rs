@@ -1,12 +1,12 @@
-use rumormill_metrics::{Basis, Variant};
+use rumormill_metrics::{Basis, VariantResult};
 use rumormill_protocol::{text::width, units};
 
 /// Length of a full bar, in columns.
 const FULL: usize = 50;
 
 /// Bars with the bytes that each variant sends, on a common scale. Variants that are not valid are marked.
-pub(crate) fn bars(variants: &[Variant]) -> String {
-    let largest = variants.iter().map(Variant::wire_rate).fold(0.0, f64::max);
+pub(crate) fn bars(variants: &[VariantResult]) -> String {
+    let largest = variants.iter().map(VariantResult::wire_rate).fold(0.0, f64::max);
     if variants.len() < 2 || largest <= 0.0 {
         return String::new();
     }

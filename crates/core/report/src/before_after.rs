@@ -1,16 +1,18 @@
 //! Tells in words what happened in an incident, which settings prevent it, and what they cost.
 
-use rumormill_metrics::{RunResult, Variant};
+use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_protocol::units;
-use rumormill_scenario::{FaultKind, import::Change};
+use rumormill_scenario::{FaultKind, import::SettingsChange};
 
-use crate::{Outcome, answers::false_deaths, story::faults};
+use crate::{IncidentOutcome, answers::false_deaths, story::faults};
 
 /// Tells what happened in the incident, and what the changed settings do.
-pub fn before_after(before: &[RunResult], after: &[RunResult], change: &Change) -> String {
-    let [now, then] = [before, after].map(Outcome::of);
+pub fn before_after(before: &[RunResult], after: &[RunResult], change: &SettingsChange) -> String {
+    let [now, then] = [before, after].map(IncidentOutcome::from_results);
     // The first run in which something went wrong stands for all of them.
-    let worst = before.iter().find(|result| Outcome::of(std::slice::from_ref(result)).runs_with_deaths > 0);
+    let worst = before
+        .iter()
+        .find(|result| IncidentOutcome::from_results(std::slice::from_ref(result)).runs_with_deaths > 0);
     let shown = worst.or(before.first()).and_then(|result| result.variants.first());
     let mut sentences = shown.map_or_else(Vec::new, incident);
     let cases = format!("in {} of {} such cases", now.runs_with_deaths, now.runs);
@@ -32,7 +34,7 @@ pub fn before_after(before: &[RunResult], after: &[RunResult], change: &Change) 
 }
 
 /// The faults of a run, and the false deaths after them. Crashes only show the time of detection, unless there is no other fault.
-fn incident(variant: &Variant) -> Vec<String> {
+fn incident(variant: &VariantResult) -> Vec<String> {
     let mut incident = variant.clone();
     if incident.faults.iter().any(|fault| fault.kind != FaultKind::Crash) {
         incident.faults.retain(|fault| fault.kind != FaultKind::Crash);

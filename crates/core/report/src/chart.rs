@@ -23,7 +23,7 @@ mod timeline;
 mod titles;
 mod tradeoff;
 
-use rumormill_metrics::{Record, Variant};
+use rumormill_metrics::{Record, VariantResult};
 
 pub(crate) use answer::answer;
 pub use before_after::before_after_picture;
@@ -66,13 +66,13 @@ pub(crate) struct Chart {
 }
 
 /// A variant in a chart: its position, the variant, and the data to draw.
-pub(crate) type Drawn<'a, T> = (usize, &'a Variant, T);
+pub(crate) type Drawn<'a, T> = (usize, &'a VariantResult, T);
 
 /// The variants of a chart: of the first [`VARIANTS_MAX`] variants, those with data to draw.
 fn drawn<'a, T>(
-    variants: &'a [Variant],
+    variants: &'a [VariantResult],
     records: &'a [Record],
-    of: impl Fn(&'a Variant, &'a Record) -> Option<T>,
+    of: impl Fn(&'a VariantResult, &'a Record) -> Option<T>,
 ) -> Vec<Drawn<'a, T>> {
     let all = variants.iter().zip(records).take(VARIANTS_MAX).enumerate();
     all.filter_map(|(index, (variant, record))| Some((index, variant, of(variant, record)?))).collect()

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Environment, Figure, Record, RunResult, Variant};
+use rumormill_metrics::{Environment, Figure, Record, RunResult, VariantResult};
 use rumormill_protocol::{
     IpVersion, printable,
     text::{WIDTH, paragraph, width},
@@ -104,7 +104,7 @@ fn line_of_zeros(zeros: &[Figure], result: &RunResult) -> String {
     if zeros.is_empty() { text } else { format!("{text}{line}\n") }
 }
 
-fn rows(table: &mut Table, indent: &str, figures: &[Figure], variants: &[Variant]) {
+fn rows(table: &mut Table, indent: &str, figures: &[Figure], variants: &[VariantResult]) {
     for figure in figures {
         let mut cells: Vec<_> = variants.iter().map(|variant| shown(variant, figure)).collect();
         // Several variants have the same writes and faults, so another seed changes them in the same way.

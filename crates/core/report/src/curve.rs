@@ -2,7 +2,7 @@
 //! write, over the time since the write. It covers all writes of the measured phase. Each variant has
 //! [`POINTS`] points.
 
-use rumormill_metrics::{Record, RunResult, Variant, convergence};
+use rumormill_metrics::{Record, RunResult, VariantResult, convergence};
 
 use crate::csv::field;
 
@@ -16,8 +16,8 @@ const HEAD: &str = "variant,seconds,share";
 
 /// The curve of a variant: seconds since the write, and the share of the other nodes that had it. `None` if
 /// there is no distribution, or if the number of missing deliveries is unknown.
-pub(crate) fn curve(variant: &Variant, record: &Record) -> Option<Vec<(f64, f64)>> {
-    let times = record.histograms.of(convergence::DELIVERY)?;
+pub(crate) fn curve(variant: &VariantResult, record: &Record) -> Option<Vec<(f64, f64)>> {
+    let times = record.histograms.get(convergence::DELIVERY)?;
     let convergence = &variant.convergence;
     let awaited = match convergence.awaited_pairs {
         0 if convergence.unconverged_writes > 0 => return None,

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Better, Diff, Figure, Finding, Level, Method, Row};
+use rumormill_metrics::{Better, ComparedMetric, Diff, Figure, Finding, Level, Method};
 use rumormill_protocol::{Unit, printable, text::paragraph, units};
 
 use crate::{figures::LONGER, markup, table::Table};
@@ -29,7 +29,7 @@ pub fn settings_diff(diff: &Diff) -> String {
 }
 
 /// A change in words, such as `99 % fewer false deaths of live nodes (8 → 0.1)`.
-fn change_in_words(row: &Row) -> String {
+fn change_in_words(row: &ComparedMetric) -> String {
     let Figure { label, unit, .. } = &row.figure;
     let values = format!("({} → {})", unit.show(row.old), unit.show(row.new));
     let is_less = row.new < row.old;
@@ -124,7 +124,7 @@ pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
     )
 }
 
-fn markdown_table(rows: &[&Row]) -> String {
+fn markdown_table(rows: &[&ComparedMetric]) -> String {
     let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
     for row in rows {
         table.row(format!("{}: {}", run_name(row), row.figure.label), cells(row).to_vec());
@@ -135,7 +135,7 @@ fn markdown_table(rows: &[&Row]) -> String {
 const COLUMNS: [&str; 5] = ["old", "new", "change", "noise ±", "finding"];
 
 /// The table for one variant of one cell.
-fn figures(rows: &[Row]) -> String {
+fn figures(rows: &[ComparedMetric]) -> String {
     let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
     for row in rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
         table.row(format!("  {}", row.figure.label), cells(row).to_vec());
@@ -143,7 +143,7 @@ fn figures(rows: &[Row]) -> String {
     printable(&run_name(&rows[0])) + "\n" + &table.render()
 }
 
-fn cells(row: &Row) -> [String; COLUMNS.len()] {
+fn cells(row: &ComparedMetric) -> [String; COLUMNS.len()] {
     let unit = row.figure.unit;
     [
         marked(row.old_is_bound, unit.show(row.old)),
@@ -155,7 +155,7 @@ fn cells(row: &Row) -> [String; COLUMNS.len()] {
 }
 
 /// The cell and the variant of a row.
-fn run_name(Row { cell, variant, .. }: &Row) -> String {
+fn run_name(ComparedMetric { cell, variant, .. }: &ComparedMetric) -> String {
     if cell.is_empty() { variant.clone() } else { format!("{cell}, {variant}") }
 }
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rumormill_metrics::{
-    Histogram, Percentiles, Record, Statistic, Variant, bandwidth, convergence, detection,
+    Histogram, Percentiles, Record, Statistic, VariantResult, bandwidth, convergence, detection,
 };
 use rumormill_protocol::Unit;
 
@@ -70,11 +70,11 @@ impl Distribution {
     }
 
     pub(crate) fn histogram(self, record: &Record) -> Option<&Histogram> {
-        record.histograms.of(self.metric())
+        record.histograms.get(self.metric())
     }
 
     /// The median, p90, p99 and the maximum as text. They include events that the run did not wait for. `None` without any events.
-    pub(crate) fn percentiles(self, variant: &Variant) -> Option<Vec<String>> {
+    pub(crate) fn percentiles(self, variant: &VariantResult) -> Option<Vec<String>> {
         let mut texts = Vec::new();
         for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
             let figure = self.metric().at(statistic).figure();
@@ -85,7 +85,7 @@ impl Distribution {
     }
 
     /// The number of events that had not happened when the run ended. The histogram does not contain them.
-    pub(crate) fn missing(self, variant: &Variant) -> u64 {
+    pub(crate) fn missing(self, variant: &VariantResult) -> u64 {
         self.metric().summary(variant).at_least.map_or(0, |all| all.missing)
     }
 }

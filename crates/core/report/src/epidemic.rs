@@ -1,4 +1,4 @@
-use rumormill_metrics::{Epidemic, RunResult, Status};
+use rumormill_metrics::{EpidemicResult, RunResult, VerdictStatus};
 use rumormill_protocol::{text::paragraph, units, units::precise};
 
 use crate::{csv::field, figures::MARK, table::Table};
@@ -43,7 +43,7 @@ pub(crate) fn curves(result: &RunResult) -> Option<String> {
     any.then_some(table)
 }
 
-fn rules(epidemic: &Epidemic) -> String {
+fn rules(epidemic: &EpidemicResult) -> String {
     let patience = epidemic.k.map(|k| format!(", k {k}")).unwrap_or_default();
     let rules = format!(
         "{}, fanout {}, clock {}, stop {}{patience}, {} repetitions",
@@ -56,10 +56,11 @@ fn rules(epidemic: &Epidemic) -> String {
     paragraph("", &rules)
 }
 
-fn table(epidemic: &Epidemic, status: Status) -> Table {
+fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
     let columns = ["mean", "±", "sd", "p99", "repetitions", "theory"];
     let mut table = Table::new(columns.map(str::to_owned).into());
-    let Epidemic { repetitions, copies_per_node, residue, traffic, standard_errors, theory, .. } = epidemic;
+    let EpidemicResult { repetitions, copies_per_node, residue, traffic, standard_errors, theory, .. } =
+        epidemic;
     let mark = if status.is_valid() { "" } else { MARK };
     table.heading("Rounds until");
     for (label, rounds, theory) in [

@@ -3,23 +3,23 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
-    Figure, Status, convergence, detection,
+    Figure, VerdictStatus, convergence, detection,
     statistics::{Interval, median},
 };
 use rumormill_protocol::Unit;
 
 use crate::{
-    Entry, Index, Outline,
+    Index, IndexEntry, VariantOutline,
     chart::escape,
     figures::{LONGER, MARK},
 };
 
 /// The finished runs of one variant in one cell.
 #[derive(Debug)]
-pub struct Row<'a> {
+pub struct VariantRuns<'a> {
     pub(crate) variant: &'a str,
     /// Contains at least one run.
-    pub(crate) runs: Vec<(&'a Entry, &'a Outline)>,
+    pub(crate) runs: Vec<(&'a IndexEntry, &'a VariantOutline)>,
 }
 
 /// The mean of a figure over the runs of a row, and how much the runs differ.
@@ -94,8 +94,8 @@ impl Estimate {
 }
 
 /// The rows of each cell. A cell without a finished run has no rows.
-pub fn cells(index: &Index) -> Vec<Vec<Row<'_>>> {
-    let (mut places, mut cells) = (BTreeMap::new(), Vec::<Vec<Row<'_>>>::new());
+pub fn cells(index: &Index) -> Vec<Vec<VariantRuns<'_>>> {
+    let (mut places, mut cells) = (BTreeMap::new(), Vec::<Vec<VariantRuns<'_>>>::new());
     for run in &index.runs {
         let index = *places.entry(run.cell.as_str()).or_insert(cells.len());
         if index == cells.len() {
@@ -104,14 +104,14 @@ pub fn cells(index: &Index) -> Vec<Vec<Row<'_>>> {
         for outline in &run.variants {
             match cells[index].iter_mut().find(|row| row.variant == outline.name) {
                 Some(row) => row.runs.push((run, outline)),
-                None => cells[index].push(Row { variant: &outline.name, runs: vec![(run, outline)] }),
+                None => cells[index].push(VariantRuns { variant: &outline.name, runs: vec![(run, outline)] }),
             }
         }
     }
     cells
 }
 
-impl Row<'_> {
+impl VariantRuns<'_> {
     /// The settings that identify the cell, as keys and values.
     pub fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.runs[0].0.cell_settings()
@@ -165,7 +165,7 @@ impl Row<'_> {
             [values.iter().copied().fold(f64::MAX, f64::min), values.iter().copied().fold(0.0, f64::max)];
         let interval = match (&values[..], error) {
             (&[mean], Some(error)) => Interval::with_error(mean, error),
-            _ => Interval::of(&values)?,
+            _ => Interval::from_values(&values)?,
         };
         Some(Estimate {
             runs: values.len(),
@@ -221,7 +221,8 @@ impl Row<'_> {
 
     /// The worst verdict, and the number of runs that are not valid.
     pub(crate) fn verdict(&self) -> String {
-        let worst = self.runs.iter().map(|(_, outline)| outline.verdict).max().unwrap_or(Status::Invalid);
+        let worst =
+            self.runs.iter().map(|(_, outline)| outline.verdict).max().unwrap_or(VerdictStatus::Invalid);
         let (all, other) = (self.runs.len(), self.runs.len() - self.valid());
         if other > 0 && all > 1 { format!("{worst}, {other} of {all}") } else { worst.to_string() }
     }

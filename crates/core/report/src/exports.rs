@@ -55,7 +55,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
             exports.push(Export { name: format!("{stem}.hlog"), content });
         }
         for (metric, name) in PLOTTED {
-            if let Some(histogram) = record.histograms.of(metric) {
+            if let Some(histogram) = record.histograms.get(metric) {
                 let content = hgrm::write(histogram, metric).into_bytes();
                 exports.push(Export { name: format!("{stem}.{name}.hgrm"), content });
             }
@@ -177,7 +177,7 @@ pub fn kept(
         let differs = Histograms::rows().find(|&metric| {
             // Histograms do not contain events that had not happened when the run ended.
             let came = Summary { at_least: None, ..metric.summary(variant) };
-            read.of(metric).map(Histogram::summary).unwrap_or_default() != came
+            read.get(metric).map(Histogram::summary).unwrap_or_default() != came
         });
         match differs {
             None => record.histograms = read,

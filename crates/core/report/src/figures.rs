@@ -1,9 +1,9 @@
 //! Selects the figures for the tables of one result, and formats them.
 
 use rumormill_metrics::{
-    Family, Figure, FigureSpec, Item, Level, Section, Spread,
+    Family, Figure, FigureSpec, Item, Level, Section, SpreadResult,
     Statistic::{Max, P50, P90, P99, P999},
-    Summary, Variant, bandwidth, convergence, detection,
+    Summary, VariantResult, bandwidth, convergence, detection,
 };
 use rumormill_protocol::Unreported;
 
@@ -56,8 +56,8 @@ const UNEVEN: f64 = 10.0;
 const BUSY: f64 = 5.0;
 
 /// The bytes of the busiest node per second, if it sends much more than the others.
-pub(crate) fn busiest(variant: &Variant) -> Option<f64> {
-    let Spread { mean, max, .. } = variant.bandwidth.wire_bytes_per_node_per_second;
+pub(crate) fn busiest(variant: &VariantResult) -> Option<f64> {
+    let SpreadResult { mean, max, .. } = variant.bandwidth.wire_bytes_per_node_per_second;
     (max > BUSY * mean).then_some(max)
 }
 
@@ -65,13 +65,13 @@ pub(crate) fn busiest(variant: &Variant) -> Option<f64> {
 pub(crate) const SLOW_WRITES: FigureSpec = convergence::T100.at(P99);
 
 /// Whether a few writes took much longer than the others.
-pub(crate) fn has_slow_writes(variant: &Variant) -> bool {
-    let Summary { p50, p99, .. } = variant.convergence.t100_us.of_all();
+pub(crate) fn has_slow_writes(variant: &VariantResult) -> bool {
+    let Summary { p50, p99, .. } = variant.convergence.t100_us.including_missing();
     p99 as f64 > UNEVEN * p50 as f64
 }
 
 /// Formats a figure. A variant without the figure has a dash.
-pub(crate) fn shown(variant: &Variant, figure: &Figure) -> String {
+pub(crate) fn shown(variant: &VariantResult, figure: &Figure) -> String {
     if figure.is_unreported(variant) {
         let is_blind = figure.family == Family::Detection && variant.lacks(Unreported::Deaths);
         return if is_blind { "does not detect" } else { "not reported" }.to_owned();
@@ -83,7 +83,7 @@ pub(crate) fn shown(variant: &Variant, figure: &Figure) -> String {
 }
 
 /// All figures by section. Results with few failures show the times of each failure instead of percentiles.
-pub(crate) fn sections(variants: &[Variant]) -> Vec<Section> {
+pub(crate) fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let mut sections = rumormill_metrics::sections(variants);
     let are_few = sections.iter().flat_map(|section| &section.figures).any(is_of_one_failure);
     for section in &mut sections {
@@ -104,7 +104,7 @@ fn is_among(figure: &Figure, rows: &[FigureSpec]) -> bool {
 }
 
 /// The main figures. Figures about writes, failures and false deaths are left out if there were none.
-pub(crate) fn key_figures(variants: &[Variant]) -> Vec<Figure> {
+pub(crate) fn key_figures(variants: &[VariantResult]) -> Vec<Figure> {
     let mut figures: Vec<_> = sections(variants).into_iter().flat_map(|section| section.figures).collect();
     let are_few = figures.iter().any(is_of_one_failure);
     if variants.len() > 1 {
@@ -149,12 +149,12 @@ pub(crate) fn key_figures(variants: &[Variant]) -> Vec<Figure> {
 }
 
 /// The largest share of bytes that set up connections in any variant.
-pub(crate) fn share_of_handshakes(variants: &[Variant]) -> f64 {
+pub(crate) fn share_of_handshakes(variants: &[VariantResult]) -> f64 {
     variants.iter().map(|variant| variant.bandwidth.handshake_share()).fold(0.0, f64::max)
 }
 
 /// Whether most bytes of a variant set up connections. A system with permanent connections or with UDP does not have this
 /// cost.
-pub(crate) fn is_mostly_handshakes(variants: &[Variant]) -> bool {
+pub(crate) fn is_mostly_handshakes(variants: &[VariantResult]) -> bool {
     share_of_handshakes(variants) > 0.5
 }

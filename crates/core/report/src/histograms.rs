@@ -1,6 +1,6 @@
 //! The three histograms of a single variant, as text for the terminal.
 
-use rumormill_metrics::{Histogram, Record, Variant};
+use rumormill_metrics::{Histogram, Record, VariantResult};
 use rumormill_protocol::{Unit, text::width, units};
 
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
 const BINS: usize = 6;
 
 /// The percentiles of each distribution that the variant has. With a record, they also have a small histogram.
-pub(crate) fn histograms(variant: &Variant, record: Option<&Record>) -> String {
+pub(crate) fn histograms(variant: &VariantResult, record: Option<&Record>) -> String {
     let mut blocks = Vec::new();
     for distribution in Distribution::ALL {
         let Some(percentiles) = distribution.percentiles(variant) else { continue };

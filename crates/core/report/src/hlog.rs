@@ -11,14 +11,14 @@ use hdrhistogram::serialization::{
     Deserializer, V2DeflateSerializer,
     interval_log::{IntervalLogIterator, IntervalLogWriterBuilder, LogEntry, Tag},
 };
-use rumormill_metrics::{Histogram, Histograms, Variant};
+use rumormill_metrics::{Histogram, Histograms, VariantResult};
 use rumormill_protocol::is_hidden;
 
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
 const ENCODED_MAX: usize = 1 << 20;
 
 /// The log of a variant. `None` if there are no distributions.
-pub(crate) fn write(variant: &Variant, histograms: &Histograms) -> Option<Vec<u8>> {
+pub(crate) fn write(variant: &VariantResult, histograms: &Histograms) -> Option<Vec<u8>> {
     histograms.iter().next()?;
     let mut log = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
@@ -78,8 +78,8 @@ mod tests {
             all_us.into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
             let mut histograms = Histograms::default();
             histograms.keep(detection::ALL_DEAD, histogram.clone());
-            let log = write(&Variant::default(), &histograms).expect("there is a distribution");
-            let read = read(&log).map(|all| all.of(detection::ALL_DEAD).map(Histogram::summary));
+            let log = write(&VariantResult::default(), &histograms).expect("there is a distribution");
+            let read = read(&log).map(|all| all.get(detection::ALL_DEAD).map(Histogram::summary));
             assert_eq!(read, Ok(Some(histogram.summary())), "{all_us:?}");
         }
     }

@@ -9,7 +9,7 @@ mod matrix;
 mod tables;
 mod verdict;
 
-use rumormill_metrics::{Record, RunResult, Variant, convergence, detection, load};
+use rumormill_metrics::{Record, RunResult, VariantResult, convergence, detection, load};
 
 pub(crate) use matrix::write as matrix;
 
@@ -104,7 +104,7 @@ fn strategies(result: &RunResult) -> String {
 }
 
 /// The three large charts. Each is drawn twice, and the style sheet shows the one that fits the page.
-fn histograms(variants: &[Variant], records: &[Record]) -> String {
+fn histograms(variants: &[VariantResult], records: &[Record]) -> String {
     let mut figures = String::new();
     for distribution in Distribution::ALL {
         let drawn = |width| chart::distribution(distribution, variants, records, width);
@@ -199,7 +199,7 @@ fn between_zones(result: &RunResult) -> String {
 }
 
 /// All charts, grouped by subject.
-fn charts(variants: &[Variant], records: &[Record]) -> String {
+fn charts(variants: &[VariantResult], records: &[Record]) -> String {
     let [writes, all_nodes, failures, lag] =
         [convergence::DELIVERY, convergence::T100, detection::PAIRS, load::SCHEDULER_LAG]
             .map(|metric| chart::percentiles(metric, variants, records));

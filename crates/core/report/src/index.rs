@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Family, Figure, Level, RunResult, Status, Variant, figures};
+use rumormill_metrics::{Family, Figure, Level, RunResult, VariantResult, VerdictStatus, figures};
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
@@ -14,7 +14,7 @@ pub struct Index {
     /// Number of repetitions per cell.
     pub repetitions: u64,
     /// All planned runs, in the order of execution.
-    pub runs: Vec<Entry>,
+    pub runs: Vec<IndexEntry>,
     /// The paths of figures with a limit. The table shows them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limited: Vec<String>,
@@ -25,7 +25,7 @@ pub struct Index {
 
 /// One run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct IndexEntry {
     /// Directory of the run, relative to the index.
     pub directory: String,
     /// The settings that identify the cell, such as `cluster.nodes=100, node.fanout=3`. Empty without a
@@ -39,19 +39,19 @@ pub struct Entry {
     /// Seed of the run.
     pub seed: u64,
     /// Verdict of the run. `None` until it has finished.
-    pub verdict: Option<Status>,
+    pub verdict: Option<VerdictStatus>,
     /// The variants of the run. Empty until it has finished.
     #[serde(default)]
-    pub variants: Vec<Outline>,
+    pub variants: Vec<VariantOutline>,
 }
 
 /// The main figures of a variant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outline {
+pub struct VariantOutline {
     /// Name of the variant.
     pub name: String,
     /// Verdict of the variant.
-    pub verdict: Status,
+    pub verdict: VerdictStatus,
     /// Whether the verdict is `saturated`, but the bytes are valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_times: bool,
@@ -107,7 +107,7 @@ impl Index {
     }
 }
 
-impl Entry {
+impl IndexEntry {
     /// A run that has not started.
     pub fn new(directory: String, cell: String, repetition: u64, seed: u64) -> Self {
         let mut values = BTreeMap::new();
@@ -137,7 +137,7 @@ impl Entry {
     }
 }
 
-fn outline(variant: &Variant, figures: &[&Figure]) -> Outline {
+fn outline(variant: &VariantResult, figures: &[&Figure]) -> VariantOutline {
     let (mut shown, mut bounds, mut errors) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
     for figure in figures {
         let Some(measured) = figure.get(variant) else { continue };
@@ -153,7 +153,7 @@ fn outline(variant: &Variant, figures: &[&Figure]) -> Outline {
         let error = figure.error_of_repetitions(variant).and_then(Number::from_f64);
         errors.extend(error.map(|error| (figure.path.clone(), error)));
     }
-    Outline {
+    VariantOutline {
         name: variant.name.clone(),
         verdict: variant.verdict.status,
         only_times: variant.verdict.only_times,
@@ -168,7 +168,7 @@ fn pairs(cell: &str) -> impl Iterator<Item = (&str, &str)> {
     cell.split(", ").filter_map(|pair| pair.split_once('='))
 }
 
-impl Outline {
+impl VariantOutline {
     /// The figure with this path.
     pub(crate) fn at(&self, path: &str) -> Option<f64> {
         self.figures.get(path)?.as_f64()

@@ -1,6 +1,6 @@
 //! `result.md`: a result as a Markdown table for a pull request comment.
 
-use rumormill_metrics::{Figure, RunResult, Variant};
+use rumormill_metrics::{Figure, RunResult, VariantResult};
 
 use crate::{
     answers::in_words,
@@ -44,7 +44,7 @@ pub(crate) fn write(result: &RunResult) -> String {
     text + &format!("\n{}\n\n</details>\n", escape(&machine(&result.environment)))
 }
 
-fn table(title: &str, figures: &[Figure], variants: &[Variant]) -> String {
+fn table(title: &str, figures: &[Figure], variants: &[VariantResult]) -> String {
     let mut table = Table::new(variants.iter().map(|variant| variant.name.clone()).collect());
     for figure in figures {
         table.row(figure.label.clone(), variants.iter().map(|variant| shown(variant, figure)).collect());

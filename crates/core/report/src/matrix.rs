@@ -4,9 +4,9 @@ use rumormill_metrics::{Figure, Level};
 use rumormill_protocol::text::paragraph;
 
 use crate::{
-    Entry, Index,
-    answers::of_index,
-    estimates::{Estimate, Row, cells},
+    Index, IndexEntry,
+    answers::summarise_index,
+    estimates::{Estimate, VariantRuns, cells},
     figures::LONGER,
     table::Table,
 };
@@ -15,7 +15,7 @@ use crate::{
 const WIDE: f64 = 2.0;
 
 /// The figures of the table: the main ones and those with a limit, if a row has them. Without writes, there is no column for missing writes.
-pub(crate) fn columns(index: &Index, cells: &[Vec<Row<'_>>]) -> Vec<Figure> {
+pub(crate) fn columns(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Vec<Figure> {
     let mut figures: Vec<Figure> = index.figures(Level::Matrix).cloned().collect();
     for path in &index.limited {
         if figures.iter().all(|figure| figure.path != *path) {
@@ -41,13 +41,13 @@ pub fn matrix(index: &Index) -> String {
         [rows] if keys(index).next().is_none() => (repetitions(rows, &figures), String::new()),
         _ => (table(index, &cells, &figures), explained(&figures)),
     };
-    let mut text = paragraph("", &of_index(index)) + "\n" + &table.render();
+    let mut text = paragraph("", &summarise_index(index)) + "\n" + &table.render();
     text += &paragraph("", &format!("{}{RULE} {terms}", ranges(index, &cells)));
     text + &unfinished(&cells).map_or_else(String::new, |sentence| paragraph("", &sentence))
 }
 
 /// The table of a matrix.
-fn table(index: &Index, cells: &[Vec<Row<'_>>], figures: &[Figure]) -> Table {
+fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>], figures: &[Figure]) -> Table {
     let all_valid = cells.iter().flatten().all(|row| row.valid() == row.runs.len());
     let mut columns: Vec<String> = keys(index).map(str::to_owned).collect();
     let keys = columns.len();
@@ -70,7 +70,7 @@ fn table(index: &Index, cells: &[Vec<Row<'_>>], figures: &[Figure]) -> Table {
 }
 
 /// The table of the repetitions of one scenario. It has a row for each figure, and a column for each variant.
-fn repetitions(rows: &[Row<'_>], figures: &[Figure]) -> Table {
+fn repetitions(rows: &[VariantRuns<'_>], figures: &[Figure]) -> Table {
     let mut table = Table::new(rows.iter().map(|row| row.variant.to_owned()).collect());
     let width = figures.iter().map(|figure| figure.name.len()).max().unwrap_or(0);
     for figure in figures {
@@ -78,14 +78,14 @@ fn repetitions(rows: &[Row<'_>], figures: &[Figure]) -> Table {
         table.row(label, rows.iter().map(|row| row.shown(figure)).collect());
     }
     if rows.iter().any(|row| row.valid() < row.runs.len()) {
-        table.row("verdict".to_owned(), rows.iter().map(Row::verdict).collect());
+        table.row("verdict".to_owned(), rows.iter().map(VariantRuns::verdict).collect());
     }
     table
 }
 
 /// The ranges of all figures that differ widely between repetitions. Their means say little about a single run. Empty for a matrix,
 /// which has too many.
-pub(crate) fn ranges(index: &Index, cells: &[Vec<Row<'_>>]) -> String {
+pub(crate) fn ranges(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
     let [rows] = cells else { return String::new() };
     let mut ranges = String::new();
     for row in rows {
@@ -103,7 +103,7 @@ pub(crate) fn ranges(index: &Index, cells: &[Vec<Row<'_>>]) -> String {
 
 /// The keys of the matrix.
 pub(crate) fn keys_in_full(index: &Index) -> impl Iterator<Item = &str> {
-    index.runs.iter().take(1).flat_map(Entry::cell_settings).map(|(key, _)| key)
+    index.runs.iter().take(1).flat_map(IndexEntry::cell_settings).map(|(key, _)| key)
 }
 
 /// The last part of each key of the matrix, for column headings.
@@ -117,7 +117,7 @@ pub fn last(key: &str) -> &str {
 }
 
 /// Reports how many cells have no finished run. `None` if all have one.
-pub(crate) fn unfinished(cells: &[Vec<Row<'_>>]) -> Option<String> {
+pub(crate) fn unfinished(cells: &[Vec<VariantRuns<'_>>]) -> Option<String> {
     let missing = cells.iter().filter(|rows| rows.is_empty()).count();
     (missing > 0).then(|| format!("{missing} of {} cells have no finished run.", cells.len()))
 }

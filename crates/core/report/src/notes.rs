@@ -1,6 +1,6 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use rumormill_metrics::{LastTimes, Membership, RunResult, Variant};
+use rumormill_metrics::{LastTimes, MembershipResult, RunResult, VariantResult};
 use rumormill_protocol::{
     text::{list, paragraph},
     units,
@@ -41,12 +41,12 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
 }
 
 /// Sentences about each variant. Equal ones appear once.
-fn said_of(variants: &[Variant], say: fn(&Variant) -> Option<String>) -> Vec<String> {
+fn said_of(variants: &[VariantResult], say: fn(&VariantResult) -> Option<String>) -> Vec<String> {
     gathered(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), say(variant)?))))
 }
 
 /// What limits the time until all nodes have a write. `None` if the world does not know it.
-fn last_delivery(variant: &Variant) -> Option<String> {
+fn last_delivery(variant: &VariantResult) -> Option<String> {
     let LastTimes { distance_us, links_us, windows_us, losses_us, nodes_us } =
         variant.convergence.last_times?;
     let mut parts = [
@@ -74,7 +74,7 @@ fn last_delivery(variant: &Variant) -> Option<String> {
 
 /// When and in which zones live nodes were considered dead. Leaves out nodes that a partition separates. `None` if
 /// there were no others.
-fn false_deaths(variant: &Variant) -> Option<String> {
+fn false_deaths(variant: &VariantResult) -> Option<String> {
     let spans = &variant.detection.false_death_spans;
     let from = units::duration_us(spans.iter().map(|span| span.from_us).min()?);
     // Missing if a node was considered dead until the end.
@@ -96,7 +96,7 @@ fn false_deaths(variant: &Variant) -> Option<String> {
 }
 
 /// Errors in the member lists of live nodes at the end. `None` if there were none.
-fn wrong_beliefs(membership: &Membership) -> Option<String> {
+fn wrong_beliefs(membership: &MembershipResult) -> Option<String> {
     let wrong = [
         (membership.phantom_pairs, "consider a dead or gone member alive"),
         (membership.wrongly_gone_pairs, "consider a live member dead or gone"),
@@ -112,7 +112,7 @@ fn wrong_beliefs(membership: &Membership) -> Option<String> {
 }
 
 /// Compares the kernel's byte count with the nodes' count, or explains why there is none.
-fn kernel(variant: &Variant) -> Option<String> {
+fn kernel(variant: &VariantResult) -> Option<String> {
     let bandwidth = &variant.bandwidth;
     let Some(kernel) = bandwidth.kernel_wire_bytes else {
         let reason = bandwidth.kernel_wire_bytes_reason.as_ref()?;
@@ -130,7 +130,7 @@ fn kernel(variant: &Variant) -> Option<String> {
 
 /// The sentences of a run's verdict. A problem of several variants appears once, with their names. Numbers that differ stand in the order
 /// of the names, as in `a, b: Nodes woke up 120 ms / 1.50 s late.`
-pub(crate) fn said_once(sentences: &[String], variants: &[Variant]) -> Vec<String> {
+pub(crate) fn said_once(sentences: &[String], variants: &[VariantResult]) -> Vec<String> {
     let mut problems: Vec<Vec<Said<'_>>> = Vec::new();
     for sentence in sentences {
         let (name, text) = split_name(sentence, variants);
@@ -200,7 +200,7 @@ fn joined(problem: &[Said<'_>]) -> String {
 }
 
 /// The number of agents, and the accuracy of times between them. `None` if the world is not `fleet`.
-fn agents(variant: &Variant) -> Option<String> {
+fn agents(variant: &VariantResult) -> Option<String> {
     let fleet = variant.fleet.as_ref()?;
     let agents = match fleet.agents.len() {
         1 => "1 agent".to_owned(),
@@ -221,7 +221,7 @@ fn agents(variant: &Variant) -> Option<String> {
 }
 
 /// Splits a sentence of the run's verdict into the name of the variant and the text.
-fn split_name<'a>(sentence: &'a str, variants: &[Variant]) -> (Option<&'a str>, String) {
+fn split_name<'a>(sentence: &'a str, variants: &[VariantResult]) -> (Option<&'a str>, String) {
     let (name, text) = sentence
         .split_once(": ")
         .filter(|(name, _)| variants.iter().any(|variant| variant.name == *name))
@@ -261,7 +261,8 @@ mod tests {
 
     #[test]
     fn a_reason_of_several_variants_appears_once_with_all_its_numbers() {
-        let variants = ["a", "b"].map(|name| Variant { name: name.to_owned(), ..Variant::default() });
+        let variants =
+            ["a", "b"].map(|name| VariantResult { name: name.to_owned(), ..VariantResult::default() });
         let reasons = [
             "a: Nodes woke up 120 ms late (p99). Other programs used 97.0 %.",
             "a: The kernel dropped 5 packets.",

@@ -8,7 +8,7 @@ use rumormill_protocol::units;
 
 /// The figures of all runs of an incident with the same settings.
 #[derive(Clone, Debug, Default)]
-pub struct Outcome {
+pub struct IncidentOutcome {
     /// Number of runs.
     pub runs: usize,
     /// Number of runs in which nodes in reach declared live nodes dead.
@@ -27,9 +27,9 @@ pub struct Outcome {
     pub quiet: Option<Interval>,
 }
 
-impl Outcome {
+impl IncidentOutcome {
     /// The figures of these results. Only the first variant of each counts.
-    pub fn of(results: &[RunResult]) -> Self {
+    pub fn from_results(results: &[RunResult]) -> Self {
         let (mut deaths, mut quiet, mut detections) = (Vec::new(), Vec::new(), Vec::new());
         let mut outcome = Self { runs: results.len(), ..Self::default() };
         for variant in results.iter().filter_map(|result| result.variants.first()) {
@@ -40,13 +40,13 @@ impl Outcome {
             outcome.crashes += variant.detection.failures;
             outcome.undetected += variant.detection.undetected;
             if variant.detection.failures > 0 {
-                let times = variant.detection.all_dead_us.of_all();
+                let times = variant.detection.all_dead_us.including_missing();
                 detections.push(times.p50 as f64 / 1e6);
                 outcome.slowest_detection = outcome.slowest_detection.max(times.max as f64 / 1e6);
             }
         }
         outcome.detection = median(&detections).unwrap_or_default();
-        (outcome.deaths, outcome.quiet) = (Interval::of(&deaths), Interval::of(&quiet));
+        (outcome.deaths, outcome.quiet) = (Interval::from_values(&deaths), Interval::from_values(&quiet));
         outcome
     }
 

@@ -1,17 +1,17 @@
 //! Prometheus text exposition format, version 0.0.4. It is used for `metrics.prom` and for the live metrics
 //! of a run.
 
-use rumormill_metrics::{Figure, RunResult, Statistic, Status, sections};
+use rumormill_metrics::{Figure, RunResult, Statistic, VerdictStatus, sections};
 use rumormill_protocol::printable_lines;
 
 /// Samples grouped by metric. Each metric has its help text and type once, before all its samples.
 #[derive(Debug, Default)]
 pub struct Exposition {
-    families: Vec<Family>,
+    families: Vec<PrometheusFamily>,
 }
 
 #[derive(Debug)]
-struct Family {
+struct PrometheusFamily {
     name: String,
     head: String,
     samples: String,
@@ -22,7 +22,7 @@ impl Exposition {
     pub fn gauge(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
         let index = self.families.iter().position(|family| family.name == name).unwrap_or_else(|| {
             let head = format!("# HELP {name} {help}\n# TYPE {name} gauge\n");
-            self.families.push(Family { name: name.to_owned(), head, samples: String::new() });
+            self.families.push(PrometheusFamily { name: name.to_owned(), head, samples: String::new() });
             self.families.len() - 1
         });
         self.families[index].samples += &format!("{name}{} {value}\n", self::labels(labels));
@@ -59,7 +59,7 @@ pub(crate) fn write(result: &RunResult) -> String {
     for variant in &result.variants {
         let labels =
             [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
-        for status in [Status::Valid, Status::Saturated, Status::Invalid] {
+        for status in [VerdictStatus::Valid, VerdictStatus::Saturated, VerdictStatus::Invalid] {
             let (name, is) = (status.to_string(), f64::from(u8::from(variant.verdict.status == status)));
             let labels = [&labels[..], &[("status", &name)]].concat();
             exposition.gauge("rumormill_verdict", "1 for the verdict of the variant.", &labels, is);

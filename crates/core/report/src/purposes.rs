@@ -1,4 +1,4 @@
-use rumormill_metrics::Variant;
+use rumormill_metrics::VariantResult;
 use rumormill_protocol::units;
 
 use crate::chart_bar::{Bar, bar};
@@ -12,7 +12,7 @@ const PURPOSES: [(&str, &[&str]); 4] = [
 ];
 
 /// The bytes of a variant by purpose. Empty if the causes are not known, as for programs.
-pub(crate) fn purposes(variant: &Variant) -> Vec<Bar> {
+pub(crate) fn purposes(variant: &VariantResult) -> Vec<Bar> {
     let causes = &variant.bandwidth.by_cause_bytes_per_node_per_second;
     let mut bars = Vec::new();
     let mut rest = variant.wire_rate();

@@ -1,6 +1,6 @@
 //! Tells in plain words what happened in a run.
 
-use rumormill_metrics::{FaultReport, RunResult, Variant};
+use rumormill_metrics::{FaultReport, RunResult, VariantResult};
 use rumormill_protocol::units;
 use rumormill_scenario::FaultKind;
 
@@ -37,7 +37,7 @@ pub(crate) fn story(result: &RunResult) -> String {
 }
 
 /// A sentence for each kind of fault, without a full stop.
-pub(crate) fn faults(variant: &Variant) -> Vec<String> {
+pub(crate) fn faults(variant: &VariantResult) -> Vec<String> {
     let mut sentences = Vec::new();
     for &kind in FaultKind::ALL {
         let all: Vec<&FaultReport> = variant.faults.iter().filter(|fault| fault.kind == kind).collect();

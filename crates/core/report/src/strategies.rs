@@ -1,7 +1,7 @@
 //! The answer of a comparison of full state with deltas.
 
 use rumormill_metrics::{
-    Basis, FigureSpec, Replication, RunResult, Statistic, Strategy, Variant,
+    Basis, FigureSpec, ReplicationResult, RunResult, Statistic, Strategy, VariantResult,
     bandwidth::{CLUSTER, WIRE},
     convergence,
 };
@@ -20,8 +20,8 @@ const CONVERGENCE: FigureSpec = convergence::T100.at(Statistic::P50);
 /// A variant with its strategy.
 #[derive(Clone, Copy)]
 struct Column<'a> {
-    variant: &'a Variant,
-    replication: Replication,
+    variant: &'a VariantResult,
+    replication: ReplicationResult,
 }
 
 impl Column<'_> {

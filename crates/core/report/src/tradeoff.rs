@@ -18,7 +18,7 @@ pub struct Tradeoff {
     /// The time for which false deaths are counted.
     pub per: Per,
     /// The settings with the best figures, fastest detection first.
-    pub tried: Vec<Tried>,
+    pub tried: Vec<Candidate>,
 }
 
 /// The time for which false deaths are counted.
@@ -34,7 +34,7 @@ pub enum Per {
 
 /// One combination of settings.
 #[derive(Clone, Debug)]
-pub struct Tried {
+pub struct Candidate {
     /// The settings as text.
     pub settings: String,
     /// Time until all nodes know of a dead node, in seconds.
@@ -68,7 +68,7 @@ impl Role {
     }
 }
 
-impl Tried {
+impl Candidate {
     /// The row of the table. `~` marks an estimate.
     pub(crate) fn row(&self) -> String {
         let about = if self.is_estimate { "~" } else { "" };

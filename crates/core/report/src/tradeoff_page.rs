@@ -1,7 +1,7 @@
 //! The page of the command `tune`: the recommended settings, and what other settings cost.
 
 use crate::{
-    Per, Tradeoff, Tried,
+    Candidate, Per, Tradeoff,
     chart::{escape, tradeoff},
     html::{escape_lines, figure, section_of, simple_page},
 };
@@ -26,7 +26,7 @@ pub fn tradeoff_page(page: &Tradeoff) -> String {
         "<p class=\"note\">{column}: {time}. Sent: bytes of a node. Deaths: live nodes that are declared dead \
          per {per}.</p>\n"
     );
-    let rows: String = page.tried.iter().map(Tried::row).collect();
+    let rows: String = page.tried.iter().map(Candidate::row).collect();
     let note = if page.tried.iter().any(|one| one.is_estimate) {
         "<p class=\"note\">~ marks an estimate.</p>\n"
     } else {

@@ -1,6 +1,6 @@
 //! The comparison of two versions of a program, for the terminal and for a comment on a pull request.
 
-use rumormill_metrics::{Answer, Growth, Measured};
+use rumormill_metrics::{Growth, MetricValue, VersionAnswer};
 use rumormill_protocol::{
     Unit,
     text::{list, paragraph},
@@ -77,11 +77,11 @@ impl Versions<'_> {
     }
 
     fn has_grown(&self) -> bool {
-        self.growths.iter().any(|growth| growth.answer == Answer::Worse)
+        self.growths.iter().any(|growth| growth.answer == VersionAnswer::Worse)
     }
 
     fn verdict(&self) -> String {
-        let worse = labels(self.growths, Answer::Worse);
+        let worse = labels(self.growths, VersionAnswer::Worse);
         let mut sentences = self.broken.to_vec();
         if !worse.is_empty() {
             sentences.insert(0, format!("the new version is worse in {}.", list(&worse)));
@@ -92,8 +92,8 @@ impl Versions<'_> {
         if let Some(obstacle) = self.obstacle {
             return format!("NOT MEASURED: {obstacle}");
         }
-        let mut open = labels(self.growths, Answer::Open);
-        open.extend(labels(self.growths, Answer::NotMeasured));
+        let mut open = labels(self.growths, VersionAnswer::Open);
+        open.extend(labels(self.growths, VersionAnswer::NotMeasured));
         if !open.is_empty() {
             return format!(
                 "No regression was found. These runs cannot tell about {}. More time (`--within`) or a quieter machine helps.",
@@ -104,10 +104,10 @@ impl Versions<'_> {
     }
 }
 
-pub(crate) fn labels(growths: &[Growth], answer: Answer) -> Vec<String> {
+pub(crate) fn labels(growths: &[Growth], answer: VersionAnswer) -> Vec<String> {
     let mut labels = Vec::new();
     for growth in growths.iter().filter(|growth| growth.answer == answer) {
-        let change = if matches!(answer, Answer::Worse | Answer::Better) {
+        let change = if matches!(answer, VersionAnswer::Worse | VersionAnswer::Better) {
             format!(" ({})", change(growth))
         } else {
             String::new()
@@ -140,11 +140,11 @@ fn cells(growth: &Growth) -> [String; COLUMNS.len()] {
         growth.noise.map_or_else(String::new, units::percent),
         if is_count { String::new() } else { limit(growth.limit) },
         match growth.answer {
-            Answer::Worse => "WORSE",
-            Answer::Fine => "ok",
-            Answer::Better => "better",
-            Answer::Open => "cannot tell",
-            Answer::NotMeasured => "not measured",
+            VersionAnswer::Worse => "WORSE",
+            VersionAnswer::Fine => "ok",
+            VersionAnswer::Better => "better",
+            VersionAnswer::Open => "cannot tell",
+            VersionAnswer::NotMeasured => "not measured",
         }
         .to_owned(),
     ]
@@ -158,7 +158,7 @@ fn limit(share: f64) -> String {
 /// The values of both versions.
 fn shown(growth: &Growth) -> [String; 2] {
     growth.values.map(|value| match value {
-        Some(Measured { value, is_bound, .. }) => {
+        Some(MetricValue { value, is_bound, .. }) => {
             format!("{}{}", if is_bound { LONGER } else { "" }, growth.figure.unit.show(value))
         }
         None => "?".to_owned(),

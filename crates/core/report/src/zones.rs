@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{RunResult, Variant};
+use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_protocol::Unit;
 
 use crate::{chart::escape, table::Table};
 
 /// One figure for each pair of zones.
-struct Matrix {
+struct ZoneTable {
     title: &'static str,
     /// The words in front of the zone's name, for rows and for columns.
     roles: [&'static str; 2],
@@ -31,7 +31,7 @@ const PAIRS_SHOWN: usize = 4;
 pub(crate) fn text(result: &RunResult) -> String {
     let mut tables: Vec<_> = arrivals(result).map(|table| table.render()).into_iter().collect();
     for variant in &result.variants {
-        for Matrix { title, roles: [row, column], zones, rows } in matrices(variant) {
+        for ZoneTable { title, roles: [row, column], zones, rows } in matrices(variant) {
             if zones.len() > PAIRS_SHOWN {
                 continue;
             }
@@ -51,12 +51,12 @@ pub(crate) fn text(result: &RunResult) -> String {
 
 /// The time until each zone has a write, with a column for each variant. `None` without zones or writes.
 fn arrivals(result: &RunResult) -> Option<Table> {
-    let by_zone = |variant: &Variant| variant.convergence.by_zone.clone();
+    let by_zone = |variant: &VariantResult| variant.convergence.by_zone.clone();
     let zones: BTreeSet<String> = result.variants.iter().flat_map(by_zone).map(|(zone, _)| zone).collect();
     let mut table = Table::new(result.variants.iter().map(|variant| variant.name.clone()).collect());
     table.heading("Time until all nodes of a zone have a write, p50");
     for zone in &zones {
-        let time = |variant: &Variant| {
+        let time = |variant: &VariantResult| {
             let times = &variant.convergence.by_zone.get(zone)?.t100_us;
             (times.count > 0).then(|| Unit::Micros.show(times.p50 as f64))
         };
@@ -79,7 +79,7 @@ pub(crate) fn html(result: &RunResult) -> String {
     html
 }
 
-fn heat_map(index: usize, matrix: &Matrix) -> String {
+fn heat_map(index: usize, matrix: &ZoneTable) -> String {
     let [row, column] = matrix.roles;
     let names = matrix.zones.iter().map(|zone| format!("<th scope=\"col\">{column} {}</th>", escape(zone)));
     // The largest value is the darkest.
@@ -106,7 +106,7 @@ fn heat_map(index: usize, matrix: &Matrix) -> String {
     )
 }
 
-fn matrices(variant: &Variant) -> Vec<Matrix> {
+fn matrices(variant: &VariantResult) -> Vec<ZoneTable> {
     let mut all = vec![
         matrix(variant, "Traffic between zones", ["from", "to"], bytes),
         matrix(variant, "Time until a write reaches a node, p50", ["from", "to"], delay),
@@ -123,32 +123,32 @@ fn matrices(variant: &Variant) -> Vec<Matrix> {
 
 /// A table with the figure `of` of each pair of zones.
 fn matrix(
-    variant: &Variant,
+    variant: &VariantResult,
     title: &'static str,
     roles: [&'static str; 2],
-    of: fn(&Variant, &str, &str) -> Option<Cell>,
-) -> Matrix {
+    of: fn(&VariantResult, &str, &str) -> Option<Cell>,
+) -> ZoneTable {
     let zones: Vec<String> = variant.bandwidth.between_zones.keys().cloned().collect();
     let mut rows = Vec::new();
     for one in &zones {
         rows.push(zones.iter().map(|other| of(variant, one, other)).collect());
     }
-    Matrix { title, roles, zones, rows }
+    ZoneTable { title, roles, zones, rows }
 }
 
-fn bytes(variant: &Variant, from: &str, to: &str) -> Option<Cell> {
+fn bytes(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
     let value = *variant.bandwidth.between_zones.get(from)?.get(to)?;
     let text = Unit::Rate.show(value as f64 / variant.measured_seconds);
     Some(Cell { text, path: format!("bandwidth.between_zones.{from}.{to}"), value })
 }
 
-fn delay(variant: &Variant, from: &str, to: &str) -> Option<Cell> {
+fn delay(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
     let times = variant.convergence.by_zone.get(to)?.from.get(from).filter(|times| times.count > 0)?;
     let text = Unit::Micros.show(times.p50 as f64);
     Some(Cell { text, path: format!("convergence.by_zone.{to}.from.{from}.p50"), value: times.p50 })
 }
 
-fn false_deaths(variant: &Variant, observer: &str, member: &str) -> Option<Cell> {
+fn false_deaths(variant: &VariantResult, observer: &str, member: &str) -> Option<Cell> {
     let observers = &variant.detection.by_zone;
     let zone = observers.get(observer)?;
     let value = *zone.false_dead_pairs.get(member)?;

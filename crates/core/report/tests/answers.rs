@@ -2,16 +2,20 @@
 
 use rumormill_metrics::{
     DeathsInReach, Environment, Family, FaultReport, Gap, METHOD_VERSION, Record, RunResult, SCHEMA_VERSION,
-    Spread, Summary, Variant, Verdict,
+    SpreadResult, Summary, VariantResult, Verdict,
 };
 use rumormill_report::{Detail, PAGE, comparison, exports, picture};
 use rumormill_scenario::{FaultKind, WorldKind};
 
 /// A cluster of 900 nodes with a partition. Live nodes were declared dead six times.
-fn cut_off() -> Variant {
-    let mut one =
-        Variant { name: "consul".into(), nodes: 900, measured_seconds: 180.0, ..Variant::default() };
-    one.bandwidth.wire_bytes_per_node_per_second = Spread { mean: 5_590.0, ..Spread::default() };
+fn cut_off() -> VariantResult {
+    let mut one = VariantResult {
+        name: "consul".into(),
+        nodes: 900,
+        measured_seconds: 180.0,
+        ..VariantResult::default()
+    };
+    one.bandwidth.wire_bytes_per_node_per_second = SpreadResult { mean: 5_590.0, ..SpreadResult::default() };
     one.bandwidth.undisturbed_wire_bytes_per_node_per_second = Some(2_180.0);
     one.bandwidth.across_zones_cost_per_month = Some(12.5);
     one.faults = vec![FaultReport {
@@ -39,7 +43,7 @@ fn cut_off() -> Variant {
     one
 }
 
-fn result(variants: Vec<Variant>) -> RunResult {
+fn result(variants: Vec<VariantResult>) -> RunResult {
     RunResult {
         schema_version: SCHEMA_VERSION,
         method_version: METHOD_VERSION,
@@ -50,13 +54,13 @@ fn result(variants: Vec<Variant>) -> RunResult {
         scenario_toml: None,
         changed_settings: None,
         environment: Environment::default(),
-        verdict: Verdict::of_run(&variants),
+        verdict: Verdict::from_variants(&variants),
         variants,
         differences: Vec::new(),
     }
 }
 
-fn page(variants: Vec<Variant>) -> String {
+fn page(variants: Vec<VariantResult>) -> String {
     let records = vec![Record::default(); variants.len()];
     let result = result(variants);
     let json = serde_json::to_string(&result).expect("plain data");
@@ -111,7 +115,7 @@ fn a_page_begins_with_the_answers_to_the_questions_of_the_scenario() {
 /// A reader must not think that the nodes of the cut are meant.
 #[test]
 fn a_result_begins_with_the_healthy_nodes_that_were_declared_dead() {
-    let first = |one: Variant| comparison(&result(vec![one]), &[], Detail::Main).replace('\n', " ");
+    let first = |one: VariantResult| comparison(&result(vec![one]), &[], Detail::Main).replace('\n', " ");
     let text = first(cut_off());
     assert!(text.starts_with("5 healthy nodes outside the cut were declared dead, 56.0 to 60.0 s"), "{text}");
     assert_eq!(text.matches("outside the cut").count(), 1, "{text}");

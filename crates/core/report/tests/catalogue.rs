@@ -2,16 +2,16 @@
 //! needs only a line in the catalogue.
 
 use rumormill_metrics::{
-    Cell, Compared, Conflicts, Consensus, DeathsInReach, Election, Environment, Epidemic, Figure, LastTimes,
-    Level, METHOD_VERSION, QueueDepths, Record, Reduction, RunResult, SCHEMA_VERSION, Shards, Staleness,
-    Variant, Verdict, cause_path, diff, figures,
+    Compared, ComparedCell, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment,
+    EpidemicResult, Figure, LastTimes, Level, METHOD_VERSION, QueueDepths, Record, Reduction, RunResult,
+    SCHEMA_VERSION, Shards, Staleness, VariantResult, Verdict, cause_path, diff, figures,
 };
-use rumormill_report::{Detail, Entry, Index, comparison, exports};
+use rumormill_report::{Detail, Index, IndexEntry, comparison, exports};
 use rumormill_scenario::WorldKind;
 
 /// A variant in which all these figures have a value. Figures that `diff` compares get a value that depends
 /// on the seed. Panics if `result.json` lacks the block of a figure.
-fn with_all(variant: &Variant, figures: &[&Figure], seed: u64) -> Variant {
+fn with_all(variant: &VariantResult, figures: &[&Figure], seed: u64) -> VariantResult {
     let mut json = serde_json::to_value(variant).expect("a variant is plain data");
     for figure in figures {
         let value = if figure.is_compared() { 100 * seed } else { 100 };
@@ -28,7 +28,7 @@ fn with_all(variant: &Variant, figures: &[&Figure], seed: u64) -> Variant {
     serde_json::from_value(json).expect("all figures are numbers")
 }
 
-fn result(seed: u64, variant: Variant) -> RunResult {
+fn result(seed: u64, variant: VariantResult) -> RunResult {
     RunResult {
         schema_version: SCHEMA_VERSION,
         method_version: METHOD_VERSION,
@@ -39,7 +39,7 @@ fn result(seed: u64, variant: Variant) -> RunResult {
         scenario_toml: None,
         changed_settings: None,
         environment: Environment::default(),
-        verdict: Verdict::of_run(std::slice::from_ref(&variant)),
+        verdict: Verdict::from_variants(std::slice::from_ref(&variant)),
         variants: vec![variant],
         differences: Vec::new(),
     }
@@ -62,29 +62,30 @@ fn each_figure_appears_in_all_tables_and_files_of_its_level() {
         asked_bytes_per_second: 0.0,
         fitting_bytes_per_second: 0.0,
     };
-    let mut cluster = Variant {
+    let mut cluster = VariantResult {
         name: "delta".into(),
         staleness: Some(Staleness::default()),
         conflicts: Some(Conflicts::default()),
-        election: Some(Election::default()),
-        consensus: Some(Consensus::default()),
+        election: Some(ElectionResult::default()),
+        consensus: Some(ConsensusResult::default()),
         queues: Some(QueueDepths::default()),
         shards: Some(Shards::default()),
-        ..Variant::default()
+        ..VariantResult::default()
     };
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
     (cluster.turnover.joined, cluster.turnover.restarts) = (1, 1);
     cluster.bandwidth.reduction = Some(reduction);
     cluster.convergence.last_times = Some(LastTimes::default());
     cluster.detection.deaths_in_reach = Some(DeathsInReach::default());
-    let epidemic = Variant::of_epidemic("push".into(), 10, Verdict::default(), Epidemic::default());
+    let epidemic =
+        VariantResult::from_epidemic("push".into(), 10, Verdict::default(), EpidemicResult::default());
     for (variant, is_epidemic) in [(cluster, false), (epidemic, true)] {
         let all: Vec<_> =
             figures().iter().filter(|figure| figure.path.starts_with("epidemic.") == is_epidemic).collect();
         assert!(all.len() > 10);
         let result = |seed| result(seed, with_all(&variant, &all, seed));
         let (old, new) = (result(1), result(2));
-        let mut run = Entry::new("001".into(), String::new(), 1, 1);
+        let mut run = IndexEntry::new("001".into(), String::new(), 1, 1);
         run.finish(&old);
         let index = Index { scenario: "all".into(), repetitions: 1, runs: vec![run], ..Index::default() };
         let files = [
@@ -96,7 +97,7 @@ fn each_figure_appears_in_all_tables_and_files_of_its_level() {
             let file = files.iter().find(|file| file.name == name).expect("the file exists");
             String::from_utf8(file.content.clone()).expect("text")
         };
-        let cells = [old.clone(), new].map(|run| [Cell { name: String::new(), runs: vec![run] }]);
+        let cells = [old.clone(), new].map(|run| [ComparedCell { name: String::new(), runs: vec![run] }]);
         let Compared::Done(found) = diff(&cells[0], &cells[1], None) else {
             panic!("the results are comparable")
         };

@@ -2,11 +2,12 @@
 
 use expect_test::{expect, expect_file};
 use rumormill_metrics::{
-    Agent, Bandwidth, Boot, Conflicts, Convergence, Detection, Difference, Environment, FailureTimes,
-    FalseDeathSpan, FaultReport, Fleet, Layers, LoadReport, METHOD_VERSION, Membership, Problem, Reduction,
-    Replication, RunResult, SCHEMA_VERSION, Spread, Staleness, Status, Strategy, Summary, Variant, Verdict,
+    AgentResult, Bandwidth, BootResult, Conflicts, Convergence, Detection, Difference, Environment,
+    FailureTimes, FalseDeathSpan, FaultReport, FleetResult, Layers, LoadReport, METHOD_VERSION,
+    MembershipResult, Problem, Reduction, ReplicationResult, RunResult, SCHEMA_VERSION, SpreadResult,
+    Staleness, Strategy, Summary, VariantResult, Verdict, VerdictStatus,
 };
-use rumormill_report::{Detail, Entry, Index, better, matrix};
+use rumormill_report::{Detail, Index, IndexEntry, better, matrix};
 use rumormill_scenario::{FaultKind, WorldKind};
 
 fn summary(count: u64, us: u64) -> Summary {
@@ -24,17 +25,17 @@ fn summary(count: u64, us: u64) -> Summary {
 }
 
 /// A variant that sends this many bytes per node and second. The other figures have simple ratios to it.
-fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> Variant {
+fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> VariantResult {
     let causes =
         [(cause, 0.7), ("probe", 0.1), ("ip-udp-headers", 0.196), ("leave", 0.003), ("other", 0.001)];
-    Variant {
+    VariantResult {
         name: name.into(),
         protocol: "rumormill".into(),
         nodes: 100,
         measured_seconds: 30.0,
         verdict,
         bandwidth: Bandwidth {
-            wire_bytes_per_node_per_second: Spread {
+            wire_bytes_per_node_per_second: SpreadResult {
                 mean: wire,
                 p50: wire,
                 p99: wire * 1.5,
@@ -73,7 +74,12 @@ fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> Variant {
             pairs_us: summary(99, 1_200_000),
             ..Detection::default()
         },
-        membership: Membership { observers: 99, members: 100, alive_pairs: 9_801, ..Membership::default() },
+        membership: MembershipResult {
+            observers: 99,
+            members: 100,
+            alive_pairs: 9_801,
+            ..MembershipResult::default()
+        },
         faults: vec![fault(FaultKind::Crash, 2, None, None)],
         checks_per_period: 1.0,
         scheduler_lag_us: summary(90_000, 800),
@@ -87,7 +93,7 @@ fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> Variant {
             memory_available_bytes: Some(1 << 33),
             peak_rss_bytes: 123_456_789,
         },
-        ..Variant::default()
+        ..VariantResult::default()
     }
 }
 
@@ -117,7 +123,7 @@ fn saturated() -> Verdict {
     Verdict::from_iter([Problem::saturated(late.to_owned()), overflow()])
 }
 
-fn result(variants: Vec<Variant>) -> RunResult {
+fn result(variants: Vec<VariantResult>) -> RunResult {
     RunResult {
         schema_version: SCHEMA_VERSION,
         method_version: METHOD_VERSION,
@@ -137,7 +143,7 @@ fn result(variants: Vec<Variant>) -> RunResult {
             memory_bytes: 25_276_502_016,
             ..Environment::default()
         },
-        verdict: Verdict::of_run(&variants),
+        verdict: Verdict::from_variants(&variants),
         variants,
         differences: Vec::new(),
     }
@@ -174,10 +180,10 @@ fn the_comparison_of_two_variants_equals_the_stored_text() {
 }
 
 /// A variant of `compare` with 1 kB of state per node.
-fn strategy(strategy: Strategy, wire: f64, verdict: Verdict) -> Variant {
+fn strategy(strategy: Strategy, wire: f64, verdict: Verdict) -> VariantResult {
     let interval_us = strategy.is_periodic().then_some(1_000_000);
     let mut variant = variant(strategy.name(), wire, "delta", verdict);
-    variant.replication = Some(Replication {
+    variant.replication = Some(ReplicationResult {
         strategy,
         interval_us,
         warm_up_us: 1_000_000,
@@ -345,7 +351,7 @@ fn a_note_says_when_and_in_which_zones_live_nodes_were_considered_dead() {
 }
 
 /// The sentences at the beginning of a result.
-fn answer(variants: Vec<Variant>) -> String {
+fn answer(variants: Vec<VariantResult>) -> String {
     let text = on_one_line(&comparison(&result(variants)));
     text.split(" rumormill 0.1.0").next().expect("a headline").to_owned()
 }
@@ -432,7 +438,8 @@ fn a_commit_with_local_changes_is_marked() {
 #[test]
 fn a_boot_through_seeds_reports_when_nodes_knew_all() {
     let mut joined = variant("delta", 2_000.0, "delta", valid());
-    joined.boot = Boot { mode: "join".into(), know_all_us: summary(100, 900_000), ..Boot::default() };
+    joined.boot =
+        BootResult { mode: "join".into(), know_all_us: summary(100, 900_000), ..BootResult::default() };
     assert_eq!(row(&full(&result(vec![joined])), "A node knows all nodes after its start, max"), ["4.50 s"]);
 }
 
@@ -501,10 +508,10 @@ fn the_kernels_byte_count_is_compared_or_its_absence_explained() {
 fn the_accuracy_of_times_between_agents_is_reported() {
     let mut one = variant("delta", 100.0, "probe", valid());
     assert!(!comparison(&result(vec![one.clone()])).contains("ran the nodes"));
-    let agent = |address: &str, lost| Agent { address: address.into(), lost, ..Agent::default() };
+    let agent = |address: &str, lost| AgentResult { address: address.into(), lost, ..AgentResult::default() };
     let agents = vec![agent("10.0.0.1", false), agent("10.0.0.2", true)];
     one.fleet =
-        Some(Fleet { agents, time_uncertainty_us: 431, negative_latencies: 3, actions_late_us_max: 9 });
+        Some(FleetResult { agents, time_uncertainty_us: 431, negative_latencies: 3, actions_late_us_max: 9 });
     let text = on_one_line(&comparison(&result(vec![one])));
     assert!(text.contains("2 agents ran the nodes. Times between agents are accurate to 431"), "{text}");
     assert!(
@@ -539,7 +546,7 @@ fn the_title_lists_changed_settings() {
 #[test]
 fn each_row_of_a_matrix_names_its_cell() {
     let cell = "cluster.nodes=1000, node.dissemination=push-pull, node.preset=memberlist-lan";
-    let mut run = Entry::new("001".into(), cell.into(), 1, 1);
+    let mut run = IndexEntry::new("001".into(), cell.into(), 1, 1);
     let result = result(vec![variant("delta", 2_000.0, "delta", valid())]);
     run.finish(&result);
     let limited = vec!["bandwidth.wire_bytes_per_node_per_second.p99".to_owned()];
@@ -560,7 +567,7 @@ fn a_repetition_without_a_recovery_makes_the_mean_a_lower_bound() {
         one.detection.no_false_death_us = FaultReport::recovery_us(&one.faults);
         one.detection.at_least = FaultReport::recovery_at_least(&one.faults, 90_000_000);
         let result = result(vec![one]);
-        let mut run = Entry::new(format!("r{repetition}"), String::new(), repetition, repetition);
+        let mut run = IndexEntry::new(format!("r{repetition}"), String::new(), repetition, repetition);
         run.finish(&result);
         run
     };
@@ -651,7 +658,7 @@ fn the_first_sentence_names_the_better_version_of_a_library() {
     assert!(sentence(2_000.0).contains("Chance can explain all differences"), "{}", sentence(2_000.0));
     let mut interrupted = runs(1_000.0);
     for run in &mut interrupted {
-        run.verdict.status = Status::Invalid;
+        run.verdict.status = VerdictStatus::Invalid;
     }
     assert_eq!(better(&interrupted), None, "results that are not valid have no answer");
     let protocols =

@@ -1,11 +1,11 @@
 //! Tests of the comparison of two results as text.
 
-use rumormill_metrics::{Diff, Figure, Finding, Method, Row};
+use rumormill_metrics::{ComparedMetric, Diff, Figure, Finding, Method};
 use rumormill_report::{diff, diff_markdown, settings_diff};
 
-fn row(figure: &str, old: f64, new: f64, finding: Finding) -> Row {
+fn row(figure: &str, old: f64, new: f64, finding: Finding) -> ComparedMetric {
     let change = Some(new / old - 1.0).filter(|change| change.is_finite());
-    Row {
+    ComparedMetric {
         cell: String::new(),
         variant: "delta".into(),
         figure: Figure::find(figure).expect("a figure"),
@@ -26,11 +26,11 @@ fn row(figure: &str, old: f64, new: f64, finding: Finding) -> Row {
     }
 }
 
-fn compared(rows: Vec<Row>) -> Diff {
+fn compared(rows: Vec<ComparedMetric>) -> Diff {
     Diff { method: Method::Statistical, repetitions: [1, 1], min_effect: 0.05, family_level: 0.05, rows }
 }
 
-fn shown(rows: Vec<Row>) -> String {
+fn shown(rows: Vec<ComparedMetric>) -> String {
     diff(&compared(rows), None)
 }
 
@@ -96,7 +96,7 @@ fn random_changes_are_no_regression_and_equal_results_have_a_short_text() {
 
 #[test]
 fn an_unclear_change_asks_for_more_repetitions() {
-    let of = |figure, new, needed| Row {
+    let of = |figure, new, needed| ComparedMetric {
         repetitions_needed: Some(needed),
         ..row(figure, 10.0, new, Finding::CannotTell)
     };

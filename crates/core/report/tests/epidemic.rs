@@ -1,14 +1,14 @@
 //! Tests of the text for an epidemic, with a hand-made result.
 
 use rumormill_metrics::{
-    Environment, Epidemic, EpidemicTheory, METHOD_VERSION, Rounds, RunResult, SCHEMA_VERSION, StandardErrors,
-    Variant, Verdict,
+    Environment, EpidemicResult, EpidemicTheory, METHOD_VERSION, Rounds, RunResult, SCHEMA_VERSION,
+    StandardErrors, VariantResult, Verdict,
 };
 use rumormill_report::{Detail, comparison};
 use rumormill_scenario::WorldKind;
 
-fn result(epidemic: Epidemic) -> RunResult {
-    let variant = Variant::of_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
+fn result(epidemic: EpidemicResult) -> RunResult {
+    let variant = VariantResult::from_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
     RunResult {
         schema_version: SCHEMA_VERSION,
         method_version: METHOD_VERSION,
@@ -19,7 +19,7 @@ fn result(epidemic: Epidemic) -> RunResult {
         scenario_toml: None,
         changed_settings: None,
         environment: Environment::default(),
-        verdict: Verdict::of_run(std::slice::from_ref(&variant)),
+        verdict: Verdict::from_variants(std::slice::from_ref(&variant)),
         variants: vec![variant],
         differences: Vec::new(),
     }
@@ -33,7 +33,7 @@ fn row<'a>(text: &'a str, label: &str) -> Vec<&'a str> {
 
 #[test]
 fn measured_and_theoretical_values_are_in_the_same_row() {
-    let result = result(Epidemic {
+    let result = result(EpidemicResult {
         spread: "push".into(),
         fanout: 1,
         clock: "rounds".into(),
@@ -46,7 +46,7 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
             rounds_formula: Some("log2 N + ln N + 1".into()),
             ..EpidemicTheory::default()
         },
-        ..Epidemic::default()
+        ..EpidemicResult::default()
     });
     let text = comparison(&result, &[], Detail::Main);
     assert!(text.contains("push, fanout 1, clock rounds, stop never, 2 repetitions"), "{text}");
@@ -62,13 +62,13 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
 
 #[test]
 fn small_residues_have_enough_digits() {
-    let result = result(Epidemic {
+    let result = result(EpidemicResult {
         repetitions: 100,
         residue: 4.0e-6,
         k: Some(3),
         standard_errors: StandardErrors { residue: 1.0e-7, ..StandardErrors::default() },
         theory: EpidemicTheory { residue_of_traffic: Some(0.0022), ..EpidemicTheory::default() },
-        ..Epidemic::default()
+        ..EpidemicResult::default()
     });
     let text = comparison(&result, &[], Detail::Main);
     assert_eq!(row(&text, "residue "), ["4.0e-6", "1.0e-7", "–"]);

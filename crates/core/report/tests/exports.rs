@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
-    Awaited, Environment, Epidemic, FaultReport, Histogram, Histograms, METHOD_VERSION, NodeTraffic,
-    Opinions, Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, Variant, Verdict, convergence,
-    detection, load,
+    Awaited, Environment, EpidemicResult, FaultReport, Histogram, Histograms, METHOD_VERSION, NodeTraffic,
+    Opinions, Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, VariantResult, Verdict,
+    convergence, detection, load,
 };
 use rumormill_report::{
-    Detail, Entry, Export, Index, comparison, export_names, exports, is_export, kept, matrix, matrix_picture,
-    picture, possible_names,
+    Detail, Export, Index, IndexEntry, comparison, export_names, exports, is_export, kept, matrix,
+    matrix_picture, picture, possible_names,
 };
 use rumormill_scenario::{FaultKind, WorldKind};
 use serde_json::Value;
@@ -23,7 +23,7 @@ fn histogram(times_us: impl IntoIterator<Item = u64>) -> Histogram {
     histogram
 }
 
-fn record(variant: &mut Variant, samples: usize) -> Record {
+fn record(variant: &mut VariantResult, samples: usize) -> Record {
     let mut record = Record::default();
     let keep = &mut record.histograms;
     variant.convergence.writes = 20;
@@ -61,9 +61,9 @@ fn record(variant: &mut Variant, samples: usize) -> Record {
     record
 }
 
-fn variant(name: &str) -> Variant {
+fn variant(name: &str) -> VariantResult {
     let verdict = Verdict::from_iter([Problem::warning("2 connections were closed.".to_owned())]);
-    let mut variant = Variant::of_epidemic(name.into(), 100, verdict, Epidemic::default());
+    let mut variant = VariantResult::from_epidemic(name.into(), 100, verdict, EpidemicResult::default());
     variant.epidemic = None;
     variant.protocol = "rumormill".into();
     variant.measured_seconds = 30.0;
@@ -99,7 +99,7 @@ fn run(names: &[&str], samples: usize) -> (RunResult, Vec<Record>) {
         changed_settings: Some(vec!["network.latency=300ms".into()]),
         scenario: HOSTILE.into(),
         environment: Environment { optimised: true, ..Environment::default() },
-        verdict: Verdict::of_run(&variants),
+        verdict: Verdict::from_variants(&variants),
         variants,
         differences: Vec::new(),
     };
@@ -209,7 +209,7 @@ const IMPOSSIBLE: [&str; 7] = ["1e308", "-1e308", "-1", "18446744073709551615", 
 
 /// Makes every text and picture from a result.
 fn make_all(result: &RunResult, records: &[Record]) -> Vec<String> {
-    let mut entry = Entry::new("r01".into(), "cluster.nodes=3".into(), 1, 1);
+    let mut entry = IndexEntry::new("r01".into(), "cluster.nodes=3".into(), 1, 1);
     entry.finish(result);
     let index = Index { scenario: "index".into(), repetitions: 1, runs: vec![entry], ..Index::default() };
     let mut texts = vec![comparison(result, &[], Detail::Full), matrix(&index)];
@@ -301,15 +301,15 @@ fn the_names_of_a_results_files_are_known() {
         let possible = possible_names(variants.iter().copied(), false);
         assert!(names(&result).iter().all(|name| possible.contains(name)));
         // A run without writes has no curve.
-        result.variants[0] = Variant { convergence: Default::default(), ..result.variants[0].clone() };
+        result.variants[0] = VariantResult { convergence: Default::default(), ..result.variants[0].clone() };
         records[0].histograms = Histograms::default();
         records[0].histograms.keep(load::SCHEDULER_LAG, histogram([1]));
         result.variants[0].detection = Default::default();
         assert!(names(&result).iter().eq(made(&result, &records).keys()));
     }
     let (mut result, _) = run(&["delta"], 0);
-    let epidemic = Epidemic { known_by_round: vec![0.1, 1.0], ..Epidemic::default() };
-    result.variants = vec![Variant::of_epidemic("push".into(), 100, Verdict::default(), epidemic)];
+    let epidemic = EpidemicResult { known_by_round: vec![0.1, 1.0], ..EpidemicResult::default() };
+    result.variants = vec![VariantResult::from_epidemic("push".into(), 100, Verdict::default(), epidemic)];
     assert!(names(&result).iter().eq(made(&result, &[Record::default()]).keys()));
 }
 

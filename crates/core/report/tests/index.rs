@@ -2,19 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Figure, Status};
-use rumormill_report::{Entry, Index, Outline, Per, Role, Tradeoff, Tried, matrix_picture, tradeoff_page};
+use rumormill_metrics::{Figure, VerdictStatus};
+use rumormill_report::{
+    Candidate, Index, IndexEntry, Per, Role, Tradeoff, VariantOutline, matrix_picture, tradeoff_page,
+};
 use serde_json::{Number, Value, json};
 
 const WIRE: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
 const T100: &str = "convergence.t100_us.p50";
 
 /// A finished run of one variant.
-fn run(cell: &str, repetition: u64, verdict: Status, figures: &[(&str, f64)]) -> Entry {
+fn run(cell: &str, repetition: u64, verdict: VerdictStatus, figures: &[(&str, f64)]) -> IndexEntry {
     let number = |value: f64| Number::from_f64(value).expect("it is finite");
     let figures: BTreeMap<_, _> =
         figures.iter().map(|&(path, value)| (path.to_owned(), number(value))).collect();
-    let outline = Outline {
+    let outline = VariantOutline {
         name: "delta".into(),
         verdict,
         only_times: false,
@@ -22,11 +24,12 @@ fn run(cell: &str, repetition: u64, verdict: Status, figures: &[(&str, f64)]) ->
         bounds: Default::default(),
         errors: Default::default(),
     };
-    let entry = Entry::new(format!("{cell}-{repetition}").replace(", ", "-"), cell.into(), repetition, 7);
-    Entry { verdict: Some(verdict), variants: vec![outline], ..entry }
+    let entry =
+        IndexEntry::new(format!("{cell}-{repetition}").replace(", ", "-"), cell.into(), repetition, 7);
+    IndexEntry { verdict: Some(verdict), variants: vec![outline], ..entry }
 }
 
-fn index(runs: Vec<Entry>) -> Index {
+fn index(runs: Vec<IndexEntry>) -> Index {
     Index { scenario: "many".into(), repetitions: 2, runs, ..Index::default() }
 }
 
@@ -44,11 +47,11 @@ fn said<'a>(page: &'a str, attribute: &str) -> Vec<&'a str> {
 #[test]
 fn figures_csv_begins_with_the_keys_and_has_a_line_per_variant() {
     let cell = "cluster.nodes=100, network.latency=20ms";
-    let mut unfinished = run(cell, 3, Status::Valid, &[]);
+    let mut unfinished = run(cell, 3, VerdictStatus::Valid, &[]);
     unfinished.variants.clear();
-    let mut longer = run(cell, 1, Status::Valid, &[(WIRE, 574.25), (T100, 14_000.0)]);
+    let mut longer = run(cell, 1, VerdictStatus::Valid, &[(WIRE, 574.25), (T100, 14_000.0)]);
     longer.variants[0].bounds.insert(T100.to_owned());
-    let index = index(vec![longer, run(cell, 2, Status::Saturated, &[(WIRE, 600.0)]), unfinished]);
+    let index = index(vec![longer, run(cell, 2, VerdictStatus::Saturated, &[(WIRE, 600.0)]), unfinished]);
     let table = file(&index, "figures.csv");
     let rows: Vec<Vec<&str>> = table.lines().map(|line| line.split(',').collect()).collect();
     assert_eq!(
@@ -72,10 +75,10 @@ fn figures_csv_begins_with_the_keys_and_has_a_line_per_variant() {
 fn the_page_shows_means_over_valid_runs_and_leads_to_each_report() {
     let [small, large] = ["cluster.nodes=100", "cluster.nodes=200"];
     let index = index(vec![
-        run(small, 1, Status::Valid, &[(WIRE, 500.0)]),
-        run(small, 2, Status::Valid, &[(WIRE, 700.0)]),
-        run(small, 3, Status::Invalid, &[(WIRE, 9_000.0)]),
-        run(large, 1, Status::Saturated, &[(WIRE, 800.0)]),
+        run(small, 1, VerdictStatus::Valid, &[(WIRE, 500.0)]),
+        run(small, 2, VerdictStatus::Valid, &[(WIRE, 700.0)]),
+        run(small, 3, VerdictStatus::Invalid, &[(WIRE, 9_000.0)]),
+        run(large, 1, VerdictStatus::Saturated, &[(WIRE, 800.0)]),
     ]);
     let page = file(&index, "index.html");
     // Student's t with one degree of freedom is 12.7, and the standard error of the mean is 100.
@@ -92,7 +95,7 @@ fn the_page_shows_means_over_valid_runs_and_leads_to_each_report() {
 fn repetitions_begin_with_what_happened() {
     let run = |repetition, deaths| {
         let figures = [(WIRE, 935.0), ("detection.deaths_in_reach.nodes", deaths)];
-        run("", repetition, Status::Valid, &figures)
+        run("", repetition, VerdictStatus::Valid, &figures)
     };
     let summary = file(&index(vec![run(1, 3.0), run(2, 0.0), run(3, 6.0)]), "summary.txt").replace('\n', " ");
     let expected = "Live nodes were declared dead in 2 of 3 runs, 3 nodes per run on average. Each node sends 935 B/s. \
@@ -105,7 +108,7 @@ fn repetitions_begin_with_what_happened() {
 fn repetitions_show_the_worst_run_of_a_time_without_service() {
     let run = |repetition, longest: f64| {
         let figures = [("shards.unserved_us.p50", 24_600_000.0), ("shards.unserved_us.max", longest)];
-        run("", repetition, Status::Valid, &figures)
+        run("", repetition, VerdictStatus::Valid, &figures)
     };
     let index = index(vec![run(1, 26_000_000.0), run(2, 87_300_000.0), run(3, 25_000_000.0)]);
     let summary = file(&index, "summary.txt").replace('\n', " ");
@@ -119,7 +122,7 @@ fn repetitions_show_the_worst_run_of_a_time_without_service() {
 fn repetitions_never_tell_a_lower_bound_as_an_event_that_happened() {
     let run = |repetition, missing| {
         let figures = [(T100, 14_000.0), ("convergence.unconverged_writes", missing)];
-        let mut run = run("", repetition, Status::Valid, &figures);
+        let mut run = run("", repetition, VerdictStatus::Valid, &figures);
         if missing > 0.0 {
             run.variants[0].bounds.insert(T100.to_owned());
         }
@@ -137,7 +140,7 @@ fn repetitions_never_tell_a_lower_bound_as_an_event_that_happened() {
 /// The page of `tune` begins with the settings, and names two points of its chart.
 #[test]
 fn the_page_of_tune_marks_the_current_and_the_proposed_settings() {
-    let tried = |mult: u32, role: Option<Role>| Tried {
+    let tried = |mult: u32, role: Option<Role>| Candidate {
         settings: format!("suspicion_mult = {mult}"),
         detection_seconds: f64::from(mult) * 2.6,
         wire_bytes_per_second: 650.0,
@@ -166,9 +169,9 @@ fn the_page_of_tune_marks_the_current_and_the_proposed_settings() {
 
 #[test]
 fn intervals_have_all_digits_and_the_number_of_runs_with_the_figure() {
-    let mut first = run("", 1, Status::Valid, &[(T100, 14_000.0), ("staleness.share", 1.2e-6)]);
+    let mut first = run("", 1, VerdictStatus::Valid, &[(T100, 14_000.0), ("staleness.share", 1.2e-6)]);
     first.variants[0].bounds.insert(T100.to_owned());
-    let table = file(&index(vec![first, run("", 2, Status::Valid, &[])]), "intervals.csv");
+    let table = file(&index(vec![first, run("", 2, VerdictStatus::Valid, &[])]), "intervals.csv");
     assert!(table.contains(&format!("\ndelta,1,{T100},14000,,,true\n")), "{table}");
     let share = "0.0000012";
     assert!(table.contains(&format!("\ndelta,1,staleness.share,{share},,,false\n")), "{table}");
@@ -177,7 +180,7 @@ fn intervals_have_all_digits_and_the_number_of_runs_with_the_figure() {
 #[test]
 fn an_epidemic_has_an_interval_from_a_single_run() {
     let residue = "epidemic.residue";
-    let mut epidemic = run("k=1", 1, Status::Valid, &[(residue, 0.5)]);
+    let mut epidemic = run("k=1", 1, VerdictStatus::Valid, &[(residue, 0.5)]);
     epidemic.variants[0].errors.insert(residue.to_owned(), Number::from_f64(0.05).expect("it is finite"));
     let table = file(&index(vec![epidemic]), "intervals.csv");
     assert!(table.contains(&format!("\n1,delta,1,{residue},0.5,0.402,0.598,false\n")), "{table}");
@@ -185,10 +188,10 @@ fn an_epidemic_has_an_interval_from_a_single_run() {
 
 #[test]
 fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_ranges() {
-    let cells = |nodes: &[u64]| -> Vec<Entry> {
+    let cells = |nodes: &[u64]| -> Vec<IndexEntry> {
         let of = |fanout: &str, nodes: u64| {
             let cell = format!("cluster.nodes={nodes}, node.fanout={fanout}");
-            run(&cell, 1, Status::Valid, &[(WIRE, nodes as f64), (T100, 0.0)])
+            run(&cell, 1, VerdictStatus::Valid, &[(WIRE, nodes as f64), (T100, 0.0)])
         };
         nodes.iter().flat_map(|&nodes| ["2", "3"].map(|fanout| of(fanout, nodes))).collect()
     };
@@ -208,7 +211,8 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
     let slope = |one: (f64, f64), two: (f64, f64)| (two.1 - one.1) / (two.0 - one.0);
     assert!((slope(dots[0], dots[1]) - slope(dots[1], dots[2])).abs() < 0.01, "{dots:?}");
 
-    let words = ["push", "pull"].map(|way| run(&format!("spread={way}"), 1, Status::Valid, &[(WIRE, 5.0)]));
+    let words =
+        ["push", "pull"].map(|way| run(&format!("spread={way}"), 1, VerdictStatus::Valid, &[(WIRE, 5.0)]));
     let page = file(&index(words.into()), "index.html");
     assert_eq!(said(&page, "data-chart"), ["intervals"], "keys with names get bars");
     assert!(page.contains(">push</text>") && page.contains(">pull</text>"), "{page}");
@@ -221,7 +225,12 @@ fn a_picture_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys(
         for loss in ["0.0", "0.05"] {
             for fanout in [2, 4, 6, 8] {
                 let cell = format!("cluster.nodes={nodes}, network.loss={loss}, node.fanout={fanout}");
-                runs.push(run(&cell, 1, Status::Valid, &[(WIRE, f64::from(nodes * fanout)), (T100, 5.0)]));
+                runs.push(run(
+                    &cell,
+                    1,
+                    VerdictStatus::Valid,
+                    &[(WIRE, f64::from(nodes * fanout)), (T100, 5.0)],
+                ));
             }
         }
     }
@@ -243,7 +252,7 @@ fn a_picture_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys(
 fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
     let picture = |is_bound| {
         let mut runs = [10, 20, 40]
-            .map(|nodes| run(&format!("cluster.nodes={nodes}"), 1, Status::Valid, &[(T100, 14e6)]));
+            .map(|nodes| run(&format!("cluster.nodes={nodes}"), 1, VerdictStatus::Valid, &[(T100, 14e6)]));
         if is_bound {
             runs[2].variants[0].bounds.insert(T100.to_owned());
         }
@@ -265,7 +274,7 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
             let mut run = run(
                 &format!("protocol={protocol}, workload.writes_per_second={rate}"),
                 1,
-                Status::Valid,
+                VerdictStatus::Valid,
                 &[(WIRE, 500.0)],
             );
             run.variants[0].name = protocol.to_owned();
@@ -286,7 +295,7 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
 
 #[test]
 fn uneven_figures_of_one_cell_have_a_range() {
-    let run = |repetition, t100| run("", repetition, Status::Valid, &[(WIRE, 500.0), (T100, t100)]);
+    let run = |repetition, t100| run("", repetition, VerdictStatus::Valid, &[(WIRE, 500.0), (T100, t100)]);
     let summary = file(&index(vec![run(1, 10e6), run(2, 12e6), run(3, 116e6)]), "summary.txt");
     let summary = summary.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(summary.contains("convergence of delta: 10.0 s to 116 s, median 12.0 s."), "{summary}");
@@ -295,7 +304,7 @@ fn uneven_figures_of_one_cell_have_a_range() {
 
 #[test]
 fn names_of_cells_are_escaped() {
-    let mut hostile = run("cluster.nodes=10", 1, Status::Valid, &[(WIRE, 1.0)]);
+    let mut hostile = run("cluster.nodes=10", 1, VerdictStatus::Valid, &[(WIRE, 1.0)]);
     (hostile.directory, hostile.variants[0].name) = ("javascript:alert(1)\"".into(), "=cmd,<b>".into());
     let index = index(vec![hostile]);
     let page = file(&index, "index.html");
@@ -309,5 +318,5 @@ fn an_index_without_figures_can_be_read() {
         "directory": "001", "cell": "cluster.nodes=10", "repetition": 1, "seed": 1, "verdict": "valid"
     }]});
     let index: Index = serde_json::from_value(old).expect("a valid index");
-    assert_eq!((index.runs[0].verdict, index.runs[0].variants.len()), (Some(Status::Valid), 0));
+    assert_eq!((index.runs[0].verdict, index.runs[0].variants.len()), (Some(VerdictStatus::Valid), 0));
 }

@@ -1,7 +1,7 @@
 //! Checks that the documents quote the kept results correctly. If a table differs, the test prints the right
 //! one.
 
-use rumormill_metrics::{RunResult, Summary, Variant};
+use rumormill_metrics::{RunResult, Summary, VariantResult};
 use rumormill_protocol::units;
 use rumormill_report::{Detail, comparison};
 
@@ -38,7 +38,7 @@ fn result(text: &str) -> RunResult {
     result
 }
 
-fn variant(text: &str) -> Variant {
+fn variant(text: &str) -> VariantResult {
     let mut result = result(text);
     assert_eq!(result.variants.len(), 1, "a cell has one variant");
     result.variants.remove(0)
@@ -158,12 +158,12 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
     ];
     let rows = rows.map(|(loss, runs)| {
         let runs = runs.map(variant);
-        let middle = |times: fn(&Variant) -> &Summary| {
+        let middle = |times: fn(&VariantResult) -> &Summary| {
             let mut medians = runs.each_ref().map(|run| times(run).p50);
             medians.sort_unstable();
             units::duration_us(medians[1])
         };
-        let sum = |count: fn(&Variant) -> u64| units::count(runs.iter().map(count).sum());
+        let sum = |count: fn(&VariantResult) -> u64| units::count(runs.iter().map(count).sum());
         row([
             loss.to_owned(),
             middle(|run| &run.detection.first_suspect_us),
@@ -220,7 +220,7 @@ fn the_table_of_epidemics_equals_the_kept_results() {
 fn the_table_of_worlds_equals_the_kept_result() {
     let result = result(kept!("2026-11-27-worlds"));
     let [sim, local] = &result.variants[..] else { panic!("two worlds") };
-    let of = |name: &str, figure: fn(&Variant) -> f64, shown: fn(f64) -> String| {
+    let of = |name: &str, figure: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
         let [sim, local] = [sim, local].map(figure);
         let difference = (sim / local - 1.0) * 100.0;
         let sign = if difference < 0.0 { "−" } else { "+" };
@@ -258,7 +258,7 @@ fn simulated_gossipsub_nodes_match_real_ones() {
         assert_eq!(real.program_version.as_deref(), Some("0.50.1"));
         assert_eq!(real.congestion_control.as_deref(), Some("reno"));
         assert!(real.convergence.writes >= 50, "{name}: {} writes", real.convergence.writes);
-        let of = |limit: f64, figure: fn(&Variant) -> f64, shown: fn(f64) -> String| {
+        let of = |limit: f64, figure: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
             let [sim, real] = [sim, real].map(figure);
             assert!((sim / real - 1.0).abs() <= limit, "{name}: {sim} simulated, {real} measured");
             format!("{}, {}", shown(real), shown(sim))
@@ -304,7 +304,7 @@ fn simulated_memberlist_matches_the_library() {
 }
 
 /// A figure of a variant.
-type Read = fn(&Variant) -> f64;
+type Read = fn(&VariantResult) -> f64;
 
 /// Formats a figure.
 type Show = fn(f64) -> String;
@@ -318,7 +318,7 @@ fn simulated_chitchat_nodes_match_real_ones() {
         kept!("2026-12-23-chitchat/crash"),
     ]
     .map(result);
-    let bytes = |v: &Variant| v.bandwidth.wire_bytes_per_node_per_second.mean;
+    let bytes = |v: &VariantResult| v.bandwidth.wire_bytes_per_node_per_second.mean;
     let figures: [(&str, &RunResult, Read); 6] = [
         ("sent per node and second, idle", &idle, bytes),
         ("the same with 2 writes per second", &writes, bytes),

@@ -65,10 +65,10 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
         }));
     let between = match tables(between) {
         pairs if pairs.len() > PAIRS_NAMED => vec![format!("network.between={} pairs", pairs.len())],
-        pairs => pairs.into_iter().map(|pair| of_list(pair, "zones")).collect(),
+        pairs => pairs.into_iter().map(|pair| list_item_text(pair, "zones")).collect(),
     };
     let changed = changed.chain(between);
-    changed.chain(tables(faults).into_iter().map(|fault| of_list(fault, "kind"))).collect()
+    changed.chain(tables(faults).into_iter().map(|fault| list_item_text(fault, "kind"))).collect()
 }
 
 /// The default scenario for the kind, world, protocol and node preset of `table`.
@@ -163,7 +163,7 @@ fn one_word((key, value): &(String, String)) -> String {
 }
 
 /// One table of a list, as text. The value of the key `first` comes first.
-fn of_list(mut table: Table, first: &str) -> String {
+fn list_item_text(mut table: Table, first: &str) -> String {
     let first = match table.remove(first) {
         Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("-"),
         other => other.as_ref().and_then(Value::as_str).unwrap_or("fault").to_owned(),

@@ -12,8 +12,8 @@ use serde_json::Value as Json;
 use thiserror::Error;
 
 use crate::{Draft, Protocols, Scenario, ScenarioError};
-use hcl::{Entry, Value};
-pub use writing::{Change, change, changes, nothing_in, shown};
+use hcl::{HclEntry, HclValue};
+pub use writing::{SettingsChange, change, changes, nothing_in, shown};
 
 /// The product whose file is expected if the draft has no protocol.
 const USUAL: &str = "consul";
@@ -82,26 +82,26 @@ pub fn apply(draft: &mut Draft, text: &str) -> Result<Imported, ImportError> {
 }
 
 /// The last entry with a dotted path. As in Consul, it replaces earlier ones.
-fn find<'a>(entries: &'a [Entry], path: &str) -> Option<&'a Entry> {
+fn find<'a>(entries: &'a [HclEntry], path: &str) -> Option<&'a HclEntry> {
     let (first, rest) = path.split_once('.').map_or((path, None), |(first, rest)| (first, Some(rest)));
     let mut found = None;
     for entry in entries.iter().filter(|entry| entry.name == first) {
         match (rest, &entry.value) {
             (None, _) => found = Some(entry),
-            (Some(rest), Value::Table(inner)) => found = find(inner, rest).or(found),
-            (Some(_), Value::Text(_)) => {}
+            (Some(rest), HclValue::Table(inner)) => found = find(inner, rest).or(found),
+            (Some(_), HclValue::Text(_)) => {}
         }
     }
     found
 }
 
 /// Refuses keys that the product lacks in tables for gossip, such as `gossip_lan`. They are probably misspelled.
-fn refuse_unknown(product: &Product, entries: &[Entry]) -> Result<(), String> {
+fn refuse_unknown(product: &Product, entries: &[HclEntry]) -> Result<(), String> {
     for entry in entries.iter().filter(|entry| entry.name.starts_with("gossip")) {
-        let Value::Table(inner) = &entry.value else { continue };
+        let HclValue::Table(inner) = &entry.value else { continue };
         let table = format!("{}.", entry.name);
         let known: Vec<_> = product.keys.iter().filter_map(|key| key.path.strip_prefix(&table)).collect();
-        let Some(Entry { line, name, .. }) = inner.iter().find(|own| !known.contains(&own.name.as_str()))
+        let Some(HclEntry { line, name, .. }) = inner.iter().find(|own| !known.contains(&own.name.as_str()))
         else {
             continue;
         };
@@ -115,8 +115,12 @@ fn refuse_unknown(product: &Product, entries: &[Entry]) -> Result<(), String> {
 }
 
 /// The value in the notation of a scenario. `None` if it does not change the setting.
-fn scenario_value(key: &ProductKey, entry: &Entry, entries: &[Entry]) -> Result<Option<String>, String> {
-    let Value::Text(text) = &entry.value else {
+fn scenario_value(
+    key: &ProductKey,
+    entry: &HclEntry,
+    entries: &[HclEntry],
+) -> Result<Option<String>, String> {
+    let HclValue::Text(text) = &entry.value else {
         return Err(format!("line {}: {} is a table or list, but must be one value", entry.line, key.path));
     };
     Ok(Some(match (key.notation, text.as_str()) {
@@ -139,7 +143,7 @@ fn scenario_value(key: &ProductKey, entry: &Entry, entries: &[Entry]) -> Result<
             let mut pattern = pattern_of(name);
             if let Some((path, default)) = region {
                 let region = match find(entries, path) {
-                    Some(Entry { value: Value::Text(region), .. }) => region,
+                    Some(HclEntry { value: HclValue::Text(region), .. }) => region,
                     _ => default,
                 };
                 pattern = format!("{pattern}.{region}");

@@ -42,7 +42,7 @@ const LISTS: [&str; 5] = ["fault", "group", "matrix", "write", "zones"];
 
 /// A key of a scenario with its description.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Key {
+pub struct ScenarioKey {
     /// Dotted path. Keys of a fault begin with `fault.`.
     pub path: String,
     /// For keys of `[node]`: the protocols that have this key.
@@ -61,7 +61,7 @@ pub struct Key {
     pub kinds: Vec<(&'static str, Option<String>)>,
 }
 
-impl Key {
+impl ScenarioKey {
     /// A key without a default.
     fn new(path: &str, meaning: &str, takes: &str) -> Self {
         Self {
@@ -248,7 +248,7 @@ pub(crate) fn last(path: &str) -> &str {
 }
 
 /// All keys of a scenario, in the order of their tables.
-pub fn keys(protocols: &Protocols) -> Vec<Key> {
+pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     let names: Vec<_> = protocols.iter().map(|protocol| format!("\"{}\"", protocol.name)).collect();
     let mut meaning = "Protocol of the nodes.".to_owned();
     for protocol in protocols.iter().filter(|protocol| !protocol.products.is_empty()) {
@@ -264,21 +264,24 @@ pub fn keys(protocols: &Protocols) -> Vec<Key> {
         }
     }
     let mut all = vec![
-        Key { default: Some("\"custom\"".to_owned()), ..Key::new("name", "Name of the scenario.", NAME) },
-        Key {
-            default: Some(format!("\"{}\"", crate::RUMORMILL)),
-            ..Key::new("protocol", &meaning, &names.join(" or "))
+        ScenarioKey {
+            default: Some("\"custom\"".to_owned()),
+            ..ScenarioKey::new("name", "Name of the scenario.", NAME)
         },
-        Key {
+        ScenarioKey {
+            default: Some(format!("\"{}\"", crate::RUMORMILL)),
+            ..ScenarioKey::new("protocol", &meaning, &names.join(" or "))
+        },
+        ScenarioKey {
             default: Some("\"none\"".to_owned()),
             values: topology::all(),
-            ..Key::new(
+            ..ScenarioKey::new(
                 "topology",
                 "Built-in zones and the network between them. `run --print` shows their latencies as settings that you can change.",
                 &topology::wanted(),
             )
         },
-        Key::new(
+        ScenarioKey::new(
             "matrix",
             "Runs each combination of these values, such as `nodes = [50, 200]`.",
             "a table with a list of values for each key",
@@ -287,24 +290,24 @@ pub fn keys(protocols: &Protocols) -> Vec<Key> {
     for (table, settings) in tables() {
         all.extend(settings.iter().map(|setting| explained(table, setting)));
         if table == "cluster" {
-            all.extend(of_zones());
-            all.extend(of_nodes(protocols));
-            all.extend(of_groups());
+            all.extend(zone_keys());
+            all.extend(node_keys(protocols));
+            all.extend(group_keys());
         }
         if table == "network" {
-            all.push(Key::new(regions::KEY, OF_MATRIX, FILE));
-            all.extend(of_pairs());
+            all.push(ScenarioKey::new(regions::KEY, OF_MATRIX, FILE));
+            all.extend(zone_pair_keys());
         }
         if table == "workload" {
-            all.push(Key::new(trace::KEY, OF_TRACE, FILE));
-            all.extend(of_writes());
+            all.push(ScenarioKey::new(trace::KEY, OF_TRACE, FILE));
+            all.extend(write_keys());
         }
     }
-    all.extend(fault::keys().iter().map(of_fault));
+    all.extend(fault::keys().iter().map(fault_key));
     all.extend(EpidemicSettings::SETTINGS.iter().map(|setting| {
         let key = explained("", setting);
         // The key `spread` has no default, because it turns a scenario into an epidemic.
-        Key { default: key.default.filter(|_| setting.name != epidemic::MARK), ..key }
+        ScenarioKey { default: key.default.filter(|_| setting.name != epidemic::MARK), ..key }
     }));
     all
 }
@@ -314,10 +317,10 @@ fn owned(names: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 /// The keys of `[[zones]]`.
-fn of_zones() -> [Key; 2] {
+fn zone_keys() -> [ScenarioKey; 2] {
     [
-        Key::new("zones.name", "Name of the zone. Faults and writes name it as \"zone:NAME\".", NAME),
-        Key::new(
+        ScenarioKey::new("zones.name", "Name of the zone. Faults and writes name it as \"zone:NAME\".", NAME),
+        ScenarioKey::new(
             "zones.nodes",
             "Size of the zone. The zones together have all nodes of the cluster. The nodes are dealt in turn: first one node \
              for each zone, the largest zone first, and then in proportion. Three equal zones a, b and c get the nodes 0, 1, 2, and again 3, 4, 5.",
@@ -327,42 +330,42 @@ fn of_zones() -> [Key; 2] {
 }
 
 /// The keys of `[[write]]`.
-fn of_writes() -> impl Iterator<Item = Key> {
-    writes::KEYS.into_iter().map(|(name, meaning, range)| Key {
+fn write_keys() -> impl Iterator<Item = ScenarioKey> {
+    writes::KEYS.into_iter().map(|(name, meaning, range)| ScenarioKey {
         default: (name == "count").then(|| "1".to_owned()),
-        ..Key::new(&format!("write.{name}"), meaning, &writes::wanted(name, &range))
+        ..ScenarioKey::new(&format!("write.{name}"), meaning, &writes::wanted(name, &range))
     })
 }
 
 /// The keys of `[[group]]`.
-fn of_groups() -> [Key; 6] {
+fn group_keys() -> [ScenarioKey; 6] {
     [
-        Key::new(
+        ScenarioKey::new(
             "group.nodes",
             "The nodes of the group. A count or a percentage takes the highest node numbers that are free.",
             "a count, a percentage or a list of node numbers",
         ),
-        Key::new(
+        ScenarioKey::new(
             "group.node",
             "The settings that differ in this group, such as `node = { fanout = 4 }`. All others come from `[node]`.",
             "a table with keys of `[node]`",
         ),
-        Key::new(
+        ScenarioKey::new(
             "group.up",
             "Maximum rate at which a node of the group can send. Without it, `network.rate` holds.",
             crate::Rate::WANTED,
         ),
-        Key::new(
+        ScenarioKey::new(
             "group.down",
             "Maximum rate at which a node of the group can receive. Without it, `network.down` holds.",
             crate::Rate::WANTED,
         ),
-        Key::new(
+        ScenarioKey::new(
             "group.connections",
             "Number of random members that a node of the group dials. Without it, `cluster.connections` holds.",
             &wanted_of("cluster.connections"),
         ),
-        Key::new(
+        ScenarioKey::new(
             "group.subscribers",
             "Share of all topics to which a node of the group subscribes. Without it, `workload.subscribers` holds.",
             &wanted_of("workload.subscribers"),
@@ -376,14 +379,14 @@ fn wanted_of(path: &str) -> String {
 }
 
 /// The keys of `[[network.between]]`. Without one, the value of `[network]` holds.
-fn of_pairs() -> Vec<Key> {
-    let zones = Key::new(
+fn zone_pair_keys() -> Vec<ScenarioKey> {
+    let zones = ScenarioKey::new(
         "network.between.zones",
         "The two zones. Name one zone twice for the network inside it.",
         "a list of two names",
     );
     let own = NetworkSettings::SETTINGS.iter().filter(|setting| zones::OF_PAIR.contains(&setting.name));
-    let own = own.map(|setting| Key { default: None, ..explained("network.between", setting) });
+    let own = own.map(|setting| ScenarioKey { default: None, ..explained("network.between", setting) });
     std::iter::once(zones).chain(own).collect()
 }
 
@@ -392,26 +395,26 @@ fn takes(path: &str, range: &Range) -> String {
     if path == seeds::KEY { seeds::WANTED.to_owned() } else { values::wanted(range) }
 }
 
-fn explained(table: &str, setting: &Setting) -> Key {
+fn explained(table: &str, setting: &Setting) -> ScenarioKey {
     let names: &[_] = if let Range::OneOf(names) = setting.range { names } else { &[] };
     let rule = if setting.scope == Scope::Cluster { " All nodes need the same value." } else { "" };
     let path = if table.is_empty() { setting.name.to_owned() } else { format!("{table}.{}", setting.name) };
-    Key {
+    ScenarioKey {
         meaning: format!("{}{rule}", setting.meaning.trim()),
         takes: takes(&path, &setting.range),
         path,
         default: Some(values::written((setting.default)()).to_string()),
         values: owned(names),
-        ..Key::default()
+        ..ScenarioKey::default()
     }
 }
 
 /// The keys of `[node]`. Protocols with the same keys share one list.
-fn of_nodes(protocols: &Protocols) -> Vec<Key> {
+fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     // Lists of keys, and the protocols that have each list.
-    let (mut all, mut names) = (Vec::<Vec<Key>>::new(), Vec::<Vec<&str>>::new());
+    let (mut all, mut names) = (Vec::<Vec<ScenarioKey>>::new(), Vec::<Vec<&str>>::new());
     for protocol in protocols.iter() {
-        let preset = protocol.presets.first().map(|first| Key {
+        let preset = protocol.presets.first().map(|first| ScenarioKey {
             path: format!("node.{PRESET}"),
             meaning: "Set of published values. They are the defaults of the other settings in this table."
                 .to_owned(),
@@ -422,12 +425,12 @@ fn of_nodes(protocols: &Protocols) -> Vec<Key> {
                 .iter()
                 .map(|one| (one.name.to_owned(), one.meaning.to_owned()))
                 .collect(),
-            ..Key::default()
+            ..ScenarioKey::default()
         });
         let settings = protocol.settings.iter().map(|setting| explained("node", setting));
-        let mut keys: Vec<Key> = preset.into_iter().chain(settings).collect();
+        let mut keys: Vec<ScenarioKey> = preset.into_iter().chain(settings).collect();
         for key in &mut keys {
-            key.products = of_products(last(&key.path), protocol.products);
+            key.products = product_names(last(&key.path), protocol.products);
         }
         let index = all.iter().position(|others| *others == keys).unwrap_or(all.len());
         if index == all.len() {
@@ -443,7 +446,7 @@ fn of_nodes(protocols: &Protocols) -> Vec<Key> {
 }
 
 /// The products that accept a setting, each with its names in the configuration file.
-fn of_products(setting: &str, products: &'static [Product]) -> Vec<(&'static str, Vec<&'static str>)> {
+fn product_names(setting: &str, products: &'static [Product]) -> Vec<(&'static str, Vec<&'static str>)> {
     let mut accepting = Vec::new();
     for product in products {
         let keys = product.keys.iter().filter(|key| key.setting == setting);
@@ -455,7 +458,7 @@ fn of_products(setting: &str, products: &'static [Product]) -> Vec<(&'static str
     accepting
 }
 
-fn of_fault(key: &fault::FaultKey) -> Key {
+fn fault_key(key: &fault::FaultKey) -> ScenarioKey {
     let mut kinds = fault::kinds_with(key.name);
     // The default of all kinds that accept the key, if they have the same.
     let mut default = kinds.first().and_then(|(_, default)| default.clone());
@@ -465,13 +468,13 @@ fn of_fault(key: &fault::FaultKey) -> Key {
         kinds.iter_mut().for_each(|(_, own)| *own = None);
     }
     let names: &[_] = if let Takes::In(Range::OneOf(names)) = key.takes { names } else { &[] };
-    Key {
+    ScenarioKey {
         path: format!("fault.{}", key.name),
         meaning: key.meaning.to_owned(),
         takes: key.wanted(),
         default: default.map(|text| format!("\"{text}\"")),
         values: owned(names),
         kinds,
-        ..Key::default()
+        ..ScenarioKey::default()
     }
 }

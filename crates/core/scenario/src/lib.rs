@@ -49,15 +49,15 @@ pub use epidemic::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
 pub use error::ScenarioError;
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, RestartAddress, Timing, Verb};
 pub use group::Group;
-pub use keys::{Key, keys};
-pub use matrix::{MatrixCell, Series};
-pub use plan::Plan;
+pub use keys::{ScenarioKey, keys};
+pub use matrix::{Matrix, MatrixCell};
+pub use plan::FaultPlan;
 pub use planned_fault::PlannedFault;
 pub use preset::{PRESETS, presets};
 pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL};
 pub use rate::Rate;
 pub use recurrence::Recurrence;
-pub use search::{Found, search};
+pub use search::{MatchingKey, search};
 pub use settings::{
     Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Phases,
     RunSettings, Scenario, WorkloadSettings,

@@ -27,7 +27,7 @@ pub(crate) struct Axis {
 
 /// All scenarios of a file.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Series {
+pub struct Matrix {
     /// The cells, at least one. The last key of the matrix changes fastest.
     pub cells: Vec<MatrixCell>,
     /// Repetitions per cell, each with a different seed.
@@ -114,7 +114,7 @@ impl Scenario {
     }
 }
 
-impl Series {
+impl Matrix {
     /// The scenario file that repeats all runs.
     pub fn to_toml(&self) -> String {
         let first = &self.cells[0].scenario;
@@ -262,7 +262,7 @@ impl Draft {
     ///
     /// # Errors
     /// If there are too many cells, or if settings of a cell contradict each other.
-    pub fn series(mut self) -> Result<Series, ScenarioError> {
+    pub fn series(mut self) -> Result<Matrix, ScenarioError> {
         let repetitions = self.take_repetitions();
         // All cells of a matrix have equal writes, also if their protocols differ.
         self.shorten_usual_writes();
@@ -288,7 +288,7 @@ impl Draft {
         let cells =
             (0..count).map(|number| self.cell(&axes, number, repetitions)).collect::<Result<_, _>>()?;
         let matrix = axes.into_iter().map(|axis| (axis.key, Value::Array(axis.values))).collect();
-        Ok(Series { cells, repetitions, matrix, compares_protocols: self.compared.len() > 1 })
+        Ok(Matrix { cells, repetitions, matrix, compares_protocols: self.compared.len() > 1 })
     }
 
     /// The cell with this number. The last axis changes fastest.
@@ -327,7 +327,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    fn series(text: &str) -> Result<Series, ScenarioError> {
+    fn series(text: &str) -> Result<Matrix, ScenarioError> {
         let mut draft = testing::draft();
         draft.overlay(text)?;
         draft.series()

@@ -9,7 +9,7 @@ use crate::{FaultKind, PlannedFault, Scenario, ScenarioError, selection::select}
 /// The faults, joins and leaves of a scenario with their nodes. They depend only on the scenario and its seed, so
 /// all variants have the same plan. Times count from the start of the measured phase.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Plan {
+pub struct FaultPlan {
     /// The faults, in the order of time.
     pub faults: Vec<PlannedFault>,
     /// New nodes and the times at which they join, in the order of time. A `join_storm` is a fault.
@@ -24,7 +24,7 @@ pub struct Plan {
     pub nodes: usize,
 }
 
-impl Plan {
+impl FaultPlan {
     /// Plans a scenario whose numbers were checked.
     ///
     /// # Errors
@@ -127,8 +127,8 @@ mod tests {
         ];
         for seed in 0..20 {
             let scenario = scenario(seed, &settings);
-            let Plan { faults, joins, leaves, seeds, nodes } = &scenario.plan;
-            assert_eq!(Plan::new(&scenario).as_ref(), Ok(&scenario.plan));
+            let FaultPlan { faults, joins, leaves, seeds, nodes } = &scenario.plan;
+            assert_eq!(FaultPlan::new(&scenario).as_ref(), Ok(&scenario.plan));
             assert!(joins.is_sorted() && leaves.is_sorted());
             assert_eq!([joins.len(), leaves.len(), *nodes], [200, 300, 630]);
             let gone: BTreeSet<NodeId> = leaves.iter().map(|(_, node)| *node).collect();

@@ -43,14 +43,14 @@ impl PlannedFault {
                     let at = fault.at + period.start;
                     planned.push(Self {
                         lasts: Some(period.end - period.start),
-                        ..Self::of(fault, at, vec![node])
+                        ..Self::new(fault, at, vec![node])
                     });
                 }
             }
         } else if fault.over.is_zero() {
             let mut apart = fault.apart_from.as_ref().and(fault.nodes.named()).map(<[NodeId]>::to_vec);
             apart.iter_mut().for_each(|side| side.sort_unstable());
-            planned.push(Self { apart, recurrence, ..Self::of(fault, fault.at, nodes) });
+            planned.push(Self { apart, recurrence, ..Self::new(fault, fault.at, nodes) });
         } else if fault.kind == FaultKind::Rekey {
             nodes.shuffle(random);
             let lasts = fault.over / nodes.len().max(1) as u32;
@@ -59,19 +59,19 @@ impl PlannedFault {
                 let mut rekeyed = nodes[..turn].to_vec();
                 rekeyed.sort_unstable();
                 let at = fault.at + lasts * (turn as u32 - 1);
-                planned.push(Self { lasts: Some(lasts), ..Self::of(fault, at, rekeyed) });
+                planned.push(Self { lasts: Some(lasts), ..Self::new(fault, at, rekeyed) });
             }
         } else {
             nodes.shuffle(random);
             let turns = nodes.len() as u32;
             for (turn, node) in (0..turns).zip(nodes) {
-                planned.push(Self::of(fault, fault.at + fault.over * turn / turns, vec![node]));
+                planned.push(Self::new(fault, fault.at + fault.over * turn / turns, vec![node]));
             }
         }
         planned
     }
 
-    fn of(fault: &Fault, at: Duration, nodes: Vec<NodeId>) -> Self {
+    fn new(fault: &Fault, at: Duration, nodes: Vec<NodeId>) -> Self {
         let &Fault { kind, lasts, ref settings, .. } = fault;
         Self { at, kind, lasts, settings: settings.clone(), nodes, apart: None, recurrence: None }
     }

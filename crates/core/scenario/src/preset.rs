@@ -1,7 +1,7 @@
 use crate::ScenarioError;
 
 /// A preset: its name, and the text of its scenario file.
-type Preset = (&'static str, &'static str);
+type ShippedScenario = (&'static str, &'static str);
 
 /// The preset of a file in `scenarios/`.
 macro_rules! preset {
@@ -11,7 +11,7 @@ macro_rules! preset {
 }
 
 /// The presets by purpose.
-pub const PRESETS: [(&str, &[Preset]); 6] = [
+pub const PRESETS: [(&str, &[ShippedScenario]); 6] = [
     ("First measurements", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
     (
         "Changes and failures of a cluster",
@@ -39,7 +39,7 @@ pub fn presets() -> impl Iterator<Item = &'static str> {
     all().map(|(name, _)| *name)
 }
 
-fn all() -> impl Iterator<Item = &'static Preset> {
+fn all() -> impl Iterator<Item = &'static ShippedScenario> {
     PRESETS.iter().flat_map(|(_, presets)| *presets)
 }
 

@@ -7,7 +7,7 @@ use toml::{Table, Value};
 
 use crate::{
     NetworkSettings, Rate, ScenarioError,
-    table::{Cell, TextFile},
+    table::{CsvCell, TextFile},
     values,
 };
 
@@ -41,7 +41,7 @@ enum Line {
 }
 
 /// A table of the file. There can be several, one below the other.
-struct Part {
+struct RegionShare {
     quantity: Quantity,
     columns: Vec<Line>,
     /// The rows with their line numbers. The first row has no region.
@@ -60,7 +60,7 @@ struct Regions {
 
 /// The keys `zones` and `network.between` with the regions of a file.
 pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
-    let (mut regions, mut parts) = (Regions::default(), Vec::<Part>::new());
+    let (mut regions, mut parts) = (Regions::default(), Vec::<RegionShare>::new());
     for row in file.rows() {
         let (first, rest) = row.split_first().expect("a row has a cell");
         // Each table repeats the names of the regions.
@@ -73,7 +73,7 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
             let problem = || format!("the first cell is {:?}, but must be {QUANTITIES}", first.text);
             let quantity = Quantity::read(&first.text).ok_or_else(|| file.error(first, problem()))?;
             let columns = rest.iter().map(|cell| regions.line(file, cell)).collect::<Result<_, _>>()?;
-            parts.push(Part { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
+            parts.push(RegionShare { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
             continue;
         };
         let line = regions.line(file, first)?;
@@ -121,7 +121,7 @@ impl Quantity {
     }
 
     /// The value of a cell in the format of a scenario.
-    fn value(&self, cell: &Cell) -> Result<Value, String> {
+    fn value(&self, cell: &CsvCell) -> Result<Value, String> {
         let setting = NetworkSettings::SETTINGS.iter().find(|setting| setting.name == self.key);
         let range = &setting.expect("it is a key of [network]").range;
         let value = cell.number(&self.unit).map(|number| match self.key {
@@ -138,27 +138,27 @@ impl Quantity {
     }
 }
 
-impl Part {
+impl RegionShare {
     /// The cell for the value between two regions, or the first cell if there is none.
-    fn place(&self, one: usize, other: usize) -> Cell {
+    fn place(&self, one: usize, other: usize) -> CsvCell {
         let cell = |from, to| {
             let (_, line) = self.rows.iter().find(|(row, _)| *row == Line::Region(from))?;
             let column = self.columns.iter().position(|column| *column == Line::Region(to))?;
             Some((*line, column + 2))
         };
         let (line, column) = cell(one, other).or_else(|| cell(other, one)).unwrap_or((self.rows[0].1, 1));
-        Cell { text: String::new(), line, column }
+        CsvCell { text: String::new(), line, column }
     }
 }
 
 impl Regions {
     /// Whether the cell has the name of a known region.
-    fn has(&self, cell: &Cell) -> bool {
+    fn has(&self, cell: &CsvCell) -> bool {
         self.names.contains(&plain(&cell.text))
     }
 
     /// The role of the row or column that begins with this cell.
-    fn line(&mut self, file: TextFile<'_>, cell: &Cell) -> Result<Line, ScenarioError> {
+    fn line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, ScenarioError> {
         let name = plain(&cell.text);
         if cell.text.is_empty() {
             return Ok(Line::Nothing);
@@ -187,7 +187,7 @@ impl Regions {
         file: TextFile<'_>,
         quantity: &Quantity,
         lines: [Line; 2],
-        cell: &Cell,
+        cell: &CsvCell,
     ) -> Result<(), ScenarioError> {
         let is_new = match lines {
             [Line::Region(from), Line::Region(to)] => {
@@ -206,13 +206,13 @@ impl Regions {
     }
 
     /// Leaves out regions without nodes, and checks that each table has a value for each pair of the others.
-    fn check(&mut self, file: TextFile<'_>, parts: &[Part]) -> Result<(), ScenarioError> {
+    fn check(&mut self, file: TextFile<'_>, parts: &[RegionShare]) -> Result<(), ScenarioError> {
         if self.sizes.is_empty() {
             self.sizes = (0..self.names.len()).map(|region| (region, 1.0)).collect();
         }
         self.sizes.retain(|_, size| *size > 0.0);
         if self.sizes.is_empty() {
-            let first = Cell { text: String::new(), line: 1, column: 1 };
+            let first = CsvCell { text: String::new(), line: 1, column: 1 };
             return Err(file.error(&first, "the table has no regions with nodes"));
         }
         let regions: Vec<_> = self.sizes.keys().copied().collect();

@@ -1,6 +1,6 @@
 //! Finds the keys for a word, also if the keys use another word for the same thing.
 
-use crate::{Key, Protocols, keys::keys};
+use crate::{Protocols, ScenarioKey, keys::keys};
 
 /// A word must be at least this similar to a known word to count as a misspelling.
 const MISSPELLED: f64 = 0.75;
@@ -108,9 +108,9 @@ static TOPICS: &[Topic] = &[
 
 /// The keys that a search found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct MatchingKey {
     /// The keys. The best ones come first.
-    pub keys: Vec<Key>,
+    pub keys: Vec<ScenarioKey>,
     /// A hint for the reader, which stands before the keys.
     pub note: Option<String>,
 }
@@ -120,13 +120,13 @@ pub struct Found {
 ///
 /// # Errors
 /// If there are none. The text lists the subjects.
-pub fn search(word: &str, protocols: &Protocols) -> Result<Found, String> {
+pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, String> {
     let all = keys(protocols);
     let word = plain(word.trim());
     if word.is_empty() {
-        return Ok(Found { keys: all, note: None });
+        return Ok(MatchingKey { keys: all, note: None });
     }
-    let mut found = Found::default();
+    let mut found = MatchingKey::default();
     found.add(&all, |key| has_word(&key.path, &word, false));
     for topic in TOPICS.iter().filter(|topic| topic.words.iter().any(|known| is_same(&word, known))) {
         found.add_topic(topic, &all);
@@ -151,9 +151,9 @@ pub fn search(word: &str, protocols: &Protocols) -> Result<Found, String> {
     Ok(found)
 }
 
-impl Found {
+impl MatchingKey {
     /// Adds the keys that fit, each once.
-    fn add(&mut self, all: &[Key], fits: impl Fn(&Key) -> bool) {
+    fn add(&mut self, all: &[ScenarioKey], fits: impl Fn(&ScenarioKey) -> bool) {
         for key in all {
             if fits(key) && !self.keys.contains(key) {
                 self.keys.push(key.clone());
@@ -161,7 +161,7 @@ impl Found {
         }
     }
 
-    fn add_topic(&mut self, topic: &Topic, all: &[Key]) {
+    fn add_topic(&mut self, topic: &Topic, all: &[ScenarioKey]) {
         for path in topic.keys {
             self.add(all, |key| key.path == *path || path.ends_with('.') && key.path.starts_with(path));
         }
@@ -190,7 +190,7 @@ fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
 }
 
 /// The texts about a key, without its path.
-fn texts(key: &Key) -> impl Iterator<Item = &str> {
+fn texts(key: &ScenarioKey) -> impl Iterator<Item = &str> {
     let values = key.values.iter().flat_map(|(name, meaning)| [name.as_str(), meaning]);
     let products =
         key.products.iter().flat_map(|(title, paths)| [*title].into_iter().chain(paths.iter().copied()));

@@ -6,8 +6,8 @@ use rumormill_protocol::{
 use toml::{Table, Value};
 
 use crate::{
-    Between, EpidemicSettings, Fault, FixedWrites, Group, Move, NODES_MAX, Plan, ProtocolSettings, Protocols,
-    Rate, ScenarioError, WorldKind, Zone, group,
+    Between, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX, ProtocolSettings,
+    Protocols, Rate, ScenarioError, WorldKind, Zone, group,
     limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
     trace, values, writes,
@@ -50,7 +50,7 @@ pub struct Scenario {
     /// `[[fault]]`
     pub faults: Vec<Fault>,
     /// The nodes of the faults, joins and leaves. Call [`update_plan`](Self::update_plan) if these change.
-    pub plan: Plan,
+    pub plan: FaultPlan,
 }
 
 const COUNT_MAX: u64 = i64::MAX as u64;
@@ -266,7 +266,7 @@ impl Scenario {
             run,
             protocol,
             network,
-            plan: Plan::default(),
+            plan: FaultPlan::default(),
         };
         let seeds = asked.get("cluster").and_then(|cluster| cluster.get("seeds"));
         if let Some(listed) = seeds.and_then(seeds::listed) {
@@ -310,7 +310,7 @@ impl Scenario {
     /// # Errors
     /// If there are too few nodes.
     pub fn update_plan(&mut self) -> Result<(), ScenarioError> {
-        self.plan = Plan::new(self)?;
+        self.plan = FaultPlan::new(self)?;
         Ok(())
     }
 

@@ -17,7 +17,7 @@ pub(crate) struct TextFile<'a> {
 
 /// A cell of a table, with its position for error messages. Both numbers count from 1.
 #[derive(Clone, Debug)]
-pub(crate) struct Cell {
+pub(crate) struct CsvCell {
     pub text: String,
     pub line: usize,
     pub column: usize,
@@ -25,7 +25,7 @@ pub(crate) struct Cell {
 
 impl TextFile<'_> {
     /// The rows without empty lines and comments, which begin with `#`. Each row has at least one cell.
-    pub(crate) fn rows(self) -> Vec<Vec<Cell>> {
+    pub(crate) fn rows(self) -> Vec<Vec<CsvCell>> {
         let lines = (1..).zip(self.text.trim_start_matches('\u{feff}').lines());
         let lines: Vec<_> =
             lines.filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#')).collect();
@@ -40,7 +40,8 @@ impl TextFile<'_> {
             let record = reader.from_reader(text.as_bytes()).into_records().next();
             let record = record.and_then(Result::ok).unwrap_or_default();
             let texts = record.iter().skip(usize::from(is_markdown));
-            let cells = (1..).zip(texts).map(|(column, text)| Cell { text: text.to_owned(), line, column });
+            let cells =
+                (1..).zip(texts).map(|(column, text)| CsvCell { text: text.to_owned(), line, column });
             let cells: Vec<_> = cells.collect();
             // The second row of a table in Markdown has only lines.
             let is_rule =
@@ -53,7 +54,7 @@ impl TextFile<'_> {
     }
 
     /// The error for a cell.
-    pub(crate) fn error(self, cell: &Cell, problem: impl Into<String>) -> ScenarioError {
+    pub(crate) fn error(self, cell: &CsvCell, problem: impl Into<String>) -> ScenarioError {
         ScenarioError::InTable {
             file: self.name.to_owned(),
             line: cell.line,
@@ -63,7 +64,7 @@ impl TextFile<'_> {
     }
 }
 
-impl Cell {
+impl CsvCell {
     /// Whether the cell has no value, such as `-` or `n/a`.
     pub(crate) fn is_empty(&self) -> bool {
         !self.text.contains(char::is_alphanumeric)

@@ -7,7 +7,7 @@ use rand::RngExt;
 use rumormill_protocol::{NodeId, Random};
 use toml::Value;
 
-use crate::{Plan, Scenario, ScenarioError, limits::NEWCOMERS_MAX, table::TextFile};
+use crate::{FaultPlan, Scenario, ScenarioError, limits::NEWCOMERS_MAX, table::TextFile};
 
 /// The key that names the file.
 pub(crate) const KEY: &str = "workload.trace";
@@ -80,7 +80,7 @@ pub(crate) fn written(trace: &[Move]) -> Value {
     text.into()
 }
 
-impl Plan {
+impl FaultPlan {
     /// Plans the joins and leaves of a trace. `staying` are the nodes of the boot that may leave.
     pub(crate) fn follow(
         &mut self,
@@ -164,7 +164,7 @@ mod tests {
         let trace = "time in ms,node,event\n9000,peer 1,leaves\n1500,peer 1,joins\n12s,peer 1,joins\n2000,17,leaves\n3000,x,leaves\n";
         let scenario = scenario(trace, &["cluster.nodes=20"]).expect("a valid trace");
         let ms = |(at, node): &(Duration, NodeId)| (at.as_millis(), node.0);
-        let Plan { joins, leaves, seeds, nodes, .. } = &scenario.plan;
+        let FaultPlan { joins, leaves, seeds, nodes, .. } = &scenario.plan;
         assert_eq!(
             joins.iter().map(ms).collect::<Vec<_>>(),
             [(1_500, 20), (12_000, 21)],

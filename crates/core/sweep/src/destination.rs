@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rumormill_harness::{Experiment, Failure};
+use rumormill_harness::{Error, Experiment};
 use rumormill_report::{Index, possible_names};
 
 use crate::{
@@ -24,7 +24,7 @@ impl Destination {
     ///
     /// # Errors
     /// If the directory cannot be used, or if the plan would replace a file that is no part of an earlier result.
-    pub fn claim(plan: &Plan<'_>, asked: Option<&Path>, existing: Existing) -> Result<Self, Failure> {
+    pub fn claim(plan: &Plan<'_>, asked: Option<&Path>, existing: Existing) -> Result<Self, Error> {
         let home = RunDirectory::claim(asked, existing, &plan.first().scenario.name)?;
         inventory::spare_others(&home, &written(&plan.runs(), &home))?;
         Ok(Self { home, existing })

@@ -18,5 +18,5 @@ pub use destination::Destination;
 pub use plan::Plan;
 pub use progress::{Quiet, SweepProgress};
 pub use run::{OneRun, Outcome, run};
-pub use summary::Summary;
+pub use summary::SweepSummary;
 pub use values::{figures, results};

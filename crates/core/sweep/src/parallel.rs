@@ -7,14 +7,14 @@ use std::{
 };
 
 use rumormill_harness::{
-    Experiment, Failure, Interrupted, Measured, Observer, Phase, Progress, Registry, Snapshot, pool,
+    Error, Experiment, Interrupted, LiveStatus, MeasuredVariant, Observer, Phase, Progress, Registry, pool,
 };
 use rumormill_metrics::{Record, RunResult};
 
 use crate::SweepProgress;
 
 /// An experiment whose last variant has ended.
-pub(crate) struct Finished {
+pub(crate) struct FinishedRun {
     /// The index of the experiment.
     pub(crate) experiment: usize,
     pub(crate) result: RunResult,
@@ -24,10 +24,10 @@ pub(crate) struct Finished {
 }
 
 /// Messages from a thread to the main one.
-enum Message {
+enum WorkerUpdate {
     /// The share of a variant that is done, from 0 to 1.
     Share(Job, f64),
-    Done(Job, Box<Result<Measured, Failure>>),
+    Done(Job, Box<Result<MeasuredVariant, Error>>),
 }
 
 /// A variant of an experiment.
@@ -47,8 +47,8 @@ pub(crate) fn measure(
     threads: usize,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
-    finish: impl FnMut(Finished, &mut dyn SweepProgress) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    finish: impl FnMut(FinishedRun, &mut dyn SweepProgress) -> Result<(), Error>,
+) -> Result<(), Error> {
     if let Some(first) = experiments.first() {
         first.announce(registry, progress);
     }
@@ -56,14 +56,14 @@ pub(crate) fn measure(
     let interrupted = progress.interruption();
     let mut work = Work::new(experiments, registry, finish);
     let has_failed = AtomicBool::new(false);
-    let run = |number: usize, tell: &dyn Fn(Message)| {
+    let run = |number: usize, tell: &dyn Fn(WorkerUpdate)| {
         if interrupted() || has_failed.load(Ordering::Relaxed) {
             return;
         }
         let job = jobs[number];
         let mut teller = Teller { job, tell, interrupted: &interrupted, left: None };
         let measured = experiments[job.experiment].variants[job.variant].measure(&mut teller);
-        tell(Message::Done(job, Box::new(measured)));
+        tell(WorkerUpdate::Done(job, Box::new(measured)));
     };
     pool(threads, jobs.len(), run, |message| {
         if let Some(message) = message {
@@ -98,7 +98,7 @@ struct Work<'a, F> {
     /// Receives the results.
     pass_on: F,
     /// The first failure that ends the work.
-    failure: Option<Failure>,
+    failure: Option<Error>,
 }
 
 /// The state of one experiment.
@@ -109,14 +109,14 @@ struct State<'a> {
     /// The share of each variant that is done.
     shares: Vec<f64>,
     /// The measured variants with their indexes.
-    measured: Vec<(usize, Measured)>,
+    measured: Vec<(usize, MeasuredVariant)>,
     /// The last variant that failed.
-    failure: Option<(usize, Failure)>,
+    failure: Option<(usize, Error)>,
 }
 
 impl<'a, F> Work<'a, F>
 where
-    F: FnMut(Finished, &mut dyn SweepProgress) -> Result<(), Failure>,
+    F: FnMut(FinishedRun, &mut dyn SweepProgress) -> Result<(), Error>,
 {
     fn new(experiments: &'a [Experiment], registry: &'a Registry, pass_on: F) -> Self {
         let mut states = Vec::new();
@@ -133,10 +133,10 @@ where
     }
 
     /// Handles a message of a thread.
-    fn hear(&mut self, message: Message, progress: &mut dyn SweepProgress) {
+    fn hear(&mut self, message: WorkerUpdate, progress: &mut dyn SweepProgress) {
         match message {
-            Message::Share(job, share) => self.states[job.experiment].shares[job.variant] = share,
-            Message::Done(job, measured) => {
+            WorkerUpdate::Share(job, share) => self.states[job.experiment].shares[job.variant] = share,
+            WorkerUpdate::Done(job, measured) => {
                 let state = &mut self.states[job.experiment];
                 state.end(job.variant, *measured);
                 if state.is_done() {
@@ -161,7 +161,7 @@ where
         measured.sort_by_key(|(variant, _)| *variant);
         let measured = measured.into_iter().map(|(_, measured)| measured).collect();
         let (result, records) = state.experiment.result(self.registry, measured);
-        let finished = Finished { experiment: index, result, records, left: self.left };
+        let finished = FinishedRun { experiment: index, result, records, left: self.left };
         if let Err(failure) = (self.pass_on)(finished, progress) {
             self.failure.get_or_insert(failure);
         }
@@ -183,7 +183,7 @@ where
 
 impl State<'_> {
     /// A variant has ended.
-    fn end(&mut self, variant: usize, measured: Result<Measured, Failure>) {
+    fn end(&mut self, variant: usize, measured: Result<MeasuredVariant, Error>) {
         self.shares[variant] = 1.0;
         match measured {
             Ok(measured) => self.measured.push((variant, measured)),
@@ -199,7 +199,7 @@ impl State<'_> {
 /// Tells the main thread about the progress of a variant.
 struct Teller<'a> {
     job: Job,
-    tell: &'a dyn Fn(Message),
+    tell: &'a dyn Fn(WorkerUpdate),
     interrupted: &'a Interrupted,
     /// The longest remaining time when the warm-up began.
     left: Option<Duration>,
@@ -208,12 +208,12 @@ struct Teller<'a> {
 impl Progress for Teller<'_> {
     fn phase(&mut self, _: Phase, _: Option<Duration>) {}
 
-    fn tick(&mut self, snapshot: &Snapshot) {
+    fn tick(&mut self, snapshot: &LiveStatus) {
         let Some(left) = snapshot.left else { return };
         let all = *self.left.get_or_insert(left);
         let share = 1.0 - left.as_secs_f64() / all.as_secs_f64().max(f64::MIN_POSITIVE);
         // The cool-down can end early, so only the end of the variant is 1.
-        (self.tell)(Message::Share(self.job, share.min(0.99)));
+        (self.tell)(WorkerUpdate::Share(self.job, share.min(0.99)));
     }
 
     fn interrupted(&self) -> bool {

@@ -1,9 +1,9 @@
 //! The list of all runs of a scenario file, with its matrix and repetitions.
 
-use rumormill_harness::{Experiment, Failure, Registry, Variant};
+use rumormill_harness::{Error, Experiment, Registry, Variant};
 use rumormill_metrics::{Limit, RunResult};
-use rumormill_report::{Entry, Index};
-use rumormill_scenario::{Scenario, Series};
+use rumormill_report::{Index, IndexEntry};
+use rumormill_scenario::{Matrix, Scenario};
 
 /// All runs of a sweep. The public fields are options, and start empty.
 pub struct Plan<'a> {
@@ -43,16 +43,16 @@ impl<'a> Plan<'a> {
     /// # Errors
     /// If `experiment` fails for a cell.
     pub fn new(
-        series: &Series,
+        series: &Matrix,
         registry: &'a Registry,
-        experiment: impl Fn(Scenario) -> Result<Experiment, Failure>,
-    ) -> Result<Self, Failure> {
+        experiment: impl Fn(Scenario) -> Result<Experiment, Error>,
+    ) -> Result<Self, Error> {
         let mut cells = Vec::new();
         for (place, cell) in series.cells.iter().enumerate() {
             let name = cell.name();
             let experiment = match experiment(cell.scenario.clone()) {
-                Err(Failure::BadInput(problem)) if !name.is_empty() => {
-                    return Err(Failure::BadInput(format!("in the cell {name}: {problem}")));
+                Err(Error::BadInput(problem)) if !name.is_empty() => {
+                    return Err(Error::BadInput(format!("in the cell {name}: {problem}")));
                 }
                 other => other?,
             };
@@ -103,7 +103,7 @@ impl<'a> Plan<'a> {
         };
         for Run { cell, repetition, directory } in self.runs() {
             let seed = cell.experiment.scenario.seed_of_repetition(repetition);
-            index.runs.push(Entry::new(directory, cell.name.clone(), repetition + 1, seed));
+            index.runs.push(IndexEntry::new(directory, cell.name.clone(), repetition + 1, seed));
         }
         index
     }

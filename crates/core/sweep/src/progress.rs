@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Experiment, Failure, Interrupted, Observer, Phase, Progress, Snapshot};
+use rumormill_harness::{Error, Experiment, Interrupted, LiveStatus, Observer, Phase, Progress};
 
 /// Receives the progress of many runs, besides that of each run.
 pub trait SweepProgress: Observer {
@@ -17,7 +17,7 @@ pub trait SweepProgress: Observer {
     ///
     /// # Errors
     /// If the receiver cannot finish its own files. That ends the sweep.
-    fn end_run(&mut self, _has_result: bool) -> Result<(), Failure> {
+    fn end_run(&mut self, _has_result: bool) -> Result<(), Error> {
         Ok(())
     }
 
@@ -34,8 +34,8 @@ pub trait SweepProgress: Observer {
     ///
     /// # Errors
     /// If the user has interrupted it.
-    fn check_interruption(&self) -> Result<(), Failure> {
-        if self.interrupted() { Err(Failure::Interrupted) } else { Ok(()) }
+    fn check_interruption(&self) -> Result<(), Error> {
+        if self.interrupted() { Err(Error::Interrupted) } else { Ok(()) }
     }
 }
 
@@ -56,7 +56,7 @@ impl Quiet {
 impl Progress for Quiet {
     fn phase(&mut self, _: Phase, _: Option<Duration>) {}
 
-    fn tick(&mut self, _: &Snapshot) {}
+    fn tick(&mut self, _: &LiveStatus) {}
 
     fn interrupted(&self) -> bool {
         (self.interrupted)()

@@ -2,7 +2,7 @@
 
 use std::{env, fs, io::ErrorKind, path::Path};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::RunResult;
 use rumormill_scenario::differences;
 
@@ -19,7 +19,7 @@ pub(crate) fn finished(
     plan: &Plan<'_>,
     directory: &RunDirectory,
     run: &str,
-) -> Result<Option<RunResult>, Failure> {
+) -> Result<Option<RunResult>, Error> {
     let file = directory.path().join(run).join(RESULT);
     if !file.exists() {
         return Ok(None);
@@ -46,18 +46,18 @@ pub(crate) fn finished(
 }
 
 /// The directory that a resumed sweep continues: the latest one in `home` with the same scenario.
-pub(crate) fn latest(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Failure> {
+pub(crate) fn latest(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Error> {
     for aside in home.all_aside().into_iter().rev() {
         if fs::read_to_string(aside.path().join(SCENARIO)).is_ok_and(|there| there == plan.file) {
             return Ok(aside);
         }
     }
     must_be_the_same(plan, home)?;
-    Ok(RunDirectory::of_run(home.path()))
+    Ok(RunDirectory::existing(home.path()))
 }
 
 /// Returns an error if the directory contains the runs of another scenario.
-fn must_be_the_same(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Failure> {
+fn must_be_the_same(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Error> {
     let path = directory.path();
     let there = match fs::read_to_string(path.join(SCENARIO)) {
         Ok(there) => there,
@@ -90,8 +90,8 @@ fn must_be_the_same(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Fai
     Err(cannot_resume(path, &format!("holds another scenario: {}{more}", differ.join("; "))))
 }
 
-fn cannot_resume(path: &Path, problem: &str) -> Failure {
-    Failure::BadInput(format!("--resume: {}: {problem}", path.display()))
+fn cannot_resume(path: &Path, problem: &str) -> Error {
+    Error::BadInput(format!("--resume: {}: {problem}", path.display()))
 }
 
 /// The comment at the start of a scenario file, on one line.

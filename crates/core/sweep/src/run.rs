@@ -1,10 +1,10 @@
 //! A sweep whose results the user keeps.
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult};
 
 use crate::{
-    Destination, Plan, Summary, SweepProgress,
+    Destination, Plan, SweepProgress, SweepSummary,
     files::{
         Existing,
         save::{self, Saved},
@@ -18,7 +18,7 @@ pub enum Outcome {
     /// The plan has one run.
     One(Box<OneRun>),
     /// The plan has a matrix or repetitions.
-    Several(Box<Summary>),
+    Several(Box<SweepSummary>),
 }
 
 /// The only run of a sweep.
@@ -28,7 +28,7 @@ pub struct OneRun {
     /// The recorded data of each variant. Empty if the run had finished before it was resumed.
     pub records: Vec<Record>,
     /// The place of the files, or the reason why not even the result could be written.
-    pub saved: Result<Saved, Failure>,
+    pub saved: Result<Saved, Error>,
     /// A sentence for each limit of the plan that the result exceeds.
     pub broken_limits: Vec<String>,
 }
@@ -41,7 +41,7 @@ pub fn run(
     plan: &Plan<'_>,
     destination: &Destination,
     progress: &mut dyn SweepProgress,
-) -> Result<Outcome, Failure> {
+) -> Result<Outcome, Error> {
     let runs = plan.runs();
     let outcome = match runs.len() {
         1 => one(plan, destination, progress).map(Box::new).map(Outcome::One),
@@ -55,7 +55,7 @@ fn one(
     plan: &Plan<'_>,
     destination: &Destination,
     progress: &mut dyn SweepProgress,
-) -> Result<OneRun, Failure> {
+) -> Result<OneRun, Error> {
     let home = &destination.home;
     if destination.existing == Existing::Resume {
         let directory = resume::latest(plan, home)?;

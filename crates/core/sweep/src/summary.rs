@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use rumormill_harness::Failure;
-use rumormill_metrics::{RunResult, Status};
+use rumormill_harness::Error;
+use rumormill_metrics::{RunResult, VerdictStatus};
 use rumormill_report::{Index, better, has_two_libraries};
 
 use crate::{
@@ -19,24 +19,24 @@ use crate::{
 const REWRITTEN_EVERY: Duration = Duration::from_secs(1);
 
 /// The results of several runs.
-pub struct Summary {
+pub struct SweepSummary {
     /// The main figures of all runs.
     pub index: Index,
     /// The place of the files. It lies below the destination if unfinished runs must not replace earlier results.
     pub directory: RunDirectory,
     /// The worst status of a run. It is invalid if a run has not finished.
-    pub status: Status,
+    pub status: VerdictStatus,
     /// Whether all results keep the limits of the plan. Each exceeded one was passed to [`SweepProgress::warn`].
     pub keeps_limits: bool,
     /// The failure that ended the sweep early.
-    pub failure: Option<Failure>,
+    pub failure: Option<Error>,
 }
 
 /// The results of all runs so far.
 struct Collected<'a> {
     plan: &'a Plan<'a>,
     index: Index,
-    worst: Status,
+    worst: VerdictStatus,
     keeps_limits: bool,
     /// The results of two versions of a library, unless there is a matrix.
     results: Vec<RunResult>,
@@ -50,13 +50,13 @@ pub(crate) fn measure(
     runs: &[Run<'_>],
     destination: &Destination,
     progress: &mut dyn SweepProgress,
-) -> Result<Summary, Failure> {
+) -> Result<SweepSummary, Error> {
     let home = &destination.home;
     let mut directory = directory_of_runs(plan, destination)?;
     let mut collected = Collected {
         plan,
         index: plan.index(),
-        worst: Status::Valid,
+        worst: VerdictStatus::Valid,
         keeps_limits: true,
         results: Vec::new(),
         written: None,
@@ -99,25 +99,25 @@ pub(crate) fn measure(
     let are_finished = finished == waiting.len();
     if are_finished && directory.path() != home.path() {
         save::replace(home, &directory)?;
-        directory = RunDirectory::of_run(home.path());
+        directory = RunDirectory::existing(home.path());
     }
-    Ok(Summary {
+    Ok(SweepSummary {
         index: collected.index,
         directory,
-        status: if are_finished { collected.worst } else { Status::Invalid },
+        status: if are_finished { collected.worst } else { VerdictStatus::Invalid },
         keeps_limits: collected.keeps_limits,
         failure: ended.err(),
     })
 }
 
 /// The directory for the results of this sweep.
-fn directory_of_runs(plan: &Plan<'_>, destination: &Destination) -> Result<RunDirectory, Failure> {
+fn directory_of_runs(plan: &Plan<'_>, destination: &Destination) -> Result<RunDirectory, Error> {
     let home = &destination.home;
     match destination.existing {
         Existing::Resume => resume::latest(plan, home),
         // Earlier results remain until all runs have finished.
         Existing::Overwrite if !inventory::files(home).is_empty() => home.aside(),
-        Existing::Refuse | Existing::Overwrite => Ok(RunDirectory::of_run(home.path())),
+        Existing::Refuse | Existing::Overwrite => Ok(RunDirectory::existing(home.path())),
     }
 }
 
@@ -138,7 +138,7 @@ impl Collected<'_> {
     }
 
     /// Writes the summary files, unless they are new.
-    fn update_files(&mut self, directory: &RunDirectory) -> Result<(), Failure> {
+    fn update_files(&mut self, directory: &RunDirectory) -> Result<(), Error> {
         if self.written.is_none_or(|at| at.elapsed() >= REWRITTEN_EVERY) {
             directory.write_all(self.index.exports())?;
             self.written = Some(Instant::now());

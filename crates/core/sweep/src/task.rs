@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use humantime::format_duration;
-use rumormill_harness::{Experiment, Failure, room_for};
+use rumormill_harness::{Error, Experiment, room_for};
 use rumormill_metrics::{Record, RunResult};
 
 use crate::{
@@ -24,7 +24,7 @@ pub(crate) struct Task<'a> {
 
 impl<'a> Task<'a> {
     /// The task to measure a run, which has this number in the sweep.
-    pub(crate) fn new(number: usize, run: &'a Run<'_>) -> Result<Self, Failure> {
+    pub(crate) fn new(number: usize, run: &'a Run<'_>) -> Result<Self, Error> {
         let experiment = run.cell.experiment.repetition(run.repetition)?;
         Ok(Self { number, directory: &run.directory, experiment })
     }
@@ -37,8 +37,8 @@ pub(crate) fn measure_all(
     tasks: &[Task<'_>],
     home: &RunDirectory,
     progress: &mut dyn SweepProgress,
-    mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Error>,
+) -> Result<(), Error> {
     for task in tasks {
         logs::forget_new(&home.path().join(task.directory))?;
     }
@@ -64,8 +64,8 @@ fn measure_in_turn(
     tasks: &[Task<'_>],
     home: &RunDirectory,
     progress: &mut dyn SweepProgress,
-    mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Error>,
+) -> Result<(), Error> {
     let begun = Instant::now();
     let all: f64 = tasks.iter().map(|task| task.experiment.weight()).sum();
     let mut done = 0.0;

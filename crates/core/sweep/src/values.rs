@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::{Figure, Record, RunResult};
 use rumormill_report::Index;
 
@@ -16,11 +16,7 @@ use crate::{
 ///
 /// # Errors
 /// If a run fails, or the user interrupts the sweep.
-pub fn figures(
-    plan: &Plan<'_>,
-    others: &[Figure],
-    progress: &mut dyn SweepProgress,
-) -> Result<Index, Failure> {
+pub fn figures(plan: &Plan<'_>, others: &[Figure], progress: &mut dyn SweepProgress) -> Result<Index, Error> {
     let mut index = plan.index();
     measure(plan, None, progress, |task, result, _, _| {
         let run = &mut index.runs[task.number];
@@ -43,7 +39,7 @@ pub fn results(
     plan: &Plan<'_>,
     home: Option<&RunDirectory>,
     progress: &mut dyn SweepProgress,
-) -> Result<Vec<RunResult>, Failure> {
+) -> Result<Vec<RunResult>, Error> {
     let mut index = plan.index();
     let mut results = BTreeMap::new();
     measure(plan, home, progress, |task, mut result, records, _| {
@@ -68,10 +64,10 @@ fn measure(
     plan: &Plan<'_>,
     home: Option<&RunDirectory>,
     progress: &mut dyn SweepProgress,
-    finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Error>,
+) -> Result<(), Error> {
     let scratch = tempfile::tempdir().map_err(|error| failed("cannot make a temporary directory", &error))?;
-    let scratch = RunDirectory::of_run(scratch.path());
+    let scratch = RunDirectory::existing(scratch.path());
     let runs = plan.runs();
     let mut tasks = Vec::new();
     for (number, run) in runs.iter().enumerate() {

@@ -13,7 +13,7 @@ use rumormill_protocol::{
 
 use crate::{
     bug::{Bug, Change, HeartbeatSettings},
-    message::{Message, Write},
+    message::{HeartbeatMessage, HeartbeatWrite},
 };
 
 /// The maximum number of writes in an answer.
@@ -35,10 +35,10 @@ pub(crate) struct Heartbeats {
     members: BTreeMap<NodeId, Member>,
     /// All writes that this node has, with the time at which it got them. Those of one writer have no gaps, but a restarted writer begins
     /// again.
-    writes: BTreeMap<Dot, (Time, Write)>,
+    writes: BTreeMap<Dot, (Time, HeartbeatWrite)>,
     /// The last member that this node asked for writes.
     asked: NodeId,
-    outputs: VecDeque<Output<Message>>,
+    outputs: VecDeque<Output<HeartbeatMessage>>,
 }
 
 struct Member {
@@ -60,7 +60,7 @@ impl ProtocolSpec for Heartbeats {
 
 impl Protocol for Heartbeats {
     type Config = HeartbeatSettings;
-    type Message = Message;
+    type Message = HeartbeatMessage;
 
     const TRANSPORT: Transport = Transport::Sockets;
 
@@ -97,7 +97,7 @@ impl Protocol for Heartbeats {
                 self.join();
             }
             Command::Leave => {
-                self.send_to_others(&Message::Leave(self.start.generation));
+                self.send_to_others(&HeartbeatMessage::Leave(self.start.generation));
                 self.next = None;
             }
             Command::Put { number, key, value } => {
@@ -117,29 +117,29 @@ impl Protocol for Heartbeats {
 
     fn handle_link(&mut self, _: Time, _: NodeId, _: LinkEvent) {}
 
-    fn handle_message(&mut self, now: Time, from: NodeId, message: Message) {
+    fn handle_message(&mut self, now: Time, from: NodeId, message: HeartbeatMessage) {
         if self.next.is_none() && self.settings.bug != Bug::LosesTimer {
             return;
         }
         match message {
-            Message::Alive(generation, number) => {
+            HeartbeatMessage::Alive(generation, number) => {
                 let is_new = !self.members.contains_key(&from);
                 if !(is_new && self.settings.bug == Bug::IgnoresNewcomers) {
                     self.heard(now, from, generation, number);
                 }
             }
-            Message::Ask => self.send(from, self.heartbeat()),
-            Message::Accuse(member) => self.accused(member),
-            Message::Leave(generation) => {
+            HeartbeatMessage::Ask => self.send(from, self.heartbeat()),
+            HeartbeatMessage::Accuse(member) => self.accused(member),
+            HeartbeatMessage::Leave(generation) => {
                 if self.life(from) <= generation {
                     self.set(from, Status::Left);
                 }
             }
-            Message::Join(generation) => {
+            HeartbeatMessage::Join(generation) => {
                 self.heard(now, from, generation, 0);
-                self.send(from, Message::Members(self.list()));
+                self.send(from, HeartbeatMessage::Members(self.list()));
             }
-            Message::Members(generations) => {
+            HeartbeatMessage::Members(generations) => {
                 self.seeds.retain(|seed| *seed != from);
                 for (member, generation) in generations {
                     if !self.members.contains_key(&member) {
@@ -148,13 +148,13 @@ impl Protocol for Heartbeats {
                 }
                 self.ask(from);
             }
-            Message::Write(write) => {
+            HeartbeatMessage::Write(write) => {
                 if self.take(now, &write) {
                     self.pass_on(&write);
                 }
             }
-            Message::Have(versions) => self.answer(now, from, &versions),
-            Message::Missing(writes) => {
+            HeartbeatMessage::Have(versions) => self.answer(now, from, &versions),
+            HeartbeatMessage::Missing(writes) => {
                 let taken = writes.iter().filter(|write| self.take(now, write)).count();
                 if taken > 0 {
                     // There can be more.
@@ -186,7 +186,7 @@ impl Protocol for Heartbeats {
         self.ask_next();
     }
 
-    fn poll_output(&mut self) -> Option<Output<Message>> {
+    fn poll_output(&mut self) -> Option<Output<HeartbeatMessage>> {
         self.outputs.pop_front()
     }
 
@@ -213,14 +213,14 @@ impl Heartbeats {
         self.members.insert(self.start.me, myself);
     }
 
-    const fn heartbeat(&self) -> Message {
-        Message::Alive(self.start.generation, self.number)
+    const fn heartbeat(&self) -> HeartbeatMessage {
+        HeartbeatMessage::Alive(self.start.generation, self.number)
     }
 
     /// Asks all seed nodes that have not answered.
     fn join(&mut self) {
         for seed in self.seeds.clone() {
-            self.send(seed, Message::Join(self.start.generation));
+            self.send(seed, HeartbeatMessage::Join(self.start.generation));
         }
     }
 
@@ -245,7 +245,7 @@ impl Heartbeats {
             match member.status {
                 Status::Suspect if silence > 6 * period => {
                     self.set(id, Status::Dead);
-                    self.send_to_others(&Message::Accuse(id));
+                    self.send_to_others(&HeartbeatMessage::Accuse(id));
                     let next = self.others().into_iter().find(|other| *other > id);
                     if let Some(next) = next.filter(|_| self.settings.bug == Bug::BlamesNeighbour) {
                         self.set(next, Status::Dead);
@@ -256,7 +256,7 @@ impl Heartbeats {
                         member.heard = now;
                     }
                     self.set(id, Status::Suspect);
-                    self.send(id, Message::Ask);
+                    self.send(id, HeartbeatMessage::Ask);
                 }
                 _ => {}
             }
@@ -331,13 +331,13 @@ impl Heartbeats {
         others
     }
 
-    fn send_to_others(&mut self, message: &Message) {
+    fn send_to_others(&mut self, message: &HeartbeatMessage) {
         for other in self.others() {
             self.send(other, message.clone());
         }
     }
 
-    fn send(&mut self, to: NodeId, message: Message) {
+    fn send(&mut self, to: NodeId, message: HeartbeatMessage) {
         if to != self.start.me {
             let cause = message.cause();
             self.outputs.push_back(Output::Send { to, channel: Channel::Datagram, cause, message });
@@ -348,7 +348,7 @@ impl Heartbeats {
 /// Writes.
 impl Heartbeats {
     /// Stores a received write, if it is the next one of its writer. Returns whether it is.
-    fn take(&mut self, now: Time, write: &Write) -> bool {
+    fn take(&mut self, now: Time, write: &HeartbeatWrite) -> bool {
         let dot = write.0;
         let last = self.version(dot.writer);
         // The counter has the generation of the writer in its upper half.
@@ -362,7 +362,7 @@ impl Heartbeats {
     }
 
     /// Passes a write on to two children in the binary tree of its writer. The children of a dead node take its place.
-    fn pass_on(&mut self, write: &Write) {
+    fn pass_on(&mut self, write: &HeartbeatWrite) {
         let (nodes, me) = (self.members.len(), self.start.me);
         let root = write.0.writer.index() % nodes;
         let rank = (me.index() + nodes - root) % nodes;
@@ -376,7 +376,7 @@ impl Heartbeats {
             if matches!(self.status(to), Status::Dead | Status::Left) {
                 children.extend([2 * child + 1, 2 * child + 2]);
             } else {
-                self.send(to, Message::Write(write.clone()));
+                self.send(to, HeartbeatMessage::Write(write.clone()));
             }
         }
     }
@@ -400,7 +400,7 @@ impl Heartbeats {
         if self.settings.bug != Bug::SkipsChild {
             // The last write of each writer stays in the map.
             let versions = self.writes.keys().map(|dot| (dot.writer, dot.counter)).collect();
-            self.send(member, Message::Have(versions));
+            self.send(member, HeartbeatMessage::Have(versions));
         }
     }
 
@@ -423,7 +423,7 @@ impl Heartbeats {
         }
         if let Some((first, ..)) = missing.first() {
             let to = if bug == Bug::AnswersWrongNode { first.writer } else { asking };
-            self.send(to, Message::Missing(missing));
+            self.send(to, HeartbeatMessage::Missing(missing));
         }
     }
 }

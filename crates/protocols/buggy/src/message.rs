@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A message to another node. The first `u32` is the generation of a node.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) enum Message {
+pub(crate) enum HeartbeatMessage {
     /// A heartbeat with its number.
     Alive(u32, u32),
     /// Asks a silent member for a heartbeat.
@@ -21,19 +21,19 @@ pub(crate) enum Message {
     /// The answer to a new node: all members.
     Members(BTreeMap<NodeId, u32>),
     /// A write on its way down the tree of its writer.
-    Write(Write),
+    Write(HeartbeatWrite),
     /// Asks for missing writes. By writer, the last write that the sender has.
     Have(BTreeMap<NodeId, u64>),
     /// The answer: some of the missing writes.
-    Missing(Vec<Write>),
+    Missing(Vec<HeartbeatWrite>),
 }
 
 /// A write with its key and value.
-pub(crate) type Write = (Dot, Key, Value);
+pub(crate) type HeartbeatWrite = (Dot, Key, Value);
 
-impl SerdeMessage for Message {}
+impl SerdeMessage for HeartbeatMessage {}
 
-impl Message {
+impl HeartbeatMessage {
     pub(crate) const fn cause(&self) -> Cause {
         match self {
             Self::Alive(..) => Cause::Heartbeat,

@@ -21,7 +21,7 @@ use nix::{
     unistd::Pid,
 };
 
-use crate::Interrupted;
+use crate::InterruptCheck;
 
 /// The longest time in which the process reads its inputs and answers.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
@@ -73,7 +73,7 @@ pub(crate) struct ChildProcess {
     waited: Duration,
     answer_bytes: usize,
     pub(crate) answer_max: Duration,
-    interrupted: Interrupted,
+    interrupted: InterruptCheck,
     /// The last bytes on stderr.
     errors: Arc<Mutex<Vec<u8>>>,
     /// Disconnected as soon as stderr has ended.
@@ -102,7 +102,7 @@ impl fmt::Display for Stopped {
 
 impl ChildProcess {
     /// Starts a command in a shell.
-    pub(crate) fn start(command: &str, interrupted: Interrupted) -> io::Result<Self> {
+    pub(crate) fn start(command: &str, interrupted: InterruptCheck) -> io::Result<Self> {
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("exec {command}")]).process_group(0);
         let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;

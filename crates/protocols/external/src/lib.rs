@@ -20,7 +20,7 @@ use rumormill_protocol::{
 };
 
 /// Returns whether the user has interrupted the run.
-pub type Interrupted = Arc<dyn Fn() -> bool + Send + Sync>;
+pub type InterruptCheck = Arc<dyn Fn() -> bool + Send + Sync>;
 
 settings! {
     /// The properties of a library that the measurement needs. The library gets all keys of `[node]` as text.
@@ -48,7 +48,7 @@ const NAMES: [&str; 4] = [LIBRARY, "library-2", "library-3", "library-4"];
 /// Returns a protocol for each of these commands, which a shell starts: `library`, `library-2` and so on, at most four. After an
 /// interruption, the nodes are silent, and the observer of the run must end it. A scenario does not contain the command, so a foreign result
 /// cannot start a program.
-pub fn all(commands: &[String], interrupted: &Interrupted) -> Vec<Arc<dyn AnySpec>> {
+pub fn all(commands: &[String], interrupted: &InterruptCheck) -> Vec<Arc<dyn AnySpec>> {
     let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();
     for (name, command) in NAMES.into_iter().zip(commands) {
         libraries.push(Arc::new(Library {
@@ -66,7 +66,7 @@ struct Library {
     name: &'static str,
     command: Arc<str>,
     idle: Idle,
-    interrupted: Interrupted,
+    interrupted: InterruptCheck,
 }
 
 impl AnySpec for Library {

@@ -9,9 +9,9 @@ use rumormill_protocol::{Cause, NodeId, Time, Unreported};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Said {
     /// It sends bytes.
-    Send { to: NodeId, carrier: Carrier, cause: Cause, bytes: Arc<[u8]> },
+    Send { to: NodeId, carrier: LineTransport, cause: Cause, bytes: Arc<[u8]> },
     /// It has a new opinion of a member.
-    Believes { member: NodeId, opinion: Opinion },
+    Believes { member: NodeId, opinion: ReportedStatus },
     /// It has a write. With `is_ordered`, it also has all earlier ones of this writer.
     Has { writer: NodeId, count: u64, is_ordered: bool },
     /// It does not have a write any more.
@@ -20,7 +20,7 @@ pub(crate) enum Said {
 
 /// The carrier of bytes. The library numbers its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Carrier {
+pub(crate) enum LineTransport {
     Datagram,
     /// Opens a connection.
     Request(u64),
@@ -29,7 +29,7 @@ pub(crate) enum Carrier {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Opinion {
+pub(crate) enum ReportedStatus {
     /// Alive in this generation.
     Alive(u32),
     Suspected,
@@ -78,19 +78,19 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<Line> {
     let other = node(&mut words, nodes)?;
     let believes = |opinion| Said::Believes { member: other, opinion };
     let said = match kind {
-        "packet" => send(other, Carrier::Datagram, &mut words)?,
+        "packet" => send(other, LineTransport::Datagram, &mut words)?,
         "request" => {
             let connection = number(&mut words)?;
-            send(other, Carrier::Request(connection), &mut words)?
+            send(other, LineTransport::Request(connection), &mut words)?
         }
         "answer" => {
             let connection = number(&mut words)?;
-            send(other, Carrier::Answer(connection), &mut words)?
+            send(other, LineTransport::Answer(connection), &mut words)?
         }
-        "alive" => believes(Opinion::Alive(number(&mut words).unwrap_or_default().try_into().ok()?)),
-        "suspected" => believes(Opinion::Suspected),
-        "dead" => believes(Opinion::Dead),
-        "left" => believes(Opinion::Left),
+        "alive" => believes(ReportedStatus::Alive(number(&mut words).unwrap_or_default().try_into().ok()?)),
+        "suspected" => believes(ReportedStatus::Suspected),
+        "dead" => believes(ReportedStatus::Dead),
+        "left" => believes(ReportedStatus::Left),
         "applied" | "received" => {
             Said::Has { writer: other, count: number(&mut words)?, is_ordered: kind == "applied" }
         }
@@ -110,7 +110,7 @@ fn node(words: &mut SplitAsciiWhitespace<'_>, nodes: usize) -> Option<NodeId> {
     (id.index() < nodes).then_some(id)
 }
 
-fn send(to: NodeId, carrier: Carrier, words: &mut SplitAsciiWhitespace<'_>) -> Option<Said> {
+fn send(to: NodeId, carrier: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<Said> {
     let name = words.next()?;
     let cause = Cause::ALL.into_iter().find(|cause| cause.name() == name).unwrap_or(Cause::Other);
     let bytes = BASE64_STANDARD.decode(words.next().unwrap_or_default()).ok()?.into();
@@ -124,9 +124,10 @@ mod tests {
     #[test]
     fn lines_of_the_documentation_are_read() {
         let bytes = Arc::from(*b"hello");
-        let said = Said::Send { to: NodeId(17), carrier: Carrier::Datagram, cause: Cause::Probe, bytes };
+        let said =
+            Said::Send { to: NodeId(17), carrier: LineTransport::Datagram, cause: Cause::Probe, bytes };
         assert_eq!(read("packet 1 17 probe aGVsbG8=", 20), Some(Line::Node(NodeId(1), said)));
-        let said = Said::Believes { member: NodeId(2), opinion: Opinion::Alive(1) };
+        let said = Said::Believes { member: NodeId(2), opinion: ReportedStatus::Alive(1) };
         assert_eq!(read("alive 3 2 1", 20), Some(Line::Node(NodeId(3), said)));
         assert_eq!(read("at 120344000", 20), Some(Line::At(Time(120_344_000))));
         assert_eq!(read("lacks suspected", 20), Some(Line::Lacks(Unreported::Suspicions)));

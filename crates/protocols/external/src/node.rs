@@ -12,8 +12,8 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    Interrupted,
-    lines::{Carrier, Opinion, Said},
+    InterruptCheck,
+    lines::{LineTransport, ReportedStatus, Said},
     process::{Idle, Process},
 };
 
@@ -27,7 +27,7 @@ pub(crate) struct LibraryConfig {
     nodes: usize,
     settings: Vec<(String, String)>,
     /// Whether the user interrupts the run while the library does not answer.
-    interrupted: Interrupted,
+    interrupted: InterruptCheck,
     idle: Idle,
     process: Arc<OnceLock<Mutex<Process>>>,
 }
@@ -38,7 +38,7 @@ impl LibraryConfig {
         idle: &Idle,
         nodes: usize,
         settings: Vec<(String, String)>,
-        interrupted: &Interrupted,
+        interrupted: &InterruptCheck,
     ) -> Self {
         let (command, idle, interrupted) = (Arc::clone(command), Arc::clone(idle), Arc::clone(interrupted));
         Self { command, nodes, settings, interrupted, idle, process: Arc::default() }
@@ -156,9 +156,11 @@ impl Protocol for LibraryNode {
         self.is_asked = true;
         let (me, mut process, data) = (self.start.me.0, self.config.process(), BASE64_STANDARD.encode(bytes));
         match carrier {
-            Carrier::Datagram => process.tell(format_args!("packet {me} {} {data}", from.0)),
-            Carrier::Request(number) => process.tell(format_args!("request {me} {} {number} {data}", from.0)),
-            Carrier::Answer(number) => {
+            LineTransport::Datagram => process.tell(format_args!("packet {me} {} {data}", from.0)),
+            LineTransport::Request(number) => {
+                process.tell(format_args!("request {me} {} {number} {data}", from.0))
+            }
+            LineTransport::Answer(number) => {
                 self.requests.retain(|request| *request != (from, number));
                 process.tell(format_args!("answer {me} {} {number} {data}", from.0));
             }
@@ -197,10 +199,11 @@ impl Protocol for LibraryNode {
         drop(process);
         Some(match said {
             Said::Send { to, carrier, cause, bytes } => {
-                if let Carrier::Request(number) = carrier {
+                if let LineTransport::Request(number) = carrier {
                     self.requests.push((to, number));
                 }
-                let channel = if carrier == Carrier::Datagram { Channel::Datagram } else { Channel::Stream };
+                let channel =
+                    if carrier == LineTransport::Datagram { Channel::Datagram } else { Channel::Stream };
                 Output::Send { to, channel, cause, message: Parcel { carrier, bytes } }
             }
             Said::Believes { member, opinion } => Output::Event(self.believe(member, opinion)),
@@ -225,16 +228,16 @@ impl Protocol for LibraryNode {
 }
 
 impl LibraryNode {
-    fn believe(&mut self, member: NodeId, opinion: Opinion) -> Event {
+    fn believe(&mut self, member: NodeId, opinion: ReportedStatus) -> Event {
         let known = &mut self.members[member.index()];
         let (status, event) = match opinion {
-            Opinion::Alive(life) => {
+            ReportedStatus::Alive(life) => {
                 known.1 = life;
                 (Status::Alive, Event::Alive(member))
             }
-            Opinion::Suspected => (Status::Suspect, Event::Suspected(member)),
-            Opinion::Dead => (Status::Dead, Event::DeclaredDead(member)),
-            Opinion::Left => (Status::Left, Event::Left(member)),
+            ReportedStatus::Suspected => (Status::Suspect, Event::Suspected(member)),
+            ReportedStatus::Dead => (Status::Dead, Event::DeclaredDead(member)),
+            ReportedStatus::Left => (Status::Left, Event::Left(member)),
         };
         known.0 = status;
         event
@@ -272,7 +275,7 @@ impl View for LibraryNode {
 /// Bytes on their way between two nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct Parcel {
-    carrier: Carrier,
+    carrier: LineTransport,
     bytes: Arc<[u8]>,
 }
 
@@ -283,6 +286,6 @@ impl Wire for Parcel {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        Ok(Self { carrier: Carrier::Datagram, bytes: bytes.into() })
+        Ok(Self { carrier: LineTransport::Datagram, bytes: bytes.into() })
     }
 }

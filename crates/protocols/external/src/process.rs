@@ -10,7 +10,7 @@ use std::{
 use rumormill_protocol::{NodeId, Time, Unreported};
 
 use crate::{
-    Interrupted,
+    InterruptCheck,
     child::{ChildProcess, SHOWN_MAX, Stopped},
     lines::{Line, Said, read},
 };
@@ -24,7 +24,7 @@ const REPEATS_OF_NODE: usize = 100;
 
 /// The declarations of a library before its first answer.
 #[derive(Clone)]
-pub(crate) struct Declared {
+pub(crate) struct LibraryTraits {
     /// The things that the nodes never report.
     pub(crate) unreported: Vec<Unreported>,
     /// Whether the nodes report writes that disappear.
@@ -34,7 +34,7 @@ pub(crate) struct Declared {
 }
 
 /// Processes whose cluster has ended, and that can run another one.
-pub(crate) type Idle = Arc<Mutex<Vec<(ChildProcess, Declared)>>>;
+pub(crate) type Idle = Arc<Mutex<Vec<(ChildProcess, LibraryTraits)>>>;
 
 pub(crate) struct Process {
     command: Arc<str>,
@@ -51,7 +51,7 @@ pub(crate) struct Process {
     pub(crate) said: Vec<VecDeque<Said>>,
     /// Nodes that said something since the last call of the simulator.
     pub(crate) woken: Vec<NodeId>,
-    pub(crate) declared: Declared,
+    pub(crate) declared: LibraryTraits,
     pub(crate) failure: Option<String>,
 }
 
@@ -62,10 +62,10 @@ impl Process {
         idle: &Idle,
         nodes: usize,
         settings: &[(String, String)],
-        interrupted: Interrupted,
+        interrupted: InterruptCheck,
     ) -> Self {
         let (mut declared, mut failure) = (
-            Declared {
+            LibraryTraits {
                 unreported: vec![Unreported::MessageDetails],
                 reports_losses: false,
                 is_reusable: false,

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain};
-use rumormill_harness::{Experiment, Failure, Interrupted, Registry, Silent};
-use rumormill_metrics::{ConcernKind, Family, Figure, Gap, Variant};
+use rumormill_harness::{Error, Experiment, Interrupted, Registry, Silent};
+use rumormill_metrics::{ConcernKind, Family, Figure, Gap, VariantResult};
 use rumormill_protocol::Unreported;
 
 /// Simulates three nodes of a library for 10 s, with one write.
-fn simulate(command: &str) -> Result<Variant, Failure> {
+fn simulate(command: &str) -> Result<VariantResult, Error> {
     let registry = registry(command);
     let (mut result, _) = experiment(&registry)?.run(&registry, &mut Silent)?;
     Ok(result.variants.swap_remove(0))
@@ -19,7 +19,7 @@ fn registry(command: &str) -> Registry {
     Registry::new([rumormill_external::all(&[command.to_owned()], &interrupted)])
 }
 
-fn experiment(registry: &Registry) -> Result<Experiment, Failure> {
+fn experiment(registry: &Registry) -> Result<Experiment, Error> {
     let mut draft = registry.draft();
     let settings = [
         "protocol=library",
@@ -80,7 +80,7 @@ fn a_library_without_a_failure_detector_can_be_silent_and_misses_no_crash() {
 
 #[test]
 fn figures_that_a_library_lacks_are_not_reported() {
-    let figure = |variant: &Variant, name: &str| Figure::find(name).expect("a figure").value(variant);
+    let figure = |variant: &VariantResult, name: &str| Figure::find(name).expect("a figure").value(variant);
     let usual = simulate(ONE_PER_SECOND).expect("it runs");
     assert_eq!(
         ["false-suspect", "writes", "dropped"].map(|name| figure(&usual, name)),

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codec::{self, Write, chunks},
     core::{Core, Stage},
-    roster::Member,
+    roster::RosterEntry,
     timing::Timing,
 };
 
@@ -46,7 +46,7 @@ const MEMBERS_PER_MESSAGE: usize = 16_384;
 /// forwarded. So if a writer dies before it has sent a write to a node, that node does not get it.
 #[derive(Debug)]
 pub struct AllToAll {
-    core: Core<Message>,
+    core: Core<AllToAllMessage>,
     /// The start of the next protocol period.
     next_period: Time,
     /// Members that have sent Hello on the present connection. Only they get writes.
@@ -58,10 +58,10 @@ pub struct AllToAll {
 }
 
 /// A message between nodes of [`AllToAll`].
-pub type Message = codec::Message<Body>;
+pub type AllToAllMessage = codec::BaselineMessage<AllToAllBody>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Body {
+pub enum AllToAllBody {
     /// Asks whether the receiver is alive, and says how many nodes the sender has ever known.
     Ping { known: u32 },
     /// The answer to a ping.
@@ -78,7 +78,7 @@ pub enum Body {
     /// A request for the members.
     AskMembers,
     /// All nodes that the sender has ever known.
-    Members(Vec<(Identity, Member)>),
+    Members(Vec<(Identity, RosterEntry)>),
     /// Writes of the sender, or of a writer that cannot send them itself.
     Writes { writer: Option<Identity>, writes: Vec<Write> },
     /// The sender leaves.
@@ -120,7 +120,7 @@ impl ProtocolSpec for AllToAll {
 
 impl Protocol for AllToAll {
     type Config = Timing;
-    type Message = Message;
+    type Message = AllToAllMessage;
 
     fn new(config: &Timing, start: &Start, _now: Time) -> Self {
         Self {
@@ -132,25 +132,25 @@ impl Protocol for AllToAll {
         }
     }
 
-    fn handle_message(&mut self, _now: Time, from: NodeId, message: Message) {
-        let Message { life, body } = message;
+    fn handle_message(&mut self, _now: Time, from: NodeId, message: AllToAllMessage) {
+        let AllToAllMessage { life, body } = message;
         if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, life) {
             return;
         }
         if let Some(known) = self.core.roster.member(from).filter(|known| known.life < life) {
-            self.learn(from, Member { life, status: Status::Alive, ..known });
+            self.learn(from, RosterEntry { life, status: Status::Alive, ..known });
         }
         match body {
-            Body::Ping { known } => {
-                self.core.send(from, Channel::Datagram, Cause::Ack, Body::Ack);
+            AllToAllBody::Ping { known } => {
+                self.core.send(from, Channel::Datagram, Cause::Ack, AllToAllBody::Ack);
                 if known as usize > self.core.roster.known() && !self.asked_members {
                     self.asked_members = true;
-                    self.core.send(from, Channel::Stream, Cause::Members, Body::AskMembers);
+                    self.core.send(from, Channel::Stream, Cause::Members, AllToAllBody::AskMembers);
                 }
             }
-            Body::Ack => self.regard_alive(from),
-            Body::Hello { joining, has, address } => {
-                self.greet(from, Member { life, status: Status::Alive, address });
+            AllToAllBody::Ack => self.regard_alive(from),
+            AllToAllBody::Hello { joining, has, address } => {
+                self.greet(from, RosterEntry { life, status: Status::Alive, address });
                 if self.core.stage == Stage::Running {
                     self.send_writes(from, self.core.start.me, has);
                 }
@@ -159,17 +159,17 @@ impl Protocol for AllToAll {
                     self.send_members(from);
                 }
             }
-            Body::AskMembers => self.send_members(from),
-            Body::Members(members) => self.handle_members(members),
-            Body::Writes { writer, writes } => {
+            AllToAllBody::AskMembers => self.send_members(from),
+            AllToAllBody::Members(members) => self.handle_members(members),
+            AllToAllBody::Writes { writer, writes } => {
                 let writer = writer.map_or(from, |Identity(writer)| writer);
                 for write in writes {
                     self.core.apply(&write.by(writer));
                 }
             }
-            Body::Leave => {
+            AllToAllBody::Leave => {
                 if let Some(known) = self.core.roster.member(from) {
-                    self.learn(from, Member { life, status: Status::Left, ..known });
+                    self.learn(from, RosterEntry { life, status: Status::Left, ..known });
                 }
                 self.greeted.remove(from);
                 self.core.out.disconnect(from);
@@ -187,7 +187,7 @@ impl Protocol for AllToAll {
         if link == LinkEvent::Up {
             // The peer took part in a handshake. Earlier pings may not have reached it.
             self.regard_alive(peer);
-            let hello = Body::Hello {
+            let hello = AllToAllBody::Hello {
                 joining: self.core.stage == Stage::Joining,
                 has: self.core.writes.version(peer),
                 address: self.core.start.address,
@@ -231,7 +231,7 @@ impl Protocol for AllToAll {
             | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 for peer in self.greeted() {
-                    self.core.send(peer, Channel::Stream, Cause::Leave, Body::Leave);
+                    self.core.send(peer, Channel::Stream, Cause::Leave, AllToAllBody::Leave);
                 }
                 self.core.stage = Stage::Gone;
             }
@@ -240,7 +240,8 @@ impl Protocol for AllToAll {
                 // A joining node first gets back its earlier writes.
                 if stage == Stage::Running {
                     for peer in self.greeted() {
-                        let body = Body::Writes { writer: None, writes: vec![Write::of(&entry)] };
+                        let body =
+                            AllToAllBody::Writes { writer: None, writes: vec![Write::from_entry(&entry)] };
                         self.core.send(peer, Channel::Stream, Cause::Delta, body);
                     }
                 }
@@ -249,7 +250,7 @@ impl Protocol for AllToAll {
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Message>> {
+    fn poll_output(&mut self) -> Option<Output<AllToAllMessage>> {
         self.core.out.pop()
     }
 
@@ -279,7 +280,7 @@ impl AllToAll {
         let known = self.core.roster.known() as u32;
         for (id, member) in self.core.others() {
             if member.status != Status::Left {
-                self.core.send(id, Channel::Datagram, Cause::Probe, Body::Ping { known });
+                self.core.send(id, Channel::Datagram, Cause::Probe, AllToAllBody::Ping { known });
             }
             if member.status == Status::Alive && !self.awaited.contains(id) {
                 self.core.deadlines.set(id, due);
@@ -294,13 +295,13 @@ impl AllToAll {
     }
 
     /// Stores the state of a member. The member then has time until the next ping.
-    fn learn(&mut self, id: NodeId, member: Member) {
+    fn learn(&mut self, id: NodeId, member: RosterEntry) {
         self.core.deadlines.clear(id);
         self.core.think(id, member);
     }
 
     /// Handles the first message on a connection.
-    fn greet(&mut self, peer: NodeId, member: Member) {
+    fn greet(&mut self, peer: NodeId, member: RosterEntry) {
         if self.core.roster.member(peer).is_none_or(|known| known.address != member.address) {
             self.core.out.introduce(peer, member.address);
         }
@@ -312,7 +313,7 @@ impl AllToAll {
     }
 
     /// Learns new members and departures. Nodes do not trust each other's reports of deaths.
-    fn handle_members(&mut self, members: Vec<(Identity, Member)>) {
+    fn handle_members(&mut self, members: Vec<(Identity, RosterEntry)>) {
         for (Identity(id), said) in members {
             let left = said.status == Status::Left;
             let is_news = self.core.roster.member(id).is_none_or(|known| {
@@ -346,7 +347,7 @@ impl AllToAll {
     fn send_writes(&mut self, to: NodeId, writer: NodeId, version: u64) {
         let named = (writer != self.core.start.me).then_some(Identity(writer));
         for writes in chunks(self.core.writes.after(writer, version)) {
-            self.core.send(to, Channel::Stream, Cause::Delta, Body::Writes { writer: named, writes });
+            self.core.send(to, Channel::Stream, Cause::Delta, AllToAllBody::Writes { writer: named, writes });
         }
     }
 
@@ -366,7 +367,7 @@ impl AllToAll {
             self.core.roster.iter().map(|(id, member)| (Identity(id), member)).collect();
         members.sort_by_key(|(_, member)| member.status == Status::Dead);
         for part in members.chunks(MEMBERS_PER_MESSAGE) {
-            self.core.send(to, Channel::Stream, Cause::Members, Body::Members(part.to_vec()));
+            self.core.send(to, Channel::Stream, Cause::Members, AllToAllBody::Members(part.to_vec()));
         }
     }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codec::{self, CHUNK_BYTES, Write, chunks},
     core::{Core, Stage},
-    roster::Member,
+    roster::RosterEntry,
     timing::Timing,
     writes::written_before,
 };
@@ -49,7 +49,7 @@ use crate::{
 /// writes, and gets the rest.
 #[derive(Debug)]
 pub struct Central {
-    core: Core<Message>,
+    core: Core<CentralMessage>,
     coordinator: NodeId,
     /// The coordinator's address, if known.
     address: Option<SocketAddr>,
@@ -62,7 +62,7 @@ pub struct Central {
     /// The number of changes that this node has. A restarted coordinator begins a new record.
     position: u64,
     /// The coordinator's record of changes. Members have none.
-    record: Record,
+    record: MemberRecord,
 }
 
 /// Settings of [`Central`]. They are the same for all nodes of a variant.
@@ -82,10 +82,10 @@ impl Default for CentralConfig {
 }
 
 /// A message between nodes of [`Central`].
-pub type Message = codec::Message<Body>;
+pub type CentralMessage = codec::BaselineMessage<CentralBody>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Body {
+pub enum CentralBody {
     /// A member is alive, and asks for the changes after this position.
     Report { position: u64 },
     /// The answer if there are no changes.
@@ -93,7 +93,7 @@ pub enum Body {
     /// The answer if there are changes.
     Changes {
         from: u64,
-        changes: Vec<Change>,
+        changes: Vec<CentralUpdate>,
         /// The position after these changes.
         upto: u64,
         /// Whether more changes follow in another message.
@@ -115,30 +115,30 @@ pub enum Body {
 
 /// A change that all members must know.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
-    Member(Identity, Member),
+pub enum CentralUpdate {
+    Member(Identity, RosterEntry),
     Write(Identity, Write),
 }
 
-impl Change {
+impl CentralUpdate {
     fn write(entry: &Entry) -> Self {
-        Self::Write(Identity(entry.dot.writer), Write::of(entry))
+        Self::Write(Identity(entry.dot.writer), Write::from_entry(entry))
     }
 }
 
 /// The latest change of each member and of each key of a writer, by position.
 #[derive(Debug, Default)]
-struct Record {
-    changes: BTreeMap<u64, Change>,
+struct MemberRecord {
+    changes: BTreeMap<u64, CentralUpdate>,
     positions: BTreeMap<(NodeId, Option<Key>), u64>,
 }
 
-impl Record {
+impl MemberRecord {
     /// Adds a change at a position after all others. An earlier one of the same member or key is outdated.
-    fn add(&mut self, position: u64, change: Change) {
+    fn add(&mut self, position: u64, change: CentralUpdate) {
         let subject = match &change {
-            Change::Member(Identity(id), _) => (*id, None),
-            Change::Write(Identity(writer), write) => (*writer, Some(Arc::clone(&write.key))),
+            CentralUpdate::Member(Identity(id), _) => (*id, None),
+            CentralUpdate::Write(Identity(writer), write) => (*writer, Some(Arc::clone(&write.key))),
         };
         if let Some(outdated) = self.positions.insert(subject, position) {
             self.changes.remove(&outdated);
@@ -167,7 +167,7 @@ impl ProtocolSpec for Central {
 
 impl Protocol for Central {
     type Config = CentralConfig;
-    type Message = Message;
+    type Message = CentralMessage;
 
     const TASK_OF_FIRST: Option<&'static str> = Some("the server");
 
@@ -180,23 +180,23 @@ impl Protocol for Central {
             next_report: None,
             is_welcome: false,
             position: 0,
-            record: Record::default(),
+            record: MemberRecord::default(),
         }
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, message: Message) {
-        let Message { life, body } = message;
+    fn handle_message(&mut self, now: Time, from: NodeId, message: CentralMessage) {
+        let CentralMessage { life, body } = message;
         if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, life) {
             return;
         }
         match body {
-            Body::WhereIs => {
+            CentralBody::WhereIs => {
                 if let Some(address) = self.address {
-                    self.core.send(from, Channel::Stream, Cause::Meet, Body::Coordinator { address });
+                    self.core.send(from, Channel::Stream, Cause::Meet, CentralBody::Coordinator { address });
                 }
             }
             body if self.coordinates() => self.hear_member(now, from, life, body),
-            Body::Coordinator { address } => self.find(address),
+            CentralBody::Coordinator { address } => self.find(address),
             body if from == self.coordinator => self.hear_coordinator(life, body),
             _ => {}
         }
@@ -210,7 +210,7 @@ impl Protocol for Central {
         self.is_welcome = false;
         if link == LinkEvent::Up {
             let address = self.core.start.address;
-            self.core.send(peer, Channel::Stream, Cause::Meet, Body::Hello { address });
+            self.core.send(peer, Channel::Stream, Cause::Meet, CentralBody::Hello { address });
         }
     }
 
@@ -241,16 +241,16 @@ impl Protocol for Central {
                 let members = others
                     .filter(|(id, member)| *id == self.coordinator || self.coordinates() && member.is_in());
                 for (id, _) in members.collect::<Vec<_>>() {
-                    self.core.send(id, Channel::Stream, Cause::Leave, Body::Leave);
+                    self.core.send(id, Channel::Stream, Cause::Leave, CentralBody::Leave);
                 }
                 self.core.stage = Stage::Gone;
             }
             (Command::Put { number, key, value }, _) => {
                 let Some(entry) = self.core.put(number, key, value) else { return };
                 if self.coordinates() {
-                    self.note(Change::write(&entry));
+                    self.note(CentralUpdate::write(&entry));
                 } else if self.is_welcome {
-                    let writes = Body::Writes(vec![Write::of(&entry)]);
+                    let writes = CentralBody::Writes(vec![Write::from_entry(&entry)]);
                     self.core.send(self.coordinator, Channel::Stream, Cause::Delta, writes);
                 }
             }
@@ -258,7 +258,7 @@ impl Protocol for Central {
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Message>> {
+    fn poll_output(&mut self) -> Option<Output<CentralMessage>> {
         self.core.out.pop()
     }
 
@@ -298,7 +298,7 @@ impl Central {
             }
         }
         for entry in &warm.entries {
-            self.note(Change::write(entry));
+            self.note(CentralUpdate::write(entry));
         }
     }
 
@@ -311,7 +311,7 @@ impl Central {
         if self.coordinates() {
             let address = self.core.start.address;
             for seed in seeds.iter().filter(|seed| seed.id != me) {
-                self.core.send(seed.id, Channel::Stream, Cause::Meet, Body::Coordinator { address });
+                self.core.send(seed.id, Channel::Stream, Cause::Meet, CentralBody::Coordinator { address });
             }
             return;
         }
@@ -326,36 +326,36 @@ impl Central {
 
 /// The coordinator.
 impl Central {
-    fn hear_member(&mut self, now: Time, from: NodeId, life: u32, body: Body) {
+    fn hear_member(&mut self, now: Time, from: NodeId, life: u32, body: CentralBody) {
         let known = self.core.roster.member(from);
         match body {
-            Body::Report { position } => {
+            CentralBody::Report { position } => {
                 // An unknown node gets an answer, but does not become a member.
                 if let Some(known) = known {
-                    self.welcome(now, from, Member { life, status: Status::Alive, ..known });
+                    self.welcome(now, from, RosterEntry { life, status: Status::Alive, ..known });
                 }
                 self.answer(from, life, position);
             }
-            Body::Hello { address } => {
+            CentralBody::Hello { address } => {
                 if known.is_none_or(|known| known.address != address) {
                     self.core.out.introduce(from, address);
                 }
-                self.welcome(now, from, Member { life, status: Status::Alive, address });
+                self.welcome(now, from, RosterEntry { life, status: Status::Alive, address });
                 self.core.out.connect(from);
                 let has = self.core.writes.version(from);
-                self.core.send(from, Channel::Stream, Cause::Meet, Body::Welcome { has });
+                self.core.send(from, Channel::Stream, Cause::Meet, CentralBody::Welcome { has });
             }
-            Body::Writes(writes) => {
+            CentralBody::Writes(writes) => {
                 for entry in writes.into_iter().map(|write| write.by(from)) {
                     if self.core.apply(&entry) {
-                        self.note(Change::write(&entry));
+                        self.note(CentralUpdate::write(&entry));
                     }
                 }
             }
-            Body::Leave => {
+            CentralBody::Leave => {
                 self.core.deadlines.clear(from);
                 if let Some(known) = known {
-                    self.core.think(from, Member { life, status: Status::Left, ..known });
+                    self.core.think(from, RosterEntry { life, status: Status::Left, ..known });
                     self.note_member(from);
                 }
                 self.core.out.disconnect(from);
@@ -365,7 +365,7 @@ impl Central {
     }
 
     /// Stores that a member is alive. It has to report again.
-    fn welcome(&mut self, now: Time, id: NodeId, member: Member) {
+    fn welcome(&mut self, now: Time, id: NodeId, member: RosterEntry) {
         self.expect_report(now, id);
         let known = self.core.roster.member(id);
         self.core.think(id, member);
@@ -384,11 +384,11 @@ impl Central {
     /// Records the state of a member.
     fn note_member(&mut self, id: NodeId) {
         if let Some(member) = self.core.roster.member(id) {
-            self.note(Change::Member(Identity(id), member));
+            self.note(CentralUpdate::Member(Identity(id), member));
         }
     }
 
-    fn note(&mut self, change: Change) {
+    fn note(&mut self, change: CentralUpdate) {
         self.position += 1;
         self.record.add(self.position, change);
     }
@@ -397,7 +397,7 @@ impl Central {
     fn answer(&mut self, to: NodeId, life: u32, from: u64) {
         let end = self.position;
         if from == end {
-            self.core.send(to, Channel::Datagram, Cause::Ack, Body::Ack);
+            self.core.send(to, Channel::Datagram, Cause::Ack, CentralBody::Ack);
             return;
         }
         let (mut changes, mut bytes, mut upto) = (Vec::new(), 0, end);
@@ -408,48 +408,53 @@ impl Central {
             }
             // The member knows its own state, that of the coordinator, and its own writes of this generation.
             let is_spare = match change {
-                Change::Member(Identity(id), _) => *id == to || *id == self.coordinator,
-                Change::Write(Identity(writer), write) => {
+                CentralUpdate::Member(Identity(id), _) => *id == to || *id == self.coordinator,
+                CentralUpdate::Write(Identity(writer), write) => {
                     *writer == to && write.counter > written_before(life)
                 }
             };
             if !is_spare {
                 bytes += match change {
-                    Change::Member(..) => size_of::<Member>(),
-                    Change::Write(_, write) => write.bytes_max(),
+                    CentralUpdate::Member(..) => size_of::<RosterEntry>(),
+                    CentralUpdate::Write(_, write) => write.bytes_max(),
                 };
                 changes.push(change.clone());
             }
         }
-        let changes = Body::Changes { from, changes, upto, more: upto < end };
+        let changes = CentralBody::Changes { from, changes, upto, more: upto < end };
         self.core.send(to, Channel::Datagram, Cause::Delta, changes);
     }
 }
 
 /// A member.
 impl Central {
-    fn hear_coordinator(&mut self, life: u32, body: Body) {
+    fn hear_coordinator(&mut self, life: u32, body: CentralBody) {
         let Some(address) = self.address else { return };
         if self.core.roster.member(self.coordinator).is_some_and(|known| known.life < life) {
             self.position = 0;
         }
         // Any message shows that the coordinator is alive.
-        let status = if matches!(body, Body::Leave) { Status::Left } else { Status::Alive };
+        let status = if matches!(body, CentralBody::Leave) { Status::Left } else { Status::Alive };
         self.core.deadlines.clear(self.coordinator);
-        self.core.think(self.coordinator, Member { life, status, address });
+        self.core.think(self.coordinator, RosterEntry { life, status, address });
         match body {
-            Body::Leave => self.core.out.disconnect(self.coordinator),
-            Body::Welcome { has } => {
+            CentralBody::Leave => self.core.out.disconnect(self.coordinator),
+            CentralBody::Welcome { has } => {
                 self.is_welcome = true;
                 for writes in chunks(self.core.writes.after(self.core.start.me, has)) {
-                    self.core.send(self.coordinator, Channel::Stream, Cause::Delta, Body::Writes(writes));
+                    self.core.send(
+                        self.coordinator,
+                        Channel::Stream,
+                        Cause::Delta,
+                        CentralBody::Writes(writes),
+                    );
                 }
                 if self.position == 0 {
                     self.report(Cause::Pull);
                 }
             }
             // Other changes answer a repeated report.
-            Body::Changes { from, changes, upto, more } if from == self.position => {
+            CentralBody::Changes { from, changes, upto, more } if from == self.position => {
                 self.position = upto;
                 changes.into_iter().for_each(|change| self.apply(change));
                 if more {
@@ -462,12 +467,14 @@ impl Central {
         }
     }
 
-    fn apply(&mut self, change: Change) {
+    fn apply(&mut self, change: CentralUpdate) {
         match change {
             // Each member decides itself whether the coordinator is alive.
-            Change::Member(Identity(id), member) if id != self.coordinator => self.core.think(id, member),
-            Change::Member(..) => {}
-            Change::Write(Identity(writer), write) => drop(self.core.apply(&write.by(writer))),
+            CentralUpdate::Member(Identity(id), member) if id != self.coordinator => {
+                self.core.think(id, member)
+            }
+            CentralUpdate::Member(..) => {}
+            CentralUpdate::Write(Identity(writer), write) => drop(self.core.apply(&write.by(writer))),
         }
     }
 
@@ -485,7 +492,12 @@ impl Central {
     }
 
     fn report(&mut self, cause: Cause) {
-        self.core.send(self.coordinator, Channel::Datagram, cause, Body::Report { position: self.position });
+        self.core.send(
+            self.coordinator,
+            Channel::Datagram,
+            cause,
+            CentralBody::Report { position: self.position },
+        );
     }
 
     /// Stores the coordinator's address, and requests a permanent connection to it.
@@ -501,7 +513,7 @@ impl Central {
     fn ask_seed(&mut self) {
         if let Some(&seed) = self.seeds.first() {
             self.seeds.rotate_left(1);
-            self.core.send(seed, Channel::Stream, Cause::Meet, Body::WhereIs);
+            self.core.send(seed, Channel::Stream, Cause::Meet, CentralBody::WhereIs);
         }
     }
 }

@@ -23,11 +23,11 @@ mod stream;
 mod text;
 
 pub use config::ChitchatConfig;
-pub use packet::Packet;
+pub use packet::ChitchatPacket;
 
 use delta::{Delta, DeltaWriter};
-use digest::{Digest, NodeDigest};
-use identity::Identity;
+use digest::{ChitchatDigest, NodeDigest};
+use identity::ChitchatId;
 use members::{Member, Members};
 use packet::{Content, PACKET_BYTES_MAX};
 
@@ -55,7 +55,7 @@ pub struct Chitchat {
     start: Start,
     config: ChitchatConfig,
     random: Random,
-    out: Outbox<Packet>,
+    out: Outbox<ChitchatPacket>,
     /// The next round of gossip. `None` before the node starts, and after it has left.
     gossips: Option<Time>,
     seeds: Vec<NodeId>,
@@ -113,7 +113,7 @@ impl ProtocolSpec for Chitchat {
 
 impl Protocol for Chitchat {
     type Config = ChitchatConfig;
-    type Message = Packet;
+    type Message = ChitchatPacket;
 
     const TRANSPORT: Transport = Transport::Sockets;
 
@@ -132,7 +132,7 @@ impl Protocol for Chitchat {
         }
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, packet: Packet) {
+    fn handle_message(&mut self, now: Time, from: NodeId, packet: ChitchatPacket) {
         if self.gossips.is_none() {
             return;
         }
@@ -141,7 +141,7 @@ impl Protocol for Chitchat {
             Content::Syn(digest) => {
                 self.hear(now, &digest);
                 let own = self.digest(now);
-                let room = Packet::room_for_delta(own.bytes);
+                let room = ChitchatPacket::room_for_delta(own.bytes);
                 if room >= DELTA_BYTES_MIN {
                     let delta = self.delta_for(now, &digest, room);
                     self.send(from, Content::SynAck(own, delta));
@@ -150,7 +150,7 @@ impl Protocol for Chitchat {
             Content::SynAck(digest, delta) => {
                 self.hear(now, &digest);
                 self.apply(delta);
-                let delta = self.delta_for(now, &digest, Packet::room_for_delta(0));
+                let delta = self.delta_for(now, &digest, ChitchatPacket::room_for_delta(0));
                 self.send(from, Content::Ack(delta));
             }
             Content::Ack(delta) => self.apply(delta),
@@ -191,7 +191,7 @@ impl Protocol for Chitchat {
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Packet>> {
+    fn poll_output(&mut self) -> Option<Output<ChitchatPacket>> {
         self.out.pop()
     }
 
@@ -207,23 +207,23 @@ impl Protocol for Chitchat {
 impl Chitchat {
     /// The largest cluster whose digest leaves room for writes in a datagram.
     pub fn nodes_max(ipv6: bool) -> usize {
-        let (mut digest, mut nodes) = (Digest::new(Vec::new(), ipv6).bytes, 0);
+        let (mut digest, mut nodes) = (ChitchatDigest::new(Vec::new(), ipv6).bytes, 0);
         loop {
-            digest += digest::entry_bytes(Identity { node: NodeId(nodes), generation: 0 }, ipv6);
-            if Packet::room_for_delta(digest) < DELTA_BYTES_MIN {
+            digest += digest::entry_bytes(ChitchatId { node: NodeId(nodes), generation: 0 }, ipv6);
+            if ChitchatPacket::room_for_delta(digest) < DELTA_BYTES_MIN {
                 return nodes as usize;
             }
             nodes += 1;
         }
     }
 
-    const fn identity(&self) -> Identity {
-        Identity { node: self.start.me, generation: self.start.generation }
+    const fn identity(&self) -> ChitchatId {
+        ChitchatId { node: self.start.me, generation: self.start.generation }
     }
 
     fn begin_warm(&mut self, now: Time, warm: &Arc<WarmBoot>) {
         for contact in &warm.roster {
-            let id = Identity { node: contact.id, generation: 0 };
+            let id = ChitchatId { node: contact.id, generation: 0 };
             self.members.add(Member::live(id, warm.version(contact.id), now, &self.config));
         }
         self.writes.entry(0).or_default().load(warm);
@@ -244,16 +244,16 @@ impl Chitchat {
         }
     }
 
-    fn hear(&mut self, now: Time, digest: &Digest) {
+    fn hear(&mut self, now: Time, digest: &ChitchatDigest) {
         self.members.hear(now, self.identity(), digest, &self.config);
     }
 
-    fn digest(&self, now: Time) -> Digest {
+    fn digest(&self, now: Time) -> ChitchatDigest {
         self.members.digest(now, &self.config, self.start.address.is_ipv6())
     }
 
     fn send(&mut self, to: NodeId, content: Content) {
-        let packet = Packet { ipv6: self.start.address.is_ipv6(), content };
+        let packet = ChitchatPacket { ipv6: self.start.address.is_ipv6(), content };
         // The kernel refuses longer datagrams.
         if packet.sizes().compressed <= PACKET_BYTES_MAX {
             self.out.send(to, Channel::Datagram, packet.cause(), packet);
@@ -307,7 +307,7 @@ impl Chitchat {
     fn check_members(&mut self, now: Time) {
         let me = self.identity();
         let changed = self.members.check(now, me, &self.config);
-        for &Identity { node, generation } in &changed {
+        for &ChitchatId { node, generation } in &changed {
             if node == me.node {
                 continue;
             }
@@ -325,7 +325,7 @@ impl Chitchat {
             live.dedup();
             self.alive = live.len();
         }
-        for Identity { node, generation } in self.members.remove_expired(now, &self.config) {
+        for ChitchatId { node, generation } in self.members.remove_expired(now, &self.config) {
             if let Some(writes) = self.writes.get_mut(&generation) {
                 writes.forget(node);
             }
@@ -333,8 +333,11 @@ impl Chitchat {
     }
 
     fn put(&mut self, number: u64, key: Key, value: &Value) {
-        let refusal =
-            if value.len() > WRITE_BYTES_MAX { Some(Refusal::ValueLength) } else { Refusal::of(&key, value) };
+        let refusal = if value.len() > WRITE_BYTES_MAX {
+            Some(Refusal::ValueLength)
+        } else {
+            Refusal::check(&key, value)
+        };
         if let Some(refusal) = refusal {
             self.out.emit(Event::Refused { number, refusal });
             return;
@@ -353,7 +356,7 @@ impl Chitchat {
     }
 
     /// The writes that the sender of a digest lacks, up to this length.
-    fn delta_for(&mut self, now: Time, digest: &Digest, limit: usize) -> Delta {
+    fn delta_for(&mut self, now: Time, digest: &ChitchatDigest, limit: usize) -> Delta {
         let mut ahead = self.members.ahead_of(now, digest, &self.config);
         if ahead.len() > 1 {
             ahead.shuffle(&mut self.random);
@@ -384,7 +387,7 @@ impl Chitchat {
         (false, own.map_or(0, |member| member.version), Reverse(0))
     }
 
-    fn writes_after(&self, id: Identity, version: u64) -> impl Iterator<Item = &Entry> {
+    fn writes_after(&self, id: ChitchatId, version: u64) -> impl Iterator<Item = &Entry> {
         let writes = self.writes.get(&id.generation).into_iter();
         writes.flat_map(move |writes| writes.after(id.node, written_before(id.generation) + version))
     }

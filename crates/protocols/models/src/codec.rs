@@ -11,13 +11,13 @@ pub(crate) const CHUNK_BYTES: usize = 64 * 1024;
 
 /// A message of a baseline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Message<B> {
+pub struct BaselineMessage<B> {
     /// The generation of the sender.
     pub(crate) life: u32,
     pub(crate) body: B,
 }
 
-impl<B: Serialize + DeserializeOwned> SerdeMessage for Message<B> {}
+impl<B: Serialize + DeserializeOwned> SerdeMessage for BaselineMessage<B> {}
 
 /// A write without its writer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub struct Write {
 }
 
 impl Write {
-    pub(crate) fn of(entry: &Entry) -> Self {
+    pub(crate) fn from_entry(entry: &Entry) -> Self {
         Self { counter: entry.dot.counter, key: Arc::clone(&entry.key), value: Arc::clone(&entry.value) }
     }
 
@@ -47,7 +47,7 @@ impl Write {
 pub(crate) fn chunks<'a>(writes: impl Iterator<Item = &'a Entry>) -> Vec<Vec<Write>> {
     let mut chunks = Vec::new();
     let (mut chunk, mut bytes) = (Vec::new(), 0);
-    for write in writes.map(Write::of) {
+    for write in writes.map(Write::from_entry) {
         bytes += write.bytes_max();
         chunk.push(write);
         if bytes >= CHUNK_BYTES {

@@ -7,10 +7,10 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    codec::Message,
+    codec::BaselineMessage,
     deadlines::Deadlines,
     outbox::Outbox,
-    roster::{MAX_MEMBERS, Member, Roster},
+    roster::{MAX_MEMBERS, Roster, RosterEntry},
     timing::Timing,
     writes::Writes,
 };
@@ -65,7 +65,7 @@ impl<M> Core<M> {
         }
         self.stage = if warm.is_some() { Stage::Running } else { Stage::Joining };
         let Start { me, address, generation, .. } = self.start;
-        let myself = Member { life: generation, status: Status::Alive, address };
+        let myself = RosterEntry { life: generation, status: Status::Alive, address };
         if self.roster.member(me) != Some(myself) {
             self.roster.set(me, myself);
         }
@@ -89,7 +89,7 @@ impl<M> Core<M> {
     }
 
     /// Sets the state of another member, and reports a changed status.
-    pub(crate) fn think(&mut self, id: NodeId, member: Member) {
+    pub(crate) fn think(&mut self, id: NodeId, member: RosterEntry) {
         let before = self.roster.member(id);
         if id == self.start.me || id.index() >= MAX_MEMBERS || before == Some(member) {
             return;
@@ -140,13 +140,13 @@ impl<M> Core<M> {
     }
 
     /// All members except this node.
-    pub(crate) fn others(&self) -> Vec<(NodeId, Member)> {
+    pub(crate) fn others(&self) -> Vec<(NodeId, RosterEntry)> {
         self.roster.iter().filter(|(id, _)| *id != self.start.me).collect()
     }
 
     /// Makes a write. Refuses it if it is too long, or if there is no room for its key.
     pub(crate) fn put(&mut self, number: u64, key: Key, value: Value) -> Option<Entry> {
-        if let Some(refusal) = Refusal::of(&key, &value) {
+        if let Some(refusal) = Refusal::check(&key, &value) {
             self.out.emit(Event::Refused { number, refusal });
             return None;
         }
@@ -166,7 +166,7 @@ impl<M> Core<M> {
     /// Applies a received write. Returns whether it was new.
     pub(crate) fn apply(&mut self, entry: &Entry) -> bool {
         self.received += 1;
-        if Refusal::of(&entry.key, &entry.value).is_some() {
+        if Refusal::check(&entry.key, &entry.value).is_some() {
             return false;
         }
         let new = if entry.dot.writer == self.start.me {
@@ -181,9 +181,9 @@ impl<M> Core<M> {
     }
 }
 
-impl<B> Core<Message<B>> {
+impl<B> Core<BaselineMessage<B>> {
     pub(crate) fn send(&mut self, to: NodeId, channel: Channel, cause: Cause, body: B) {
-        self.out.send(to, channel, cause, Message { life: self.start.generation, body });
+        self.out.send(to, channel, cause, BaselineMessage { life: self.start.generation, body });
     }
 }
 

@@ -17,7 +17,7 @@ use rumormill_protocol::{
 
 use crate::{
     core::{Core, Stage},
-    roster::Member,
+    roster::RosterEntry,
 };
 
 mod broadcast;
@@ -32,9 +32,9 @@ mod received_writes;
 mod spreader;
 
 pub use config::{AnnounceWhenAlone, BroadcastMethod, FocaConfig, FocaSettings};
-use message::Message;
+use message::SpreadMessage;
 use packet::Content;
-pub use packet::Packet;
+pub use packet::FocaPacket;
 use peer::{Format, Peer};
 use received_writes::{ReceivedWrites, encode_write};
 use spreader::Spreader;
@@ -68,7 +68,7 @@ type Swim = foca::Foca<Peer, Format, Random, ReceivedWrites>;
 /// Each node stores all members, and searches all of them to find one. So the memory of a cluster grows with
 /// N², and the time of its boot with N³.
 pub struct Foca {
-    core: Core<Packet>,
+    core: Core<FocaPacket>,
     config: FocaConfig,
     swim: Option<Swim>,
     /// For a warm boot, the time at which this node starts to probe, and the data that it then knows.
@@ -129,7 +129,7 @@ impl ProtocolSpec for Foca {
 
 impl Protocol for Foca {
     type Config = FocaConfig;
-    type Message = Packet;
+    type Message = FocaPacket;
 
     const TRANSPORT: Transport = Transport::Sockets;
 
@@ -152,7 +152,7 @@ impl Protocol for Foca {
         }
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, message: Packet) {
+    fn handle_message(&mut self, now: Time, from: NodeId, message: FocaPacket) {
         if !self.core.is_started() {
             return;
         }
@@ -214,7 +214,7 @@ impl Protocol for Foca {
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Packet>> {
+    fn poll_output(&mut self) -> Option<Output<FocaPacket>> {
         self.core.out.pop()
     }
 
@@ -240,7 +240,7 @@ impl Foca {
         let (heard_of, heard) = channel();
         self.heard = Some(heard);
         self.swim = Some(foca::Foca::with_custom_broadcast(
-            Peer::of(me, address, generation),
+            Peer::from_parts(me, address, generation),
             self.config.swim(),
             generator(seed),
             Format,
@@ -253,7 +253,7 @@ impl Foca {
         let Some((_, warm)) = self.begins.take() else { return };
         let me = self.core.start.me;
         let others = warm.roster.iter().filter(|contact| contact.id != me);
-        let known = others.map(|contact| Update::alive(Peer::of(contact.id, contact.address, 0)));
+        let known = others.map(|contact| Update::alive(Peer::from_parts(contact.id, contact.address, 0)));
         self.ask(now, |swim, runtime| swim.apply_many(known, false, runtime));
     }
 
@@ -275,7 +275,7 @@ impl Foca {
         self.seeds.rotate_left(usize::from(!self.seeds.is_empty()));
         let Some(&Contact { id, address }) = self.seeds.back() else { return };
         // The seed answers, even if the generation in the request is wrong.
-        self.ask(now, |swim, runtime| swim.announce(Peer::of(id, address, 0), runtime));
+        self.ask(now, |swim, runtime| swim.announce(Peer::from_parts(id, address, 0), runtime));
     }
 
     fn put(&mut self, now: Time, number: u64, key: &Arc<str>, value: Value) {
@@ -296,7 +296,7 @@ impl Foca {
         }
     }
 
-    fn hear_broadcast(&mut self, now: Time, from: NodeId, message: Message) {
+    fn hear_broadcast(&mut self, now: Time, from: NodeId, message: SpreadMessage) {
         self.begin(now);
         let Some(spreader) = &mut self.spreader else { return };
         self.core.received += u64::from(message.cause() == Cause::Delta);
@@ -312,7 +312,7 @@ impl Foca {
         let Some(spreader) = spreader else { return };
         for (to, message) in spreader.sends.drain(..) {
             if let Some(member) = core.roster.member(to) {
-                send(core, introduced, (to, member.address), Packet(Content::Broadcast(message)));
+                send(core, introduced, (to, member.address), FocaPacket(Content::Broadcast(message)));
             }
         }
     }
@@ -369,7 +369,7 @@ impl Foca {
 /// Translates foca's requests into outputs of [`Protocol`].
 struct FocaRuntime<'a> {
     now: Time,
-    core: &'a mut Core<Packet>,
+    core: &'a mut Core<FocaPacket>,
     timers: &'a mut BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: &'a mut u64,
     removals: &'a mut BTreeMap<NodeId, (Time, u64)>,
@@ -398,7 +398,7 @@ impl Runtime<Peer> for FocaRuntime<'_> {
         if to.id == self.core.start.me {
             return;
         }
-        send(self.core, self.introduced, (to.id, to.address), Packet::new(data));
+        send(self.core, self.introduced, (to.id, to.address), FocaPacket::new(data));
     }
 
     fn submit_after(&mut self, timer: Timer<Peer>, after: Duration) {
@@ -425,7 +425,7 @@ impl FocaRuntime<'_> {
 }
 
 /// Sends a packet to a member. The runtime first gets the address of a member that was not part of the boot.
-fn send(core: &mut Core<Packet>, introduced: &mut NodeSet, to: (NodeId, SocketAddr), packet: Packet) {
+fn send(core: &mut Core<FocaPacket>, introduced: &mut NodeSet, to: (NodeId, SocketAddr), packet: FocaPacket) {
     let (to, address) = to;
     if !core.roster.has_booted(to) && !introduced.contains(to) {
         introduced.insert(to);
@@ -436,8 +436,8 @@ fn send(core: &mut Core<Packet>, introduced: &mut NodeSet, to: (NodeId, SocketAd
 }
 
 impl Peer {
-    fn think(&self, core: &mut Core<Packet>, status: Status) {
-        core.think(self.id, Member { life: self.generation(), status, address: self.address });
+    fn think(&self, core: &mut Core<FocaPacket>, status: Status) {
+        core.think(self.id, RosterEntry { life: self.generation(), status, address: self.address });
     }
 }
 
@@ -452,7 +452,8 @@ mod tests {
         let config = FocaConfig { settings: FocaSettings::default(), nodes: 2 };
         let mut node = Foca::new(&config, &start, Time::ZERO);
         node.handle_command(Time::ZERO, Command::Join { seeds: Vec::new() });
-        let deaths = (0..100).map(|generation| Update::down(Peer::of(NodeId(1), address, generation)));
+        let deaths =
+            (0..100).map(|generation| Update::down(Peer::from_parts(NodeId(1), address, generation)));
         node.ask(Time::ZERO, |swim, runtime| swim.apply_many(deaths, true, runtime));
         assert_eq!(node.timers.len(), 1);
     }

@@ -284,7 +284,7 @@ impl Gossipsub {
 
     /// The topics to which this node subscribes.
     fn topics(&self) -> TopicSet {
-        self.config.topics.of(self.start.me)
+        self.config.topics.node_topics(self.start.me)
     }
 
     fn tell_topics(&mut self, peer: NodeId, is_subscribed: bool) {
@@ -340,7 +340,7 @@ impl Gossipsub {
         self.written += 1;
         let id = Dot { writer: self.start.me, counter: self.written };
         self.out.emit(Event::Wrote { number, dot: id });
-        let topic = self.config.topics.of_write(id);
+        let topic = self.config.topics.write_topic(id);
         let post = Post { id, topic, bytes: bytes.max(DATA_BYTES_MIN) as u32 };
         self.cache.insert(now, post, None);
         for peer in self.audience(topic) {

@@ -27,19 +27,19 @@ mod valkey;
 mod writer_version;
 mod writes;
 
-pub use all_to_all::{AllToAll, Message as AllToAllMessage};
-pub use central::{Central, CentralConfig, Message as CentralMessage};
-pub use chitchat::{Chitchat, ChitchatConfig, Packet as ChitchatPacket};
-pub use foca::{AnnounceWhenAlone, BroadcastMethod, Foca, FocaConfig, FocaSettings, Packet as FocaPacket};
+pub use all_to_all::{AllToAll, AllToAllMessage};
+pub use central::{Central, CentralConfig, CentralMessage};
+pub use chitchat::{Chitchat, ChitchatConfig, ChitchatPacket};
+pub use foca::{AnnounceWhenAlone, BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings};
 pub use gossipsub::{Gossipsub, GossipsubConfig, GossipsubSettings, Post, Rpc};
 #[cfg(feature = "iroh")]
 pub use iroh::{Iroh, IrohMessage, IrohSettings};
 pub use memberlist::{
-    Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistSettings, Packet as MemberlistPacket,
-    Switch, Tags, ZoneRoles, ZoneRouting,
+    Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch,
+    Tags, ZoneRoles, ZoneRouting,
 };
 pub use timing::Timing;
-pub use valkey::{Message as ValkeyMessage, Shards, Valkey, ValkeyConfig, ValkeySettings};
+pub use valkey::{BusMessage as ValkeyMessage, ShardLayout, Valkey, ValkeyConfig, ValkeySettings};
 
 /// Lists the protocols of this crate, in the order of the help. All commands know each protocol in this list.
 pub fn all() -> Vec<Arc<dyn AnySpec>> {

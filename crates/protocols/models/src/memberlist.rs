@@ -39,7 +39,7 @@ mod zones;
 pub use config::{
     Coordinates, MemberChoice, MemberlistConfig, MemberlistSettings, Switch, Tags, ZoneRouting,
 };
-pub use packet::Packet;
+pub use packet::MemberlistPacket;
 pub use zones::ZoneRoles;
 
 use address::Address;
@@ -47,8 +47,8 @@ use config::{Packets, Services};
 use identity::Encoding;
 use leave::Leaving;
 use member::Member;
-use message::{Coordinate, Message};
-use packet::{Carrier, Form};
+use message::{Coordinate, MemberlistMessage};
+use packet::{Form, PacketTransport};
 use probe::Prober;
 use push_pull::Exchanges;
 use queue::Queue;
@@ -56,7 +56,7 @@ use queue_check::QueueChecks;
 use serf::Serf;
 use services::MissingServices;
 use suspicion::Suspicion;
-use table::Table;
+use table::MemberlistTable;
 use user_message::UserMessages;
 
 /// Simulates HashiCorp's memberlist 0.2.2, alone or with Serf 0.9.4. Agents of Serf, Consul and Nomad run Serf. Alertmanager and Grafana's
@@ -92,14 +92,14 @@ pub struct Memberlist {
     /// The seeds for a node that is a member from the start and joins again later.
     seeds: Vec<NodeId>,
     random: Random,
-    out: Outbox<Packet>,
+    out: Outbox<MemberlistPacket>,
     stage: Stage,
     warm: Option<Arc<WarmBoot>>,
     /// The counter of this node's last write.
     written: u64,
     /// The number of received user events, including known ones.
     writes_received: u64,
-    table: Table,
+    table: MemberlistTable,
     suspicions: BTreeMap<NodeId, Suspicion>,
     suspicions_end: Deadlines,
     /// The time of the last ack from any member, or of the start.
@@ -168,7 +168,7 @@ impl ProtocolSpec for Memberlist {
 
 impl Protocol for Memberlist {
     type Config = MemberlistConfig;
-    type Message = Packet;
+    type Message = MemberlistPacket;
 
     const TRANSPORT: Transport = Transport::Sockets;
 
@@ -187,7 +187,7 @@ impl Protocol for Memberlist {
             warm: None,
             written: written_before(start.generation),
             writes_received: 0,
-            table: Table::default(),
+            table: MemberlistTable::default(),
             suspicions: BTreeMap::new(),
             suspicions_end: Deadlines::default(),
             last_ack: Time::ZERO,
@@ -208,38 +208,40 @@ impl Protocol for Memberlist {
         }
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, packet: Packet) {
+    fn handle_message(&mut self, now: Time, from: NodeId, packet: MemberlistPacket) {
         if !self.is_started() {
             return;
         }
         let is_on_stream = packet.is_on_stream();
         for message in packet.into_messages() {
             match message {
-                Message::Ping { sequence, to, from } if to == self.start.me => {
+                MemberlistMessage::Ping { sequence, to, from } if to == self.start.me => {
                     self.answer_ping(sequence, from, is_on_stream);
                 }
-                Message::Ping { .. } => {}
-                Message::IndirectPing { sequence, target, from } => {
+                MemberlistMessage::Ping { .. } => {}
+                MemberlistMessage::IndirectPing { sequence, target, from } => {
                     self.relay_ping(now, sequence, target, from);
                 }
-                Message::Ack { sequence, .. } => self.hear_ack(now, from, sequence, is_on_stream),
-                Message::Nack { sequence } => self.prober.hear_nack(sequence),
-                Message::Suspect(verdict) => self.suspect(now, verdict),
-                Message::Alive { incarnation, node, life } => self.hear_alive(now, incarnation, node, life),
-                Message::Dead(verdict) => self.declare_dead(now, verdict),
-                Message::Join { time, node } => {
+                MemberlistMessage::Ack { sequence, .. } => self.hear_ack(now, from, sequence, is_on_stream),
+                MemberlistMessage::Nack { sequence } => self.prober.hear_nack(sequence),
+                MemberlistMessage::Suspect(verdict) => self.suspect(now, verdict),
+                MemberlistMessage::Alive { incarnation, node, life } => {
+                    self.hear_alive(now, incarnation, node, life)
+                }
+                MemberlistMessage::Dead(verdict) => self.declare_dead(now, verdict),
+                MemberlistMessage::Join { time, node } => {
                     if self.hear_join(now, time, node) {
-                        self.serf.pass_on_intent(Message::Join { time, node }, self.encoding());
+                        self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
                     }
                 }
-                Message::Leave { time, node } => {
+                MemberlistMessage::Leave { time, node } => {
                     if self.hear_leave(now, time, node) {
-                        self.serf.pass_on_intent(Message::Leave { time, node }, self.encoding());
+                        self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
                     }
                 }
-                Message::Event(event) => self.hear_event(event, true),
-                Message::User(content) => self.hear_user_message(content, true),
-                Message::PushPull(state) => self.hear_push_pull(now, from, &state),
+                MemberlistMessage::Event(event) => self.hear_event(event, true),
+                MemberlistMessage::User(content) => self.hear_user_message(content, true),
+                MemberlistMessage::PushPull(state) => self.hear_push_pull(now, from, &state),
             }
         }
         self.settle(now);
@@ -309,7 +311,7 @@ impl Protocol for Memberlist {
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Packet>> {
+    fn poll_output(&mut self) -> Option<Output<MemberlistPacket>> {
         self.out.pop()
     }
 
@@ -344,7 +346,7 @@ impl Memberlist {
     fn put(&mut self, number: u64, key: &str, value: Value) {
         let dot = Dot { writer: self.start.me, counter: self.written + 1 };
         // The length of the value depends on the settings.
-        let refusal = Refusal::of(key, &[]).or_else(|| {
+        let refusal = Refusal::check(key, &[]).or_else(|| {
             let is_sent = if self.config.serf {
                 self.send_event(dot, key, value)
             } else {
@@ -394,22 +396,28 @@ impl Memberlist {
     }
 
     /// Sends these messages without additional news.
-    fn send(&mut self, to: Address, carrier: Carrier, cause: Cause, messages: Vec<Message>) {
+    fn send(
+        &mut self,
+        to: Address,
+        carrier: PacketTransport,
+        cause: Cause,
+        messages: Vec<MemberlistMessage>,
+    ) {
         if to.id() == self.start.me {
             return;
         }
         self.introduce(to);
-        let is_connection = carrier != Carrier::Stream && self.config.packets == Packets::Tcp;
+        let is_connection = carrier != PacketTransport::Stream && self.config.packets == Packets::Tcp;
         let MemberlistSettings { compress, encrypt, .. } = self.config;
         let form = Form { encoding: self.encoding(), compress, is_connection, is_sealed: encrypt, carrier };
         if is_connection {
-            for packet in Packet::several(messages, form) {
+            for packet in MemberlistPacket::several(messages, form) {
                 self.out.send(to.id(), Channel::Connection, cause, packet);
             }
             return;
         }
-        let channel = if carrier == Carrier::Stream { Channel::Stream } else { Channel::Datagram };
-        self.out.send(to.id(), channel, cause, Packet::new(messages, form));
+        let channel = if carrier == PacketTransport::Stream { Channel::Stream } else { Channel::Datagram };
+        self.out.send(to.id(), channel, cause, MemberlistPacket::new(messages, form));
     }
 
     /// Tells the world to which address of a member the next messages go.

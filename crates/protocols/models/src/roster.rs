@@ -8,7 +8,7 @@ pub(crate) const MAX_MEMBERS: usize = 1 << 20;
 
 /// A node's knowledge about a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
+pub struct RosterEntry {
     /// The generation: how often the node was started before.
     pub(crate) life: u32,
     /// The status. It is never `Unknown`.
@@ -17,7 +17,7 @@ pub struct Member {
     pub(crate) address: SocketAddr,
 }
 
-impl Member {
+impl RosterEntry {
     pub(crate) const fn with(self, status: Status) -> Self {
         Self { status, ..self }
     }
@@ -33,7 +33,7 @@ impl Member {
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     base: Option<Arc<WarmBoot>>,
-    changed: BTreeMap<NodeId, Member>,
+    changed: BTreeMap<NodeId, RosterEntry>,
     known: usize,
     alive: usize,
 }
@@ -46,12 +46,12 @@ impl Roster {
         self.base = Some(Arc::clone(warm));
     }
 
-    pub(crate) fn member(&self, id: NodeId) -> Option<Member> {
+    pub(crate) fn member(&self, id: NodeId) -> Option<RosterEntry> {
         if let Some(member) = self.changed.get(&id) {
             return Some(*member);
         }
         let contact = self.base.as_ref()?.roster.get(id.index())?;
-        Some(Member { life: 0, status: Status::Alive, address: contact.address })
+        Some(RosterEntry { life: 0, status: Status::Alive, address: contact.address })
     }
 
     /// Whether this member was part of the warm boot.
@@ -60,7 +60,7 @@ impl Roster {
     }
 
     /// Sets the knowledge about a member.
-    pub(crate) fn set(&mut self, id: NodeId, member: Member) {
+    pub(crate) fn set(&mut self, id: NodeId, member: RosterEntry) {
         if id.index() >= MAX_MEMBERS {
             return;
         }
@@ -72,7 +72,7 @@ impl Roster {
     }
 
     /// All members in the order of their numbers.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (NodeId, Member)> + '_ {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (NodeId, RosterEntry)> + '_ {
         let booted = self.base.as_ref().map_or(0, |warm| warm.roster.len() as u32);
         let base = (0..booted).map(NodeId).filter_map(|id| Some((id, self.member(id)?)));
         base.chain(self.changed.range(NodeId(booted)..).map(|(&id, &member)| (id, member)))
@@ -101,8 +101,8 @@ mod tests {
         let roster = (0..4).map(|id| Contact { id: NodeId(id), address: address(id) }).collect();
         let mut table = Roster::default();
         table.load(&Arc::new(WarmBoot::new(roster, Vec::new())));
-        let dead = Member { life: 0, status: Status::Dead, address: address(2) };
-        let late = Member { life: 3, status: Status::Alive, address: address(9) };
+        let dead = RosterEntry { life: 0, status: Status::Dead, address: address(2) };
+        let late = RosterEntry { life: 3, status: Status::Alive, address: address(9) };
         table.set(NodeId(2), dead);
         table.set(NodeId(9), late);
         assert_eq!((table.known(), table.alive()), (5, 4));

@@ -17,12 +17,12 @@ mod reports;
 mod shards;
 
 pub use config::{ValkeyConfig, ValkeySettings};
-pub use message::Message;
-pub use shards::Shards;
+pub use message::BusMessage;
+pub use shards::ShardLayout;
 
-use election::Election;
+use election::FailoverElection;
 use member::{Answered, Health, Link, Member, Millis};
-use message::{Body, Sender};
+use message::{BusBody, Sender};
 
 /// Interval of the regular work of a node (`clusterCron`).
 const CRON: Duration = Duration::from_millis(100);
@@ -64,7 +64,7 @@ pub struct Valkey {
     start: Start,
     config: ValkeyConfig,
     random: Random,
-    out: Outbox<Message>,
+    out: Outbox<BusMessage>,
     /// All nodes by number.
     members: Vec<Member>,
     /// When each member needs attention. This can be too early.
@@ -90,7 +90,7 @@ pub struct Valkey {
     /// The highest epoch so far, and the last one in which this node gave its vote.
     epoch: u32,
     voted_in: u32,
-    election: Election,
+    election: FailoverElection,
     /// When this node has saved the epoch of its election, and asks for votes.
     asks_at: Option<Time>,
     /// Whether something has happened that can begin or end an election.
@@ -134,7 +134,7 @@ impl ProtocolSpec for Valkey {
         let mut zones = cluster.zones.clone();
         // Nodes that join later have no slots.
         zones.resize(cluster.nodes, 0);
-        let shards = Arc::new(Shards::new(&zones, settings.replicas));
+        let shards = Arc::new(ShardLayout::new(&zones, settings.replicas));
         ValkeyConfig { settings: settings.clone(), shards, nodes: cluster.nodes_ever, seed: cluster.seed }
     }
 
@@ -164,7 +164,7 @@ impl ProtocolSpec for Valkey {
 
 impl Protocol for Valkey {
     type Config = ValkeyConfig;
-    type Message = Message;
+    type Message = BusMessage;
 
     const TRANSPORT: Transport = Transport::Tcp;
     const TASK_OF_FIRST: Option<&'static str> = Some("a primary");
@@ -188,11 +188,11 @@ impl Protocol for Valkey {
             told: NodeSet::default(),
             alive: 0,
             table: table.collect(),
-            shard: shards.of(start.me),
+            shard: shards.shard(start.me),
             timeout: config.settings.node_timeout.as_millis() as Millis,
             epoch: shards.count() as u32,
             voted_in: 0,
-            election: Election::default(),
+            election: FailoverElection::default(),
             asks_at: None,
             may_failover: false,
             has_news: false,
@@ -208,17 +208,17 @@ impl Protocol for Valkey {
         }
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, message: Message) {
+    fn handle_message(&mut self, now: Time, from: NodeId, message: BusMessage) {
         if self.next_cron.is_none() || from.index() >= self.members.len() {
             return;
         }
         let now = millis(now);
         if !self.members[from.index()].is_known {
             match message.body {
-                Body::Meet(_) => self.meet(now, from),
-                Body::Ping(_) => {
+                BusBody::Meet(_) => self.meet(now, from),
+                BusBody::Ping(_) => {
                     let gossip = self.gossip(from);
-                    return self.send(from, Body::Pong(gossip));
+                    return self.send(from, BusBody::Pong(gossip));
                 }
                 _ => return,
             }
@@ -232,29 +232,29 @@ impl Protocol for Valkey {
         self.epoch = self.epoch.max(message.sender.epoch);
         self.read_role(from, &message);
         match message.body {
-            Body::Ping(entries) | Body::Meet(entries) => {
+            BusBody::Ping(entries) | BusBody::Meet(entries) => {
                 let gossip = self.gossip(from);
-                self.send(from, Body::Pong(gossip));
+                self.send(from, BusBody::Pong(gossip));
                 self.read_gossip(now, from, &entries);
             }
-            Body::Pong(entries) => {
+            BusBody::Pong(entries) => {
                 self.answered(now, from);
                 self.read_gossip(now, from, &entries);
             }
-            Body::Notice(entries) => self.read_gossip(now, from, &entries),
-            Body::Fail(node) if node != self.start.me && node.index() < self.members.len() => {
+            BusBody::Notice(entries) => self.read_gossip(now, from, &entries),
+            BusBody::Fail(node) if node != self.start.me && node.index() < self.members.len() => {
                 self.fail(now, node);
             }
-            Body::Fail(_) => {}
-            Body::AskVote => self.asked_for_vote(from, message.sender),
-            Body::Vote => self.count_vote(message.sender),
-            Body::Update(primary, epoch) => {
-                let shard = self.config.shards.of(primary);
+            BusBody::Fail(_) => {}
+            BusBody::AskVote => self.asked_for_vote(from, message.sender),
+            BusBody::Vote => self.count_vote(message.sender),
+            BusBody::Update(primary, epoch) => {
+                let shard = self.config.shards.shard(primary);
                 if let Some(shard) = shard.filter(|shard| self.table[*shard as usize].epoch < epoch) {
                     self.change_primary(shard, primary, epoch);
                 }
             }
-            Body::Publish(dot, _) => self.out.emit(Event::Received(dot)),
+            BusBody::Publish(dot, _) => self.out.emit(Event::Received(dot)),
         }
         self.finish(now);
     }
@@ -272,7 +272,7 @@ impl Protocol for Valkey {
         let (waits_since, is_new) = (member.ping_sent, member.is_new);
         member.is_new = false;
         let gossip = self.gossip(peer);
-        self.send(peer, if is_new { Body::Meet(gossip) } else { Body::Ping(gossip) });
+        self.send(peer, if is_new { BusBody::Meet(gossip) } else { BusBody::Ping(gossip) });
         // An earlier ping without an answer still counts.
         self.members[peer.index()].ping_sent = if waits_since > 0 { waits_since } else { now };
         self.weigh(peer);
@@ -313,7 +313,7 @@ impl Protocol for Valkey {
                 self.written += 1;
                 let dot = Dot { writer: self.start.me, counter: self.written };
                 self.out.emit(Event::Wrote { number, dot });
-                self.broadcast(&Body::Publish(dot, (key.len() + value.len()) as u32));
+                self.broadcast(&BusBody::Publish(dot, (key.len() + value.len()) as u32));
             }
             Command::Delete { number, .. } if self.next_cron.is_some() => {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
@@ -326,7 +326,7 @@ impl Protocol for Valkey {
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Message>> {
+    fn poll_output(&mut self) -> Option<Output<BusMessage>> {
         self.out.pop()
     }
 
@@ -386,7 +386,7 @@ impl Valkey {
 
     /// Whether a node is the primary of its shard.
     fn leads(&self, node: NodeId) -> bool {
-        self.config.shards.of(node).is_some_and(|shard| self.table[shard as usize].primary == node)
+        self.config.shards.shard(node).is_some_and(|shard| self.table[shard as usize].primary == node)
     }
 
     /// Adds a node that this one did not know.
@@ -407,18 +407,18 @@ impl Valkey {
         self.table.len() / 2 + 1
     }
 
-    fn send(&mut self, to: NodeId, body: Body) {
+    fn send(&mut self, to: NodeId, body: BusBody) {
         let shard = self.shard.map(|shard| self.table[shard as usize]);
         let Shard { primary, epoch } = shard.unwrap_or(Shard { primary: self.start.me, epoch: 0 });
         // Others can begin a later election before this node has asked.
-        let current = if body == Body::AskVote { self.election.epoch } else { self.epoch };
+        let current = if body == BusBody::AskVote { self.election.epoch } else { self.epoch };
         let sender = Sender { life: self.start.generation, epoch: current, config_epoch: epoch, primary };
-        let message = Message { sender, body };
+        let message = BusMessage { sender, body };
         self.out.send(to, Channel::Stream, message.cause(), message);
     }
 
     /// Sends a message to all members.
-    fn broadcast(&mut self, body: &Body) {
+    fn broadcast(&mut self, body: &BusBody) {
         for node in self.linked() {
             self.send(node, body.clone());
         }
@@ -431,7 +431,7 @@ impl Valkey {
 
     fn ping(&mut self, now: Millis, node: NodeId) {
         let gossip = self.gossip(node);
-        self.send(node, Body::Ping(gossip));
+        self.send(node, BusBody::Ping(gossip));
         self.members[node.index()].ping_sent = now;
         self.weigh(node);
     }
@@ -546,10 +546,10 @@ impl Valkey {
     }
 
     /// Learns from a message whether its sender is a primary or a replica.
-    fn read_role(&mut self, from: NodeId, message: &Message) {
-        let Some(shard) = self.config.shards.of(from) else { return };
+    fn read_role(&mut self, from: NodeId, message: &BusMessage) {
+        let Some(shard) = self.config.shards.shard(from) else { return };
         let (sender, known) = (message.sender, self.table[shard as usize]);
-        if self.config.shards.of(sender.primary) != Some(shard) {
+        if self.config.shards.shard(sender.primary) != Some(shard) {
             return;
         }
         if sender.config_epoch > known.epoch {
@@ -558,9 +558,9 @@ impl Valkey {
             self.give_up_election(sender.config_epoch);
         } else if sender.primary == from
             && known.primary != from
-            && matches!(message.body, Body::Ping(_) | Body::Pong(_))
+            && matches!(message.body, BusBody::Ping(_) | BusBody::Pong(_))
         {
-            self.send(from, Body::Update(known.primary, known.epoch));
+            self.send(from, BusBody::Update(known.primary, known.epoch));
         }
     }
 
@@ -572,7 +572,7 @@ impl Valkey {
         if std::mem::take(&mut self.has_news) {
             for node in self.linked() {
                 let gossip = self.gossip(node);
-                self.send(node, Body::Notice(gossip));
+                self.send(node, BusBody::Notice(gossip));
             }
         }
         let serves = self.is_primary() && now >= self.serves_from;

@@ -22,7 +22,7 @@ use self::{
 pub(crate) use self::{members::Members, reconnect::Reconnect, state::state_hash};
 use crate::{
     config::Peers,
-    node::{Context, LinkSet, Part, Stage},
+    node::{Context, LinkSet, NodePart, Stage},
     wire::Update,
 };
 
@@ -58,7 +58,7 @@ struct Source {
 }
 
 impl Source {
-    fn of(cx: &Context, from: NodeId) -> Self {
+    fn from_peer(cx: &Context, from: NodeId) -> Self {
         let link = if cx.config.is_sticky() { cx.links.bit(from) } else { 0 };
         Self { from: Some(from), link }
     }
@@ -69,7 +69,7 @@ impl Membership {
     pub(crate) fn begin(&mut self, cx: &mut Context) {
         self.end_isolation(cx.now);
         cx.members.merge(cx.start.me, MemberState::first_of_generation(cx.start.generation));
-        self.next_period = cx.now + cx.random_part_of(Part::Membership, cx.config.protocol_period);
+        self.next_period = cx.now + cx.random_part_of(NodePart::Membership, cx.config.protocol_period);
     }
 
     /// Marks this node as left. Returns the update for others.
@@ -107,7 +107,7 @@ impl Membership {
         if updates.is_empty() {
             return;
         }
-        let source = Source::of(cx, from);
+        let source = Source::from_peer(cx, from);
         let mut passes_on = false;
         for update in updates {
             cx.learn_address(update);
@@ -128,7 +128,7 @@ impl Membership {
 
     /// Applies an update from a peer, or one of this node's own (`None`).
     fn apply(&mut self, cx: &mut Context, from: Option<NodeId>, update: Update) {
-        let source = from.map_or(Source::default(), |from| Source::of(cx, from));
+        let source = from.map_or(Source::default(), |from| Source::from_peer(cx, from));
         if self.take_in(cx, source, update) {
             self.schedule_updates(cx);
         }

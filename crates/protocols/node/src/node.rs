@@ -19,16 +19,16 @@ use rumormill_protocol::{
 };
 
 pub(crate) use self::{
-    context::{Context, Part, Stage},
+    context::{Context, NodePart, Stage},
     divergence::Divergence,
-    links::{LinkSet, Links, Liveness, Role},
-    stall::Stall,
+    links::{LinkRole, LinkSet, Liveness, PeerLinks},
+    stall::StallDetector,
 };
 use crate::{
     config::Config,
     membership::Membership,
     quorum::Quorum,
-    replication::{Replication, Write, store::Boot},
+    replication::{LocalWrite, Replication, store::BootState},
     wire::{Body, Message},
 };
 
@@ -188,7 +188,7 @@ impl Protocol for Node {
                     .config
                     .pool
                     .as_ref()
-                    .map_or_else(|| Arc::new(Boot::new(&warm)), |pool| pool.boot(&warm));
+                    .map_or_else(|| Arc::new(BootState::new(&warm)), |pool| pool.boot(&warm));
                 self.cx.members.load(Arc::clone(&boot));
                 self.replication.load(&mut self.cx, boot);
                 self.begin(Stage::Running);
@@ -207,10 +207,10 @@ impl Protocol for Node {
             (_, Stage::Idle | Stage::Gone) | (Command::Warm(_) | Command::Join { .. }, _) => {}
             (Command::Leave, _) => self.leave(),
             (Command::Put { number, key, value }, _) => {
-                self.replication.write(&mut self.cx, Write { number, key, value: Some(value) });
+                self.replication.write(&mut self.cx, LocalWrite { number, key, value: Some(value) });
             }
             (Command::Delete { number, key }, _) => {
-                self.replication.write(&mut self.cx, Write { number, key, value: None });
+                self.replication.write(&mut self.cx, LocalWrite { number, key, value: None });
             }
             (Command::Propose { slot, value }, _) => self.quorum.propose(&mut self.cx, slot, value),
         }
@@ -281,12 +281,13 @@ impl Node {
         cx.state_divergence.agreed(cx.now);
         self.replication.begin(cx);
         self.membership.begin(cx);
-        cx.gossip_phase = cx.random_part_of(Part::Replication, cx.config.gossip_interval);
+        cx.gossip_phase = cx.random_part_of(NodePart::Replication, cx.config.gossip_interval);
         if let Some(every) = cx.config.exchange_interval() {
-            self.next_exchange = Some(cx.now + cx.random_part_of(Part::Replication, every));
+            self.next_exchange = Some(cx.now + cx.random_part_of(NodePart::Replication, every));
         }
         if cx.config.dissemination.pulls() {
-            self.next_pull = Some(cx.now + cx.random_part_of(Part::Replication, cx.config.gossip_interval));
+            self.next_pull =
+                Some(cx.now + cx.random_part_of(NodePart::Replication, cx.config.gossip_interval));
         }
         self.quorum.begin(cx);
     }
@@ -318,7 +319,7 @@ impl Node {
         if !cx.has_partners() {
             return;
         }
-        let random = &mut cx.random[Part::Membership];
+        let random = &mut cx.random[NodePart::Membership];
         let changes = cx.partners.read(cx.start.me, &cx.members, cx.config.pool.as_deref(), cx.now, random);
         changes.disconnect.iter().for_each(|peer| self.membership.accuse_openly(cx, *peer));
         changes.disconnect.iter().for_each(|peer| self.replication.replace_parent(cx, *peer));

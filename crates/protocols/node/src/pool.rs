@@ -8,7 +8,7 @@ use rumormill_protocol::{Dot, Entry, Time, WarmBoot};
 
 use crate::{
     membership::overlay::{RingIndex, Rings},
-    replication::store::{Boot, WriterLog},
+    replication::store::{BootState, WriterLog},
 };
 
 /// The smallest number of logs at which the pool removes those that no node holds.
@@ -23,7 +23,7 @@ const MAX_SPANS: usize = 4;
 /// memory and time, and changes nothing else: each value depends only on the arguments of its function, not on the node or the thread.
 #[derive(Default)]
 pub struct Pool {
-    boot: OnceLock<Arc<Boot>>,
+    boot: OnceLock<Arc<BootState>>,
     logs: Mutex<Logs>,
     places: Mutex<BTreeMap<Time, Arc<RingIndex>>>,
 }
@@ -37,9 +37,9 @@ struct Logs {
 
 impl Pool {
     /// The data that all nodes compute from a warm boot.
-    pub(crate) fn boot(&self, warm: &Arc<WarmBoot>) -> Arc<Boot> {
-        let boot = self.boot.get_or_init(|| Arc::new(Boot::new(warm)));
-        if Arc::ptr_eq(&boot.warm, warm) { Arc::clone(boot) } else { Arc::new(Boot::new(warm)) }
+    pub(crate) fn boot(&self, warm: &Arc<WarmBoot>) -> Arc<BootState> {
+        let boot = self.boot.get_or_init(|| Arc::new(BootState::new(warm)));
+        if Arc::ptr_eq(&boot.warm, warm) { Arc::clone(boot) } else { Arc::new(BootState::new(warm)) }
     }
 
     /// A log with these entries.

@@ -13,16 +13,16 @@ use rumormill_protocol::{NodeId, Status, Time, Value};
 pub use self::messages::{
     Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes,
 };
-use self::{election::Election, paxos::Consensus};
+use self::{election::ElectionState, paxos::Consensus};
 use crate::{
     config::ElectionMode,
-    node::{Context, Part},
+    node::{Context, NodePart},
 };
 
 /// The part of a node that takes part in decisions.
 #[derive(Debug)]
 pub(crate) struct Quorum {
-    election: Option<Box<Election>>,
+    election: Option<Box<ElectionState>>,
     /// Exists after the first proposal.
     consensus: Option<Box<Consensus>>,
 }
@@ -31,7 +31,7 @@ impl Quorum {
     pub(crate) fn new(mode: ElectionMode) -> Self {
         let election = match mode {
             ElectionMode::Off => None,
-            ElectionMode::Majority { lease } => Some(Box::new(Election::new(lease))),
+            ElectionMode::Majority { lease } => Some(Box::new(ElectionState::new(lease))),
         };
         Self { election, consensus: None }
     }
@@ -107,7 +107,7 @@ fn receivers(cx: &mut Context, parent: Option<NodeId>) -> Vec<(NodeId, bool)> {
         let count = (cx.members.count().max(1) as f64).ln().ceil() as usize + 2;
         // A member that returns after a cut still counts as dead for a while.
         peers.retain(|peer| cx.members.status(*peer) == Status::Dead);
-        peers = [cx.random_members(Part::Quorum, count), peers].concat();
+        peers = [cx.random_members(NodePart::Quorum, count), peers].concat();
     }
     let others = peers.into_iter().filter(|peer| Some(*peer) != parent);
     others.map(|peer| (peer, cx.members.status(peer) == Status::Alive)).collect()

@@ -15,7 +15,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Dot, Entry, Event, NodeId, Time};
 
-pub(crate) use self::local_writes::Write;
+pub(crate) use self::local_writes::LocalWrite;
 pub use self::tree::Wave;
 use self::{
     applied_log::AppliedLog,
@@ -24,12 +24,12 @@ use self::{
     local_writes::LocalWrites,
     missing::Missing,
     recent::Recent,
-    store::{Boot, StatePage, Store},
+    store::{BootState, NodeStore, StatePage},
     tree::Tree,
 };
 use crate::{
     config::StateTransfer,
-    node::{Context, LinkSet, Part},
+    node::{Context, LinkSet, NodePart},
     pool::Pool,
     util::PeerMap,
     wire::{Body, Hello},
@@ -41,7 +41,7 @@ use crate::{
 /// describes the whole state.
 #[derive(Debug, Default)]
 pub(crate) struct Replication {
-    store: Store,
+    store: NodeStore,
     local: LocalWrites,
     log: AppliedLog,
     /// The writes that the node passes on to everyone.
@@ -62,10 +62,10 @@ pub(crate) struct Replication {
 
 impl Replication {
     pub(crate) fn new(pool: Option<Arc<Pool>>) -> Self {
-        Self { store: Store::new(pool), ..Self::default() }
+        Self { store: NodeStore::new(pool), ..Self::default() }
     }
 
-    pub(crate) const fn store(&self) -> &Store {
+    pub(crate) const fn store(&self) -> &NodeStore {
         &self.store
     }
 
@@ -74,7 +74,7 @@ impl Replication {
     }
 
     /// Takes over the state of a warm boot.
-    pub(crate) fn load(&mut self, cx: &mut Context, boot: Arc<Boot>) {
+    pub(crate) fn load(&mut self, cx: &mut Context, boot: Arc<BootState>) {
         self.store.load(boot);
         self.summarize(cx);
     }
@@ -184,7 +184,7 @@ impl Replication {
 
     /// Sends one random peer the whole state, the versions of all writers, or the writes that it lacks.
     pub(crate) fn exchange(&mut self, cx: &mut Context) {
-        let Some(peer) = cx.random_peer(Part::Replication) else { return };
+        let Some(peer) = cx.random_peer(NodePart::Replication) else { return };
         match cx.config.state {
             StateTransfer::Full { .. } => {
                 for page in self.store.state().pages() {

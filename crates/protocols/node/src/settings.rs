@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, Preset, ProtocolTraits, Range, SettingValue as Value, Settings, choices, settings,
+    Contradiction, Preset, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
 };
 
 use crate::{Compression, Config, Dissemination, ElectionMode, Lifeguard, Peers, StateTransfer};
@@ -271,45 +271,45 @@ impl Settings for NodeSettings {
     }
 }
 
-const fn seconds(seconds: u64) -> Value {
-    Value::Duration(Duration::from_secs(seconds))
+const fn seconds(seconds: u64) -> SettingValue {
+    SettingValue::Duration(Duration::from_secs(seconds))
 }
 
-const fn millis(millis: u64) -> Value {
-    Value::Duration(Duration::from_millis(millis))
+const fn millis(millis: u64) -> SettingValue {
+    SettingValue::Duration(Duration::from_millis(millis))
 }
 
 /// The values of memberlist's `DefaultWANConfig`, for a node with partners.
-const WAN: &[(&str, Value)] = &[
+const WAN: &[(&str, SettingValue)] = &[
     ("protocol_period", seconds(5)),
     ("probe_timeout", seconds(3)),
-    ("suspicion_mult", Value::Number(6.0)),
+    ("suspicion_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(500)),
-    ("fanout", Value::Whole(4)),
+    ("fanout", SettingValue::Whole(4)),
 ];
 
 /// `DefaultLANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
-const MEMBERLIST_LAN: &[(&str, Value)] = &[
-    ("peers", Value::Name("uniform")),
+const MEMBERLIST_LAN: &[(&str, SettingValue)] = &[
+    ("peers", SettingValue::Name("uniform")),
     ("protocol_period", seconds(1)),
     ("probe_timeout", millis(500)),
-    ("indirect_probes", Value::Whole(3)),
-    ("suspicion_mult", Value::Number(4.0)),
-    ("suspicion_max_mult", Value::Number(6.0)),
+    ("indirect_probes", SettingValue::Whole(3)),
+    ("suspicion_mult", SettingValue::Number(4.0)),
+    ("suspicion_max_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(200)),
-    ("fanout", Value::Whole(3)),
-    ("retransmit_mult", Value::Whole(4)),
+    ("fanout", SettingValue::Whole(3)),
+    ("retransmit_mult", SettingValue::Whole(4)),
 ];
 
 /// `DefaultWANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
-const MEMBERLIST_WAN: &[(&str, Value)] = &[
-    ("peers", Value::Name("uniform")),
+const MEMBERLIST_WAN: &[(&str, SettingValue)] = &[
+    ("peers", SettingValue::Name("uniform")),
     ("protocol_period", seconds(5)),
     ("probe_timeout", seconds(3)),
-    ("indirect_probes", Value::Whole(3)),
-    ("suspicion_mult", Value::Number(6.0)),
-    ("suspicion_max_mult", Value::Number(6.0)),
+    ("indirect_probes", SettingValue::Whole(3)),
+    ("suspicion_mult", SettingValue::Number(6.0)),
+    ("suspicion_max_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(500)),
-    ("fanout", Value::Whole(4)),
-    ("retransmit_mult", Value::Whole(4)),
+    ("fanout", SettingValue::Whole(4)),
+    ("retransmit_mult", SettingValue::Whole(4)),
 ];

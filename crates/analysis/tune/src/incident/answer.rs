@@ -4,8 +4,8 @@ use std::path::Path;
 
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{Product, text::paragraph, units};
-use rumormill_report::{Outcome, before_after, deaths};
-use rumormill_scenario::import::{Change, nothing_in};
+use rumormill_report::{IncidentOutcome, before_after, deaths};
+use rumormill_scenario::import::{SettingsChange, nothing_in};
 
 use super::{NOW, PROPOSED};
 use crate::options::Limits;
@@ -24,7 +24,7 @@ pub(super) struct Found {
 
 impl Found {
     /// The answer in one or more sentences.
-    pub(super) fn headline(&self, change: &Change) -> String {
+    pub(super) fn headline(&self, change: &SettingsChange) -> String {
         let settings = match change.values.is_empty() {
             true => "Keep your settings.".to_owned(),
             false => format!("Change one setting: {}.", change.settings()),
@@ -44,7 +44,7 @@ impl Found {
     }
 
     /// The answer as text. The results are below `home`.
-    pub(super) fn text(&self, limits: Limits, change: &Change, home: &Path) -> String {
+    pub(super) fn text(&self, limits: Limits, change: &SettingsChange, home: &Path) -> String {
         let mut text = paragraph("", &self.headline(change)) + "\n";
         text += &paragraph("", &before_after(&self.now, &self.proposed, change));
         text += &self.table(limits);
@@ -59,7 +59,7 @@ impl Found {
 
     /// The figures of both results, and the limits.
     fn table(&self, limits: Limits) -> String {
-        let both = [&self.now, &self.proposed].map(|results| Outcome::of(results));
+        let both = [&self.now, &self.proposed].map(|results| IncidentOutcome::from_results(results));
         let both = both.each_ref();
         let mut text = String::new();
         for (name, [now, proposed], limit) in [
@@ -79,7 +79,7 @@ impl Found {
                 both.map(|one| units::seconds(one.slowest_detection)),
                 units::seconds(limits.detection),
             ),
-            ("sent per node without faults", both.map(Outcome::quiet_rate), String::new()),
+            ("sent per node without faults", both.map(IncidentOutcome::quiet_rate), String::new()),
         ] {
             text += &format!("\n{}", format!("{name:<42}{now:>14}{proposed:>14}{limit:>10}").trim_end());
         }

@@ -1,13 +1,13 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
-use rumormill_metrics::{Cell, Verdict};
+use rumormill_metrics::{ComparedCell, Verdict};
 
 /// A pseudo-key that selects variants by name.
 const VARIANT: &str = "variant";
 
 /// The matrix cells or variants that have the old value, and those that have the new value. Cells that are
 /// compared get the same name.
-pub(crate) fn sides(cells: &[Cell], settings: &str) -> Result<[Vec<Cell>; 2], String> {
+pub(crate) fn sides(cells: &[ComparedCell], settings: &str) -> Result<[Vec<ComparedCell>; 2], String> {
     let pair =
         settings.split_once('=').and_then(|(key, values)| Some((key, values, values.split_once(',')?)));
     let Some((key, values, (old, new))) = pair.filter(|(_, _, (_, new))| !new.contains(',')) else {
@@ -43,24 +43,24 @@ pub(crate) fn sides(cells: &[Cell], settings: &str) -> Result<[Vec<Cell>; 2], St
 }
 
 /// A copy of the cell with only one of its variants.
-fn variant(cell: &Cell, name: &str) -> Option<Cell> {
+fn variant(cell: &ComparedCell, name: &str) -> Option<ComparedCell> {
     let mut runs = cell.runs.clone();
     for run in &mut runs {
         run.variants.retain(|variant| variant.name == name);
-        run.verdict = Verdict::of_run(&run.variants);
+        run.verdict = Verdict::from_variants(&run.variants);
     }
     runs.retain(|run| !run.variants.is_empty());
-    (!runs.is_empty()).then(|| Cell { name: cell.name.clone(), runs })
+    (!runs.is_empty()).then(|| ComparedCell { name: cell.name.clone(), runs })
 }
 
 /// The keys and values in a cell's name.
-fn pairs(cell: &Cell) -> impl Iterator<Item = (&str, &str)> {
+fn pairs(cell: &ComparedCell) -> impl Iterator<Item = (&str, &str)> {
     cell.name.split(", ").filter_map(|pair| pair.split_once('='))
 }
 
 /// The position of this key and value in a cell's name. `key` can be a whole path or only its last part, such
 /// as `partners`. Numbers are compared by value.
-fn setting(cell: &Cell, key: &str, value: &str) -> Option<usize> {
+fn setting(cell: &ComparedCell, key: &str, value: &str) -> Option<usize> {
     pairs(cell).position(|(path, own)| {
         let is_key = path == key || path.rsplit('.').next() == Some(key);
         is_key && (own == value || number(own).is_some_and(|own| Some(own) == number(value)))
@@ -72,23 +72,23 @@ fn number(text: &str) -> Option<f64> {
 }
 
 /// A copy of the cell whose name contains both values instead of its own.
-fn named(cell: &Cell, index: usize, values: &str) -> Cell {
+fn named(cell: &ComparedCell, index: usize, values: &str) -> ComparedCell {
     let mut name = Vec::new();
     for (at, (key, own)) in pairs(cell).enumerate() {
         name.push(format!("{key}={}", if at == index { values } else { own }));
     }
-    Cell { name: name.join(", "), runs: cell.runs.clone() }
+    ComparedCell { name: name.join(", "), runs: cell.runs.clone() }
 }
 
 /// The name of the only variant, if each run has exactly that one.
-fn only_variant(cells: &[Cell]) -> Option<String> {
+fn only_variant(cells: &[ComparedCell]) -> Option<String> {
     let mut runs = cells.iter().flat_map(|cell| &cell.runs);
     let [first] = &runs.next()?.variants[..] else { return None };
     runs.all(|run| matches!(&run.variants[..], [only] if only.name == first.name)).then(|| first.name.clone())
 }
 
 /// Lists all keys and values that `--across` accepts.
-fn there(cells: &[Cell]) -> String {
+fn there(cells: &[ComparedCell]) -> String {
     let mut all = Vec::<(&str, Vec<&str>)>::new();
     let variants = cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.variants);
     let variants = variants.map(|variant| (VARIANT, variant.name.as_str()));

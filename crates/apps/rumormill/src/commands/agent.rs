@@ -9,30 +9,30 @@ use std::{
 
 use clap::Args;
 use rumormill_fleet::{AgentOptions, LocalHosting};
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_sweep::files::failed;
 
 use crate::{exit_code::DONE, worlds::fleet::VERSION};
 
 /// Arguments of `agent`.
 #[derive(Debug, Args)]
-pub(crate) struct Agent {
+pub(crate) struct AgentArgs {
     /// Offset of this host's clock, for tests
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = humantime::parse_duration)]
     pub(crate) clock_ahead: Duration,
 }
 
 /// Runs a share of the nodes until the run ends, and returns the exit code.
-pub(crate) fn carry_out(asked: &Agent, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
     if io::stdin().is_terminal() {
-        return Err(Failure::BadInput("agents are started by rumormill run --on fleet --hosts a,b,c".into()));
+        return Err(Error::BadInput("agents are started by rumormill run --on fleet --hosts a,b,c".into()));
     }
     let options = AgentOptions { version: VERSION.to_owned(), clock_ahead: asked.clock_ahead };
     let (input, output) =
         streams().map_err(|error| failed("cannot use standard input and output", &error))?;
     match rumormill_fleet::serve(&options, &mut LocalHosting::new(registry), input, output) {
         Ok(()) => Ok(DONE),
-        Err(error) => Err(Failure::Undone(error.to_string())),
+        Err(error) => Err(Error::Undone(error.to_string())),
     }
 }
 

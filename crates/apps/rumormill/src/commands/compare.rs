@@ -3,9 +3,9 @@
 use std::{fmt::Display, path::Path};
 
 use clap::Args;
-use rumormill_harness::{Experiment, Failure, Registry, Variant};
+use rumormill_harness::{Error, Experiment, Registry, Variant};
 use rumormill_metrics::Strategy;
-use rumormill_scenario::{Scenario, Series};
+use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::Plan;
 
 use crate::{
@@ -54,7 +54,7 @@ If this machine cannot keep up with the interval of one second, the first three 
 they keep it.";
 
 #[derive(Debug, Args)]
-pub(crate) struct Compare {
+pub(crate) struct CompareArgs {
     #[command(flatten)]
     pub(crate) source: Source,
     /// Ways to share state that are compared: full, digest, delta, delta-tree [default: all four]
@@ -84,15 +84,15 @@ pub(crate) struct Compare {
 }
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
-pub(crate) fn carry_out(mut asked: Compare, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(mut asked: CompareArgs, registry: &Registry) -> Result<u8, Error> {
     let series = asked.series(registry)?;
     let plan = Plan::new(&series, registry, |scenario| asked.experiment(scenario, registry))?;
     sweep::execute(plan, &asked.common, registry)
 }
 
-impl Compare {
+impl CompareArgs {
     /// Fills in the defaults of the command, and reads the scenario.
-    fn series(&mut self, registry: &Registry) -> Result<Series, Failure> {
+    fn series(&mut self, registry: &Registry) -> Result<Matrix, Error> {
         if self.source == Source::default() {
             self.source.preset = Some(PRESET.to_owned());
             let nodes = self.common.nodes.as_deref().and_then(|nodes| nodes.parse::<usize>().ok());
@@ -123,28 +123,28 @@ impl Compare {
         series(&self.source, &self.common, &compared, registry)
     }
 
-    fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Failure> {
+    fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
         refuse_epidemic(&scenario, "compare")?;
         let variants = if !self.worlds.is_empty() {
             self.in_worlds(&scenario, registry)?
         } else if self.protocols.is_empty() && self.programs.is_empty() {
-            self.of_strategies(&scenario, registry)?
+            self.strategy_variants(&scenario, registry)?
         } else {
-            self.of_protocols(&scenario, registry)?
+            self.protocol_variants(&scenario, registry)?
         };
         worlds::refuse_stray_options(&scenario, &variants, &self.common)?;
         Experiment::new(scenario, variants)
     }
 
     /// Creates a variant for each chosen way to share state.
-    fn of_strategies(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Failure> {
+    fn strategy_variants(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Error> {
         refuse_twins("--variants", self.variants.iter())?;
         let chosen = if self.variants.is_empty() { &Strategy::ALL[..] } else { &self.variants };
         strategies::variants(chosen, scenario, &world(scenario, &self.common, None)?, registry)
     }
 
     /// Creates a variant for each protocol and each program.
-    fn of_protocols(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Failure> {
+    fn protocol_variants(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Error> {
         let mut variants = Vec::new();
         for asked in &self.protocols {
             let factory = registry.named("--protocols", asked)?;
@@ -176,19 +176,19 @@ impl Compare {
     }
 
     /// Creates a variant of one protocol for each world.
-    fn in_worlds(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Failure> {
+    fn in_worlds(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Error> {
         let factory = match &self.protocols[..] {
             [] => registry.named("protocol", &scenario.protocol)?,
             [only] => registry.named("--protocols", only)?,
             several => {
-                return Err(Failure::BadInput(format!(
+                return Err(Error::BadInput(format!(
                     "--worlds takes one protocol to several worlds, but --protocols names {}",
                     several.len()
                 )));
             }
         };
         if self.worlds.len() < 2 {
-            return Err(Failure::BadInput(
+            return Err(Error::BadInput(
                 "--worlds names one world, but takes two at least, such as sim,local".into(),
             ));
         }
@@ -210,16 +210,16 @@ fn title(command: &str) -> String {
     Path::new(file).file_stem().map_or_else(|| file.to_owned(), |stem| stem.to_string_lossy().into_owned())
 }
 
-fn with_protocol(scenario: &Scenario, name: &str, registry: &Registry) -> Result<Scenario, Failure> {
+fn with_protocol(scenario: &Scenario, name: &str, registry: &Registry) -> Result<Scenario, Error> {
     let scenario = scenario.with_protocol(name, registry.protocols());
-    scenario.map_err(|error| Failure::BadInput(format!("{name}: {error}")))
+    scenario.map_err(|error| Error::BadInput(format!("{name}: {error}")))
 }
 
-fn refuse_twins<T: PartialEq + Display>(option: &str, names: impl Iterator<Item = T>) -> Result<(), Failure> {
+fn refuse_twins<T: PartialEq + Display>(option: &str, names: impl Iterator<Item = T>) -> Result<(), Error> {
     let mut seen = Vec::new();
     for name in names {
         if seen.contains(&name) {
-            return Err(Failure::BadInput(format!("{option} names {name} twice")));
+            return Err(Error::BadInput(format!("{option} names {name} twice")));
         }
         seen.push(name);
     }
@@ -233,11 +233,11 @@ mod tests {
     use rumormill_node::NodeSettings;
 
     use super::*;
-    use crate::commands::{Command, parse};
+    use crate::commands::{CliCommand, parse};
 
     fn experiment(options: &str) -> Experiment {
         let registry = crate::standard_registry();
-        let Command::Compare(mut asked) = parse(options) else { panic!("another command") };
+        let CliCommand::Compare(mut asked) = parse(options) else { panic!("another command") };
         let series = asked.series(&registry).expect("a valid scenario");
         asked.experiment(series.cells[0].scenario.clone(), &registry).expect("a valid experiment")
     }

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{
-    Cell, Compared, Counted, Figure, Limit, Measured, RunResult, Variant, diff,
+    Compared, ComparedCell, CountedRuns, Figure, Limit, MetricValue, RunResult, VariantResult, diff,
     statistics::{Interval, median},
 };
 use rumormill_protocol::{Unit, printable};
@@ -51,7 +51,7 @@ and --only judge the changes.
 Exit codes: 0 no regression, 1 a regression, 2 bad input, 3 a result is not valid, 4 the results are not comparable.";
 
 #[derive(Debug, Args)]
-pub(crate) struct Diff {
+pub(crate) struct DiffArgs {
     /// Directory or result.json of the old run
     #[arg(value_name = "OLD")]
     pub(crate) old: PathBuf,
@@ -80,11 +80,11 @@ pub(crate) struct Diff {
 }
 
 /// Compares two results, prints the differences, and returns the exit code.
-pub(crate) fn carry_out(asked: &Diff, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     let min_effect = asked.min_effect.as_deref().map(share).transpose()?;
     let limits = limits(&asked.require, true)?;
     let only = figures("--only", &asked.only)?;
-    let Comparison { sides, compared, defaults } = compare(asked, min_effect, registry)?;
+    let DiffOutput { sides, compared, defaults } = compare(asked, min_effect, registry)?;
     let [old, new] = &sides;
     let found = match compared {
         Compared::NotValid(reasons) => {
@@ -106,7 +106,7 @@ pub(crate) fn carry_out(asked: &Diff, registry: &Registry) -> Result<u8, Failure
     // Without limits, each regression counts.
     let broken = (!limits.is_empty() || !only.is_empty()).then(|| {
         let mut all: Vec<_> = limits.iter().flat_map(|limit| broken(limit, &found, &sides)).collect();
-        all.extend(without_limit(&Counted::new(&limits, &only), &found));
+        all.extend(without_limit(&CountedRuns::new(&limits, &only), &found));
         all
     });
     // Other settings often make one figure better and another one worse. Only the user knows what that is worth.
@@ -136,30 +136,30 @@ pub(crate) fn carry_out(asked: &Diff, registry: &Registry) -> Result<u8, Failure
 }
 
 /// Two sides with their differences.
-struct Comparison {
+struct DiffOutput {
     /// The old and the new cells.
-    sides: [Vec<Cell>; 2],
+    sides: [Vec<ComparedCell>; 2],
     compared: Compared,
     /// The defaults in which the programs of both sides differ.
     defaults: Vec<String>,
 }
 
 /// Reads and compares the two results, or the two settings of `--across`.
-fn compare(asked: &Diff, min_effect: Option<f64>, registry: &Registry) -> Result<Comparison, Failure> {
+fn compare(asked: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Result<DiffOutput, Error> {
     let old = read("OLD", &asked.old)?;
     if let Some(settings) = &asked.across {
         let sides = across::sides(&old, settings)
-            .map_err(|problem| Failure::BadInput(format!("--across {settings}: {problem}")))?;
+            .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
         let compared = rumormill_metrics::across(&sides[0], &sides[1], min_effect);
-        return Ok(Comparison { sides, compared, defaults: Vec::new() });
+        return Ok(DiffOutput { sides, compared, defaults: Vec::new() });
     }
     let new = read("NEW", asked.new.as_deref().expect("one of both is asked for"))?;
     let (compared, defaults) = results(&old, &new, min_effect, registry.protocols());
-    Ok(Comparison { sides: [old, new], compared, defaults })
+    Ok(DiffOutput { sides: [old, new], compared, defaults })
 }
 
 /// Prints the reasons why there is no comparison.
-fn refuse(asked: &Diff, verdict: &str, reasons: &[String], text: &str) -> Result<(), Failure> {
+fn refuse(asked: &DiffArgs, verdict: &str, reasons: &[String], text: &str) -> Result<(), Error> {
     if asked.json { print_json(verdict, "reasons", &json!(reasons), &[], &[]) } else { output::print(text) }
 }
 
@@ -170,7 +170,7 @@ fn print_json(
     rest: &serde_json::Value,
     broken_limits: &[String],
     defaults: &[String],
-) -> Result<(), Failure> {
+) -> Result<(), Error> {
     let all = json!({
         "verdict": verdict,
         key: rest,
@@ -181,9 +181,9 @@ fn print_json(
 }
 
 /// Explains the regressions of figures that count although the user set no limit for them.
-fn without_limit(counted: &[Counted], found: &rumormill_metrics::Diff) -> Vec<String> {
+fn without_limit(counted: &[CountedRuns], found: &rumormill_metrics::Diff) -> Vec<String> {
     let mut worse = Vec::new();
-    for figure in counted.iter().filter_map(Counted::without_limit) {
+    for figure in counted.iter().filter_map(CountedRuns::without_limit) {
         for row in found.regressions().filter(|row| row.figure == *figure) {
             let [old, new] = [row.old, row.new].map(|value| figure.unit.show(value));
             worse.push(format!("{}: {} became worse, from {old} to {new}.", row.variant, figure.label));
@@ -193,12 +193,16 @@ fn without_limit(counted: &[Counted], found: &rumormill_metrics::Diff) -> Vec<St
 }
 
 /// Explains for each variant of each cell how it breaks a limit.
-fn broken(limit: &Limit, found: &rumormill_metrics::Diff, [olds, news]: &[Vec<Cell>; 2]) -> Vec<String> {
+fn broken(
+    limit: &Limit,
+    found: &rumormill_metrics::Diff,
+    [olds, news]: &[Vec<ComparedCell>; 2],
+) -> Vec<String> {
     let figure = limit.figure();
     let mut broken = Vec::new();
     for cell in news {
         let before = olds.iter().find(|old| old.name == cell.name);
-        for Variant { name, .. } in cell.runs.iter().take(1).flat_map(|run| &run.variants) {
+        for VariantResult { name, .. } in cell.runs.iter().take(1).flat_map(|run| &run.variants) {
             let place = if cell.name.is_empty() { name.clone() } else { format!("{}, {name}", cell.name) };
             let mut rows = found.rows.iter().filter(|row| row.cell == cell.name && row.variant == *name);
             let (new, old) = if let Some(row) = rows.find(|row| row.figure == *figure) {
@@ -218,18 +222,19 @@ fn broken(limit: &Limit, found: &rumormill_metrics::Diff, [olds, news]: &[Vec<Ce
 
 /// The median of a figure over the repetitions of a cell, or the mean for counts. Also returns whether it is a
 /// lower bound. `None` if a repetition lacks the figure.
-fn middle(cell: &Cell, variant: &str, figure: &Figure) -> Option<(f64, bool)> {
+fn middle(cell: &ComparedCell, variant: &str, figure: &Figure) -> Option<(f64, bool)> {
     let variants = cell.variants(variant);
-    let values: Vec<Measured> = variants.iter().map(|variant| figure.get(variant)).collect::<Option<_>>()?;
+    let values: Vec<MetricValue> =
+        variants.iter().map(|variant| figure.get(variant)).collect::<Option<_>>()?;
     let all: Vec<f64> = values.iter().map(|measured| measured.value).collect();
-    let middle = if figure.unit == Unit::Count { Interval::of(&all)?.mean } else { median(&all)? };
+    let middle = if figure.unit == Unit::Count { Interval::from_values(&all)?.mean } else { median(&all)? };
     Some((middle, values.iter().any(|one| one.is_bound && one.value <= middle)))
 }
 
 /// Compares two results of the same experiment. Also returns the defaults in which their programs differ.
 fn results(
-    old: &[Cell],
-    new: &[Cell],
+    old: &[ComparedCell],
+    new: &[ComparedCell],
     min_effect: Option<f64>,
     protocols: &Protocols,
 ) -> (Compared, Vec<String>) {
@@ -247,10 +252,10 @@ fn results(
     (Compared::NotComparable(reasons), Vec::new())
 }
 
-fn share(text: &str) -> Result<f64, Failure> {
+fn share(text: &str) -> Result<f64, Error> {
     text.parse().ok().filter(|share| (0.0..=10.0).contains(share)).ok_or_else(|| {
         let problem = format!("--min-effect {text}: give a share from 0 to 10, such as 0.05");
-        Failure::BadInput(problem)
+        Error::BadInput(problem)
     })
 }
 
@@ -264,7 +269,11 @@ fn list(heading: &str, lines: &[String]) -> String {
 
 /// The differences between the scenarios of both sides, cell by cell, and the differences that come only from the defaults
 /// of two versions of the program.
-fn scenarios(old: &[Cell], new: &[Cell], protocols: &Protocols) -> (Vec<String>, Vec<String>) {
+fn scenarios(
+    old: &[ComparedCell],
+    new: &[ComparedCell],
+    protocols: &Protocols,
+) -> (Vec<String>, Vec<String>) {
     let (mut unlike, mut defaults) = (Vec::new(), Vec::new());
     for cell in old {
         let other = new.iter().find(|other| other.name == cell.name).and_then(|other| other.runs.first());
@@ -291,17 +300,17 @@ pub(super) fn other_differences(old: &RunResult, new: &RunResult, protocols: &Pr
 }
 
 /// Reads one side of the comparison.
-fn read(side: &str, path: &Path) -> Result<Vec<Cell>, Failure> {
-    cells(path).map_err(|problem| Failure::BadInput(format!("{side} {}: {problem}", path.display())))
+fn read(side: &str, path: &Path) -> Result<Vec<ComparedCell>, Error> {
+    cells(path).map_err(|problem| Error::BadInput(format!("{side} {}: {problem}", path.display())))
 }
 
 /// Reads the cells of a result from a file or from the directory of a run or matrix.
-pub(super) fn cells(path: &Path) -> Result<Vec<Cell>, String> {
+pub(super) fn cells(path: &Path) -> Result<Vec<ComparedCell>, String> {
     if path.is_dir() && !path.join(RESULT).exists() {
         let Some(index) = index::read(path)? else {
             return Err(format!("holds no {RESULT}, nor the {} of a matrix", Index::NAME));
         };
-        let mut cells: Vec<Cell> = Vec::new();
+        let mut cells: Vec<ComparedCell> = Vec::new();
         for run in index.runs {
             let file = path.join(&run.directory).join(RESULT);
             // An interrupted matrix has no files for unfinished runs.
@@ -311,7 +320,7 @@ pub(super) fn cells(path: &Path) -> Result<Vec<Cell>, String> {
             let result = result::read(&file)?;
             match cells.iter_mut().find(|cell| cell.name == run.cell) {
                 Some(cell) => cell.runs.push(result),
-                None => cells.push(Cell { name: run.cell, runs: vec![result] }),
+                None => cells.push(ComparedCell { name: run.cell, runs: vec![result] }),
             }
         }
         if cells.is_empty() {
@@ -320,5 +329,5 @@ pub(super) fn cells(path: &Path) -> Result<Vec<Cell>, String> {
         return Ok(cells);
     }
     let file = if path.is_dir() { path.join(RESULT) } else { path.to_owned() };
-    Ok(vec![Cell { name: String::new(), runs: vec![result::read(&file)?] }])
+    Ok(vec![ComparedCell { name: String::new(), runs: vec![result::read(&file)?] }])
 }

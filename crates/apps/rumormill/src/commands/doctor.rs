@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 
 use clap::{ArgAction, Args, value_parser};
-use rumormill_harness::{Backend, Failure, NodeFactory, Registry, Resources};
-use rumormill_local::{Capacity, Grade, Local, Needs, Row, check_processes};
+use rumormill_harness::{Backend, Error, NodeFactory, Registry, Resources};
+use rumormill_local::{Capacity, Grade, Local, Needs, ResourceCheck, check_processes};
 use rumormill_protocol::units;
 use rumormill_scenario::MatrixCell;
 use serde_json::json;
@@ -31,7 +31,7 @@ Examples:
 The check is for real nodes on this machine (--on local). Exit codes: 0 they fit, 2 they do not.";
 
 #[derive(Debug, Args)]
-pub(crate) struct Doctor {
+pub(crate) struct DoctorArgs {
     #[command(flatten)]
     pub(crate) source: Source,
     /// Number of nodes (cluster.nodes)
@@ -59,8 +59,8 @@ pub(crate) struct Doctor {
 }
 
 /// Checks this machine, prints the result, and returns an error if the nodes do not fit.
-pub(crate) fn carry_out(asked: Doctor, registry: &Registry) -> Result<u8, Failure> {
-    let Doctor { mut source, nodes, protocol, program, processes, set, json } = asked;
+pub(crate) fn carry_out(asked: DoctorArgs, registry: &Registry) -> Result<u8, Error> {
+    let DoctorArgs { mut source, nodes, protocol, program, processes, set, json } = asked;
     if let Some(program) = program {
         return match programs::enter_sandbox()? {
             Some(code) => Ok(code),
@@ -90,7 +90,7 @@ pub(crate) fn carry_out(asked: Doctor, registry: &Registry) -> Result<u8, Failur
         return Ok(DONE);
     }
     let nodes = units::count(finding.nodes as u64);
-    Err(Failure::BadInput(format!("{nodes} nodes need more than this machine has: {}", lacking.join(", "))))
+    Err(Error::BadInput(format!("{nodes} nodes need more than this machine has: {}", lacking.join(", "))))
 }
 
 /// The result of the check for one scenario.
@@ -100,7 +100,7 @@ struct Finding {
     scenario: String,
     cores: usize,
     needs: Needs,
-    rows: Vec<Row>,
+    rows: Vec<ResourceCheck>,
 }
 
 impl Finding {

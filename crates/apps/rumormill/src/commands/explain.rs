@@ -9,8 +9,8 @@ use std::{
 
 use clap::Args;
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
-use rumormill_harness::{Failure, Registry};
-use rumormill_metrics::{Concern, RunResult, Variant};
+use rumormill_harness::{Error, Registry};
+use rumormill_metrics::{Concern, RunResult, VariantResult};
 use rumormill_protocol::{NodeId, Unreported};
 use rumormill_sweep::{
     SweepProgress,
@@ -41,7 +41,7 @@ Then it changes one thing after the other, such as a lost message, and looks whe
 Exit codes: 0 done, 2 there is nothing to explain, or the run cannot be simulated.";
 
 #[derive(Debug, Args)]
-pub(crate) struct Explain {
+pub(crate) struct ExplainArgs {
     /// Directory of a run, or of several, such as that of `tune`. The first run in which something went wrong then counts
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
@@ -65,15 +65,15 @@ pub(crate) struct Explain {
     pub(crate) json: bool,
 }
 
-pub(crate) fn carry_out(asked: &Explain, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &ExplainArgs, registry: &Registry) -> Result<u8, Error> {
     let directory = run_in(&asked.directory);
     let path = directory.join(RESULT);
     let result = result::read(&path).map_err(|problem| {
-        Failure::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
+        Error::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
     })?;
     let Some((variant, subject)) = choose(asked, &result) else {
         let problem = "nothing went wrong in this run: choose a node with --node, or a write with --write";
-        return Err(Failure::BadInput(problem.to_owned()));
+        return Err(Error::BadInput(problem.to_owned()));
     };
     if !result.world.has_virtual_time() {
         return believed(&directory, variant, &subject);
@@ -130,7 +130,7 @@ fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
 }
 
 /// The variant and the part of it that the user wants to understand. Without a choice, this is the worst concern.
-fn choose<'a>(asked: &Explain, result: &'a RunResult) -> Option<(&'a Variant, Subject)> {
+fn choose<'a>(asked: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantResult, Subject)> {
     let concerns =
         || result.variants.iter().flat_map(|variant| variant.concerns.iter().map(move |one| (variant, one)));
     let fits = |concern: &Concern| match (asked.node, asked.write) {
@@ -153,17 +153,17 @@ fn choose<'a>(asked: &Explain, result: &'a RunResult) -> Option<(&'a Variant, Su
 }
 
 /// Prints what real nodes believed about a node. Nobody knows their messages.
-fn believed(directory: &Path, variant: &Variant, subject: &Subject) -> Result<u8, Failure> {
+fn believed(directory: &Path, variant: &VariantResult, subject: &Subject) -> Result<u8, Error> {
     const LINES_MAX: usize = 18;
     let (headline, about) = match subject {
         Subject::Concern(concern) => (concern.to_string(), concern.node),
         Subject::Node(node) => (format!("The life of {node}"), node.0),
         Subject::Write(_) => {
             let problem = "only a simulation knows the way of a write: measure it with --on sim";
-            return Err(Failure::BadInput(problem.to_owned()));
+            return Err(Error::BadInput(problem.to_owned()));
         }
     };
-    let events = read_text(&directory.join("events.csv")).map_err(Failure::BadInput)?;
+    let events = read_text(&directory.join("events.csv")).map_err(Error::BadInput)?;
     let mut text = format!("{headline}. The nodes believed:\n\n");
     let mut lines = 0;
     for line in events.lines().skip(1) {

@@ -3,8 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use rumormill_gate::{Gate, Verdict};
-use rumormill_harness::Failure;
+use rumormill_gate::{Gate, GateVerdict};
+use rumormill_harness::Error;
 
 use crate::{
     exit_code::{DONE, FAILED, LIMIT_BROKEN, NOT_VALID},
@@ -35,7 +35,7 @@ A figure is worse if it grew by more than 5 %, and if this is no chance.
 Exit codes: 0 no regression was found, 1 a regression, 2 bad input, or a version does not build or run, 3 not measured.";
 
 #[derive(Debug, Args)]
-pub(crate) struct GateArguments {
+pub(crate) struct GateArgs {
     /// Recipe or executable of the old version, and of the new one. With --base, only one
     #[arg(value_name = "PROGRAM", required_unless_present = "library", num_args = 1..=2)]
     programs: Vec<PathBuf>,
@@ -87,7 +87,7 @@ pub(crate) struct GateArguments {
 }
 
 /// Measures both versions, prints the comparison, and returns the exit code.
-pub(crate) fn carry_out(asked: GateArguments) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: GateArgs) -> Result<u8, Error> {
     let gate = Gate {
         limits: limits(&asked.require, true)?,
         only: figures("--only", &asked.only)?,
@@ -119,9 +119,9 @@ pub(crate) fn carry_out(asked: GateArguments) -> Result<u8, Failure> {
     let pages = format!("{} and {}", report.old_page.display(), report.new_page.display());
     output::print(&format!("{}\nAll figures: {pages}\n", report.text))?;
     Ok(match report.verdict {
-        Verdict::NoRegression => DONE,
-        Verdict::Worse => LIMIT_BROKEN,
-        Verdict::NotMeasured => NOT_VALID,
+        GateVerdict::NoRegression => DONE,
+        GateVerdict::Worse => LIMIT_BROKEN,
+        GateVerdict::NotMeasured => NOT_VALID,
     })
 }
 

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use rumormill_harness::{Failure, Observer, Registry};
+use rumormill_harness::{Error, Observer, Registry};
 use rumormill_hunt::{Find, Hunt, News, Promise, kinds};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{LIBRARY, Product, text::paragraph};
@@ -44,7 +44,7 @@ break, and repeats the rest with 20 new seeds. If the scenario has faults, the c
 Exit codes: 0 nothing found, 1 a fault breaks the cluster, 2 bad input, 3 interrupted.";
 
 #[derive(Debug, Args)]
-pub(crate) struct HuntArguments {
+pub(crate) struct HuntArgs {
     #[command(flatten)]
     pub(crate) source: Source,
     /// Protocol, or product that uses it [default: rumormill]
@@ -85,7 +85,7 @@ pub(crate) struct HuntArguments {
     quiet: bool,
 }
 
-pub(crate) fn carry_out(asked: &HuntArguments, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut monitor = Monitor::open(asked.quiet)?;
     let (conditions, nodes) = draft(asked, registry)?;
     refuse_epidemic(&conditions.clone().finish()?, "hunt")?;
@@ -148,7 +148,7 @@ fn keep(
     answer: &NewDirectory,
     registry: &Registry,
     monitor: &mut Monitor,
-) -> Result<Option<RunResult>, Failure> {
+) -> Result<Option<RunResult>, Error> {
     if interruption::is_asked() {
         return Ok(None);
     }
@@ -165,12 +165,12 @@ fn keep(
 }
 
 /// The promises that the user named, or all, and the limits of the user.
-fn promises(asked: &HuntArguments) -> Result<Vec<Promise>, Failure> {
+fn promises(asked: &HuntArgs) -> Result<Vec<Promise>, Error> {
     let mut promises = if asked.promises.is_empty() { Promise::usual() } else { Vec::new() };
     for name in &asked.promises {
         let Some((_, promise)) = Promise::USUAL.into_iter().find(|(known, _)| known == name) else {
             let known = Promise::USUAL.map(|(known, _)| known).join(", ");
-            return Err(Failure::BadInput(format!("--promises {name}: use some of {known}")));
+            return Err(Error::BadInput(format!("--promises {name}: use some of {known}")));
         };
         promises.push(promise);
     }
@@ -179,7 +179,7 @@ fn promises(asked: &HuntArguments) -> Result<Vec<Promise>, Failure> {
 }
 
 /// The kinds of faults that the user named, or all.
-fn chosen(names: &[String]) -> Result<Vec<FaultKind>, Failure> {
+fn chosen(names: &[String]) -> Result<Vec<FaultKind>, Error> {
     let all = kinds();
     if names.is_empty() {
         return Ok(all);
@@ -188,7 +188,7 @@ fn chosen(names: &[String]) -> Result<Vec<FaultKind>, Failure> {
     for name in names {
         let Some(kind) = all.iter().find(|kind| kind.name() == name) else {
             let known: Vec<_> = all.iter().map(|kind| kind.name()).collect();
-            return Err(Failure::BadInput(format!("--faults {name}: use some of {}", known.join(", "))));
+            return Err(Error::BadInput(format!("--faults {name}: use some of {}", known.join(", "))));
         };
         chosen.push(*kind);
     }
@@ -196,12 +196,12 @@ fn chosen(names: &[String]) -> Result<Vec<FaultKind>, Failure> {
 }
 
 /// The conditions of the cluster, and the number of nodes that the user chose.
-fn draft(asked: &HuntArguments, registry: &Registry) -> Result<(Draft, Option<usize>), Failure> {
+fn draft(asked: &HuntArgs, registry: &Registry) -> Result<(Draft, Option<usize>), Error> {
     let mut draft = registry.draft();
     draft.set("name=smallest-fault")?;
     if let Some(path) = &asked.source.file {
         overlay(&mut draft, path)
-            .map_err(|problem| Failure::BadInput(format!("{}: {problem}", path.display())))?;
+            .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
     }
     if let Some(name) = &asked.source.preset {
         draft.lay_preset(name)?;

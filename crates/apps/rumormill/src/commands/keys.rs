@@ -1,10 +1,10 @@
 //! The command `keys`: explains all keys of a scenario, and lists the metrics of a result.
 
 use clap::Args;
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::{Figure, all_sections, figures};
 use rumormill_protocol::text::paragraph;
-use rumormill_scenario::{Key, Protocols, keys, search};
+use rumormill_scenario::{Protocols, ScenarioKey, keys, search};
 use serde_json::{Value, json};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -17,7 +17,7 @@ Examples:
 Set a key in a scenario file, or with --set KEY=VALUE. rumormill run --preset NAME --print shows a whole scenario.";
 
 #[derive(Debug, Args)]
-pub(crate) struct Keys {
+pub(crate) struct KeysArgs {
     /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`. The word `metrics` lists the short names for --require
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
@@ -30,14 +30,14 @@ pub(crate) struct Keys {
 }
 
 /// The explanation of the requested keys.
-pub(crate) fn text(asked: &Keys, protocols: &Protocols) -> Result<String, Failure> {
+pub(crate) fn text(asked: &KeysArgs, protocols: &Protocols) -> Result<String, Error> {
     if asked.markdown {
         return Ok(markdown(&keys(protocols)));
     }
     if asked.word.as_deref() == Some("metrics") {
         return Ok(if asked.json { metrics_json() } else { metrics() });
     }
-    let found = search(asked.word.as_deref().unwrap_or_default(), protocols).map_err(Failure::BadInput)?;
+    let found = search(asked.word.as_deref().unwrap_or_default(), protocols).map_err(Error::BadInput)?;
     if asked.json {
         return Ok(serde_json::to_string_pretty(&found.keys).expect("keys are plain data") + "\n");
     }
@@ -71,7 +71,7 @@ fn metrics_json() -> String {
     format!("{:#}\n", figures().iter().map(row).collect::<Value>())
 }
 
-fn lines(key: &Key) -> String {
+fn lines(key: &ScenarioKey) -> String {
     let default = key.default.as_ref().map(|default| format!(" = {default}")).unwrap_or_default();
     let of = match key.protocols.as_slice() {
         [] => String::new(),
@@ -98,7 +98,7 @@ fn lines(key: &Key) -> String {
 }
 
 /// The kinds of faults that accept a key.
-fn kinds(key: &Key) -> String {
+fn kinds(key: &ScenarioKey) -> String {
     let mut kinds = Vec::new();
     for (kind, default) in &key.kinds {
         let default = default.as_ref().map(|default| format!(" (by default \"{default}\")"));
@@ -124,7 +124,7 @@ Groups run different settings in one cluster, as in the middle of an upgrade. Al
 ";
 
 /// The Markdown tables of docs/SCENARIO.md.
-fn markdown(all: &[Key]) -> String {
+fn markdown(all: &[ScenarioKey]) -> String {
     let mut text = HEAD.to_owned();
     for keys in all.chunk_by(|one, other| (table(one), &one.protocols) == (table(other), &other.protocols)) {
         text += &match table(&keys[0]) {
@@ -145,11 +145,11 @@ fn markdown(all: &[Key]) -> String {
 }
 
 /// The path of the table that has the key.
-fn table(key: &Key) -> &str {
+fn table(key: &ScenarioKey) -> &str {
     key.path.rsplit_once('.').map_or("", |(table, _)| table)
 }
 
-fn row(key: &Key) -> String {
+fn row(key: &ScenarioKey) -> String {
     let name = key.path.rsplit('.').next().unwrap_or(&key.path);
     let default = key.default.as_ref().map(|default| format!("`{default}`")).unwrap_or_default();
     let values: Vec<_> =
@@ -180,7 +180,10 @@ mod tests {
     fn a_word_finds_the_keys_that_mention_it() {
         let registry = crate::standard_registry();
         let of = |word: &str| {
-            text(&Keys { word: Some(word.to_owned()), markdown: false, json: false }, registry.protocols())
+            text(
+                &KeysArgs { word: Some(word.to_owned()), markdown: false, json: false },
+                registry.protocols(),
+            )
         };
         let loss = of("loss").expect("there are some");
         assert!(loss.contains("network.loss = 0.0\n") && loss.contains("fault.loss\n"), "{loss}");

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use rumormill_harness::{Failure, Registry};
-use rumormill_metrics::{Concern, ConcernKind, Variant};
+use rumormill_harness::{Error, Registry};
+use rumormill_metrics::{Concern, ConcernKind, VariantResult};
 use rumormill_protocol::{LIBRARY, Unreported, units};
 use rumormill_sweep::files::read_text;
 
@@ -28,7 +28,7 @@ pub(crate) struct Check {
 }
 
 /// Shows and returns the command in the table `[library]` of a scenario file. Other problems of the file are reported later.
-pub(crate) fn of_file(file: &Path) -> Option<String> {
+pub(crate) fn command_in_file(file: &Path) -> Option<String> {
     let table: toml::Table = read_text(file).ok()?.parse().ok()?;
     let command = table.get(LIBRARY)?.get("command")?.as_str()?;
     output::complain(&format!("{} names this command, which runs all nodes: {command}", file.display()));
@@ -50,7 +50,7 @@ const SETTINGS: [&str; 7] = [
 ];
 
 /// Prints a line for each step. Returns exit code 1 if one of them fails.
-pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Error> {
     let mut draft = registry.draft();
     draft.set(&format!("protocol={LIBRARY}"))?;
     for setting in SETTINGS {
@@ -58,7 +58,7 @@ pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Failure> {
     }
     let experiment = rumormill_sim::simulated(draft.finish()?, registry)?;
     let mut monitor = Monitor::open(true)?;
-    let mut run = || -> Result<Variant, Failure> {
+    let mut run = || -> Result<VariantResult, Error> {
         let (result, _) = experiment.run(registry, &mut monitor)?;
         interruption::check()?;
         Ok(result.variants.into_iter().next().unwrap_or_default())

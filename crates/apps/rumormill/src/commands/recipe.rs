@@ -1,7 +1,7 @@
 //! The command `recipe check`: tries the recipe of a program.
 
 use clap::Subcommand;
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 
 use crate::{exit_code::DONE, worlds::programs};
 
@@ -16,7 +16,7 @@ pub(crate) enum RecipeCommand {
 }
 
 /// Carries out the command and returns its exit code.
-pub(crate) fn carry_out(RecipeCommand::Check { recipe }: &RecipeCommand) -> Result<u8, Failure> {
+pub(crate) fn carry_out(RecipeCommand::Check { recipe }: &RecipeCommand) -> Result<u8, Error> {
     match programs::enter_sandbox()? {
         Some(code) => Ok(code),
         None => programs::check(recipe).map(|()| DONE),

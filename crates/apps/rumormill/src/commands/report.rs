@@ -8,11 +8,11 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::printable;
 use rumormill_report::{
-    Distribution, Entry, Index, Kept, before_after_picture, distribution_picture, kept, matrix_picture,
+    Distribution, Index, IndexEntry, Kept, before_after_picture, distribution_picture, kept, matrix_picture,
     picture,
 };
 use rumormill_scenario::{Protocols, changed, import};
@@ -40,7 +40,7 @@ Exit codes: 0 done, 2 the directory has no readable result.";
 const FILE_BYTES_MAX: u64 = 256 << 20;
 
 #[derive(Debug, Args)]
-pub(crate) struct Report {
+pub(crate) struct ReportArgs {
     /// Directory of a run, or of a matrix of runs
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
@@ -64,7 +64,7 @@ fn distribution(name: &str) -> Result<Distribution, &'static str> {
 }
 
 /// Writes all files again for which the data exists, lists them, and returns the exit code.
-pub(crate) fn carry_out(asked: &Report, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
     if let (Some(after), Some(file)) = (&asked.after, &asked.picture) {
         return compare(&asked.directory, after, file, registry).map(|()| DONE);
     }
@@ -73,8 +73,7 @@ pub(crate) fn carry_out(asked: &Report, registry: &Registry) -> Result<u8, Failu
         Some(directory) if asked.directory.ends_with(RESULT) => directory,
         _ => &asked.directory,
     };
-    let index =
-        if path.join(RESULT).exists() { None } else { index::read(path).map_err(Failure::BadInput)? };
+    let index = if path.join(RESULT).exists() { None } else { index::read(path).map_err(Error::BadInput)? };
     match (index, &asked.picture) {
         (None, None) => {
             let (names, missing) = Run::read(path, registry.protocols())?.remake(path)?;
@@ -84,7 +83,7 @@ pub(crate) fn carry_out(asked: &Report, registry: &Registry) -> Result<u8, Failu
         (None, Some(_)) if !asked.figure.is_empty() => {
             let problem =
                 format!("--figure: {} is the result of a single run, not of a matrix", path.display());
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         }
         (None, Some(file)) => {
             let Run { result, kept, .. } = Run::read(path, registry.protocols())?;
@@ -101,7 +100,7 @@ pub(crate) fn carry_out(asked: &Report, registry: &Registry) -> Result<u8, Failu
                 "--chart: {} has several runs: name the directory of one, or use --figure",
                 path.display()
             );
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         }
         (Some(index), None) => remake_all(path, index, registry),
         (Some(index), Some(file)) => {
@@ -109,7 +108,7 @@ pub(crate) fn carry_out(asked: &Report, registry: &Registry) -> Result<u8, Failu
             if let Some(missing) = figures.iter().find(|figure| !index.has(figure)) {
                 let problem =
                     format!("--figure {}: no run has it. figures.csv lists those that exist", missing.name);
-                return Err(Failure::BadInput(problem));
+                return Err(Error::BadInput(problem));
             }
             save(file, matrix_picture(&index, &figures), "no valid run has a value above 0")
         }
@@ -118,10 +117,10 @@ pub(crate) fn carry_out(asked: &Report, registry: &Registry) -> Result<u8, Failu
 }
 
 /// Draws one page with the results of two settings.
-fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Result<(), Failure> {
+fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Result<(), Error> {
     let mut sides = Vec::new();
     for path in [before, after] {
-        let problem = |why: String| Failure::BadInput(format!("{}: {why}", path.display()));
+        let problem = |why: String| Error::BadInput(format!("{}: {why}", path.display()));
         let mut cells = cells(path).map_err(problem)?;
         if cells.len() > 1 {
             return Err(problem("it is a matrix, and the page compares two settings of one scenario".into()));
@@ -139,7 +138,7 @@ fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Res
             "--picture: the page compares two settings of one scenario, but these differ in more: {}",
             others.join("; ")
         );
-        return Err(Failure::BadInput(problem));
+        return Err(Error::BadInput(problem));
     }
     let product = import::product(old, registry.protocols())?;
     let change = import::change(&old.node, &new.node, product);
@@ -147,11 +146,11 @@ fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Res
 }
 
 /// Writes the files of each run of a matrix, and the summary files.
-fn remake_all(path: &Path, mut index: Index, registry: &Registry) -> Result<(), Failure> {
+fn remake_all(path: &Path, mut index: Index, registry: &Registry) -> Result<(), Error> {
     // Missing data, and the number of runs that lack it.
     let mut left_out = BTreeMap::<String, usize>::new();
     let mut finished = 0;
-    let home = RunDirectory::of_run(path);
+    let home = RunDirectory::existing(path);
     inventory::spare_others(&home, &Index::MADE.map(|name| path.join(name)))?;
     for entry in &mut index.runs {
         let own = path.join(&entry.directory);
@@ -160,7 +159,7 @@ fn remake_all(path: &Path, mut index: Index, registry: &Registry) -> Result<(), 
             continue;
         }
         let run = Run::read(&own, registry.protocols())?;
-        *entry = Entry::new(entry.directory.clone(), entry.cell.clone(), entry.repetition, entry.seed);
+        *entry = IndexEntry::new(entry.directory.clone(), entry.cell.clone(), entry.repetition, entry.seed);
         entry.finish(&run.result);
         finished += 1;
         for missing in run.remake(&own)?.1 {
@@ -188,16 +187,16 @@ struct Run {
 }
 
 impl Run {
-    fn read(path: &Path, protocols: &Protocols) -> Result<Self, Failure> {
+    fn read(path: &Path, protocols: &Protocols) -> Result<Self, Error> {
         let (mut result, json) = Self::result(path).map_err(|why| {
-            Failure::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
+            Error::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
         })?;
         // Results of early versions do not list the changed settings.
         if let (None, Some(scenario)) = (&result.changed_settings, &result.scenario_toml) {
             result.changed_settings = Some(changed(scenario, protocols));
         }
         let kept = kept(&result, |name| read(path, name))
-            .map_err(|why| Failure::BadInput(format!("in {}: {why}", path.display())))?;
+            .map_err(|why| Error::BadInput(format!("in {}: {why}", path.display())))?;
         Ok(Self { result, json, kept })
     }
 
@@ -209,9 +208,9 @@ impl Run {
     }
 
     /// Writes the files. Returns their names, and a list of missing data.
-    fn remake(self, path: &Path) -> Result<(Vec<String>, Vec<String>), Failure> {
+    fn remake(self, path: &Path) -> Result<(Vec<String>, Vec<String>), Error> {
         let Self { result, json, kept } = self;
-        let directory = RunDirectory::of_run(path);
+        let directory = RunDirectory::existing(path);
         let exports = rumormill_report::exports(&result, &json, &kept.records);
         let written: Vec<_> = exports.iter().map(|export| path.join(&export.name)).collect();
         inventory::spare_others(&directory, &written)?;
@@ -221,8 +220,8 @@ impl Run {
 }
 
 /// Writes a picture, and names its file. `why` says what is missing if there is none.
-fn save(file: &Path, drawn: Option<String>, why: &str) -> Result<(), Failure> {
-    let drawn = drawn.ok_or_else(|| Failure::BadInput(format!("--picture: {why}")))?;
+fn save(file: &Path, drawn: Option<String>, why: &str) -> Result<(), Error> {
+    let drawn = drawn.ok_or_else(|| Error::BadInput(format!("--picture: {why}")))?;
     save_picture(file, &drawn)?;
     output::print(&format!("Made {}\n", file.display()))
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_protocol::text::paragraph;
 use rumormill_reproduce::{Agreement, Store, agreeing, found, league, papers};
 
@@ -26,7 +26,7 @@ Examples:
 Most results take at most 3 minutes on 2 cores. Exit code 1: a value is outside its tolerance, and the file gives no reason.";
 
 #[derive(Debug, Args)]
-pub(crate) struct ReproduceArguments {
+pub(crate) struct ReproduceArgs {
     /// Names of results, or scenario files with a table [paper]. Without any, the command lists all results
     #[arg(value_name = "NAME|FILE.toml", conflicts_with = "all")]
     names: Vec<String>,
@@ -54,7 +54,7 @@ pub(crate) struct ReproduceArguments {
 }
 
 /// Repeats the results that are asked for, and returns the exit code.
-pub(crate) fn carry_out(asked: &ReproduceArguments, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &ReproduceArgs, registry: &Registry) -> Result<u8, Error> {
     let store = Store { out: asked.out.clone(), overwrite: asked.overwrite, kept: asked.kept.clone() };
     match &asked.names[..] {
         [] if !asked.all => output::print(&list()?)?,
@@ -66,13 +66,13 @@ pub(crate) fn carry_out(asked: &ReproduceArguments, registry: &Registry) -> Resu
 }
 
 /// Repeats published results, and returns the exit code.
-fn show_papers(asked: &ReproduceArguments, store: &Store, registry: &Registry) -> Result<u8, Failure> {
+fn show_papers(asked: &ReproduceArgs, store: &Store, registry: &Registry) -> Result<u8, Error> {
     if let Some(name) = asked.names.iter().find(|name| [league::NAME, found::NAME].contains(&name.as_str())) {
         let problem = "runs in a command of its own: rumormill reproduce";
-        return Err(Failure::BadInput(format!("{name} {problem} {name}")));
+        return Err(Error::BadInput(format!("{name} {problem} {name}")));
     }
     if asked.quick {
-        return Err(Failure::BadInput("--quick works only with league: leave it out".to_owned()));
+        return Err(Error::BadInput("--quick works only with league: leave it out".to_owned()));
     }
     let mut monitor = Monitor::open(asked.quiet)?;
     let results = papers::reproduce(&asked.names, store, registry, &mut monitor, |result| {
@@ -89,10 +89,10 @@ fn show_papers(asked: &ReproduceArguments, store: &Store, registry: &Registry) -
 
 fn show_league(
     questions: &[String],
-    asked: &ReproduceArguments,
+    asked: &ReproduceArgs,
     store: &Store,
     registry: &Registry,
-) -> Result<(), Failure> {
+) -> Result<(), Error> {
     let mut monitor = Monitor::open(asked.quiet)?;
     let rankings = league::rank(questions, asked.quick, store, registry, &mut monitor, |ranking| {
         print_early(asked, &format!("{}\n", ranking.text()))
@@ -105,10 +105,10 @@ fn show_league(
 
 fn show_found(
     libraries: &[String],
-    asked: &ReproduceArguments,
+    asked: &ReproduceArgs,
     store: &Store,
     registry: &Registry,
-) -> Result<(), Failure> {
+) -> Result<(), Error> {
     let mut monitor = Monitor::open(asked.quiet)?;
     let findings = found::search(libraries, store, registry, &mut monitor, |finding| {
         print_early(asked, &finding.text())
@@ -120,12 +120,12 @@ fn show_found(
 }
 
 /// Prints one answer before the others are measured, unless a Markdown page has them all at the end.
-fn print_early(asked: &ReproduceArguments, text: &str) -> Result<(), Failure> {
+fn print_early(asked: &ReproduceArgs, text: &str) -> Result<(), Error> {
     if asked.markdown { Ok(()) } else { output::print(text) }
 }
 
 /// The published results with their findings.
-fn list() -> Result<String, Failure> {
+fn list() -> Result<String, Error> {
     let listed = papers::list()?;
     let width = listed.iter().map(|one| one.name.len()).max().unwrap_or(0);
     let mut list = String::new();

@@ -1,7 +1,7 @@
 //! The command `run`: measures one scenario.
 
 use clap::Args;
-use rumormill_harness::{Experiment, Failure, Registry};
+use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_protocol::LIBRARY;
 use rumormill_scenario::{Scenario, import};
 use rumormill_sweep::Plan;
@@ -52,7 +52,7 @@ rumormill keys fault.kind explains all kinds of faults.";
 const SIM: &str = "sim";
 
 #[derive(Debug, Args)]
-pub(crate) struct Run {
+pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) source: Source,
     /// Lists the presets and runs nothing
@@ -77,7 +77,7 @@ pub(crate) struct Run {
 }
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
-pub(crate) fn carry_out(mut run: Run, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(mut run: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if run.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
@@ -108,7 +108,7 @@ pub(crate) fn carry_out(mut run: Run, registry: &Registry) -> Result<u8, Failure
     Ok(code)
 }
 
-fn experiment(scenario: Scenario, run: &Run, registry: &Registry) -> Result<Experiment, Failure> {
+fn experiment(scenario: Scenario, run: &RunArgs, registry: &Registry) -> Result<Experiment, Error> {
     if scenario.epidemic.is_some() {
         refuse_options_of_clusters(&run.common)?;
         return worlds::simulated(scenario, registry);
@@ -119,7 +119,7 @@ fn experiment(scenario: Scenario, run: &Run, registry: &Registry) -> Result<Expe
 }
 
 /// Returns an error if an option only makes sense for clusters. An epidemic has none.
-fn refuse_options_of_clusters(common: &Common) -> Result<(), Failure> {
+fn refuse_options_of_clusters(common: &Common) -> Result<(), Error> {
     let problem = if let Some(world) = common.on.as_ref().filter(|world| *world != "sim") {
         format!("--on {world}: epidemic scenarios only run in the world sim")
     } else if let Some(option) = common.option_of_sim() {
@@ -129,17 +129,17 @@ fn refuse_options_of_clusters(common: &Common) -> Result<(), Failure> {
     } else {
         return Ok(());
     };
-    Err(Failure::BadInput(problem))
+    Err(Error::BadInput(problem))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::{Command, parse};
+    use crate::commands::{CliCommand, parse};
 
-    fn experiment(options: &str) -> Result<Experiment, Failure> {
+    fn experiment(options: &str) -> Result<Experiment, Error> {
         let registry = crate::standard_registry();
-        let Command::Run(run) = parse(options) else { panic!("another command") };
+        let CliCommand::Run(run) = parse(options) else { panic!("another command") };
         let series = series(&run.source, &run.common, run.protocol.as_slice(), &registry)?;
         super::experiment(series.cells[0].scenario.clone(), &run, &registry)
     }
@@ -150,7 +150,7 @@ mod tests {
                     --set node.full_interval=1ms";
         let full = format!("{much} --set node.state=full");
         let refused = experiment(&full).err();
-        assert!(matches!(&refused, Some(Failure::BadInput(why)) if why.contains("--force")), "{refused:?}");
+        assert!(matches!(&refused, Some(Error::BadInput(why)) if why.contains("--force")), "{refused:?}");
         assert!(experiment(&format!("{full} --force")).is_ok());
         assert!(experiment(much).is_ok(), "deltas are not estimated");
     }

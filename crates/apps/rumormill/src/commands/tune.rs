@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use rumormill_harness::{Failure, Registry};
+use rumormill_harness::{Error, Registry};
 use rumormill_scenario::Draft;
 use rumormill_sweep::SweepProgress;
 use rumormill_tune::Tune;
@@ -36,7 +36,7 @@ For Redis and Valkey, tune compares three values of cluster-node-timeout.
 Exit codes: 0 settings found, 1 no settings keep the limits, 2 bad input, 3 interrupted.";
 
 #[derive(Debug, Args)]
-pub(crate) struct TuneArguments {
+pub(crate) struct TuneArgs {
     /// Scenario file. Without it, the options describe the cluster
     #[arg(value_name = "SCENARIO.toml")]
     file: Option<PathBuf>,
@@ -76,7 +76,7 @@ pub(crate) struct TuneArguments {
 }
 
 /// Searches, prints the recommendation, and returns the exit code.
-pub(crate) fn carry_out(asked: &TuneArguments, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &TuneArgs, registry: &Registry) -> Result<u8, Error> {
     let tune = Tune {
         registry,
         pause: pause(asked)?,
@@ -98,7 +98,7 @@ pub(crate) fn carry_out(asked: &TuneArguments, registry: &Registry) -> Result<u8
 }
 
 /// The duration of the pauses in `--stress`.
-fn pause(asked: &TuneArguments) -> Result<Option<Duration>, Failure> {
+fn pause(asked: &TuneArgs) -> Result<Option<Duration>, Error> {
     for condition in &asked.stress {
         let Some((PAUSE, value)) = condition.split_once('=') else { continue };
         let problem = match humantime::parse_duration(value) {
@@ -106,17 +106,17 @@ fn pause(asked: &TuneArguments) -> Result<Option<Duration>, Failure> {
             Ok(_) => format!("give at most {}s", PAUSE_MAX.as_secs()),
             Err(error) => format!("{error}; pause takes a time such as 2s"),
         };
-        return Err(Failure::BadInput(format!("--stress {condition}: {problem}")));
+        return Err(Error::BadInput(format!("--stress {condition}: {problem}")));
     }
     Ok(None)
 }
 
 /// The scenario with the current settings.
-fn draft(asked: &TuneArguments, registry: &Registry) -> Result<Draft, Failure> {
+fn draft(asked: &TuneArgs, registry: &Registry) -> Result<Draft, Error> {
     let mut draft = registry.draft();
     match &asked.file {
         Some(path) => overlay(&mut draft, path)
-            .map_err(|problem| Failure::BadInput(format!("{}: {problem}", path.display())))?,
+            .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?,
         None => draft.set("protocol=consul")?,
     }
     draft.set("on=sim")?;
@@ -137,7 +137,7 @@ fn draft(asked: &TuneArguments, registry: &Registry) -> Result<Draft, Failure> {
         let option = format!("--stress {condition}");
         let Some((key, value)) = condition.split_once('=') else {
             let problem = format!("{option} is not of the form key=value, such as loss=5%");
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         };
         if key != PAUSE {
             set(&mut draft, &option, &format!("network.{key}={}", without_percent(value)))?;

@@ -19,7 +19,7 @@ use axum::{
 };
 use clap::Args;
 use humantime::format_duration;
-use rumormill_harness::{Failure, Interrupted, Observer, Phase, Progress, Registry, Snapshot};
+use rumormill_harness::{Error, Interrupted, LiveStatus, Observer, Phase, Progress, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::LIBRARY;
 use rumormill_report::PAGE;
@@ -51,7 +51,7 @@ The page simulates the scenario, and again after each change. It shows real node
 Only this machine reaches the page. Ctrl-C ends it.";
 
 #[derive(Debug, Args)]
-pub(crate) struct View {
+pub(crate) struct ViewArgs {
     /// Directory of a run, or a scenario file [default: an example]
     #[arg(value_name = "DIR|SCENARIO.toml")]
     pub(crate) path: Option<PathBuf>,
@@ -79,7 +79,7 @@ const SIMULATIONS_MAX: usize = 4;
 const WAITING_MAX: usize = 16;
 
 /// Serves the page until the process ends.
-pub(crate) fn carry_out(asked: &View, registry: &Registry) -> Result<u8, Failure> {
+pub(crate) fn carry_out(asked: &ViewArgs, registry: &Registry) -> Result<u8, Error> {
     interruption::end_on_signal()?;
     let (ask, asked_for) = mpsc::sync_channel(WAITING_MAX);
     let routes = routes(asked, registry, ask)?;
@@ -158,7 +158,7 @@ impl Page for Lines {
 impl Progress for Lines {
     fn phase(&mut self, _: Phase, _: Option<Duration>) {}
 
-    fn tick(&mut self, _: &Snapshot) {}
+    fn tick(&mut self, _: &LiveStatus) {}
 
     fn interrupted(&self) -> bool {
         self.is_closed()
@@ -188,7 +188,7 @@ fn pass_on(ask: &SyncSender<Asked>, wish: Wish, scenario: String) -> Response {
     }
 }
 
-fn routes(asked: &View, registry: &Registry, ask: SyncSender<Asked>) -> Result<Router, Failure> {
+fn routes(asked: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Result<Router, Error> {
     let (mut start, kept) = match (&asked.path, &asked.preset) {
         (None, None) if asked.library.is_some() => {
             let mut draft = registry.draft();
@@ -204,17 +204,17 @@ fn routes(asked: &View, registry: &Registry, ask: SyncSender<Asked>) -> Result<R
             }
             (json!({"scenario": simulated(draft, registry)?}), None)
         }
-        (Some(path), _) if path.is_dir() => of_result(path, registry)?,
+        (Some(path), _) if path.is_dir() => open_result(path, registry)?,
         (Some(path), _) => {
             let mut draft = registry.draft();
             overlay(&mut draft, path)
-                .map_err(|problem| Failure::BadInput(format!("{}: {problem}", path.display())))?;
+                .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
             (json!({"scenario": simulated(draft, registry)?}), None)
         }
     };
     if asked.at.is_some() || asked.node.is_some() {
         let shown = match &kept {
-            Some(kept) => read_text(&kept.directory.join(SCENARIO)).map_err(Failure::BadInput)?,
+            Some(kept) => read_text(&kept.directory.join(SCENARIO)).map_err(Error::BadInput)?,
             None => start["scenario"].as_str().unwrap_or_default().to_owned(),
         };
         check_view(asked, &shown, registry)?;
@@ -244,10 +244,10 @@ fn routes(asked: &View, registry: &Registry, ask: SyncSender<Asked>) -> Result<R
 }
 
 /// Checks that a run with this scenario has the time and the node of `--at` and `--node`.
-fn check_view(asked: &View, scenario: &str, registry: &Registry) -> Result<(), Failure> {
+fn check_view(asked: &ViewArgs, scenario: &str, registry: &Registry) -> Result<(), Error> {
     if asked.path.is_none() && asked.preset.is_none() {
         let problem = "--at and --node need the directory of a run, a scenario file or a preset";
-        return Err(Failure::BadInput(problem.to_owned()));
+        return Err(Error::BadInput(problem.to_owned()));
     }
     let mut draft = registry.draft();
     draft.overlay(scenario)?;
@@ -255,30 +255,28 @@ fn check_view(asked: &View, scenario: &str, registry: &Registry) -> Result<(), F
     let end = scenario.phases.measure + scenario.phases.cool_down;
     if let Some(at) = asked.at.filter(|at| *at > end) {
         let [at, end] = [at, end].map(format_duration);
-        return Err(Failure::BadInput(format!("--at {at}: the run ends after {end} at the latest")));
+        return Err(Error::BadInput(format!("--at {at}: the run ends after {end} at the latest")));
     }
     let last = scenario.nodes_ever() - 1;
     match asked.node.filter(|node| *node as usize > last) {
-        Some(node) => {
-            Err(Failure::BadInput(format!("--node {node}: the nodes have the numbers 0 to {last}")))
-        }
+        Some(node) => Err(Error::BadInput(format!("--node {node}: the nodes have the numbers 0 to {last}"))),
         None => Ok(()),
     }
 }
 
 /// The text of a scenario that runs in virtual time.
-fn simulated(mut draft: Draft, registry: &Registry) -> Result<String, Failure> {
+fn simulated(mut draft: Draft, registry: &Registry) -> Result<String, Error> {
     draft.set("on=sim")?;
     let text = draft.series()?.to_toml();
-    outline(&text, registry).map_err(Failure::BadInput)?;
+    outline(&text, registry).map_err(Error::BadInput)?;
     Ok(text)
 }
 
 /// The first view of a result, and the result if it has the changes of its nodes.
-fn of_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<Kept>), Failure> {
+fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<KeptResult>), Error> {
     let path = directory.join(RESULT);
     let result = result::read(&path).map_err(|problem| {
-        Failure::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
+        Error::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
     })?;
     let mut runs = Vec::new();
     for variant in &result.variants {
@@ -287,10 +285,10 @@ fn of_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<Kep
         }
     }
     if !runs.is_empty() {
-        return Ok((json!({"runs": runs}), Some(Kept { directory: directory.to_owned(), result })));
+        return Ok((json!({"runs": runs}), Some(KeptResult { directory: directory.to_owned(), result })));
     }
-    let again = |problem: Failure| {
-        Failure::BadInput(format!(
+    let again = |problem: Error| {
+        Error::BadInput(format!(
             "{} has no changes of its nodes, and cannot be simulated: {problem}. Measure it again with --watch",
             directory.display()
         ))
@@ -305,9 +303,9 @@ fn of_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<Kep
 }
 
 /// The scenario of the first variant, and how the second one differs.
-fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(String, String), Failure> {
+fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(String, String), Error> {
     let mut draft = registry.draft();
-    draft.overlay(&read_text(path).map_err(Failure::BadInput)?)?;
+    draft.overlay(&read_text(path).map_err(Error::BadInput)?)?;
     let mut other = String::new();
     if let [first, second, ..] = &result.variants[..] {
         if let Some(own) = again::own_setting(result, first) {
@@ -323,12 +321,12 @@ fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(Str
 
 /// A result with the changes of its nodes.
 #[derive(Clone)]
-struct Kept {
+struct KeptResult {
     directory: PathBuf,
     result: RunResult,
 }
 
-impl Kept {
+impl KeptResult {
     /// Answers with the changes of a variant, and then with its result.
     fn send(mut self, name: String) -> Response {
         let (lines, answer) = Lines::answer();

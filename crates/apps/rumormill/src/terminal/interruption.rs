@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Failure, Interrupted};
+use rumormill_harness::{Error, Interrupted};
 use tokio::{runtime, signal};
 
 use super::output;
@@ -28,13 +28,13 @@ static IS_ASKED: AtomicBool = AtomicBool::new(false);
 
 /// Starts to handle signals. The first Ctrl-C, SIGTERM or closed terminal stops the run. Another one, at least 1 s later, ends the process
 /// immediately.
-pub(crate) fn watch(quiet: bool) -> Result<(), Failure> {
+pub(crate) fn watch(quiet: bool) -> Result<(), Error> {
     let mut first_at = None;
     on_signal(move || heed(&mut first_at, quiet))
 }
 
 /// Starts to handle signals for a command that only a signal ends. Its libraries end too.
-pub(crate) fn end_on_signal() -> Result<(), Failure> {
+pub(crate) fn end_on_signal() -> Result<(), Error> {
     on_signal(end)
 }
 
@@ -67,8 +67,8 @@ pub(crate) fn flag() -> Interrupted {
 }
 
 /// Returns an error if the user asked this process to stop.
-pub(crate) fn check() -> Result<(), Failure> {
-    if is_asked() { Err(Failure::Interrupted) } else { Ok(()) }
+pub(crate) fn check() -> Result<(), Error> {
+    if is_asked() { Err(Error::Interrupted) } else { Ok(()) }
 }
 
 /// Whether a signal ends the process immediately, if the first one came at `first_at`.
@@ -77,8 +77,8 @@ fn ends_process(first_at: Instant, now: Instant) -> bool {
 }
 
 /// Starts a thread that calls `heed` for each signal that asks the process to end.
-fn on_signal(heed: impl FnMut() + Send + 'static) -> Result<(), Failure> {
-    start(heed).map_err(|error| Failure::Undone(format!("cannot handle signals: {error}")))
+fn on_signal(heed: impl FnMut() + Send + 'static) -> Result<(), Error> {
+    start(heed).map_err(|error| Error::Undone(format!("cannot handle signals: {error}")))
 }
 
 fn start(mut heed: impl FnMut() + Send + 'static) -> io::Result<()> {

@@ -3,12 +3,12 @@
 
 use std::io::{self, ErrorKind, Write};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_protocol::{printable, printable_lines};
 use rumormill_sweep::files::failed;
 
 /// Prints to standard output. A closed pipe is not an error.
-pub(crate) fn print(text: &str) -> Result<(), Failure> {
+pub(crate) fn print(text: &str) -> Result<(), Error> {
     let mut out = io::stdout().lock();
     match out.write_all(printable_lines(text).as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {

@@ -6,7 +6,7 @@ use std::{
 
 use humantime::format_duration;
 use indicatif::{ProgressBar, ProgressStyle};
-use rumormill_harness::{Light, Phase, Snapshot, Strain};
+use rumormill_harness::{Light, LiveStatus, Phase, Strain};
 use rumormill_protocol::{printable, printable_lines, units};
 
 /// The shortest time between two lines of progress if standard error is not a terminal.
@@ -34,7 +34,7 @@ pub(crate) struct Display<W: Write> {
     course: Option<(Instant, Duration)>,
     /// The present phase, and its last snapshot.
     phase: Phase,
-    snapshot: Option<Snapshot>,
+    snapshot: Option<LiveStatus>,
 }
 
 /// How progress is shown.
@@ -139,7 +139,7 @@ impl<W: Write> Display<W> {
         let _ = writeln!(self.out, "{}", printable_lines(line)).and_then(|()| self.out.flush());
     }
 
-    fn line(&self, snapshot: &Snapshot) -> String {
+    fn line(&self, snapshot: &LiveStatus) -> String {
         // Narrow terminals cut the end, so the phase comes first.
         let mut line = format!("{}: {} {} s", self.variant, snapshot.phase, snapshot.elapsed.as_secs());
         if let Some(lasts) = snapshot.lasts {
@@ -167,13 +167,13 @@ impl<W: Write> Display<W> {
     }
 
     /// The share of the variant's phases that is done.
-    fn done(&self, snapshot: &Snapshot) -> Option<f64> {
+    fn done(&self, snapshot: &LiveStatus) -> Option<f64> {
         let ((_, all), left) = (self.course?, snapshot.left?);
         Some(1.0 - left.as_secs_f64() / all.as_secs_f64()).filter(|done| done.is_finite())
     }
 
     /// The estimated maximum remaining wall-clock time, if the simulation keeps its speed.
-    fn time_left(&self, snapshot: &Snapshot) -> Option<Duration> {
+    fn time_left(&self, snapshot: &LiveStatus) -> Option<Duration> {
         let ((began, all), left) = (self.course?, snapshot.left?);
         let pace = began.elapsed().as_secs_f64() / all.saturating_sub(left).as_secs_f64();
         Duration::try_from_secs_f64(left.as_secs_f64() * pace).ok()
@@ -196,7 +196,7 @@ impl<W: Write> Display<W> {
     }
 
     /// Shows the state of the run.
-    pub(crate) fn tick(&mut self, snapshot: &Snapshot) {
+    pub(crate) fn tick(&mut self, snapshot: &LiveStatus) {
         if let (None, Some(left)) = (self.course, snapshot.left) {
             self.course = Some((Instant::now(), left));
         }
@@ -214,7 +214,7 @@ impl<W: Write> Display<W> {
             return;
         }
         let line = match self.snapshot {
-            Some(snapshot) => self.line(&Snapshot { elapsed, ..snapshot }),
+            Some(snapshot) => self.line(&LiveStatus { elapsed, ..snapshot }),
             None => format!("{}: {} {} s", self.variant, self.phase, elapsed.as_secs()),
         };
         self.show(line, elapsed);
@@ -248,7 +248,7 @@ mod tests {
             display.phase(phase, Some(lasts));
             for quarter in 0..48 {
                 let elapsed = Duration::from_millis(250 * quarter);
-                display.tick(&Snapshot {
+                display.tick(&LiveStatus {
                     at: Time::ZERO + elapsed,
                     phase,
                     elapsed,

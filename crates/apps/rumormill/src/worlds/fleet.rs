@@ -8,7 +8,7 @@ use std::{
 
 use clap::{ArgAction, Args, ValueEnum, value_parser};
 use rumormill_fleet::{Fleet, Launcher, OnLoss, Pods};
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 
 use crate::terminal::output;
 
@@ -106,7 +106,7 @@ impl FleetArguments {
     }
 
     /// Returns an error if an option belongs to another engine.
-    fn refuse_stray(&self, engine: Engine) -> Result<(), Failure> {
+    fn refuse_stray(&self, engine: Engine) -> Result<(), Error> {
         for (given, option, of, name) in [
             (self.hosts.is_some(), "--hosts", Engine::Ssh, "ssh"),
             (self.ssh_config.is_some(), "--ssh-config", Engine::Ssh, "ssh"),
@@ -123,7 +123,7 @@ impl FleetArguments {
     }
 
     /// Creates the fleet that the options describe.
-    pub(crate) fn fleet(&self, scenario: &str) -> Result<Fleet, Failure> {
+    pub(crate) fn fleet(&self, scenario: &str) -> Result<Fleet, Error> {
         let engine = self.engine.unwrap_or(Engine::Ssh);
         self.refuse_stray(engine)?;
         let wait = self.wait.unwrap_or(Duration::from_secs(60));
@@ -147,12 +147,12 @@ impl FleetArguments {
         Ok(Fleet { launcher, program, on_loss, wait, version: VERSION, log: output::complain })
     }
 
-    fn agents(&self) -> Result<usize, Failure> {
+    fn agents(&self) -> Result<usize, Error> {
         let agents = self.agents.map(usize::from);
         agents.ok_or_else(|| bad("--agents is missing: give the number of agents".into()))
     }
 
-    fn ssh_hosts(&self) -> Result<Vec<String>, Failure> {
+    fn ssh_hosts(&self) -> Result<Vec<String>, Error> {
         let hosts = self.hosts.as_deref().map(hosts).transpose()?.unwrap_or_default();
         if hosts.is_empty() {
             return Err(bad("--hosts is missing, which --engine ssh needs".into()));
@@ -175,7 +175,7 @@ fn label(name: &str) -> String {
 }
 
 /// Reads host names from the option, or from the file that it names.
-fn hosts(text: &str) -> Result<Vec<String>, Failure> {
+fn hosts(text: &str) -> Result<Vec<String>, Error> {
     let list = match text.strip_prefix('@') {
         Some(file) => {
             read(Path::new(file)).map_err(|why| bad(format!("--hosts: cannot read {file}: {why}")))?
@@ -200,8 +200,8 @@ fn read(file: &Path) -> io::Result<String> {
     fs::read_to_string(file)
 }
 
-const fn bad(problem: String) -> Failure {
-    Failure::BadInput(problem)
+const fn bad(problem: String) -> Error {
+    Error::BadInput(problem)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Refuses programs as nodes in a build without the crate `rumormill-programs`, for example on macOS.
 
-use rumormill_harness::{Failure, Variant};
+use rumormill_harness::{Error, Variant};
 use rumormill_scenario::{Scenario, WorldKind};
 
 use crate::options::Common;
@@ -9,19 +9,19 @@ pub(crate) const fn serve_as_init() -> bool {
     false
 }
 
-pub(crate) fn enter_sandbox() -> Result<Option<u8>, Failure> {
+pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
     Err(refusal())
 }
 
-pub(crate) fn variant(_: &Scenario) -> Result<Variant, Failure> {
+pub(crate) fn variant(_: &Scenario) -> Result<Variant, Error> {
     Err(refusal())
 }
 
-pub(crate) fn check(_: &str) -> Result<(), Failure> {
+pub(crate) fn check(_: &str) -> Result<(), Error> {
     Err(refusal())
 }
 
-pub(crate) fn examine(_: &str, _: Option<&str>, _: bool) -> Result<(), Failure> {
+pub(crate) fn examine(_: &str, _: Option<&str>, _: bool) -> Result<(), Error> {
     Err(refusal())
 }
 
@@ -39,8 +39,8 @@ pub(crate) fn protocol(program: &str) -> String {
     format!("{program}.toml")
 }
 
-fn refusal() -> Failure {
-    Failure::BadInput(
+fn refusal() -> Error {
+    Error::BadInput(
         "this build cannot run programs as nodes: use a build for Linux with the feature programs".into(),
     )
 }

@@ -3,8 +3,8 @@
 mod check;
 mod examine;
 
-use rumormill_harness::Failure;
-use rumormill_programs::{Error, Recipe};
+use rumormill_harness::Error;
+use rumormill_programs::{ProgramError, Recipe};
 use rumormill_scenario::WorldKind;
 
 use crate::options::Common;
@@ -14,10 +14,12 @@ pub(crate) use examine::examine;
 pub(crate) use rumormill_programs::{protocol, serve_as_init, variant};
 
 /// Moves this process into a sandbox. In the outer process, returns the exit code of the sandboxed one.
-pub(crate) fn enter_sandbox() -> Result<Option<u8>, Failure> {
+pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
     rumormill_programs::enter().map_err(|error| match error {
-        Error::Refused { .. } | Error::CongestionControl { .. } => Failure::BadInput(error.to_string()),
-        Error::System { .. } | Error::Killed(_) => Failure::Undone(error.to_string()),
+        ProgramError::Refused { .. } | ProgramError::CongestionControl { .. } => {
+            Error::BadInput(error.to_string())
+        }
+        ProgramError::System { .. } | ProgramError::Killed(_) => Error::Undone(error.to_string()),
     })
 }
 

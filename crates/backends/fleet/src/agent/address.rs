@@ -18,7 +18,7 @@ pub(super) fn own_address(ip: IpVersion) -> Result<IpAddr, String> {
     let names = STARTED_FROM.iter().filter_map(|name| env::var(name).ok());
     let others = names.chain(FAR_AWAY.map(str::to_owned));
     let mut others = others.filter_map(|text| text.split(' ').next()?.parse::<IpAddr>().ok());
-    let other = others.find(|address| IpVersion::of(*address) == ip);
+    let other = others.find(|address| IpVersion::from_address(*address) == ip);
     let own = other.and_then(|other| toward(other).ok());
     own.ok_or_else(|| {
         format!("network.ip is {}, but this host has no {ip} address for other hosts", u8::from(ip))
@@ -27,7 +27,7 @@ pub(super) fn own_address(ip: IpVersion) -> Result<IpAddr, String> {
 
 /// The address of this host from which it reaches another host. The kernel looks up the route, and no packet is sent.
 fn toward(other: IpAddr) -> io::Result<IpAddr> {
-    let socket = UdpSocket::bind(SocketAddr::new(IpVersion::of(other).any(), 0))?;
+    let socket = UdpSocket::bind(SocketAddr::new(IpVersion::from_address(other).any(), 0))?;
     // Any port will do.
     socket.connect(SocketAddr::new(other, 9))?;
     Ok(socket.local_addr()?.ip())

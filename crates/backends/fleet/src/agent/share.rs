@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, Load, Stamped, contacts, warm_boot};
+use rumormill_harness::{Action, Cluster, LoadMeter, Stamped, contacts, warm_boot};
 use rumormill_net::tls::real::{Authority, Seal};
 use rumormill_protocol::{IpVersion, NodeId, Time, WarmBoot};
 use rumormill_scenario::{Draft, Scenario};
@@ -23,7 +23,7 @@ pub(super) struct AgentServer<'a> {
     arrived: u64,
     late_us_max: u64,
     census: CensusWriter,
-    load: Option<Load>,
+    load: Option<LoadMeter>,
     /// The reason why an action failed. The next reply reports it.
     failure: Option<String>,
 }
@@ -81,12 +81,14 @@ impl<'a> AgentServer<'a> {
         let replies = match request {
             AgentRequest::Act(form) => self.take_actions(form),
             AgentRequest::BeginLoad => {
-                self.load = Some(Load::start());
+                self.load = Some(LoadMeter::start());
                 Ok(Vec::new())
             }
             AgentRequest::Prepare(setup) => self.prepare(setup).map(|reply| vec![reply]),
             AgentRequest::Launch { book, seal } => self.launch(book, &seal).map(|reply| vec![reply]),
-            AgentRequest::Load => Ok(vec![Reply::Load(self.load.take().map(Load::stop).unwrap_or_default())]),
+            AgentRequest::Load => {
+                Ok(vec![Reply::Load(self.load.take().map(LoadMeter::stop).unwrap_or_default())])
+            }
             AgentRequest::Events => self.events(),
             AgentRequest::Census => self.take_census().map(|reply| vec![reply]),
             AgentRequest::SentBytes(ip) => self.sent_bytes(ip).map(|reply| vec![reply]),
@@ -121,7 +123,7 @@ impl<'a> AgentServer<'a> {
     fn launch(&mut self, book: Vec<SocketAddr>, seal: &Seal) -> Result<Reply, String> {
         let (setup, scenario) =
             self.share.as_ref().ok_or("nodes must be prepared before they are launched")?;
-        let authority = Authority::of(seal).map_err(|error| error.to_string())?;
+        let authority = Authority::from_seal(seal).map_err(|error| error.to_string())?;
         let warm = Arc::new(warm_boot(scenario, &contacts(book.iter().copied())));
         let cluster = self.hosting.launch(Launch { book, authority })?;
         let equipment = cluster.equipment();
@@ -159,7 +161,7 @@ impl<'a> AgentServer<'a> {
         loop {
             let rest = events.split_off(events.len().min(EVENTS_MAX));
             let more = !rest.is_empty();
-            let form = postcard::to_stdvec(&EventsForm::of(events));
+            let form = postcard::to_stdvec(&EventsForm::from_events(events));
             replies.push(Reply::Events { events: form.map_err(|error| error.to_string())?, more });
             if !more {
                 return Ok(replies);
@@ -184,7 +186,7 @@ impl<'a> AgentServer<'a> {
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Reply, String> {
         let inspections = self.running()?.cluster.inspect(members, writers);
         let inspections = inspections.map_err(|error| error.to_string())?;
-        Ok(Reply::Inspections(InspectionsForm::of(&inspections)))
+        Ok(Reply::Inspections(InspectionsForm::from_inspections(&inspections)))
     }
 
     fn running(&mut self) -> Result<&mut Running, String> {

@@ -56,7 +56,7 @@ impl Connection {
         let begin = epoch.clone();
         // If writing fails, reading fails as well, and tells the coordinator.
         thread::spawn(move || drop(send(input, &outbox, &begin)));
-        let reader = Reader {
+        let reader = AgentReader {
             name,
             version: spec.version.clone(),
             log: spec.log,
@@ -171,7 +171,7 @@ fn send(
 }
 
 /// Reads what an agent says.
-struct Reader {
+struct AgentReader {
     name: String,
     version: String,
     log: fn(&str),
@@ -179,7 +179,7 @@ struct Reader {
     shared: Arc<Shared>,
 }
 
-impl Reader {
+impl AgentReader {
     /// Returns if the cluster has ended, and fails if the connection has ended.
     fn receive(&self, output: impl Read, replies: &Sender<Result<Reply, String>>) -> Result<(), String> {
         let mut output = BufReader::new(output);

@@ -1,7 +1,7 @@
 use std::ops::Range;
 
 use rumormill_harness::Stall;
-use rumormill_metrics::{Agent, ClockOffset};
+use rumormill_metrics::{AgentResult, ClockOffset};
 use rumormill_protocol::Time;
 
 use super::connection::Connection;
@@ -81,15 +81,15 @@ impl AgentLink {
     }
 
     /// The agent in the result.
-    pub(super) fn report(&self) -> Agent {
-        Agent {
+    pub(super) fn report(&self) -> AgentResult {
+        AgentResult {
             host: self.location.host.clone(),
             address: self.address.clone(),
             first_node: self.nodes.start as u64,
             nodes: self.nodes.len() as u64,
             lost: self.lost,
             clock: self.offsets.clone(),
-            ..Agent::default()
+            ..AgentResult::default()
         }
     }
 }

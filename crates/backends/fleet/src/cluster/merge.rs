@@ -40,7 +40,7 @@ pub(super) fn merge(reports: &[(String, LoadReport)]) -> LoadReport {
     }
     let mut merged: Option<LoadReport> = None;
     for reports in machines.into_values() {
-        let all = of_machine(&reports);
+        let all = merge_machine_load(&reports);
         merged = Some(match merged {
             None => all,
             Some(others) => LoadReport {
@@ -61,7 +61,7 @@ pub(super) fn merge(reports: &[(String, LoadReport)]) -> LoadReport {
     merged.unwrap_or_default()
 }
 
-fn of_machine(reports: &[&LoadReport]) -> LoadReport {
+fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
     let busy = reports.iter().filter_map(|report| report.machine_busy_share).reduce(f64::max);
     // The load of a process is the total minus the foreign part.
     let own: f64 = reports

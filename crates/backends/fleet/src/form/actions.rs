@@ -141,7 +141,7 @@ mod tests {
             Action::Resume,
             Action::Block { reading: Duration::from_micros(50) },
             Action::Unblock,
-            Action::Pace(Pace::of(0.9)),
+            Action::Pace(Pace::from_share(0.9)),
             Action::Impair { fault: 1, impairment: impairment.clone() },
             Action::Impair { fault: 2, impairment: Impairment { toward: None, ..impairment } },
             Action::Repair { fault: 1 },

@@ -26,7 +26,7 @@ struct NodeEvents {
 pub(crate) const EVENTS_MAX: usize = 1 << 18;
 
 impl EventsForm {
-    pub(crate) fn of(mut events: Vec<Stamped>) -> Self {
+    pub(crate) fn from_events(mut events: Vec<Stamped>) -> Self {
         let begin_us = events.iter().map(|event| event.at.micros()).min().unwrap_or(0);
         // The sort is stable, so the events of each node stay in order.
         events.sort_by_key(|event| event.node);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     fn travel(events: Vec<Stamped>) -> (usize, Vec<Stamped>) {
-        let bytes = postcard::to_stdvec(&EventsForm::of(events)).expect("plain data");
+        let bytes = postcard::to_stdvec(&EventsForm::from_events(events)).expect("plain data");
         let form: EventsForm = postcard::from_bytes(&bytes).expect("written above");
         (bytes.len(), form.read().expect("written above"))
     }

@@ -17,7 +17,7 @@ struct InspectionForm {
 }
 
 impl InspectionsForm {
-    pub(crate) fn of(inspections: &[Inspection]) -> Self {
+    pub(crate) fn from_inspections(inspections: &[Inspection]) -> Self {
         let mut all = Vec::new();
         for inspection in inspections {
             let mut views = Vec::<(u32, Status, u32)>::new();
@@ -66,9 +66,9 @@ mod tests {
         let lives = vec![0, 0, 0, 1, 0, 0];
         let inspection = Inspection { node: NodeId(4), statuses, lives, versions: vec![7, 9] };
         let all = [inspection.clone(), Inspection { node: NodeId(5), ..inspection }];
-        assert_eq!(InspectionsForm::of(&all).read(2, 6, 2), Some(all.to_vec()));
+        assert_eq!(InspectionsForm::from_inspections(&all).read(2, 6, 2), Some(all.to_vec()));
         for (nodes, members, writers) in [(1, 6, 2), (2, 5, 2), (2, 7, 2), (2, 6, 1)] {
-            assert_eq!(InspectionsForm::of(&all).read(nodes, members, writers), None);
+            assert_eq!(InspectionsForm::from_inspections(&all).read(nodes, members, writers), None);
         }
     }
 }

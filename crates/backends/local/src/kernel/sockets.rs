@@ -23,7 +23,7 @@ struct SocketEntry {
 impl Sockets {
     /// Parses the kernel's tables for IPv4 and IPv6. `ours` are the addresses of the cluster's sockets, and
     /// `host` is the address of their interface.
-    pub(super) fn of(host: IpAddr, udp: &str, udp6: &str, ours: &BTreeSet<SocketAddr>) -> Self {
+    pub(super) fn parse(host: IpAddr, udp: &str, udp6: &str, ours: &BTreeSet<SocketAddr>) -> Self {
         let mut sockets = Self::default();
         let lines = udp.lines().skip(1).chain(udp6.lines().skip(1));
         for entry in lines.filter_map(SocketEntry::parse) {
@@ -115,12 +115,12 @@ mod tests {
         let zeros = "0".repeat(32);
         let udp6 = format!("head\n  1: {zeros}:14E9 {zeros}:0000 {rest} 15 2 ffff 0\n");
         let ours = [0xc3b1, 0xc3b2, 7].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
-        let sockets = Sockets::of(Ipv4Addr::LOCALHOST.into(), &udp, &udp6, &ours.into_iter().collect());
+        let sockets = Sockets::parse(Ipv4Addr::LOCALHOST.into(), &udp, &udp6, &ours.into_iter().collect());
         assert_eq!(sockets.drops, 22);
         assert_eq!(sockets.foreign, BTreeSet::from([11, 12, 14, 15]));
-        assert!(Sockets::of(Ipv4Addr::LOCALHOST.into(), "", "", &BTreeSet::new()).foreign.is_empty());
+        assert!(Sockets::parse(Ipv4Addr::LOCALHOST.into(), "", "", &BTreeSet::new()).foreign.is_empty());
         // Packets on the loopback interface also count for nodes at other addresses.
-        let elsewhere = Sockets::of(Ipv4Addr::new(10, 0, 0, 5).into(), &udp, "", &BTreeSet::new());
+        let elsewhere = Sockets::parse(Ipv4Addr::new(10, 0, 0, 5).into(), &udp, "", &BTreeSet::new());
         assert_eq!(elsewhere.foreign, BTreeSet::from([9, 10, 11, 12, 13, 14]));
     }
 }

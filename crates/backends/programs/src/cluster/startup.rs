@@ -25,7 +25,7 @@ use crate::{
     process::Groups,
     spec::{Endings, Spec},
     suspicions::Suspicions,
-    switch::Switch,
+    switch::PacketSwitch,
     watchdog::Watchdog,
 };
 
@@ -57,7 +57,7 @@ impl ProgramCluster {
             Home::new().map_err(|error| ClusterError::system("make the directory of programs", error))?;
         let (epoch, groups) = (Instant::now(), Groups::default());
         let network = Arc::new(spec.network);
-        let switch = Switch::start(epoch, devices, &network, spec.seed)
+        let switch = PacketSwitch::start(epoch, devices, &network, spec.seed)
             .map_err(|error| ClusterError::system("start the switch", error))?;
         let watchdog = Watchdog::start(spec.time_limit, groups.clone())
             .map_err(|error| ClusterError::system("start the watchdog", error))?;

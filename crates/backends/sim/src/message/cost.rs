@@ -96,7 +96,7 @@ pub(super) struct QuicTimeouts {
 }
 
 impl QuicTimeouts {
-    pub(super) fn of(path: Path) -> Self {
+    pub(super) fn for_path(path: Path) -> Self {
         const GRANULARITY: Duration = Duration::from_millis(1);
         let round_trip = 2 * path.latency;
         let mean = round_trip + path.jitter;

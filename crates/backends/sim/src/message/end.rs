@@ -333,7 +333,7 @@ mod tests {
     #[test]
     fn packets_include_an_ack_frame_unless_the_last_one_is_recent() {
         let ms = Duration::from_millis;
-        let timeouts = QuicTimeouts::of(
+        let timeouts = QuicTimeouts::for_path(
             NetworkConfig { latency: ms(1), ..NetworkConfig::default() }.path(NodeId(0), NodeId(1)),
         );
         let mut end = end();

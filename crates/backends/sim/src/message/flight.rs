@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::Message;
+use rumormill_protocol::BoxedMessage;
 
 use super::cost;
 use crate::connection_id::ConnectionId;
@@ -34,7 +34,7 @@ pub(super) enum FlightContent {
         failures: u32,
         /// How long losses have delayed its messages.
         delayed: Duration,
-        messages: Vec<Message>,
+        messages: Vec<BoxedMessage>,
     },
     /// The receiver's downlink had no room for a flight. Its sender gets the stream messages back.
     Lost(LostFlight),
@@ -51,7 +51,7 @@ pub(super) struct LostFlight {
     pub(super) load: (u32, u32),
     /// See [`FlightContent::Data`].
     pub(super) sequence: u32,
-    pub(super) messages: Vec<Message>,
+    pub(super) messages: Vec<BoxedMessage>,
     /// How often the flight was lost, and how long this has delayed its messages.
     pub(super) failures: u32,
     pub(super) delayed: Duration,

@@ -2,7 +2,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::TransitTimes;
 use rumormill_net::{CloseReason, Generation, Ledger, NetworkConfig};
-use rumormill_protocol::{Event, Later, LinkConfig, MakeNode, Message, NodeId, Time};
+use rumormill_protocol::{BoxedMessage, Event, Later, LinkConfig, MakeNode, NodeId, Time};
 
 use super::{
     cost::{self, QuicTimeouts},
@@ -47,8 +47,8 @@ impl Template {
         network: NetworkConfig,
     ) -> Self {
         let timeouts = match &network.zones {
-            Some(zones) => zones.paths().iter().copied().map(QuicTimeouts::of).collect(),
-            None => vec![QuicTimeouts::of(network.path(NodeId(0), NodeId(0)))],
+            Some(zones) => zones.paths().iter().copied().map(QuicTimeouts::for_path).collect(),
+            None => vec![QuicTimeouts::for_path(network.path(NodeId(0), NodeId(0)))],
         };
         let (links, network) = (Arc::new(links), Arc::new(network));
         let shortcut = Arc::new(Shortcut::new(Arc::clone(&network), book.len()));
@@ -71,7 +71,7 @@ impl QuicModel {
     /// QUIC's timeouts between two nodes.
     pub(super) fn timeouts(&self, from: NodeId, to: NodeId) -> &QuicTimeouts {
         let zones = self.network.zones.as_ref();
-        &self.timeouts[zones.map_or(0, |zones| zones.of(from) * zones.count() + zones.of(to))]
+        &self.timeouts[zones.map_or(0, |zones| zones.zone(from) * zones.count() + zones.zone(to))]
     }
 
     /// Counts a packet that contains only acknowledgements. It is not simulated, so it counts as received
@@ -105,7 +105,7 @@ pub(crate) struct QuicMessages {
 }
 
 impl ConnectionModel for QuicMessages {
-    type End = End<Message>;
+    type End = End<BoxedMessage>;
     type Queued = OutgoingMessage;
 
     fn new(generation: Generation, port: u16) -> Self {
@@ -158,7 +158,7 @@ impl ConnectionModel for QuicMessages {
     }
 
     /// The overdue acknowledgements of an end still count.
-    fn ended(node: &mut MessageNode, now: Time, end: &End<Message>) {
+    fn ended(node: &mut MessageNode, now: Time, end: &End<BoxedMessage>) {
         node.transport.acks.extend(end.overdue(now).map(|bytes| (end.peer, bytes)));
     }
 
@@ -178,7 +178,7 @@ impl ConnectionModel for QuicMessages {
 
 impl QuicMessages {
     /// Encodes some messages to check their declared size.
-    fn check(&mut self, message: &Message, payload: usize) {
+    fn check(&mut self, message: &BoxedMessage, payload: usize) {
         self.messages += 1;
         let one_in = if payload < LONG_BYTES { CHECKED_ONE_IN } else { LONG_CHECKED_ONE_IN };
         if self.messages.is_multiple_of(one_in) {
@@ -280,7 +280,7 @@ impl MessageNode {
         now: Time,
         name: ConnectionId,
         packets: u32,
-        sort: impl FnOnce(&mut End<Message>) -> Arrived<Message>,
+        sort: impl FnOnce(&mut End<BoxedMessage>) -> Arrived<BoxedMessage>,
     ) {
         let Some(end) = self.ends.get_mut(&name) else { return };
         let peer = end.peer;

@@ -158,7 +158,7 @@ impl MessageNode {
     /// Sends the waiting data of one end: acknowledgements, datagrams and stream messages.
     fn flush(&mut self, now: Time, name: ConnectionId, outbox: &mut Outbox<'_, MessageFlight>) {
         let Some(end) = self.ends.get_mut(&name).filter(|end| end.stage == Stage::Up) else { return };
-        let mut flush = Flush::of(std::mem::take(&mut end.outgoing));
+        let mut flush = Flush::from_messages(std::mem::take(&mut end.outgoing));
         if let Some(bytes) = end.overdue(now) {
             end.told_alone();
             self.transport.acks.push((end.peer, bytes));
@@ -318,7 +318,7 @@ impl MessageNode {
 }
 
 impl Flush {
-    fn of(mut letters: Vec<OutgoingMessage>) -> Self {
+    fn from_messages(mut letters: Vec<OutgoingMessage>) -> Self {
         letters.sort_by_key(|queued| !queued.is_datagram());
         let datagrams = letters.partition_point(OutgoingMessage::is_datagram);
         Self { letters, datagrams }

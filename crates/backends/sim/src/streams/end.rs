@@ -4,7 +4,7 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_protocol::{Cause, Message, NodeId, Sizes, Time};
+use rumormill_protocol::{BoxedMessage, Cause, NodeId, Sizes, Time};
 
 use super::flow::Flow;
 use crate::{
@@ -57,7 +57,7 @@ pub(crate) struct End {
 pub(crate) struct QueuedMessage {
     pub(super) cause: Cause,
     pub(super) sizes: Sizes,
-    pub(super) message: Message,
+    pub(super) message: BoxedMessage,
     /// Whether the message overtakes others in the node's queue.
     pub(super) is_urgent: bool,
     /// When the protocol sent it, and [`End::turns`] at that time.
@@ -68,7 +68,7 @@ pub(crate) struct QueuedMessage {
 /// A message on its way.
 #[derive(Clone, Debug)]
 pub(super) struct SentMessage {
-    pub(super) message: Message,
+    pub(super) message: BoxedMessage,
     /// When the protocol sent it, and when its last part left.
     pub(super) since: Time,
     pub(super) left: Time,

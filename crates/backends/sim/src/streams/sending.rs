@@ -111,7 +111,7 @@ impl StreamNode {
             let (segments, uncounted) = (bytes.div_ceil(tcp::SEGMENT_BYTES), queued.sizes.compressed);
             end.partial = Some(Partial { queued, segments, bytes, uncounted });
         }
-        let timeouts = TcpTimeouts::of(self.model.network.path(self.me, to));
+        let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
         let packets = end.flow.room(now, timeouts.retransmission()).min(segments_max);
         let partial = end.partial.as_mut().filter(|_| packets > 0)?;
         let payload = partial.bytes.min(packets * tcp::SEGMENT_BYTES);
@@ -193,7 +193,7 @@ impl StreamNode {
         if tries > GOODBYES_MAX && !self.ends.contains_key(&name) {
             return;
         }
-        let timeouts = TcpTimeouts::of(self.model.network.path(self.me, to));
+        let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
         let is_handshake = matches!(flight.content, Content::Hello | Content::Welcome | Content::Confirm);
         // Later segments reveal a loss.
         let (mut followed_by, mut again) = (packets, None);

@@ -1,10 +1,10 @@
 //! Questions of blockchains in virtual time: writes of one proposer, groups with their own topics, and the size of meshes.
 
-use rumormill_metrics::Variant;
+use rumormill_metrics::VariantResult;
 
 use crate::simulated::{registry, simulate};
 
-fn measure(text: &str) -> Variant {
+fn measure(text: &str) -> VariantResult {
     let mut draft = registry().draft();
     draft.overlay(text).expect("valid keys");
     draft.set("on=sim").expect("a world");

@@ -11,7 +11,7 @@ const CUT: &str = r#"fault=[{at = "5s", kind = "partition", for = "20s", nodes =
 const NODES: u32 = 6;
 
 /// Runs a small cluster with these settings and changes.
-fn run(settings: &[&str], changes: &[Change]) -> measure::Variant {
+fn run(settings: &[&str], changes: &[Change]) -> measure::VariantResult {
     let registry = registry();
     let mut draft = registry.draft();
     let nodes = format!("cluster.nodes={NODES}");

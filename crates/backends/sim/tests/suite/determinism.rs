@@ -37,12 +37,12 @@ fn story(plan: &Plan) -> String {
         act(cluster, node, Action::Command(put));
         live(cluster, 0.037);
     }
-    act(cluster, 4, Action::Pace(Pace::of(1.3)));
+    act(cluster, 4, Action::Pace(Pace::from_share(1.3)));
     act(cluster, 1, Action::Crash);
     act(cluster, 2, Action::Pause);
     live(cluster, 4.0);
     act(cluster, 2, Action::Resume);
-    act(cluster, 4, Action::Pace(Pace::of(0.7)));
+    act(cluster, 4, Action::Pace(Pace::from_share(0.7)));
     act(cluster, 3, Action::Restart { moves: 0 });
     let seeds = cluster.contacts()[4..6].to_vec();
     act(cluster, 3, Action::Command(Command::Join { seeds }));

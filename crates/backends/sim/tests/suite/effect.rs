@@ -1,6 +1,6 @@
 //! Each key that changes nothing is named in the result.
 
-use rumormill_metrics::{LoadReport, Variant, Verdict};
+use rumormill_metrics::{LoadReport, VariantResult, Verdict};
 use rumormill_sim::simulated;
 
 use crate::simulated::{registry, simulate};
@@ -40,7 +40,7 @@ const CHANGES: [&str; 17] = [
 ];
 
 /// The figures that depend on the scenario, and the warnings.
-fn measure(protocol: &str, change: Option<&str>) -> (Variant, Vec<String>) {
+fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<String>) {
     let mut draft = registry().draft();
     let protocol = format!("protocol={protocol}");
     for setting in COMMON.into_iter().chain([&*protocol]).chain(change) {
@@ -49,7 +49,7 @@ fn measure(protocol: &str, change: Option<&str>) -> (Variant, Vec<String>) {
     let mut result = simulate(draft);
     let variant = result.variants.remove(0);
     let (load, verdict) = (LoadReport::default(), Verdict::default());
-    (Variant { load, verdict, fidelity: None, ..variant }, result.verdict.warnings)
+    (VariantResult { load, verdict, fidelity: None, ..variant }, result.verdict.warnings)
 }
 
 #[test]

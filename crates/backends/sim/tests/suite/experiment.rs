@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use rumormill_harness::{Backend, Experiment, Failure, Measured, Observer, Silent, Variant};
+use rumormill_harness::{Backend, Error, Experiment, MeasuredVariant, Observer, Silent, Variant};
 use rumormill_metrics::{Record, RunResult};
 use rumormill_scenario::{WorldKind, presets};
 use rumormill_sim::Sim;
@@ -23,13 +23,13 @@ impl Backend for Broken {
         WorldKind::Sim
     }
 
-    fn run(&self, _: &Variant, _: &mut dyn Observer) -> Result<Measured, Failure> {
-        Err(Failure::Undone("no cluster".to_owned()))
+    fn run(&self, _: &Variant, _: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
+        Err(Error::Undone("no cluster".to_owned()))
     }
 }
 
 /// Runs one variant for each protocol. Those in `broken` cannot start.
-fn run(protocols: &[&'static str], broken: &[&str]) -> Result<(RunResult, Vec<Record>), Failure> {
+fn run(protocols: &[&'static str], broken: &[&str]) -> Result<(RunResult, Vec<Record>), Error> {
     let registry = registry();
     let mut draft = registry.draft();
     for setting in ["on=sim", "cluster.nodes=5", "phases.measure=3s"] {
@@ -41,7 +41,7 @@ fn run(protocols: &[&'static str], broken: &[&str]) -> Result<(RunResult, Vec<Re
         let scenario = scenario.with_protocol(protocol, registry.protocols()).expect("a protocol");
         let world: Arc<dyn Backend> = match broken.contains(&protocol) {
             true => Arc::new(Broken),
-            false => Arc::new(Sim::of(&scenario.run)),
+            false => Arc::new(Sim::from_settings(&scenario.run)),
         };
         let factory = registry.named("protocol", protocol)?;
         variants.push(Variant { name: protocol, ..Variant::new(scenario, factory, world) });
@@ -63,7 +63,7 @@ fn finished_variants_survive_the_failure_of_a_later_one() {
         assert!(reasons.iter().any(|reason| reason.starts_with(&missing)), "{reasons:?}");
     }
     let nothing = run(&["foca", "central"], &["central"]);
-    assert_eq!(nothing.err(), Some(Failure::Undone("no cluster".to_owned())));
+    assert_eq!(nothing.err(), Some(Error::Undone("no cluster".to_owned())));
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn presets_set_nothing_without_effect() {
         draft.lay_preset(preset).expect("a preset");
         for cell in draft.series().expect("a valid scenario").cells {
             let factory = registry.named("protocol", &cell.scenario.protocol).expect("a protocol");
-            let sim = Arc::new(Sim::of(&cell.scenario.run));
+            let sim = Arc::new(Sim::from_settings(&cell.scenario.run));
             let idle = Variant::new(cell.scenario, factory, sim).settings_without_effect(&registry);
             assert_eq!(idle, [""; 0], "{preset}");
         }

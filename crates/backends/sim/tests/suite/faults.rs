@@ -172,7 +172,7 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
             census.nodes.iter().map(|node| node.ledger.checks).collect()
         };
         for (node, pace) in [(1, 2.0), (2, 0.5), (3, 0.1), (4, 1.25)] {
-            act(cluster, node, Action::Pace(Pace::of(pace)));
+            act(cluster, node, Action::Pace(Pace::from_share(pace)));
         }
         let before = checks(cluster);
         let events = live(cluster, 20.0);
@@ -184,7 +184,7 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
         // A node with a slow clock does not answer later.
         let wrong = |seen: &&Stamped| matches!(seen.event, Event::Suspected(_) | Event::DeclaredDead(_));
         assert_eq!(events.iter().filter(wrong).count(), 0, "{fidelity:?}");
-        (1..5).for_each(|node| act(cluster, node, Action::Pace(Pace::of(1.0))));
+        (1..5).for_each(|node| act(cluster, node, Action::Pace(Pace::from_share(1.0))));
         let before = checks(cluster);
         live(cluster, 20.0);
         let right =

@@ -1,11 +1,11 @@
 //! Compares simulated gossipsub nodes with real ones, in virtual time.
 
-use rumormill_metrics::Variant;
+use rumormill_metrics::VariantResult;
 
 use crate::simulated::{registry, simulate};
 
 /// Measures gossipsub nodes with links of 50 ms.
-fn measure(settings: &[&str]) -> Variant {
+fn measure(settings: &[&str]) -> VariantResult {
     let mut draft = registry().draft();
     let common = ["on=sim", "protocol=gossipsub", "network.latency=50ms", "phases.warm_up=5s"];
     for setting in common.iter().chain(settings) {

@@ -1,15 +1,15 @@
 //! Effects of faults that are known from real systems, in virtual time.
 
-use rumormill_metrics::Variant;
+use rumormill_metrics::VariantResult;
 
 use crate::simulated::{registry, simulate};
 
 /// Measures 12 nodes for 60 s with this fault.
-fn measure(protocol: &str, fault: &str) -> Variant {
+fn measure(protocol: &str, fault: &str) -> VariantResult {
     measure_with(protocol, fault, &[])
 }
 
-fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> Variant {
+fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
     let mut draft = registry().draft();
     let (protocol, fault) = (format!("protocol={protocol}"), format!("fault=[{{at = \"5s\", {fault}}}]"));
     let usual = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];
@@ -35,7 +35,7 @@ fn a_node_that_leaves_for_some_time_is_no_failure_and_is_known_again() {
 /// configuration and does not suspect the node.
 #[test]
 fn memberlist_suspects_nobody_if_a_firewall_passes_only_tcp() {
-    let asks_others = |variant: &Variant| {
+    let asks_others = |variant: &VariantResult| {
         variant.bandwidth.by_cause_bytes_per_node_per_second.get("indirect").is_some_and(|bytes| *bytes > 0.0)
     };
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], longest = 0"#);

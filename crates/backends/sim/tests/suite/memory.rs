@@ -14,7 +14,7 @@ fn scenario(settings: &[&str]) -> (Scenario, Sim) {
     let mut draft = registry().draft();
     settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
     let scenario = draft.finish().expect("a valid scenario");
-    let sim = Sim::of(&scenario.run);
+    let sim = Sim::from_settings(&scenario.run);
     (scenario, sim)
 }
 

@@ -8,7 +8,7 @@ use rumormill_metrics::{
 use rumormill_protocol::units;
 use rumormill_scenario::changed;
 
-use crate::{Equipment, Experiment, Failure, Measured, Observer, Registry, busy_share, environment};
+use crate::{Equipment, Error, Experiment, MeasuredVariant, Observer, Registry, busy_share, environment};
 
 /// Share of the CPU that other programs can use before the start without a warning.
 const BUSY_BEFORE_START_SHARE: f64 = 0.25;
@@ -24,7 +24,7 @@ impl Experiment {
         &self,
         registry: &Registry,
         observer: &mut dyn Observer,
-    ) -> Result<(RunResult, Vec<Record>), Failure> {
+    ) -> Result<(RunResult, Vec<Record>), Error> {
         self.announce(registry, observer);
         let mut measured = Vec::new();
         // Run the variants in reverse order, because the last one uses the least memory. The allocator may keep
@@ -83,10 +83,10 @@ impl Experiment {
     }
 
     /// Puts the measured variants together, in the order of the experiment. Also returns the recorded data of each.
-    pub fn result(&self, registry: &Registry, measured: Vec<Measured>) -> (RunResult, Vec<Record>) {
+    pub fn result(&self, registry: &Registry, measured: Vec<MeasuredVariant>) -> (RunResult, Vec<Record>) {
         let idle = self.idle_settings(registry).filter(|_| self.scenario.epidemic.is_none());
         let (mut variants, mut records, mut environment) = (Vec::new(), Vec::new(), environment());
-        for Measured { mut variant, record, equipment } in measured {
+        for MeasuredVariant { mut variant, record, equipment } in measured {
             idle.iter().cloned().for_each(|problem| variant.verdict.add(problem));
             add_equipment(&mut environment, equipment);
             variants.push(variant);
@@ -116,11 +116,11 @@ impl Experiment {
     }
 
     /// The verdict of a run. It names missing variants.
-    fn verdict(&self, variants: &[measure::Variant]) -> Verdict {
+    fn verdict(&self, variants: &[measure::VariantResult]) -> Verdict {
         if variants.is_empty() {
             return Verdict::from_iter([Problem::interrupted()]);
         }
-        let mut verdict = Verdict::of_run(variants);
+        let mut verdict = Verdict::from_variants(variants);
         for missing in &self.variants {
             if variants.iter().all(|variant| variant.name != missing.name) {
                 verdict.add(Problem::missing(missing.name));

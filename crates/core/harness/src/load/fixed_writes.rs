@@ -4,20 +4,20 @@ use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
 use super::{
-    Load, Writers, key,
+    LoadGenerator, Writers, key,
     keys::{Keys, value},
 };
 use crate::schedule::ScheduledStep;
 
 /// Writes at fixed times. All writes of one moment have different keys, so that none replaces another.
-pub(super) struct FixedWrites {
+pub(super) struct FixedWriteGenerator {
     random: Random,
     keys: Keys,
-    batches: VecDeque<Batch>,
+    batches: VecDeque<PendingWrites>,
 }
 
 /// Writes of one node at the same time that are still to come.
-struct Batch {
+struct PendingWrites {
     at: Time,
     /// `None` means a random node.
     writer: Option<NodeId>,
@@ -27,16 +27,16 @@ struct Batch {
     key: u32,
 }
 
-impl FixedWrites {
+impl FixedWriteGenerator {
     pub(super) fn new(scenario: &Scenario, measured: Time, writers: &Writers) -> Self {
-        let mut batches = VecDeque::<Batch>::new();
+        let mut batches = VecDeque::<PendingWrites>::new();
         for write in &scenario.writes {
             let at = measured + write.at;
             if writers.at(at).next().is_none() {
                 continue;
             }
             let before = batches.back().filter(|before| before.at == at);
-            batches.push_back(Batch {
+            batches.push_back(PendingWrites {
                 at,
                 writer: write.node,
                 count: write.count,
@@ -49,7 +49,7 @@ impl FixedWrites {
     }
 }
 
-impl Load for FixedWrites {
+impl LoadGenerator for FixedWriteGenerator {
     fn next_at(&self) -> Option<Time> {
         self.batches.front().map(|batch| batch.at)
     }

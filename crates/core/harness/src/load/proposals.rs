@@ -4,7 +4,7 @@ use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
-use super::{Load, Writers, value};
+use super::{LoadGenerator, Writers, value};
 use crate::schedule::ScheduledStep;
 
 /// The size of a proposed value, in bytes. A hash of a configuration has this size.
@@ -46,7 +46,7 @@ impl Proposals {
     }
 }
 
-impl Load for Proposals {
+impl LoadGenerator for Proposals {
     fn next_at(&self) -> Option<Time> {
         self.next_at
     }

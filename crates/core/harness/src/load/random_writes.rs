@@ -5,7 +5,7 @@ use rumormill_protocol::{Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
 use super::{
-    Load, Writers,
+    LoadGenerator, Writers,
     keys::{Keys, value},
 };
 use crate::schedule::ScheduledStep;
@@ -67,7 +67,7 @@ impl RandomWrites {
     }
 }
 
-impl Load for RandomWrites {
+impl LoadGenerator for RandomWrites {
     fn next_at(&self) -> Option<Time> {
         self.times.last().copied()
     }

@@ -12,20 +12,20 @@ use super::{
 /// Measures the resources that a phase uses. Run only one at a time, because the start resets the peak memory
 /// of the process.
 #[derive(Debug)]
-pub struct Load {
+pub struct LoadMeter {
     began: Instant,
     clock: CpuClock,
     at_start: Reading,
 }
 
-impl Load {
+impl LoadMeter {
     /// Starts the measurement of this process.
     pub fn start() -> Self {
         Self::with_clock(CpuClock::Process)
     }
 
     /// Starts the measurement of this thread. Only the CPU time is that of the thread.
-    pub(crate) fn of_thread() -> Self {
+    pub(crate) fn for_thread() -> Self {
         Self::with_clock(CpuClock::Thread)
     }
 
@@ -35,7 +35,7 @@ impl Load {
         Self { began: Instant::now(), clock, at_start: Reading::take(clock) }
     }
 
-    /// Ends the measurement, and returns the resources used since [`Load::start`].
+    /// Ends the measurement, and returns the resources used since [`LoadMeter::start`].
     pub fn stop(self) -> LoadReport {
         self.at_start.until(&Reading::take(self.clock), self.began.elapsed())
     }
@@ -48,7 +48,7 @@ pub fn busy_share() -> Option<f64> {
     gauge.look().foreign_share
 }
 
-/// Measures the resources used between two looks. Independent of [`Load`].
+/// Measures the resources used between two looks. Independent of [`LoadMeter`].
 #[derive(Debug)]
 pub(crate) struct Gauge {
     at: Instant,
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn work_costs_cpu_and_no_more_than_the_cores_have() {
-        let load = Load::start();
+        let load = LoadMeter::start();
         let mut sum = 0u64;
         for number in 0..20_000_000u64 {
             sum = black_box(sum.wrapping_add(number));
@@ -165,14 +165,14 @@ mod tests {
     #[test]
     fn the_peak_is_that_of_the_phase() {
         let used = {
-            let load = Load::start();
+            let load = LoadMeter::start();
             let block = black_box(vec![1u8; 64 << 20]);
             let report = load.stop();
             drop(block);
             report.peak_rss_bytes
         };
         assert!(used >= 64 << 20, "{used}");
-        let after = Load::start().stop().peak_rss_bytes;
+        let after = LoadMeter::start().stop().peak_rss_bytes;
         assert!(after > 0 && after < used, "{after} after {used}");
     }
 

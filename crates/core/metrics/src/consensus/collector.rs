@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::{Cause, Event, NodeId, Time};
 
-use super::{Consensus, OpenReason, OpenSlots};
+use super::{ConsensusResult, OpenReason, OpenSlots};
 use crate::{
     Awaited,
     collector::{Collector, Details, End, Observation},
@@ -27,7 +27,7 @@ struct Slot {
 
 impl Collector for ConsensusCollector {
     /// `None` if nothing was proposed, or if the protocol ignores proposals.
-    type Block = Option<Consensus>;
+    type Block = Option<ConsensusResult>;
 
     #[inline]
     fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
@@ -44,7 +44,7 @@ impl Collector for ConsensusCollector {
         self.all_settled(&truth.lives.up_since())
     }
 
-    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Consensus> {
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ConsensusResult> {
         let consensus = self.report(end.at, &end.truth.lives.up_since())?;
         (consensus.settled > 0 || end.traffic.has(Cause::Consensus)).then_some(consensus)
     }
@@ -71,7 +71,7 @@ impl ConsensusCollector {
 
     /// Computes the figures of a run that ended at `end`. `None` if nothing was proposed. `up_since` holds
     /// the time since which each node has been up without a restart.
-    fn report(&self, end: Time, up_since: &[Option<Time>]) -> Option<Consensus> {
+    fn report(&self, end: Time, up_since: &[Option<Time>]) -> Option<ConsensusResult> {
         let mut open = BTreeMap::<OpenReason, Vec<u64>>::new();
         let mut all = Awaited::default();
         let mut first = Awaited::default();
@@ -90,7 +90,7 @@ impl ConsensusCollector {
             }
         }
         let acted_on_two = self.slots.values().filter(|slot| slot.values.len() > 1).count() as u64;
-        (proposals > 0).then(|| Consensus {
+        (proposals > 0).then(|| ConsensusResult {
             proposals,
             settled: all.count(),
             agreement_us: all.summary(),

@@ -1,6 +1,6 @@
 use rumormill_protocol::{Cause, NodeId, Time};
 
-use super::{Convergence, spread::Spread};
+use super::{Convergence, spread::WriteSpread};
 use crate::{
     Concern, ConcernKind,
     collector::{Collector, Details, End},
@@ -30,7 +30,7 @@ impl Collector for ConvergenceCollector {
         let receivers = lives.receivers();
         details.concerns.extend(concerns(writes, measured.start, &receivers));
         details.concerns.extend(disappeared.concern(measured.start, |write| writes.asked(write)));
-        let spread = Spread::of(writes, end.at, &receivers, zones);
+        let spread = WriteSpread::from_writes(writes, end.at, &receivers, zones);
         // If all writes of the run share the same tree paths, the spread between writes underestimates the error.
         if !(end.scenario.node.traits.shares_paths && end.traffic.has(Cause::Announce)) {
             spread.add_errors(&mut details.standard_errors);

@@ -16,7 +16,7 @@ pub(super) struct Route {
 
 impl Route {
     /// The way of a write to a node that got it at this time. `None` if a hop is unknown.
-    pub(super) fn of(reach: &Reach<'_>, mut node: NodeId, mut at: Time) -> Option<Self> {
+    pub(super) fn trace_back(reach: &Reach<'_>, mut node: NodeId, mut at: Time) -> Option<Self> {
         let mut route = Self::default();
         for _ in 0..=reach.arrivals().len() {
             if node == reach.dot.writer {

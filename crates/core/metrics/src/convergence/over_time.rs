@@ -13,12 +13,12 @@ const PARTS: usize = 50;
 pub(super) struct OverTime {
     start: Time,
     length: Duration,
-    parts: Vec<Part>,
+    parts: Vec<TimeSlice>,
 }
 
 /// The writes of one part.
 #[derive(Clone, Debug, Default)]
-struct Part {
+struct TimeSlice {
     writes: u64,
     /// Sum of the shares of live nodes that the writes reached.
     shares: f64,
@@ -31,7 +31,7 @@ struct Part {
 impl OverTime {
     pub(super) fn new(measured: &Range<Time>) -> Self {
         let length = (measured.end - measured.start) / PARTS as u32;
-        Self { start: measured.start, length, parts: vec![Part::default(); PARTS] }
+        Self { start: measured.start, length, parts: vec![TimeSlice::default(); PARTS] }
     }
 
     /// Adds a write that was due at `at`. `times` has its sorted delivery times, and `awaited` is the number of live nodes.

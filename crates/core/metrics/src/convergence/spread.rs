@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     Awaited, Histograms, time_errors,
-    truth::{Reach, Receivers, Writes, Zones},
+    truth::{Reach, Receivers, Writes, ZoneMap},
     zone_times::ZoneTimes,
 };
 
@@ -17,7 +17,7 @@ use crate::{
 const SHARES: [usize; 5] = [50, 90, 95, 99, 100];
 
 /// How fast writes reached the nodes.
-pub(super) struct Spread<'a> {
+pub(super) struct WriteSpread<'a> {
     /// The end of the run.
     end: Time,
     writes: u64,
@@ -31,9 +31,9 @@ pub(super) struct Spread<'a> {
     by_zone: ZoneTimes<'a>,
 }
 
-impl<'a> Spread<'a> {
+impl<'a> WriteSpread<'a> {
     /// Adds up all counted writes of a run that ended at `end`.
-    pub(super) fn of(writes: &Writes, end: Time, receivers: &Receivers, zones: &'a Zones) -> Self {
+    pub(super) fn from_writes(writes: &Writes, end: Time, receivers: &Receivers, zones: &'a ZoneMap) -> Self {
         let mut spread = Self {
             end,
             writes: 0,
@@ -76,7 +76,7 @@ impl<'a> Spread<'a> {
         times.sort_unstable();
         let awaited = times.len() + missing;
         self.awaited_pairs += awaited as u64;
-        let route = last.and_then(|(at, node)| Route::of(reach, node, at));
+        let route = last.and_then(|(at, node)| Route::trace_back(reach, node, at));
         if let (Some(route), Some(time), 0) = (&route, times.last(), missing) {
             self.last.add(*time, route);
         }

@@ -4,7 +4,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PAIRS};
 use crate::{
-    Awaited, FEW_FAILURES, Histograms, time::micros, time_errors, truth::Zones, zone_times::ZoneTimes,
+    Awaited, FEW_FAILURES, Histograms, time::micros, time_errors, truth::ZoneMap, zone_times::ZoneTimes,
 };
 
 const NEVER: Time = Time(u64::MAX);
@@ -85,7 +85,7 @@ impl Failures {
     }
 
     /// The detection times by zone, for a run that ended at `end`.
-    pub(super) fn by_zone<'a>(&self, end: Time, live: &[bool], zones: &'a Zones) -> ZoneTimes<'a> {
+    pub(super) fn by_zone<'a>(&self, end: Time, live: &[bool], zones: &'a ZoneMap) -> ZoneTimes<'a> {
         let mut times = ZoneTimes::new(zones);
         for (&victim, crash) in self.crashes.iter().filter(|_| !zones.names().is_empty()) {
             for (observer, _) in (0..).zip(live).filter(|(_, live)| **live) {

@@ -6,7 +6,7 @@ use super::{Detection, FalseDeathSpan};
 use crate::{
     ConcernKind,
     time::micros,
-    truth::{Faults, Pair, Zones},
+    truth::{Faults, Pair, ZoneMap},
 };
 
 /// Pairs of an observer and a live member that the observer declared dead, from the beginning of the measured phase to the
@@ -22,7 +22,7 @@ pub(super) struct FalseDeaths {
     /// The part of these by observers that no fault hits either.
     unprovoked_at_healthy: u64,
     /// False deaths between nodes that no partition separates, by the zones of observer and member.
-    spans: BTreeMap<[Option<u8>; 2], Span>,
+    spans: BTreeMap<[Option<u8>; 2], DeadSpan>,
 }
 
 /// The false death of a member at one observer.
@@ -36,7 +36,7 @@ struct FalseDeath {
 
 /// The time in which nodes of one zone considered live nodes of another zone dead.
 #[derive(Debug)]
-struct Span {
+struct DeadSpan {
     from: Time,
     until: Time,
     persists: bool,
@@ -55,7 +55,7 @@ impl FalseDeaths {
         at: Time,
         Pair { observer, member }: Pair,
         faults: &Faults,
-        zones: &Zones,
+        zones: &ZoneMap,
     ) -> ConcernKind {
         let healthy = !faults.disturb(observer, member, at);
         let is_in_reach = !faults.separate_now(observer, member);
@@ -75,12 +75,12 @@ impl FalseDeaths {
     }
 
     /// An observer gives up a false death.
-    pub(super) fn ended(&mut self, at: Time, pair: Pair, zones: &Zones) {
+    pub(super) fn ended(&mut self, at: Time, pair: Pair, zones: &ZoneMap) {
         self.extend_span(at, pair, zones);
     }
 
     /// An observer considers a live member dead at the end.
-    pub(super) fn persists(&mut self, at: Time, pair: Pair, faults: &Faults, zones: &Zones) {
+    pub(super) fn persists(&mut self, at: Time, pair: Pair, faults: &Faults, zones: &ZoneMap) {
         let Pair { observer, member } = pair;
         if let Some(span) = self.extend_span(at, pair, zones) {
             span.persists = true;
@@ -91,9 +91,14 @@ impl FalseDeaths {
     }
 
     /// Adds a false death to the span of its zones. Returns `None` if a partition separated the nodes.
-    fn extend_span(&mut self, at: Time, Pair { observer, member }: Pair, zones: &Zones) -> Option<&mut Span> {
+    fn extend_span(
+        &mut self,
+        at: Time,
+        Pair { observer, member }: Pair,
+        zones: &ZoneMap,
+    ) -> Option<&mut DeadSpan> {
         self.pairs.get(&(observer, member)).filter(|death| death.is_in_reach)?;
-        let new = Span { from: at, until: at, persists: false, members: BTreeSet::new() };
+        let new = DeadSpan { from: at, until: at, persists: false, members: BTreeSet::new() };
         let span = self.spans.entry([observer, member].map(|node| zones.number(node))).or_insert(new);
         span.from = span.from.min(at);
         span.until = span.until.max(at);
@@ -107,7 +112,7 @@ impl FalseDeaths {
     }
 
     /// Fills in the figures about pairs and about members without faults.
-    pub(super) fn detection(&self, zones: &Zones, detection: &mut Detection) {
+    pub(super) fn detection(&self, zones: &ZoneMap, detection: &mut Detection) {
         detection.false_deaths_of_healthy = self.unprovoked;
         detection.false_deaths_of_healthy_at_healthy = self.unprovoked_at_healthy;
         for (&(observer, member), death) in &self.pairs {

@@ -5,7 +5,7 @@ use std::{
 
 use rumormill_protocol::{Cause, Event, NodeId, Time};
 
-use super::Election;
+use super::ElectionResult;
 use crate::{
     Histogram,
     collector::{Collector, Details, End, Observation},
@@ -51,7 +51,7 @@ pub(crate) struct ElectionCollector {
 
 impl Collector for ElectionCollector {
     /// `None` if nodes elect no leader.
-    type Block = Option<Election>;
+    type Block = Option<ElectionResult>;
 
     #[inline]
     fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
@@ -73,7 +73,7 @@ impl Collector for ElectionCollector {
         !self.is_enabled || self.settled()
     }
 
-    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Election> {
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ElectionResult> {
         // Not every protocol elects leaders, even if the scenario sets it.
         let elects = self.any_led(end.traffic.after.at) || end.traffic.has(Cause::Election);
         (self.is_enabled && elects).then(|| self.report())
@@ -159,11 +159,11 @@ impl ElectionCollector {
     }
 
     /// The figures of the time until the last event, or until [`pass`](Self::pass).
-    fn report(&self) -> Election {
+    fn report(&self) -> ElectionResult {
         // A paused node can still consider itself the leader, so the term with the most followers counts.
         let terms = self.leading.iter().filter_map(|leader| self.followed[leader.index()]);
         let following = terms.filter_map(|term| self.followers.get(&term)).max().copied();
-        Election {
+        ElectionResult {
             elections: self.agreements.count(),
             agreement_us: self.agreements.summary(),
             without_leader_us: micros(self.nobody),
@@ -242,7 +242,7 @@ mod tests {
     }
 
     /// The figures of a run that ended at `end`.
-    fn report(leaders: &mut ElectionCollector, end: Time) -> Election {
+    fn report(leaders: &mut ElectionCollector, end: Time) -> ElectionResult {
         leaders.pass(end);
         leaders.report()
     }

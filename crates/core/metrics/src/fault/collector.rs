@@ -7,7 +7,7 @@ use super::FaultReport;
 use crate::{
     collector::{Collector, Details, End, Observation},
     time::{micros, micros_between},
-    truth::{Fault, GroundTruth, Pair},
+    truth::{ActiveFault, GroundTruth, Pair},
 };
 
 /// Largest shares of wrong views of live nodes for [`FaultReport::healed_95_us`] and [`FaultReport::healed_99_us`].
@@ -174,7 +174,7 @@ impl RecoveryCollector {
     }
 
     /// The report of a fault. `None` if it did not begin.
-    fn report(&self, fault: &Fault, recovery: &Recovery, truth: &GroundTruth) -> Option<FaultReport> {
+    fn report(&self, fault: &ActiveFault, recovery: &Recovery, truth: &GroundTruth) -> Option<FaultReport> {
         let began = fault.began?;
         let planned = &fault.planned;
         // The nodes get a new key one after the other. The cluster recovers after the last one.

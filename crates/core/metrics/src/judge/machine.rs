@@ -5,7 +5,7 @@ use std::fmt;
 use rumormill_protocol::units::{bytes, count, duration_us, percent};
 
 use super::{LongestStall, RealTime, StallEffect};
-use crate::{LoadReport, Problem, Variant, Verdict};
+use crate::{LoadReport, Problem, VariantResult, Verdict};
 
 /// Scheduler lag (p99, in µs) above which a run on real nodes is saturated.
 pub const LAG_SATURATED_US: u64 = 100_000;
@@ -42,7 +42,7 @@ const STRANGE_PACKETS_LEAST: f64 = 100.0;
 /// Relative change of a percentile by stalls above which there is a warning.
 const STALLS_WARNING_SHARE: f64 = 0.10;
 
-pub(super) fn judge(verdict: &mut Verdict, of: &Variant, seen: &RealTime, held_up: bool) {
+pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &RealTime, held_up: bool) {
     let load = &of.load;
     let fits = fitting_by_cpu(of.nodes, load);
     let relief = relief(load, fits);
@@ -153,7 +153,7 @@ fn memory(verdict: &mut Verdict, load: &LoadReport, nodes: u64) {
     }
 }
 
-fn packets(verdict: &mut Verdict, of: &Variant, strange: u64, held_up: bool, fits: Option<u64>) {
+fn packets(verdict: &mut Verdict, of: &VariantResult, strange: u64, held_up: bool, fits: Option<u64>) {
     let (dropped, packets) = (of.transport.kernel_drops, of.transport.packets_sent);
     let full = format!(
         "The kernel dropped {} of {} packets because socket buffers were full.",

@@ -1,8 +1,8 @@
 use super::{machine::rounded_down, *};
-use crate::{Consensus, Election, LoadReport, QueueDepth, Status};
+use crate::{ConsensusResult, ElectionResult, LoadReport, QueueDepth, VerdictStatus};
 
-fn calm() -> (Variant, Conditions) {
-    let mut variant = Variant { nodes: 100, measured_seconds: 60.0, ..Variant::default() };
+fn calm() -> (VariantResult, Conditions) {
+    let mut variant = VariantResult { nodes: 100, measured_seconds: 60.0, ..VariantResult::default() };
     variant.transport.packets_sent = 100_000;
     variant.convergence.writes = 60;
     variant.scheduler_lag_us.p99 = 2_000;
@@ -33,7 +33,7 @@ fn calm() -> (Variant, Conditions) {
 }
 
 /// The verdict on a calm run after a change.
-fn with(change: impl FnOnce(&mut Variant, &mut Conditions)) -> Verdict {
+fn with(change: impl FnOnce(&mut VariantResult, &mut Conditions)) -> Verdict {
     let (mut variant, mut seen) = calm();
     change(&mut variant, &mut seen);
     judge(&variant, &seen)
@@ -43,14 +43,14 @@ fn on_machine(disturb: impl FnOnce(&mut RealTime)) -> Verdict {
     with(|_, seen| disturb(seen.real_time.get_or_insert_default()))
 }
 
-fn said(verdict: &Verdict) -> (Status, usize, usize) {
+fn said(verdict: &Verdict) -> (VerdictStatus, usize, usize) {
     (verdict.status, verdict.reasons.len(), verdict.warnings.len())
 }
 
-const VALID: (Status, usize, usize) = (Status::Valid, 0, 0);
-const WARNED: (Status, usize, usize) = (Status::Valid, 0, 1);
-const SATURATED: (Status, usize, usize) = (Status::Saturated, 1, 0);
-const INVALID: (Status, usize, usize) = (Status::Invalid, 1, 0);
+const VALID: (VerdictStatus, usize, usize) = (VerdictStatus::Valid, 0, 0);
+const WARNED: (VerdictStatus, usize, usize) = (VerdictStatus::Valid, 0, 1);
+const SATURATED: (VerdictStatus, usize, usize) = (VerdictStatus::Saturated, 1, 0);
+const INVALID: (VerdictStatus, usize, usize) = (VerdictStatus::Invalid, 1, 0);
 
 #[test]
 fn a_calm_run_is_valid_without_warnings() {
@@ -174,7 +174,7 @@ fn many_packets_from_other_programs_cause_a_warning() {
 
 #[test]
 fn a_run_with_missing_data_is_invalid() {
-    let broken: [fn(&mut Variant, &mut Conditions); 7] = [
+    let broken: [fn(&mut VariantResult, &mut Conditions); 7] = [
         |_, seen| seen.interrupted = true,
         |of, seen| (seen.interrupted, seen.booted, of.measured_seconds) = (true, 0, 0.0),
         |_, seen| seen.booted = 99,
@@ -192,14 +192,14 @@ fn a_run_with_missing_data_is_invalid() {
 
 #[test]
 fn each_quality_problem_causes_one_warning() {
-    let doubtful: [fn(&mut Variant, &mut Conditions); 14] = [
+    let doubtful: [fn(&mut VariantResult, &mut Conditions); 14] = [
         |of, _| of.transport.crowded_out = 1,
         |of, _| of.transport.downlink_drops = 1,
         |of, _| of.transport.send_refused = 1,
         |of, _| of.transport.overflows = 1,
         |_, seen| seen.leaderless = Some(Leaderless::Unexplained),
-        |of, _| of.election = Some(Election { two_leaders_us: 1, ..Election::default() }),
-        |of, _| of.consensus = Some(Consensus { acted_on_two: 1, ..Consensus::default() }),
+        |of, _| of.election = Some(ElectionResult { two_leaders_us: 1, ..ElectionResult::default() }),
+        |of, _| of.consensus = Some(ConsensusResult { acted_on_two: 1, ..ConsensusResult::default() }),
         |_, seen| seen.drift = Some(-0.3),
         |of, _| of.convergence.unconverged_writes = 1,
         |of, seen| (of.boot.last_change, seen.steady) = (Some(0.2), false),
@@ -221,12 +221,12 @@ fn each_quality_problem_causes_one_warning() {
 }
 
 /// Sets the bytes of handshakes, of 100 in all.
-fn connect_often(of: &mut Variant, bytes: f64) {
+fn connect_often(of: &mut VariantResult, bytes: f64) {
     of.bandwidth.by_cause_bytes_per_node_per_second.insert("quic-handshake".into(), bytes);
 }
 
 /// The only reason or warning after a change.
-fn hint(change: impl FnOnce(&mut Variant, &mut Conditions)) -> String {
+fn hint(change: impl FnOnce(&mut VariantResult, &mut Conditions)) -> String {
     let Verdict { reasons, warnings, .. } = with(change);
     let all = [reasons, warnings].concat();
     let [hint] = &all[..] else { panic!("expected one reason or warning, not {all:?}") };
@@ -242,7 +242,7 @@ fn the_advice_to_send_less_state_needs_nodes_that_can_receive() {
 #[test]
 fn many_refused_writes_cause_a_warning_with_their_reason() {
     let refused = |refused, writes| {
-        move |of: &mut Variant, seen: &mut Conditions| {
+        move |of: &mut VariantResult, seen: &mut Conditions| {
             (of.convergence.refused_writes, of.convergence.writes) = (refused, writes);
             (seen.writes_due, seen.refusal) = (380, (refused > 0).then_some(Refusal::Unsupported));
         }
@@ -300,7 +300,7 @@ fn the_advice_to_warm_up_longer_needs_first_contacts() {
 fn the_warning_explains_two_leaders() {
     let said = |why| {
         hint(|of, seen| {
-            of.election = Some(Election { two_leaders_us: 9_000_000, ..Election::default() });
+            of.election = Some(ElectionResult { two_leaders_us: 9_000_000, ..ElectionResult::default() });
             seen.two_leaders = why;
         })
     };
@@ -334,7 +334,7 @@ fn long_queues_are_explained() {
             ..QueueDepths::default()
         };
         let verdict = with(|of, _| of.queues = Some(queues));
-        assert_eq!(verdict.status, Status::Valid);
+        assert_eq!(verdict.status, VerdictStatus::Valid);
         verdict.warnings
     };
     assert_eq!(warnings(3.0, 0).len(), 0);

@@ -3,10 +3,10 @@
 use rumormill_protocol::units::count;
 
 use super::Conditions;
-use crate::{Consensus, OpenReason, Problem, Summary, Variant, Verdict};
+use crate::{ConsensusResult, OpenReason, Problem, Summary, VariantResult, Verdict};
 
-pub(super) fn judge(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
-    let Variant { turnover, election, consensus, .. } = of;
+pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
+    let VariantResult { turnover, election, consensus, .. } = of;
     let (writes, unmade) = (of.convergence.unconverged_writes, of.convergence.unmade_writes);
     let failures = of.detection.undetected;
     // A join also counts if the new node did not know all nodes.
@@ -80,7 +80,7 @@ pub(super) fn judge(verdict: &mut Verdict, of: &Variant, seen: &Conditions) {
 }
 
 /// Slots that no node settled, because at least half of the nodes had lost their votes.
-fn without_majority(consensus: &Consensus) -> u64 {
+fn without_majority(consensus: &ConsensusResult) -> u64 {
     let lost = consensus.open.iter().filter(|open| open.reason == OpenReason::VotesLost);
     lost.map(|open| open.slots.len() as u64).sum()
 }

@@ -1,7 +1,7 @@
 use rumormill_net::Inspection;
 use rumormill_protocol::{NodeId, Status, Time};
 
-use super::Membership;
+use super::MembershipResult;
 use crate::{
     collector::{Collector, Details, End, Observation},
     truth::{GroundTruth, Lives},
@@ -9,10 +9,10 @@ use crate::{
 
 /// Compares the final member lists with the truth.
 #[derive(Debug, Default)]
-pub(crate) struct MembershipCollector(Membership);
+pub(crate) struct MembershipCollector(MembershipResult);
 
 impl Collector for MembershipCollector {
-    type Block = Membership;
+    type Block = MembershipResult;
 
     #[inline]
     fn observe(&mut self, _: Time, observation: &Observation<'_>, truth: &GroundTruth) {
@@ -21,14 +21,14 @@ impl Collector for MembershipCollector {
         }
     }
 
-    fn finish(&self, _: &End<'_>, _: &mut Details) -> Membership {
+    fn finish(&self, _: &End<'_>, _: &mut Details) -> MembershipResult {
         self.0
     }
 }
 
 /// Adds the final view that live nodes have of these members. Ignores inspections of nodes that are down. The
 /// members include the observer itself.
-fn add(membership: &mut Membership, lives: &Lives, members: &[NodeId], inspections: &[Inspection]) {
+fn add(membership: &mut MembershipResult, lives: &Lives, members: &[NodeId], inspections: &[Inspection]) {
     let mut observers = 0;
     for inspection in inspections.iter().filter(|inspection| lives.is_up_at_end(inspection.node)) {
         observers += 1;

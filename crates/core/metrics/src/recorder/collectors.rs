@@ -4,7 +4,7 @@ use rumormill_protocol::Time;
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Opinions, Variant, bandwidth,
+    Opinions, VariantResult, bandwidth,
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
     consensus::ConsensusCollector,
@@ -91,13 +91,13 @@ impl Collectors {
     }
 
     /// A variant that has only the measured blocks.
-    pub(super) fn finish(&self, end: &End<'_>, details: &mut Details) -> Variant {
+    pub(super) fn finish(&self, end: &End<'_>, details: &mut Details) -> VariantResult {
         let traffic = end.traffic;
         let faults = self.recovery.finish(end, details);
         let detection = self.detection.finish(end, details).with_recovery(&faults, end);
         let convergence = self.convergence.finish(end, details);
         let lag = traffic.after.census.lag.since(&traffic.before.census.lag);
-        Variant {
+        VariantResult {
             election: self.election.finish(end, details),
             consensus: self.consensus.finish(end, details),
             shards: self.shards.finish(end, details),
@@ -119,7 +119,7 @@ impl Collectors {
             faults,
             detection,
             convergence,
-            ..Variant::default()
+            ..VariantResult::default()
         }
     }
 }

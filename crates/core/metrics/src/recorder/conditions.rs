@@ -9,7 +9,7 @@ use rumormill_scenario::{PlannedFault, Scenario};
 use super::{Ending, Recorder};
 use crate::{
     Census, Conditions, Handshaking, Leaderless, Learning, Part, Phase, ProbeTimeoutTooShort, RealTime,
-    Split, StallEffect, Transport, Turnover, Variant, is_member, mean,
+    Split, StallEffect, TransportCounts, Turnover, VariantResult, is_member, mean,
     stall::{self, Stall, longest_stall},
     time::micros,
     traffic::{Traffic, changes_traffic},
@@ -31,7 +31,12 @@ const MEETING_FALL: f64 = 0.8;
 const DIALS_TO_THE_DEAD: f64 = 0.3;
 
 impl Recorder<'_> {
-    pub(super) fn conditions(&self, variant: &Variant, traffic: &Traffic<'_>, ending: &Ending) -> Conditions {
+    pub(super) fn conditions(
+        &self,
+        variant: &VariantResult,
+        traffic: &Traffic<'_>,
+        ending: &Ending,
+    ) -> Conditions {
         let scenario = self.scenario;
         let election = &self.collectors.election;
         let last = &ending.census.census;
@@ -150,7 +155,7 @@ fn unexpected_drift(traffic: &Traffic<'_>) -> Option<f64> {
 }
 
 /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
-fn handshaking(traffic: &Traffic<'_>, transport: &Transport, failures: u64) -> Option<Handshaking> {
+fn handshaking(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64) -> Option<Handshaking> {
     if changes_traffic(traffic.scenario) {
         return None;
     }

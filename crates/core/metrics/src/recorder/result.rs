@@ -4,8 +4,8 @@ use rumormill_protocol::Time;
 
 use super::Recorder;
 use crate::{
-    Boot, Concern, ConcernKind, Equipment, Fleet, Gap, LoadReport, Phase, Recording, Series, TimedCensus,
-    Variant,
+    BootResult, Concern, ConcernKind, Equipment, FleetResult, Gap, LoadReport, Phase, Recording, TimeSeries,
+    TimedCensus, VariantResult,
     collector::{Details, End, Observation},
     judge,
     time::micros,
@@ -23,7 +23,7 @@ pub struct Ending {
     /// The name of the protocol.
     pub protocol: String,
     /// The start of the cluster.
-    pub boot: Boot,
+    pub boot: BootResult,
     /// Whether the traffic was steady when the warm-up began.
     pub is_steady: bool,
     /// Whether the user interrupted the run.
@@ -35,7 +35,7 @@ pub struct Ending {
     /// The load of the machine in the measured phase.
     pub load: LoadReport,
     /// The agents that ran the nodes. The recorder fills in their bytes and the negative latencies.
-    pub fleet: Option<Fleet>,
+    pub fleet: Option<FleetResult>,
     /// The phases that began, in order, with their start times.
     pub timeline: Vec<(Phase, Time)>,
 }
@@ -44,7 +44,7 @@ impl Recorder<'_> {
     /// Creates the result with its verdict, and the recorded data behind it. `series` is the course of the run.
     ///
     /// An interrupted run ends its measured phase now. If the interruption came before the measured phase, that phase is empty.
-    pub fn finish(mut self, ending: &Ending, series: Series) -> (Variant, Recording) {
+    pub fn finish(mut self, ending: &Ending, series: TimeSeries) -> (VariantResult, Recording) {
         let last = &ending.census;
         self.observe(last.at, Observation::RunEnded);
         let traffic = match self.meter.take() {
@@ -58,13 +58,18 @@ impl Recorder<'_> {
             histograms: details.histograms,
             series,
             opinions: self.collectors.opinions,
-            nodes: traffic.of_nodes(),
+            nodes: traffic.by_node(),
         };
         (variant, recording)
     }
 
     /// The result without its verdict. Only the histograms remain in `details`.
-    pub(super) fn variant(&self, ending: &Ending, traffic: &Traffic<'_>, details: &mut Details) -> Variant {
+    pub(super) fn variant(
+        &self,
+        ending: &Ending,
+        traffic: &Traffic<'_>,
+        details: &mut Details,
+    ) -> VariantResult {
         let scenario = self.scenario;
         let traits = &scenario.node.traits;
         let end =
@@ -81,12 +86,12 @@ impl Recorder<'_> {
         {
             concerns.insert(0, silence);
         }
-        let unreported = ending.equipment.unreported.iter().copied().flat_map(Gap::of_unreported);
+        let unreported = ending.equipment.unreported.iter().copied().flat_map(Gap::for_unreported);
         let mut unsupported: Vec<_> = unreported.collect();
         if has_partial_views {
-            unsupported.extend(Gap::of_partial_views());
+            unsupported.extend(Gap::for_partial_views());
         }
-        Variant {
+        VariantResult {
             name: ending.name.clone(),
             protocol: ending.protocol.clone(),
             follows: traits.follows.map(str::to_owned),
@@ -103,7 +108,7 @@ impl Recorder<'_> {
             unsupported,
             fleet: ending.fleet.clone().map(|fleet| {
                 let negative_latencies = self.truth.writes.negative_latencies(&self.truth.lives.receivers());
-                traffic.of_agents(Fleet { negative_latencies, ..fleet })
+                traffic.add_to_agents(FleetResult { negative_latencies, ..fleet })
             }),
             ..blocks
         }

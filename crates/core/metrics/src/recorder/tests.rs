@@ -15,8 +15,8 @@ use rumormill_scenario::{Draft, FaultSettings, PlannedFault, Protocols, RUMORMIL
 
 use super::*;
 use crate::{
-    Census, ConcernKind, Convergence, Delivery, Detection, INITIAL_WRITE, Stamped, TransitTimes, Variant,
-    collector::Details, traffic::Traffic,
+    Census, ConcernKind, Convergence, Delivery, Detection, INITIAL_WRITE, Stamped, TransitTimes,
+    VariantResult, collector::Details, traffic::Traffic,
 };
 
 type Recorder = super::Recorder<'static>;
@@ -109,7 +109,7 @@ fn inspect_lives(recorder: &mut Recorder, node: u32, statuses: [Status; 3], live
 }
 
 /// The result if the run ends at [`END`] without further events.
-fn result(recorder: &Recorder) -> Variant {
+fn result(recorder: &Recorder) -> VariantResult {
     let census =
         Census { nodes: vec![NodeCensus::default(); recorder.truth.lives.nodes()], ..Census::default() };
     let before = TimedCensus { at: ms(1_000), census: census.clone() };

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::Cell;
-use crate::{RunResult, Variant, Verdict};
+use super::ComparedCell;
+use crate::{RunResult, VariantResult, Verdict};
 
 /// Lists the results that are not valid, one line each.
-pub(super) fn invalid(old: &[Cell], new: &[Cell]) -> Vec<String> {
+pub(super) fn invalid(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
     let mut lines = Vec::new();
     for (side, cells) in [("OLD", old), ("NEW", new)] {
         for cell in cells {
@@ -23,7 +23,7 @@ pub(super) fn invalid(old: &[Cell], new: &[Cell]) -> Vec<String> {
 }
 
 /// Lists the differences that make two results incomparable, one line each.
-pub(super) fn incomparable(old: &[Cell], new: &[Cell]) -> Vec<String> {
+pub(super) fn incomparable(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
     let (olds, news) = (names(old), names(new));
     let mut lines: Vec<String> =
         olds.difference(&news).map(|name| format!("only OLD has the cell {}", shown(name))).collect();
@@ -40,7 +40,7 @@ pub(super) fn incomparable(old: &[Cell], new: &[Cell]) -> Vec<String> {
     lines
 }
 
-fn names(cells: &[Cell]) -> BTreeSet<&str> {
+fn names(cells: &[ComparedCell]) -> BTreeSet<&str> {
     cells.iter().map(|cell| cell.name.as_str()).collect()
 }
 
@@ -48,7 +48,7 @@ fn shown(name: &str) -> &str {
     if name.is_empty() { "without a matrix" } else { name }
 }
 
-fn run_name(cell: &Cell, at: usize) -> String {
+fn run_name(cell: &ComparedCell, at: usize) -> String {
     let name = if cell.name.is_empty() { String::new() } else { format!(" {}", cell.name) };
     if cell.runs.len() > 1 { format!("{name} repetition {}", at + 1) } else { name }
 }
@@ -71,7 +71,7 @@ fn unlike(old: &RunResult, new: &RunResult) -> Vec<String> {
 }
 
 /// The conditions of an experiment that change its figures.
-fn conditions(variant: &Variant) -> [(&'static str, String); 7] {
+fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
     let interval = variant.bandwidth.reduction.map(|reduction| reduction.used_interval_us.to_string());
     [
         ("the number of nodes", variant.nodes.to_string()),

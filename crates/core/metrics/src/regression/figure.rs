@@ -6,7 +6,7 @@ use rumormill_protocol::Unit;
 use rumormill_scenario::WorldKind;
 
 use crate::{
-    FEW_FAILURES, Family, Figure, RunResult, Statistic, Variant,
+    FEW_FAILURES, Family, Figure, RunResult, Statistic, VariantResult,
     bandwidth::{CAUSES_OF_WRITES, WIRE},
     statistics::{BATCHES, error_of_sum, median, total_without},
 };
@@ -28,7 +28,7 @@ pub(super) const OWN_FREEDOM: f64 = (BATCHES - 1) as f64;
 pub(super) struct Samples {
     pub(super) figure: Figure,
     /// The values of the figure, by side (old and new) and run.
-    pub(super) values: [Vec<Value>; 2],
+    pub(super) values: [Vec<SampleValue>; 2],
     pub(super) kind: Kind,
     /// The variance of one run and its degrees of freedom, if the parts of the measured phase are known.
     pub(super) of_parts: Option<(f64, f64)>,
@@ -37,7 +37,7 @@ pub(super) struct Samples {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Value {
+pub(super) struct SampleValue {
     /// The value in the result.
     pub(super) measured: f64,
     /// The value corrected to the mean number of writes of all runs.
@@ -64,7 +64,7 @@ pub(super) enum Kind {
 }
 
 /// The runs of one side, each with the variant that is compared.
-pub(super) type Side<'a> = [(&'a RunResult, &'a Variant)];
+pub(super) type Side<'a> = [(&'a RunResult, &'a VariantResult)];
 
 impl Samples {
     /// Collects a figure from the runs of both sides. `None` if a run lacks it.
@@ -97,16 +97,16 @@ fn are_pairs([olds, news]: [&Side<'_>; 2]) -> bool {
 }
 
 /// In a larger cluster, more nodes apply each write, but the bytes of a node stay the same.
-fn writes_per_node(of: &Variant) -> f64 {
+fn writes_per_node(of: &VariantResult) -> f64 {
     of.bandwidth.writes_applied as f64 / of.nodes.max(1) as f64
 }
 
 /// The values of a figure in all runs of one side. `None` if a run lacks it.
-fn values(figure: &Figure, side: &[&Variant], usual_writes: f64) -> Option<Vec<Value>> {
+fn values(figure: &Figure, side: &[&VariantResult], usual_writes: f64) -> Option<Vec<SampleValue>> {
     side.iter().map(|of| value(figure, of, usual_writes)).collect()
 }
 
-fn value(figure: &Figure, of: &Variant, usual_writes: f64) -> Option<Value> {
+fn value(figure: &Figure, of: &VariantResult, usual_writes: f64) -> Option<SampleValue> {
     let measured = figure.compared(of)?;
     let mut of_writes = 0.0;
     for cause in CAUSES_OF_WRITES {
@@ -116,7 +116,7 @@ fn value(figure: &Figure, of: &Variant, usual_writes: f64) -> Option<Value> {
     }
     // Bytes that are never sent have the error 0. Results of earlier versions have no errors at all.
     let never = measured == 0.0 && figure.family == Family::Bandwidth && !of.standard_errors.is_empty();
-    Some(Value {
+    Some(SampleValue {
         measured,
         adjusted: total_without(measured, of_writes, writes_per_node(of), usual_writes),
         error: figure.standard_error(of).or(never.then_some(0.0)),
@@ -126,7 +126,7 @@ fn value(figure: &Figure, of: &Variant, usual_writes: f64) -> Option<Value> {
 
 /// Estimates the variance of one run from the differences between the sides in each part of the measured
 /// phase. Bursts that happen in the same part of every run, such as handshakes, cancel out.
-fn variance_of_parts([olds, news]: [&[&Variant]; 2]) -> Option<(f64, f64)> {
+fn variance_of_parts([olds, news]: [&[&VariantResult]; 2]) -> Option<(f64, f64)> {
     let count = olds.first()?.wire_parts.len();
     if count < 2 || olds.iter().chain(news).any(|run| run.wire_parts.len() != count) {
         return None;
@@ -140,7 +140,7 @@ fn variance_of_parts([olds, news]: [&[&Variant]; 2]) -> Option<(f64, f64)> {
 }
 
 /// The mean of each part over these runs.
-fn mean_parts(side: &[&Variant], count: usize) -> Vec<f64> {
+fn mean_parts(side: &[&VariantResult], count: usize) -> Vec<f64> {
     let runs = side.len() as f64;
     (0..count).map(|at| side.iter().map(|run| run.wire_parts[at]).sum::<f64>() / runs).collect()
 }
@@ -150,7 +150,7 @@ fn error_of_growth(old: &[f64], new: &[f64], growth: f64) -> Option<f64> {
     error_of_sum(&old.iter().zip(new).map(|(old, new)| new - growth * old).collect::<Vec<_>>())
 }
 
-fn kind(figure: &Figure, sides: [&[&Variant]; 2], values: &mut [Vec<Value>; 2]) -> Kind {
+fn kind(figure: &Figure, sides: [&[&VariantResult]; 2], values: &mut [Vec<SampleValue>; 2]) -> Kind {
     let cases = sides.map(|side| side.iter().map(|of| figure.cases(of)).collect::<Option<Vec<f64>>>());
     let [Some(olds), Some(news)] = cases else { return Kind::Size };
     if figure.unit == Unit::Count {
@@ -179,7 +179,7 @@ fn kind(figure: &Figure, sides: [&[&Variant]; 2], values: &mut [Vec<Value>; 2]) 
 }
 
 /// The number of hits and of cases of each run.
-fn hits(side: &[Value], cases: &[f64]) -> Vec<(u64, u64)> {
+fn hits(side: &[SampleValue], cases: &[f64]) -> Vec<(u64, u64)> {
     side.iter().zip(cases).map(|(value, of)| (value.measured.min(*of) as u64, *of as u64)).collect()
 }
 
@@ -207,7 +207,7 @@ fn machine(result: &RunResult) -> (&str, u32, bool) {
 
 /// Whether lower bounds hide which side has the longer times. A lower bound only tells that the true time is
 /// longer.
-fn hides_behind_the_end(sides: &[Vec<Value>; 2]) -> bool {
+fn hides_behind_the_end(sides: &[Vec<SampleValue>; 2]) -> bool {
     let [old, new] = sides
         .each_ref()
         .map(|side| median(&side.iter().map(|value| value.adjusted).collect::<Vec<_>>()).unwrap_or(0.0));
@@ -220,6 +220,6 @@ fn hides_behind_the_end(sides: &[Vec<Value>; 2]) -> bool {
 }
 
 /// Whether the middle of these values is a lower bound.
-pub(super) fn is_bound(side: &[Value], middle: f64) -> bool {
+pub(super) fn is_bound(side: &[SampleValue], middle: f64) -> bool {
     side.iter().any(|value| value.is_bound && value.adjusted <= middle)
 }

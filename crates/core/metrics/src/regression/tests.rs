@@ -4,7 +4,8 @@ use rumormill_scenario::WorldKind;
 
 use super::*;
 use crate::{
-    Awaited, Environment, FaultReport, METHOD_VERSION, SCHEMA_VERSION, Staleness, Status, Summary, Verdict,
+    Awaited, Environment, FaultReport, METHOD_VERSION, SCHEMA_VERSION, Staleness, Summary, Verdict,
+    VerdictStatus,
     bandwidth::{PACKETS, cause_path},
 };
 
@@ -15,7 +16,7 @@ fn run(seed: u64, delta: f64, probe: f64, error: f64, applied: u64) -> RunResult
         "name": "delta", "protocol": "rumormill", "world": "sim", "nodes": 10, "measured_seconds": 60.0,
         "verdict": { "status": "valid", "reasons": [], "warnings": [] },
     });
-    let mut variant: Variant = serde_json::from_value(json).expect("missing fields have defaults");
+    let mut variant: VariantResult = serde_json::from_value(json).expect("missing fields have defaults");
     variant.event_hash = Some(format!("{seed}"));
     variant.bandwidth.wire_bytes_per_node_per_second.mean = delta + probe;
     variant.bandwidth.by_cause_bytes_per_node_per_second =
@@ -44,8 +45,8 @@ fn run(seed: u64, delta: f64, probe: f64, error: f64, applied: u64) -> RunResult
     }
 }
 
-fn cell(runs: Vec<RunResult>) -> Vec<Cell> {
-    vec![Cell { name: String::new(), runs }]
+fn cell(runs: Vec<RunResult>) -> Vec<ComparedCell> {
+    vec![ComparedCell { name: String::new(), runs }]
 }
 
 fn done(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Diff {
@@ -55,7 +56,7 @@ fn done(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Di
     }
 }
 
-fn find<'a>(diff: &'a Diff, figure: &str) -> &'a Row {
+fn find<'a>(diff: &'a Diff, figure: &str) -> &'a ComparedMetric {
     diff.rows
         .iter()
         .find(|row| row.figure.path == figure)
@@ -229,13 +230,13 @@ fn different_experiments_and_invalid_results_are_not_compared() {
         lines[0].starts_with("method_version is ")
             && lines[1].contains("nodes of \"delta\" is 10 in OLD and 20")
     );
-    let named = |name: &str| vec![Cell { name: name.into(), runs: vec![old.clone()] }];
+    let named = |name: &str| vec![ComparedCell { name: name.into(), runs: vec![old.clone()] }];
     let Compared::NotComparable(lines) = diff(&named("cluster.nodes=10"), &named("cluster.nodes=20"), None)
     else {
         panic!("other cells")
     };
     assert_eq!(lines.len(), 2, "{lines:?}");
-    new.verdict.status = Status::Saturated;
+    new.verdict.status = VerdictStatus::Saturated;
     let compared = diff(&cell(vec![old]), &cell(vec![new]), None);
     assert!(matches!(compared, Compared::NotValid(lines) if lines[0].starts_with("NEW is saturated")));
 }

@@ -6,12 +6,12 @@
 use rumormill_protocol::Unit;
 
 use super::{
-    FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, Row, Rules, Samples, Test, independent, is_once_per_run,
-    rows, same_course,
+    ComparedMetric, FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, Rules, Samples, Test, independent,
+    is_once_per_run, rows, same_course,
 };
 use crate::{
-    Figure, FigureSpec, LAG_SATURATED_US, Limit, Measured, RunResult, Statistic::P50, Status, Variant,
-    bandwidth, convergence, detection, turnover,
+    Figure, FigureSpec, LAG_SATURATED_US, Limit, MetricValue, RunResult, Statistic::P50, VariantResult,
+    VerdictStatus, bandwidth, convergence, detection, turnover,
 };
 
 /// A time does not count if the nodes woke up late (p99) by more than this share of it.
@@ -40,7 +40,7 @@ const SUSPICIOUS: f64 = 0.2;
 
 /// The figures that count, with their limits.
 #[derive(Clone, Debug)]
-pub struct Counted {
+pub struct CountedRuns {
     figure: Figure,
     /// The growth that the user allows.
     limit: Option<f64>,
@@ -54,18 +54,18 @@ pub struct Growth {
     /// The growth that is allowed, as a share of the old value.
     pub limit: f64,
     /// The medians of the old and of the new version, or the means of counts. `None` if no usable run has the figure.
-    pub values: [Option<Measured>; 2],
+    pub values: [Option<MetricValue>; 2],
     /// The growth, as a share of the old value.
     pub growth: Option<f64>,
     /// Two equal versions differ by less than this share of the old value in 95 of 100 comparisons.
     pub noise: Option<f64>,
     /// The answer.
-    pub answer: Answer,
+    pub answer: VersionAnswer,
 }
 
 /// Whether a figure of the new version is worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum VersionAnswer {
     /// It grew by more than its limit, and not by chance.
     Worse,
     /// It did not grow, or too little to matter.
@@ -78,7 +78,7 @@ pub enum Answer {
     NotMeasured,
 }
 
-impl Counted {
+impl CountedRuns {
     /// The figures that count. Without `only`, these are the usual ones and those of `limits`.
     pub fn new(limits: &[Limit], only: &[Figure]) -> Vec<Self> {
         let usual = COUNTED.into_iter().map(FigureSpec::figure);
@@ -113,14 +113,14 @@ impl Counted {
 
 /// Compares all runs so far, each with one variant. `look` counts the calls for these versions, from 1. Leaves out figures that no
 /// run has.
-pub fn growths(counted: &[Counted], old: &[RunResult], new: &[RunResult], look: usize) -> Vec<Growth> {
+pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], look: usize) -> Vec<Growth> {
     let method = if same_course(old, new) { Method::Exact } else { Method::Statistical };
     let allowed = |figure: &Figure| {
         let limits = counted.iter().filter(|one| one.figure == *figure).filter_map(|one| one.limit);
         limits.min_by(f64::total_cmp).unwrap_or(MIN_EFFECT)
     };
     let (mut growths, mut places, mut tests) = (Vec::new(), Vec::new(), Vec::new());
-    for Counted { figure, .. } in counted {
+    for CountedRuns { figure, .. } in counted {
         if !old.iter().chain(new).any(|run| with_figure(figure, run).is_some()) {
             continue;
         }
@@ -139,7 +139,7 @@ pub fn growths(counted: &[Counted], old: &[RunResult], new: &[RunResult], look: 
             values: [None; 2],
             growth: None,
             noise: None,
-            answer: Answer::NotMeasured,
+            answer: VersionAnswer::NotMeasured,
         });
     }
     // The shares of all looks add up to 1.
@@ -147,7 +147,7 @@ pub fn growths(counted: &[Counted], old: &[RunResult], new: &[RunResult], look: 
     let rows = rows(tests, &rules, [old.len(), new.len()]);
     for ((place, is_suspicious), row) in places.into_iter().zip(rows) {
         let noticed =
-            counted.iter().find(|one| one.figure == row.figure).map_or(MIN_EFFECT, Counted::noticed);
+            counted.iter().find(|one| one.figure == row.figure).map_or(MIN_EFFECT, CountedRuns::noticed);
         growths[place].fill(&row, noticed, is_suspicious);
     }
     growths
@@ -156,14 +156,16 @@ pub fn growths(counted: &[Counted], old: &[RunResult], new: &[RunResult], look: 
 /// Whether the runs have an answer for any figure, and measured any time. A busy machine can prevent both.
 pub fn can_answer(growths: &[Growth]) -> bool {
     let mut times = growths.iter().filter(|growth| growth.figure.unit == Unit::Micros).peekable();
-    let has_times = times.peek().is_none() || times.any(|time| time.answer != Answer::NotMeasured);
+    let has_times = times.peek().is_none() || times.any(|time| time.answer != VersionAnswer::NotMeasured);
     has_times
-        && growths.iter().any(|growth| matches!(growth.answer, Answer::Worse | Answer::Fine | Answer::Better))
+        && growths.iter().any(|growth| {
+            matches!(growth.answer, VersionAnswer::Worse | VersionAnswer::Fine | VersionAnswer::Better)
+        })
 }
 
 impl Growth {
-    fn fill(&mut self, row: &Row, noticed: f64, is_suspicious: bool) {
-        let value = |value, is_bound| Some(Measured { value, is_bound, is_of_all: false });
+    fn fill(&mut self, row: &ComparedMetric, noticed: f64, is_suspicious: bool) {
+        let value = |value, is_bound| Some(MetricValue { value, is_bound, is_of_all: false });
         self.values = [value(row.old, row.old_is_bound), value(row.new, row.new_is_bound)];
         (self.growth, self.noise) = (row.change, row.noise);
         let would_be_noticed = match row.change.zip(row.noise) {
@@ -171,18 +173,18 @@ impl Growth {
             None => row.new <= row.old || self.figure.unit == Unit::Count && !is_suspicious,
         };
         self.answer = match row.finding {
-            Finding::Worse => Answer::Worse,
-            Finding::Better => Answer::Better,
-            Finding::Same | Finding::Small | Finding::Outweighed => Answer::Fine,
+            Finding::Worse => VersionAnswer::Worse,
+            Finding::Better => VersionAnswer::Better,
+            Finding::Same | Finding::Small | Finding::Outweighed => VersionAnswer::Fine,
             // Both versions were still waiting when the runs ended.
-            _ if row.old_is_bound && row.new_is_bound || would_be_noticed => Answer::Fine,
-            _ => Answer::Open,
+            _ if row.old_is_bound && row.new_is_bound || would_be_noticed => VersionAnswer::Fine,
+            _ => VersionAnswer::Open,
         };
     }
 }
 
 /// The runs that count for a figure. If all runs have different seeds, a run counts only with its counterpart.
-fn usable<'a>(figure: &Figure, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResult, &'a Variant)>; 2] {
+fn usable<'a>(figure: &Figure, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResult, &'a VariantResult)>; 2] {
     let in_pairs = runs[0].windows(2).any(|runs| runs[0].seed != runs[1].seed);
     let mut sides = [Vec::new(), Vec::new()];
     for index in 0..runs[0].len().max(runs[1].len()) {
@@ -201,13 +203,13 @@ fn usable<'a>(figure: &Figure, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResul
 }
 
 /// The variant of a valid run, if it has the figure.
-fn with_figure<'a>(figure: &Figure, run: &'a RunResult) -> Option<&'a Variant> {
-    let is_valid = run.verdict.status != Status::Invalid;
+fn with_figure<'a>(figure: &Figure, run: &'a RunResult) -> Option<&'a VariantResult> {
+    let is_valid = run.verdict.status != VerdictStatus::Invalid;
     run.variants.first().filter(|variant| is_valid && figure.get(variant).is_some())
 }
 
 /// Whether a busy machine may have changed the figure. It hardly changes bytes, lost writes and unnoticed crashes.
-fn is_disturbed(figure: &Figure, variant: &Variant) -> bool {
+fn is_disturbed(figure: &Figure, variant: &VariantResult) -> bool {
     let lag = variant.scheduler_lag_us.p99;
     match figure.unit {
         Unit::Micros => figure.value(variant).is_some_and(|time| lag as f64 > LAG_SHARE_MAX * time),

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 /// per host.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Fleet {
+pub struct FleetResult {
     /// The agents, ordered by their nodes.
-    pub agents: Vec<Agent>,
+    pub agents: Vec<AgentResult>,
     /// Largest possible error of a time between two agents, caused by differences of their clocks.
     pub time_uncertainty_us: u64,
     /// Pairs of a write and a node that seemed to have it before it was made, because of clock differences.
@@ -20,7 +20,7 @@ pub struct Fleet {
 /// A process that ran nodes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Agent {
+pub struct AgentResult {
     /// Host name.
     pub host: String,
     /// Address of its nodes.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// How a variant of `rumormill compare` shares its state, and the size of that state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Replication {
+pub struct ReplicationResult {
     /// What a node sends.
     pub strategy: Strategy,
     /// The time between two exchanges of a node with one partner. Missing if writes leave immediately.

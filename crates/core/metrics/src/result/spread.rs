@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// counted from 1. So each percentile is the value of a real node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Spread {
+pub struct SpreadResult {
     /// Arithmetic mean.
     pub mean: f64,
     /// Median.
@@ -17,7 +17,7 @@ pub struct Spread {
     pub max: f64,
 }
 
-impl Spread {
+impl SpreadResult {
     /// The distribution of these values, none of which may be NaN.
     pub fn over(mut values: Vec<f64>) -> Self {
         values.sort_by(f64::total_cmp);
@@ -40,19 +40,22 @@ mod tests {
 
     #[test]
     fn without_values_all_figures_are_0() {
-        assert_eq!(Spread::over(Vec::new()), Spread::default());
+        assert_eq!(SpreadResult::over(Vec::new()), SpreadResult::default());
     }
 
     #[test]
     fn a_single_value_is_the_mean_and_all_percentiles() {
-        assert_eq!(Spread::over(vec![3.5]), Spread { mean: 3.5, p50: 3.5, p99: 3.5, max: 3.5 });
+        assert_eq!(SpreadResult::over(vec![3.5]), SpreadResult { mean: 3.5, p50: 3.5, p99: 3.5, max: 3.5 });
     }
 
     #[test]
     fn percentiles_use_the_nearest_rank() {
         let hundred = (1..=100).rev().map(f64::from).collect();
-        assert_eq!(Spread::over(hundred), Spread { mean: 50.5, p50: 50.0, p99: 99.0, max: 100.0 });
+        assert_eq!(
+            SpreadResult::over(hundred),
+            SpreadResult { mean: 50.5, p50: 50.0, p99: 99.0, max: 100.0 }
+        );
         let odd = vec![5.0, 1.0, 4.0, 2.0, 3.0];
-        assert_eq!(Spread::over(odd), Spread { mean: 3.0, p50: 3.0, p99: 5.0, max: 5.0 });
+        assert_eq!(SpreadResult::over(odd), SpreadResult { mean: 3.0, p50: 3.0, p99: 5.0, max: 5.0 });
     }
 }

@@ -54,7 +54,7 @@ pub struct AtLeast {
 impl Summary {
     /// The same summary, but percentiles and maximum include missing events.
     #[must_use]
-    pub fn of_all(&self) -> Self {
+    pub fn including_missing(&self) -> Self {
         match self.at_least {
             Some(AtLeast { p50, p90, p99, p999, max, .. }) => Self { p50, p90, p99, p999, max, ..*self },
             None => *self,

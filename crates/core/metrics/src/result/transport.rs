@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 /// Connections and packets of the whole cluster in the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Transport {
+pub struct TransportCounts {
     /// Connections dialled.
     pub dials: u64,
     /// Handshakes that ended in an error, on either side.
@@ -34,7 +34,7 @@ pub struct Transport {
     pub garbage_messages: u64,
 }
 
-impl Transport {
+impl TransportCounts {
     /// Adds the counts of all nodes. The kernel's drops and the dropped messages are counted elsewhere.
     pub fn from_ledgers(per_node: &[Ledger], kernel_drops: u64, messages_dropped: u64) -> Self {
         let mut total = Ledger::default();

@@ -2,7 +2,7 @@ use derive_more::Display;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Problem, Variant};
+use crate::{Problem, VariantResult};
 
 /// Whether figures can be trusted, and why not. A result that is not valid passes no check and cannot be a
 /// baseline.
@@ -10,7 +10,7 @@ use crate::{Problem, Variant};
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Verdict {
     /// The status.
-    pub status: Status,
+    pub status: VerdictStatus,
     /// The reasons if the status is not valid. Empty otherwise.
     pub reasons: Vec<String>,
     /// Problems that the reader of the figures should know, but that do not make them invalid.
@@ -29,7 +29,7 @@ pub struct Verdict {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "snake_case")]
-pub enum Status {
+pub enum VerdictStatus {
     /// The figures describe the protocol.
     #[default]
     Valid,
@@ -39,7 +39,7 @@ pub enum Status {
     Invalid,
 }
 
-impl Status {
+impl VerdictStatus {
     /// Whether the figures may be compared with those of other runs.
     pub fn is_valid(self) -> bool {
         self == Self::Valid
@@ -59,11 +59,11 @@ pub enum Basis {
 
 impl Basis {
     /// Whether figures with this basis can be trusted. The arguments are those of a [`Verdict`].
-    pub const fn is_valid(self, status: Status, only_times: bool) -> bool {
+    pub const fn is_valid(self, status: VerdictStatus, only_times: bool) -> bool {
         match (status, self) {
-            (Status::Valid, _) | (Status::Saturated, Self::Facts) => true,
-            (Status::Saturated, Self::Bytes) => only_times,
-            (Status::Saturated, Self::Times) | (Status::Invalid, _) => false,
+            (VerdictStatus::Valid, _) | (VerdictStatus::Saturated, Self::Facts) => true,
+            (VerdictStatus::Saturated, Self::Bytes) => only_times,
+            (VerdictStatus::Saturated, Self::Times) | (VerdictStatus::Invalid, _) => false,
         }
     }
 }
@@ -89,7 +89,7 @@ impl Verdict {
         basis.is_valid(self.status, self.only_times)
     }
 
-    fn worsen(&mut self, status: Status, only_times: bool) {
+    fn worsen(&mut self, status: VerdictStatus, only_times: bool) {
         if !status.is_valid() {
             self.only_times = only_times && self.trusts(Basis::Bytes);
             self.status = self.status.max(status);
@@ -98,12 +98,12 @@ impl Verdict {
 
     /// The verdict on a whole run. It has the worst status of the variants, and all their reasons and
     /// warnings with the names of the variants. A run without variants is invalid.
-    pub fn of_run(variants: &[Variant]) -> Self {
+    pub fn from_variants(variants: &[VariantResult]) -> Self {
         if variants.is_empty() {
             return Self::from_iter([Problem::nothing_measured()]);
         }
         let mut all = Self::default();
-        for Variant { name, verdict, .. } in variants {
+        for VariantResult { name, verdict, .. } in variants {
             all.worsen(verdict.status, verdict.only_times);
             all.reasons.extend(verdict.reasons.iter().map(|text| format!("{name}: {text}")));
             all.warnings.extend(verdict.warnings.iter().map(|text| format!("{name}: {text}")));
@@ -121,12 +121,12 @@ mod tests {
     fn a_verdict_is_as_bad_as_its_worst_problem() {
         let status = |problems: Vec<Problem>| Verdict::from_iter(problems).status;
         let saturated = || Problem::saturated("The machine was busy.".to_owned());
-        assert_eq!(status(vec![Problem::warning("Other programs ran.".to_owned())]), Status::Valid);
+        assert_eq!(status(vec![Problem::warning("Other programs ran.".to_owned())]), VerdictStatus::Valid);
         assert_eq!(
             status(vec![saturated(), Problem::warning("Other programs ran.".to_owned())]),
-            Status::Saturated
+            VerdictStatus::Saturated
         );
-        assert_eq!(status(vec![Problem::interrupted(), saturated()]), Status::Invalid);
+        assert_eq!(status(vec![Problem::interrupted(), saturated()]), VerdictStatus::Invalid);
     }
 
     #[test]
@@ -146,16 +146,17 @@ mod tests {
 
     #[test]
     fn an_interrupted_run_is_unfinished_after_it_was_read_back() {
-        let variant = |problem| Variant { verdict: Verdict::from_iter([problem]), ..Variant::default() };
+        let variant =
+            |problem| VariantResult { verdict: Verdict::from_iter([problem]), ..VariantResult::default() };
         let interrupted =
-            Verdict::of_run(&[variant(Problem::nothing_measured()), variant(Problem::interrupted())]);
+            Verdict::from_variants(&[variant(Problem::nothing_measured()), variant(Problem::interrupted())]);
         let json = serde_json::to_string(&interrupted).expect("a verdict is plain data");
         assert!(serde_json::from_str::<Verdict>(&json).expect("written above").unfinished);
-        assert!(!Verdict::of_run(&[variant(Problem::nothing_measured())]).unfinished);
+        assert!(!Verdict::from_variants(&[variant(Problem::nothing_measured())]).unfinished);
     }
 
     #[test]
     fn a_run_without_variants_is_invalid() {
-        assert_eq!(Verdict::of_run(&[]).status, Status::Invalid);
+        assert_eq!(Verdict::from_variants(&[]).status, VerdictStatus::Invalid);
     }
 }

@@ -131,7 +131,7 @@ impl ShardsCollector {
         } else {
             self.refusing.remove(&node);
         }
-        for shard in self.of(node) {
+        for shard in self.shards_served_by(node) {
             self.compare(at, shard);
         }
     }
@@ -142,7 +142,9 @@ impl ShardsCollector {
         let mut changed = BTreeSet::new();
         // A node that is down belongs to no shard. It returns to the cluster if the partition has ended by then.
         for node in self.cut_off.nodes() {
-            if self.of(node).is_empty() && !primaries.iter().any(|primary| separates(node, *primary)) {
+            if self.shards_served_by(node).is_empty()
+                && !primaries.iter().any(|primary| separates(node, *primary))
+            {
                 self.cut_off.set(at, node, false, false);
             }
         }
@@ -164,7 +166,7 @@ impl ShardsCollector {
         self.still.remove(&node);
         self.refusing.remove(&node);
         self.cut_off.stops(at, node);
-        for shard in self.of(node) {
+        for shard in self.shards_served_by(node) {
             let own = self.shards.entry(shard).or_default();
             own.members.remove(&node);
             own.primaries.remove(&node);
@@ -179,7 +181,7 @@ impl ShardsCollector {
         } else {
             self.still.remove(&node)
         };
-        for shard in self.of(node) {
+        for shard in self.shards_served_by(node) {
             self.compare(at, shard);
         }
     }
@@ -236,7 +238,7 @@ impl ShardsCollector {
         })
     }
 
-    fn of(&self, node: NodeId) -> Vec<u32> {
+    fn shards_served_by(&self, node: NodeId) -> Vec<u32> {
         let own = self.shards.iter().filter(|(_, shard)| shard.members.contains(&node));
         own.map(|(number, _)| *number).collect()
     }
@@ -342,7 +344,7 @@ mod tests {
         [0, 2].into_iter().for_each(|node| shards.gone(s(20), NodeId(node)));
         let report = shards.report(s(60)).expect("there are shards");
         assert_eq!((shards.settled(), report.unserved_at_end, report.without_nodes), (true, 1, 1));
-        assert_eq!(report.unserved_us.of_all().max / 1_000_000, 40);
+        assert_eq!(report.unserved_us.including_missing().max / 1_000_000, 40);
     }
 
     #[test]
@@ -395,6 +397,6 @@ mod tests {
         shards.set_paused(s(30), NodeId(1), true);
         let report = shards.report(s(40)).expect("there are shards");
         assert_eq!((report.failovers, report.unserved_at_end, report.unserved_us.count), (0, 1, 1));
-        assert_eq!(report.unserved_us.of_all().max / 1_000_000, 10);
+        assert_eq!(report.unserved_us.including_missing().max / 1_000_000, 10);
     }
 }

@@ -8,13 +8,13 @@ use crate::Awaited;
 /// replaces it, these writes are lost.
 #[derive(Debug, Default)]
 pub(super) struct CutOff {
-    nodes: BTreeMap<NodeId, Node>,
+    nodes: BTreeMap<NodeId, CutOffNode>,
     /// How long the replaced primaries of earlier partitions accepted writes.
     earlier: Awaited,
 }
 
 #[derive(Debug)]
-struct Node {
+struct CutOffNode {
     since: Time,
     /// When it stopped to accept writes. This is `since` if it never did.
     until: Option<Time>,
@@ -38,7 +38,7 @@ impl CutOff {
         }
         if is_cut_off {
             let until = (!accepts_writes).then_some(at);
-            self.nodes.insert(node, Node { since: at, until, is_replaced: false });
+            self.nodes.insert(node, CutOffNode { since: at, until, is_replaced: false });
         } else {
             self.stops(at, node);
             let returned = self.nodes.remove(&node);
@@ -69,7 +69,7 @@ impl CutOff {
     }
 }
 
-impl Node {
+impl CutOffNode {
     fn add_to(&self, times: &mut Awaited, end: Time) {
         match self.until {
             _ if !self.is_replaced => {}

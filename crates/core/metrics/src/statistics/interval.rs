@@ -23,7 +23,7 @@ impl Interval {
 
     /// Student's interval: mean ± t · s / √n, with n − 1 degrees of freedom. A single value is its own interval.
     /// `None` without values.
-    pub fn of(values: &[f64]) -> Option<Self> {
+    pub fn from_values(values: &[f64]) -> Option<Self> {
         let runs = values.len() as f64;
         if values.is_empty() {
             return None;
@@ -50,12 +50,12 @@ mod tests {
             (&[9.0, 10.0, 11.0][..], 10.0, 4.303 / 3.0_f64.sqrt()),
             (&[8.0, 9.0, 10.0, 11.0, 12.0], 10.0, 2.776 * 0.5_f64.sqrt()),
         ] {
-            let interval = Interval::of(values).expect("there are values");
+            let interval = Interval::from_values(values).expect("there are values");
             assert_eq!(interval.mean, mean);
             assert!((interval.high - mean - half).abs() < 1e-3 && (mean - interval.low - half).abs() < 1e-3);
         }
-        assert_eq!(Interval::of(&[5.0]), Some(Interval { mean: 5.0, low: 5.0, high: 5.0 }));
-        assert_eq!(Interval::of(&[]), None);
-        assert_eq!(Interval::of(&[0.0, 0.0, 3.0]).map(|interval| interval.low), Some(0.0));
+        assert_eq!(Interval::from_values(&[5.0]), Some(Interval { mean: 5.0, low: 5.0, high: 5.0 }));
+        assert_eq!(Interval::from_values(&[]), None);
+        assert_eq!(Interval::from_values(&[0.0, 0.0, 3.0]).map(|interval| interval.low), Some(0.0));
     }
 }

@@ -49,7 +49,7 @@ impl Moderated {
 
     /// Like [`new`](Self::new), for runs of which each has a counterpart with the same writes and faults. Only the differences between
     /// the counterparts count, so `deviation` excludes what both have in common. `None` with fewer than two pairs.
-    pub fn of_pairs(one: &[f64], two: &[f64]) -> Option<Self> {
+    pub fn from_pairs(one: &[f64], two: &[f64]) -> Option<Self> {
         let differences: Vec<f64> = one.iter().zip(two).map(|(one, two)| two - one).collect();
         let pairs = differences.len();
         (pairs > 1).then(|| {
@@ -132,10 +132,10 @@ mod tests {
     fn pairs_are_tested_by_their_differences() {
         let one = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
         let two = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
-        let paired = Moderated::of_pairs(&one, &two).expect("enough pairs");
+        let paired = Moderated::from_pairs(&one, &two).expect("enough pairs");
         assert!((1.58 / paired.error() - 4.0621).abs() < 1e-4);
         assert!((paired.tail(1.58) - 0.002_833).abs() < 1e-6);
-        assert_eq!(Moderated::of_pairs(&one[..1], &two[..1]), None);
+        assert_eq!(Moderated::from_pairs(&one[..1], &two[..1]), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::{Traffic, samples::BandwidthSamples};
 use crate::{
     Census, Part, TimedCensus,
     statistics::BATCHES,
-    truth::{GroundTruth, Zones},
+    truth::{GroundTruth, ZoneMap},
 };
 
 /// Takes the readings of the measured phase: a census after each of its parts, and the sent bytes after each second.
@@ -123,7 +123,7 @@ impl Meter {
 }
 
 impl Totals {
-    fn new(census: &Census, zones: &Zones, applied: u64, alarms: AlarmCounts) -> Self {
+    fn new(census: &Census, zones: &ZoneMap, applied: u64, alarms: AlarmCounts) -> Self {
         let mut across_zones_bytes = 0;
         for (id, node) in (0..).zip(&census.nodes) {
             let own = zones.number(NodeId(id)).map(usize::from);

@@ -17,7 +17,7 @@ pub(crate) struct FalseAlarms {
 #[derive(Debug, Default)]
 struct Alarm {
     /// All observers that have had the false view since the views overlap.
-    views: BTreeMap<NodeId, View>,
+    views: BTreeMap<NodeId, Misjudgement>,
     /// Number of observers that have the false view now.
     holders: u64,
     /// Number of alarms since the views overlap. It is the largest number of times that one observer had the
@@ -27,7 +27,7 @@ struct Alarm {
 }
 
 #[derive(Debug, Default)]
-struct View {
+struct Misjudgement {
     is_held: bool,
     /// How often the observer has had the false view.
     times: u32,

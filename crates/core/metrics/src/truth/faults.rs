@@ -9,14 +9,14 @@ const RECOVERY_TIME: Duration = Duration::from_secs(1);
 /// The times at which faults began and ended. Faults are numbered by their index in the plan.
 #[derive(Debug)]
 pub(crate) struct Faults {
-    all: Vec<Fault>,
+    all: Vec<ActiveFault>,
     /// How long after its end a fault can still cause new false alarms.
     pub(crate) late_alarms: Duration,
 }
 
 /// A fault of the plan, and how far it has come.
 #[derive(Debug)]
-pub(crate) struct Fault {
+pub(crate) struct ActiveFault {
     pub(crate) planned: PlannedFault,
     pub(crate) began: Option<Time>,
     pub(crate) ended: Option<Time>,
@@ -24,11 +24,11 @@ pub(crate) struct Fault {
 
 impl Faults {
     pub(crate) fn new(faults: Vec<PlannedFault>) -> Self {
-        let all = faults.into_iter().map(|planned| Fault { planned, began: None, ended: None });
+        let all = faults.into_iter().map(|planned| ActiveFault { planned, began: None, ended: None });
         Self { all: all.collect(), late_alarms: Duration::ZERO }
     }
 
-    pub(crate) fn all(&self) -> &[Fault] {
+    pub(crate) fn all(&self) -> &[ActiveFault] {
         &self.all
     }
 
@@ -98,7 +98,7 @@ impl Faults {
     }
 }
 
-impl Fault {
+impl ActiveFault {
     /// Whether the fault has begun and not ended.
     pub(crate) const fn is_active(&self) -> bool {
         self.began.is_some() && self.ended.is_none()

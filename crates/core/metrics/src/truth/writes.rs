@@ -276,7 +276,8 @@ impl Writes {
     ) -> bool {
         let mut had = vec![None; receivers.all().len()];
         let mut writer = None;
-        let topics: Vec<_> = receivers.all().iter().map(|receiver| self.topics.of(receiver.node)).collect();
+        let topics: Vec<_> =
+            receivers.all().iter().map(|receiver| self.topics.node_topics(receiver.node)).collect();
         let writes = self.made.iter().rev();
         for (&dot, write) in writes.filter(|(_, write)| write.intended.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.unordered {
@@ -294,7 +295,7 @@ impl Writes {
                 continue;
             }
             let topics = &topics[..];
-            let topic = self.topics.of_write(dot);
+            let topic = self.topics.write_topic(dot);
             let unordered = self.unordered;
             let inspected = self.inspected;
             let ignored = &self.ignored;

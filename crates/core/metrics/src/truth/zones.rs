@@ -3,7 +3,7 @@ use rumormill_scenario::Scenario;
 
 /// The zone of each node. Empty if the scenario has no zones.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Zones {
+pub(crate) struct ZoneMap {
     names: Vec<String>,
     /// The index of the zone in `names`, by node number.
     of: Vec<u8>,
@@ -11,8 +11,8 @@ pub(crate) struct Zones {
     pub(crate) residents: usize,
 }
 
-impl Zones {
-    pub(crate) fn of_scenario(scenario: &Scenario) -> Self {
+impl ZoneMap {
+    pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
         Self {
             names: scenario.zones.iter().map(|zone| zone.name.clone()).collect(),
             of: scenario.zone_of_nodes(),
@@ -25,7 +25,7 @@ impl Zones {
         self.number(node).map(|number| self.names[usize::from(number)].as_str())
     }
 
-    /// The position of a node's zone in [`Zones::names`]. `None` without zones.
+    /// The position of a node's zone in [`ZoneMap::names`]. `None` without zones.
     pub(crate) fn number(&self, node: NodeId) -> Option<u8> {
         self.of.get(node.index()).copied().filter(|&number| usize::from(number) < self.names.len())
     }

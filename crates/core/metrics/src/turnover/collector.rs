@@ -14,12 +14,12 @@ use crate::{
 /// The times have no standard errors, because nodes that join at the same time are not independent.
 #[derive(Debug, Default)]
 pub(crate) struct TurnoverCollector {
-    leaves: BTreeMap<NodeId, Leave>,
+    leaves: BTreeMap<NodeId, PendingLeave>,
     restarts: Restarts,
 }
 
 #[derive(Debug)]
-struct Leave {
+struct PendingLeave {
     at: Time,
     /// The observers that consider the node dead or left.
     missed: Pending,
@@ -107,7 +107,7 @@ impl TurnoverCollector {
                 let mut missed = Pending::new(at, lives.count_throughout());
                 // An observer that never heard of a new node does not report its leave.
                 lives.unaware(node).for_each(|observer| missed.sign(at, observer, true));
-                self.leaves.insert(node, Leave { at, missed });
+                self.leaves.insert(node, PendingLeave { at, missed });
                 for &observer in &departure.declared_dead_by {
                     self.misses(at, Pair { observer, member: node }, lives);
                 }

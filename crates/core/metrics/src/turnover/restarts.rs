@@ -14,11 +14,11 @@ pub(super) struct Restarts {
     /// Number of all stops.
     count: u64,
     /// By node, its stops in the order of time.
-    stops: BTreeMap<NodeId, Vec<Stop>>,
+    stops: BTreeMap<NodeId, Vec<NodeStop>>,
 }
 
 #[derive(Debug)]
-struct Stop {
+struct NodeStop {
     at: Time,
     /// Whether the node has started again.
     is_up: bool,
@@ -39,7 +39,7 @@ impl Restarts {
         let stops = self.stops.entry(node).or_default();
         match stops.last_mut().filter(|stop| stop.missed_by.1 > 0) {
             Some(stop) => stop.is_up = false,
-            None => stops.push(Stop {
+            None => stops.push(NodeStop {
                 at,
                 is_up: false,
                 declared_dead: None,
@@ -102,7 +102,7 @@ impl Restarts {
         Some(Concern { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None })
     }
 
-    fn latest(&mut self, node: NodeId) -> Option<&mut Stop> {
+    fn latest(&mut self, node: NodeId) -> Option<&mut NodeStop> {
         self.stops.get_mut(&node).and_then(|stops| stops.last_mut())
     }
 
@@ -129,7 +129,7 @@ impl Restarts {
     }
 }
 
-impl Stop {
+impl NodeStop {
     fn missed(&mut self, at: Time, observer: NodeId) {
         self.missing_from.get_or_insert(at);
         self.missing_until = None;

@@ -30,7 +30,7 @@ pub struct Downlink {
 
 impl Downlink {
     /// The downlink of a node. `None` without a limit.
-    pub fn of(node: NodeId, network: &NetworkConfig) -> Option<Self> {
+    pub fn for_node(node: NodeId, network: &NetworkConfig) -> Option<Self> {
         let down = network.access(node).down?;
         Some(Self { bits_per_second: down.max(1), ip: network.ip, free_at: Time::ZERO, dropped: 0 })
     }

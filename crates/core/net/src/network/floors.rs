@@ -17,7 +17,7 @@ pub(super) struct Floors {
 
 impl Floors {
     /// The earliest arrival at a destination. `now` or earlier if there is no restriction.
-    pub(super) fn of(&self, now: Time, to: Option<NodeId>) -> Time {
+    pub(super) fn earliest_arrival(&self, now: Time, to: Option<NodeId>) -> Time {
         if self.latest <= now {
             return Time::ZERO;
         }
@@ -62,7 +62,7 @@ mod tests {
             now.0 += random.random_range(0..3);
             let to = Some(random.random_range(0..40)).filter(|id| *id > 0).map(NodeId);
             let ahead = |floor: &Time| *floor > now;
-            let found = floors.of(now, to);
+            let found = floors.earliest_arrival(now, to);
             assert_eq!(Some(found).filter(ahead), model.get(&to).copied().filter(ahead));
             standing += usize::from(ahead(&found));
             // Sometimes so much time passes that all earlier packets have arrived.

@@ -106,7 +106,7 @@ impl Uplink {
         let line = |rate: Option<u64>| rate.map(|rate| RateLimit::new(rate, config.ip));
         let (mut routes, mut zone) = (Vec::new(), 0);
         if let Some(zones) = &config.zones {
-            zone = zones.of(sender);
+            zone = zones.zone(sender);
             routes.extend((0..zones.count()).map(|to| {
                 let path = *zones.path(zone, to);
                 let differs = path.loss != config.loss;
@@ -341,7 +341,7 @@ impl Uplink {
     #[inline]
     fn zone_of(&self, to: Option<NodeId>) -> usize {
         match (&self.config.zones, to) {
-            (Some(zones), Some(to)) => zones.of(to),
+            (Some(zones), Some(to)) => zones.zone(to),
             _ => self.zone,
         }
     }
@@ -386,7 +386,7 @@ impl Uplink {
     fn arrival(&mut self, now: Time, departure: Time, to: Option<NodeId>, path: Path) -> Time {
         let impaired = self.impairments.values().filter(|impairment| impairment.meets(to));
         let delay = impaired.fold(Duration::ZERO, |delay, impairment| delay.saturating_add(impairment.delay));
-        let mut arrival = self.floors.of(now, to).max(departure + delay + self.travel(path));
+        let mut arrival = self.floors.earliest_arrival(now, to).max(departure + delay + self.travel(path));
         if chance(self.config.reorder, &mut self.random) {
             arrival += self.travel(path).max(HOLD_BACK_MIN);
         } else if arrival > departure {

@@ -43,7 +43,7 @@ impl Zones {
 
     /// The zone of a node. Unknown nodes count as nodes of the first zone.
     #[inline]
-    pub fn of(&self, node: NodeId) -> usize {
+    pub fn zone(&self, node: NodeId) -> usize {
         self.of.get(node.index()).copied().unwrap_or(0).into()
     }
 

@@ -1,5 +1,5 @@
 use quinn_proto::ConnectionHandle;
-use rumormill_protocol::{Cause, Channel, LinkEvent, Message, NodeId, Output, Sizes, Time};
+use rumormill_protocol::{BoxedMessage, Cause, Channel, LinkEvent, NodeId, Output, Sizes, Time};
 
 use super::QuicNode;
 use crate::{
@@ -32,7 +32,7 @@ impl QuicNode {
         }
     }
 
-    fn obey(&mut self, now: Time, output: Output<Message>, body: &mut Vec<u8>) {
+    fn obey(&mut self, now: Time, output: Output<BoxedMessage>, body: &mut Vec<u8>) {
         match output {
             Output::Connect(peer) => self.links.pin(now, peer),
             Output::Disconnect(peer) => self.links.unpin(now, peer),

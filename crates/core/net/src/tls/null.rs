@@ -19,7 +19,7 @@ use crate::Credentials;
 use quinn_proto::{EndpointConfig, ServerConfig};
 use rumormill_protocol::NodeId;
 
-use session::Identity;
+use session::NullIdentity;
 use tokens::{ResetKey, TokenKey};
 
 /// Name of the cryptography provider.
@@ -27,7 +27,7 @@ pub const CRYPTO_PROVIDER: &str = "null";
 
 /// The credentials of a node.
 pub fn credentials(node: NodeId) -> Credentials {
-    let identity = Arc::new(Identity(node));
+    let identity = Arc::new(NullIdentity(node));
     Credentials { server: ServerConfig::new(identity.clone(), Arc::new(TokenKey)), client: identity }
 }
 

@@ -122,7 +122,7 @@ impl Authority {
     ///
     /// # Errors
     /// If the seal is not valid.
-    pub fn of(seal: &Seal) -> Result<Self, IdentityError> {
+    pub fn from_seal(seal: &Seal) -> Result<Self, IdentityError> {
         let key = PrivatePkcs8KeyDer::from(seal.key.as_slice());
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ED25519)?;
         Self::assemble(&seal.secret, key, seal.certificate.clone().into())

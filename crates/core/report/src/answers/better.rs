@@ -1,6 +1,6 @@
 //! Which of two versions of a library is better.
 
-use rumormill_metrics::{Answer, Counted, RunResult, Variant, growths};
+use rumormill_metrics::{CountedRuns, RunResult, VariantResult, VersionAnswer, growths};
 use rumormill_protocol::text::list;
 
 use crate::versions::labels;
@@ -10,7 +10,7 @@ const LARGE: f64 = 0.5;
 
 /// Whether a result compares two libraries, or two versions of one.
 pub fn has_two_libraries(result: &RunResult) -> bool {
-    result.variants.len() == 2 && result.variants.iter().all(Variant::is_library)
+    result.variants.len() == 2 && result.variants.iter().all(VariantResult::is_library)
 }
 
 /// Says which of two versions of a library is better, and whether chance explains it. `None` if the results compare anything else.
@@ -21,14 +21,16 @@ pub fn better(results: &[RunResult]) -> Option<String> {
         both.map(|result| RunResult { variants: vec![result.variants[number].clone()], ..result.clone() })
             .collect()
     };
-    let growths = growths(&Counted::new(&[], &[]), &side(0), &side(1), 1);
-    if growths.iter().all(|growth| growth.answer == Answer::NotMeasured) {
+    let growths = growths(&CountedRuns::new(&[], &[]), &side(0), &side(1), 1);
+    if growths.iter().all(|growth| growth.answer == VersionAnswer::NotMeasured) {
         return None;
     }
-    let [better, worse] = [Answer::Better, Answer::Worse].map(|answer| labels(&growths, answer));
+    let [better, worse] =
+        [VersionAnswer::Better, VersionAnswer::Worse].map(|answer| labels(&growths, answer));
     let (old, new) = (&first.variants[0].name, &first.variants[1].name);
     // A large improvement that chance could explain.
-    let unsure = growths.iter().filter(|growth| matches!(growth.answer, Answer::Fine | Answer::Open));
+    let unsure =
+        growths.iter().filter(|growth| matches!(growth.answer, VersionAnswer::Fine | VersionAnswer::Open));
     let unsure: Vec<_> = unsure
         .filter(|growth| growth.growth.is_some_and(|growth| growth < -LARGE))
         .map(|growth| format!("\"{}\"", growth.figure.label))
@@ -45,7 +47,9 @@ pub fn better(results: &[RunResult]) -> Option<String> {
             list(&better),
             list(&worse)
         ),
-        (true, true) if !unsure.is_empty() || growths.iter().any(|growth| growth.answer == Answer::Open) => {
+        (true, true)
+            if !unsure.is_empty() || growths.iter().any(|growth| growth.answer == VersionAnswer::Open) =>
+        {
             format!(
                 "Chance can explain all differences between {old} and {new}. More runs may show more, such as with --set repetitions=10."
             )

@@ -1,14 +1,14 @@
 //! Live nodes that were declared dead, and how many nodes believed it.
 
-use rumormill_metrics::{DeathsInReach, FaultReport, Variant};
+use rumormill_metrics::{DeathsInReach, FaultReport, VariantResult};
 use rumormill_protocol::{Unreported, units};
 use rumormill_scenario::FaultKind;
 
 use super::{Answer, Bar, Shown, bar, informative, range};
 
 /// Live nodes that were declared dead. `None` if a run without faults has none.
-pub(crate) fn false_deaths(variants: &[Variant]) -> Option<Answer> {
-    let detecting: Vec<&Variant> =
+pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
+    let detecting: Vec<&VariantResult> =
         variants.iter().filter(|variant| !variant.lacks(Unreported::Deaths)).collect();
     let mut bars = Vec::new();
     for variant in &detecting {
@@ -29,7 +29,7 @@ pub(crate) fn false_deaths(variants: &[Variant]) -> Option<Answer> {
         _ => ("live nodes were declared dead".to_owned(), informative(bars)),
     };
     // The answer about the recovery tells of nodes that are only considered dead at the end.
-    let is_lasting = |variant: &&Variant| {
+    let is_lasting = |variant: &&VariantResult| {
         variant.detection.deaths_in_reach.is_some_and(|deaths| deaths.nodes == deaths.lasting)
     };
     let is_told = variants.len() == 1 && detecting.iter().all(is_lasting);
@@ -38,13 +38,13 @@ pub(crate) fn false_deaths(variants: &[Variant]) -> Option<Answer> {
 }
 
 /// The number of live nodes that nodes in reach declared dead. Results of earlier versions only have all false deaths.
-fn count(variant: &Variant) -> u64 {
+fn count(variant: &VariantResult) -> u64 {
     let of = &variant.detection;
     of.deaths_in_reach.map_or(of.false_positives, |deaths| deaths.nodes)
 }
 
 /// The number of nodes that the sentence begins with: the healthy ones, if there are any.
-fn described_nodes(variant: &Variant) -> u64 {
+fn described_nodes(variant: &VariantResult) -> u64 {
     match variant.detection.deaths_in_reach {
         Some(deaths) if deaths.healthy > 0 => deaths.healthy,
         Some(deaths) if deaths.nodes > deaths.lasting => deaths.nodes - deaths.lasting,
@@ -53,7 +53,7 @@ fn described_nodes(variant: &Variant) -> u64 {
 }
 
 /// Continues the number of false deaths: which nodes were declared dead, when, and for how long.
-fn described(variant: &Variant) -> String {
+fn described(variant: &VariantResult) -> String {
     let Some(deaths) = variant.detection.deaths_in_reach else {
         return "times, a live node was declared dead".to_owned();
     };
@@ -119,7 +119,7 @@ fn times(from_us: u64, to_us: u64) -> String {
 }
 
 /// False deaths by the number of nodes that believed them at the same time.
-fn by_believers(variant: &Variant) -> Vec<Bar> {
+fn by_believers(variant: &VariantResult) -> Vec<Bar> {
     let of = &variant.detection;
     let [several, tenth, majority] =
         [of.false_positives_by_several, of.false_positives_by_tenth, of.false_positives_by_majority];

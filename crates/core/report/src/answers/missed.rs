@@ -1,18 +1,18 @@
 //! Sentences about events that never happened. Each returns `None` if all events happened.
 
-use rumormill_metrics::{Consensus, OpenReason, Variant};
+use rumormill_metrics::{ConsensusResult, OpenReason, VariantResult};
 use rumormill_protocol::{Unreported, units};
 use rumormill_scenario::FaultKind;
 
 /// Writes that did not reach all nodes.
-pub(super) fn writes(variant: &Variant) -> Option<String> {
+pub(super) fn writes(variant: &VariantResult) -> Option<String> {
     let [missing, made] = [variant.convergence.unconverged_writes, variant.convergence.writes];
     let [shown, made] = [missing, made].map(units::count);
     (missing > 0).then(|| format!("Some node lacked {shown} of {made} writes at the end"))
 }
 
 /// Dead nodes that not all nodes noticed.
-pub(super) fn deaths(variant: &Variant) -> Option<String> {
+pub(super) fn deaths(variant: &VariantResult) -> Option<String> {
     let (missed, failures) = (variant.detection.undetected, variant.detection.failures);
     if variant.lacks(Unreported::Deaths) {
         return (failures > 0).then(|| format!("{} does not detect dead nodes", variant.name));
@@ -22,7 +22,7 @@ pub(super) fn deaths(variant: &Variant) -> Option<String> {
 }
 
 /// Live nodes that others considered dead at the end, after a fault. `None` if a partition then still separated them.
-pub(super) fn recovery(variant: &Variant) -> Option<String> {
+pub(super) fn recovery(variant: &VariantResult) -> Option<String> {
     let of = &variant.detection;
     let waited = of.at_least.filter(|_| of.no_false_death_us.is_none())?.recovery_us;
     let is_cut =
@@ -36,7 +36,7 @@ pub(super) fn recovery(variant: &Variant) -> Option<String> {
 }
 
 /// Shards that never got another primary.
-pub(super) fn failovers(variant: &Variant) -> Option<String> {
+pub(super) fn failovers(variant: &VariantResult) -> Option<String> {
     let times = variant.shards.as_ref()?.unserved_us;
     let missing = times.at_least?.missing;
     Some(match (times.count, missing) {
@@ -50,7 +50,7 @@ pub(super) fn failovers(variant: &Variant) -> Option<String> {
 }
 
 /// Queries that were refused until the end.
-pub(super) fn refused(variant: &Variant) -> Option<String> {
+pub(super) fn refused(variant: &VariantResult) -> Option<String> {
     let shards = variant.shards.as_ref().filter(|shards| shards.refused_us.at_least.is_some())?;
     let [lacking, all] = [shards.unserved_at_end, shards.shards].map(units::count);
     let reason = match shards.unserved_at_end {
@@ -62,8 +62,8 @@ pub(super) fn refused(variant: &Variant) -> Option<String> {
 }
 
 /// Proposed values on which not all nodes acted.
-pub(super) fn agreement(variant: &Variant) -> Option<String> {
-    let Consensus { proposals, settled, open, .. } = variant.consensus.as_ref()?;
+pub(super) fn agreement(variant: &VariantResult) -> Option<String> {
+    let ConsensusResult { proposals, settled, open, .. } = variant.consensus.as_ref()?;
     let up = variant.membership.observers;
     let members = (variant.nodes + variant.turnover.joined).saturating_sub(variant.turnover.left);
     if open.iter().any(|open| open.reason == OpenReason::VotesLost) && 2 * up <= members {

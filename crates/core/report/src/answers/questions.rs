@@ -1,9 +1,9 @@
 //! The questions about times, with the figures that answer them.
 
 use rumormill_metrics::{
-    FigureSpec, Measured,
+    FigureSpec, MetricValue,
     Statistic::{Max, P50, P99},
-    Variant, boot, consensus, convergence, detection, election, epidemic, shards, turnover,
+    VariantResult, boot, consensus, convergence, detection, election, epidemic, shards, turnover,
 };
 
 use super::{measured, missed, text};
@@ -17,7 +17,7 @@ pub(super) struct Times {
     /// The sentence if the run ended before the event, with `{}` for the time until then. `None` if the figure is never a lower bound.
     pub(super) unfinished: Option<&'static str>,
     /// A better sentence about events that never happened. It returns `None` if all happened.
-    pub(super) missed: Option<fn(&Variant) -> Option<String>>,
+    pub(super) missed: Option<fn(&VariantResult) -> Option<String>>,
     /// Names with their figures. There is at least one.
     pub(super) steps: &'static [(&'static str, FigureSpec)],
     /// Another sentence, with the figure that replaces `{}`.
@@ -31,12 +31,12 @@ impl Times {
     }
 
     /// The sentence about an event that had not happened when the run ended. `None` if everything had happened.
-    pub(super) fn unfinished(&self, variant: &Variant) -> Option<String> {
+    pub(super) fn unfinished(&self, variant: &VariantResult) -> Option<String> {
         if let Some(sentence) = self.missed.and_then(|missed| missed(variant)) {
             return Some(sentence);
         }
         let (unit, waited) = measured(variant, self.main()).filter(|(_, waited)| waited.is_bound)?;
-        let waited = text((unit, Measured { is_bound: false, ..waited }));
+        let waited = text((unit, MetricValue { is_bound: false, ..waited }));
         Some(self.unfinished?.replace("{}", &waited))
     }
 }

@@ -1,6 +1,6 @@
 //! The pictures beside the main figures of a run. Each value has its label, so they need no axes and no legends.
 
-use rumormill_metrics::{Record, RunResult, Span, Variant};
+use rumormill_metrics::{Record, RunResult, Span, VariantResult};
 use rumormill_protocol::units;
 
 use super::{
@@ -65,7 +65,7 @@ const BELOW: f64 = 18.0;
 const GAP: f64 = 10.0;
 
 /// The traffic per node over time, with the faults and the end of the measured phase.
-fn traffic(spans: &[Span], variant: &Variant) -> Svg {
+fn traffic(spans: &[Span], variant: &VariantResult) -> Svg {
     let faults = &variant.faults;
     let spans = thinned(spans, POINTS);
     let rate = |span: &Span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64;

@@ -2,15 +2,15 @@
 
 use rumormill_metrics::RunResult;
 use rumormill_protocol::units;
-use rumormill_scenario::import::Change;
+use rumormill_scenario::import::SettingsChange;
 
 use super::{
     answer::{WIDTH, bars},
-    picture::{Section, page},
+    picture::{ChartSection, page},
     svg::{Anchor, Svg},
 };
 use crate::{
-    Outcome,
+    IncidentOutcome,
     before_after::before_after,
     chart_bar::{Bar, bar},
     outcome::deaths,
@@ -20,11 +20,15 @@ use crate::{
 const LINE: f64 = 19.0;
 
 /// Both results of an incident as one SVG file, with the changed settings. `None` without results.
-pub fn before_after_picture(before: &[RunResult], after: &[RunResult], change: &Change) -> Option<String> {
+pub fn before_after_picture(
+    before: &[RunResult],
+    after: &[RunResult],
+    change: &SettingsChange,
+) -> Option<String> {
     let words = before_after(before, after, change);
-    let [now, then] = [before, after].map(Outcome::of);
+    let [now, then] = [before, after].map(IncidentOutcome::from_results);
     let mut sections = Vec::new();
-    let false_deaths = [&now, &then].map(Outcome::deaths_per_run);
+    let false_deaths = [&now, &then].map(IncidentOutcome::deaths_per_run);
     let meaning = change.in_words("live nodes declared dead per case");
     sections.push(compared("False deaths", &meaning, false_deaths, deaths));
     if now.has_detected_all() && then.has_detected_all() {
@@ -40,7 +44,7 @@ pub fn before_after_picture(before: &[RunResult], after: &[RunResult], change: &
         sections.push(compared("Bandwidth", &meaning, [now.mean, then.mean], units::bytes_per_second));
     }
     if !change.values.is_empty() {
-        sections.push(Section {
+        sections.push(ChartSection {
             question: "Change",
             figure: Some(change.settings()),
             meaning: change.replaced(),
@@ -56,10 +60,10 @@ fn compared(
     meaning: &str,
     [now, then]: [f64; 2],
     show: fn(f64) -> String,
-) -> Section {
+) -> ChartSection {
     let mut both: Vec<Bar> = vec![bar("now", now, show(now)), bar("with the change", then, show(then))];
     both[1].is_main = true;
-    Section {
+    ChartSection {
         question,
         figure: Some(format!("{} → {}", show(now), show(then))),
         meaning: meaning.to_owned(),
@@ -68,7 +72,7 @@ fn compared(
 }
 
 /// The lines that make the change, below the name of their file, and how to apply them.
-fn code(change: &Change) -> Svg {
+fn code(change: &SettingsChange) -> Svg {
     let lines = change.lines.lines().count();
     let mut svg = Svg::new(WIDTH, LINE * (2 + lines) as f64);
     svg.text("step", Anchor::Start, (0.0, LINE * (1 + lines) as f64 + 14.0), &change.applied);

@@ -1,4 +1,4 @@
-use rumormill_metrics::{Variant, causes};
+use rumormill_metrics::{VariantResult, causes};
 use rumormill_protocol::units;
 
 use super::{
@@ -17,7 +17,7 @@ const CAUSES: usize = 8;
 const NAME: f64 = 20.0;
 
 /// The wire bytes of each variant on a common axis.
-pub(crate) fn totals(variants: &[Variant]) -> Option<Chart> {
+pub(crate) fn totals(variants: &[VariantResult]) -> Option<Chart> {
     let mut drawn = Vec::new();
     for (index, variant) in variants.iter().take(VARIANTS_MAX).enumerate() {
         let value = variant.wire_rate();
@@ -35,7 +35,7 @@ pub(crate) fn totals(variants: &[Variant]) -> Option<Chart> {
 }
 
 /// The sent bytes, measured at each layer from the message to the wire. Each variant has its own scale.
-pub(crate) fn by_layer(variants: &[Variant]) -> Option<Chart> {
+pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
     let drawn = &variants[..variants.len().min(VARIANTS_MAX)];
     if drawn.iter().all(|variant| variant.bandwidth.layers_bytes_per_node_per_second.wire <= 0.0) {
         return None;
@@ -67,7 +67,7 @@ pub(crate) fn by_layer(variants: &[Variant]) -> Option<Chart> {
 }
 
 /// The wire bytes by cause, as shares of each variant's bytes.
-pub(crate) fn by_cause(variants: &[Variant]) -> Option<Chart> {
+pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
     let drawn = &variants[..variants.len().min(VARIANTS_MAX)];
     let causes: Vec<_> = causes(drawn).into_iter().take(CAUSES - 1).collect();
     if causes.is_empty() {

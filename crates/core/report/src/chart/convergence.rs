@@ -1,4 +1,4 @@
-use rumormill_metrics::{Record, Variant};
+use rumormill_metrics::{Record, VariantResult};
 
 use super::{
     Chart, colour, drawn,
@@ -12,7 +12,7 @@ use crate::curve::curve;
 const FIRST_SHARE: f64 = 0.005;
 
 /// The share of nodes that have a write, over the time since the write.
-pub(crate) fn convergence(variants: &[Variant], records: &[Record]) -> Option<Chart> {
+pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
     let curves = drawn(variants, records, curve);
     let (mut first, mut last) = (f64::INFINITY, 0.0);
     for (.., curve) in &curves {

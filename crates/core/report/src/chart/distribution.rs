@@ -1,6 +1,8 @@
 //! The large chart of one of the three histograms. Each variant has a row, and all rows have the same axis.
 
-use rumormill_metrics::{Figure, Histogram, Record, Statistic, Variant, bandwidth, convergence, detection};
+use rumormill_metrics::{
+    Figure, Histogram, Record, Statistic, VariantResult, bandwidth, convergence, detection,
+};
 use rumormill_protocol::{Unit, units};
 
 use super::{
@@ -63,7 +65,7 @@ impl Headline {
 /// The chart with this width in CSS pixels. `None` if no variant has samples.
 pub(crate) fn distribution(
     distribution: Distribution,
-    variants: &[Variant],
+    variants: &[VariantResult],
     records: &[Record],
     width: f64,
 ) -> Option<Chart> {
@@ -101,7 +103,7 @@ pub(crate) fn distribution(
 struct Row<'a> {
     /// The position of the variant, which decides its colour.
     index: usize,
-    variant: &'a Variant,
+    variant: &'a VariantResult,
     percentiles: Vec<String>,
     /// `None` if no event had happened when the run ended.
     histogram: Option<&'a Histogram>,

@@ -1,6 +1,6 @@
 //! The picture of a comparison of two versions: the change of each figure, and the range that chance can explain.
 
-use rumormill_metrics::{Answer, Growth};
+use rumormill_metrics::{Growth, VersionAnswer};
 use rumormill_protocol::units;
 
 use super::{
@@ -46,7 +46,7 @@ pub(crate) fn growths_picture(growths: &[Growth], title: &str) -> String {
         let y = HEAD + ROW * (index as f64 + 0.5);
         let [low, middle, high] =
             [change - noise, change, change + noise].map(|at| left + scale.position(at) * (right - left));
-        let is_worse = growth.answer == Answer::Worse;
+        let is_worse = growth.answer == VersionAnswer::Worse;
         let (words, text) = (if is_worse { "doubt" } else { "words" }, units::change(change));
         svg.text("step", Anchor::Start, (MARGIN, y + 4.0), &growth.figure.label);
         svg.interval("interval", (low, y), (high, y));

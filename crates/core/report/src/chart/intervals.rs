@@ -8,10 +8,10 @@ use super::{
     matrix::in_unit,
     rows::{self, rows},
 };
-use crate::estimates::Row;
+use crate::estimates::VariantRuns;
 
 /// A bar for each valid row among the first [`VARIANTS_MAX`] rows. `None` if the figure is 0 in all of them.
-pub(crate) fn interval_bars(cells: &[Vec<Row<'_>>], figure: &Figure) -> Option<Chart> {
+pub(crate) fn interval_bars(cells: &[Vec<VariantRuns<'_>>], figure: &Figure) -> Option<Chart> {
     let (factor, label) = in_unit(figure.unit);
     let mut bars = Vec::new();
     for (index, row) in cells.iter().flatten().take(VARIANTS_MAX).enumerate() {

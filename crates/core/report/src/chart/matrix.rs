@@ -11,9 +11,9 @@ use super::{
     frame::{Axis, Frame, bytes, count, percent, plain, rate, time},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
-    titles::{Written, is_size, number, title, titled},
+    titles::{PlacedTitle, is_size, number, title, titled},
 };
-use crate::estimates::{Estimate, Row};
+use crate::estimates::{Estimate, VariantRuns};
 
 /// From this ratio of the largest to the smallest value on, the axis of a figure is logarithmic.
 const FAR_APART: f64 = 100.0;
@@ -39,26 +39,26 @@ pub(crate) struct Lines<'a> {
     title: String,
     scale: Scale,
     ticks: Vec<f64>,
-    label: Written,
+    label: PlacedTitle,
     lines: Vec<Line<'a>>,
 }
 
 struct Line<'a> {
     name: String,
     /// The rows, by their positions on the axis.
-    rows: Vec<(f64, &'a Row<'a>)>,
+    rows: Vec<(f64, &'a VariantRuns<'a>)>,
 }
 
 impl<'a> Lines<'a> {
     /// Uses the key with the most numeric values as axis. `None` if no key has at least two.
-    pub(crate) fn of(cells: &'a [Vec<Row<'a>>]) -> Option<Self> {
+    pub(crate) fn from_cells(cells: &'a [Vec<VariantRuns<'a>>]) -> Option<Self> {
         let rows: Vec<_> = cells.iter().flatten().collect();
         Self::along(&rows, axis(&rows)?, None)
     }
 
     /// Like [`of`](Self::of), but for each value of another key if there would be many lines. Returns the titles of the panels,
     /// which are empty for a single one.
-    pub(crate) fn panels(cells: &'a [Vec<Row<'a>>]) -> Vec<(String, Self)> {
+    pub(crate) fn panels(cells: &'a [Vec<VariantRuns<'a>>]) -> Vec<(String, Self)> {
         let rows: Vec<_> = cells.iter().flatten().collect();
         let Some(axis) = axis(&rows) else { return Vec::new() };
         let Some(all) = Self::along(&rows, axis, None) else { return Vec::new() };
@@ -79,7 +79,7 @@ impl<'a> Lines<'a> {
     }
 
     /// The lines along one key. All rows have the same value for the key `fixed`.
-    fn along(rows: &[&'a Row<'a>], axis: usize, fixed: Option<usize>) -> Option<Self> {
+    fn along(rows: &[&'a VariantRuns<'a>], axis: usize, fixed: Option<usize>) -> Option<Self> {
         let first = rows.first()?;
         let (key, value) = setting(first, axis);
         let places = numbers(rows, axis)?;
@@ -130,7 +130,7 @@ impl<'a> Lines<'a> {
     }
 
     /// The values of a figure. `None` if it is missing or 0 in all valid runs.
-    pub(crate) fn range(&self, figure: &Figure) -> Option<Range> {
+    pub(crate) fn range(&self, figure: &Figure) -> Option<ValueRange> {
         let (factor, _) = in_unit(figure.unit);
         let (mut least, mut most, mut has_bounds) = (f64::INFINITY, 0.0, false);
         for (_, row) in self.drawn().flat_map(|(_, line)| &line.rows).filter(|(_, row)| row.is_valid()) {
@@ -139,7 +139,7 @@ impl<'a> Lines<'a> {
             most = (estimate.interval.high * factor).max(most);
             has_bounds |= estimate.is_bound;
         }
-        (most > 0.0).then_some(Range { least, most, has_bounds })
+        (most > 0.0).then_some(ValueRange { least, most, has_bounds })
     }
 
     /// The chart of a figure over the valid runs. `None` if it is missing or 0 in all of them.
@@ -148,7 +148,7 @@ impl<'a> Lines<'a> {
     }
 
     /// The chart of a figure with an axis for this range. `panel` stands above the axis.
-    pub(crate) fn chart_within(&self, figure: &Figure, range: Range, panel: &str) -> Chart {
+    pub(crate) fn chart_within(&self, figure: &Figure, range: ValueRange, panel: &str) -> Chart {
         let (factor, label) = in_unit(figure.unit);
         let by_factors = Scale::by_factors(range.least, range.most, FAR_APART);
         let scale = by_factors.unwrap_or_else(|| Scale::up_to(range.most));
@@ -192,7 +192,7 @@ impl<'a> Lines<'a> {
 
 /// The values of a figure in several charts, in the unit of their axis.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Range {
+pub(crate) struct ValueRange {
     /// The smallest mean.
     least: f64,
     /// The upper end of the highest interval.
@@ -200,7 +200,7 @@ pub(crate) struct Range {
     has_bounds: bool,
 }
 
-impl Range {
+impl ValueRange {
     /// The range of both.
     pub(crate) fn with(self, other: Self) -> Self {
         Self {
@@ -231,23 +231,23 @@ fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
 }
 
 /// The key with the most numeric values, and the first one of these. `None` if no key has at least two.
-fn axis(rows: &[&Row<'_>]) -> Option<usize> {
+fn axis(rows: &[&VariantRuns<'_>]) -> Option<usize> {
     let numeric = (0..keys(rows)).filter_map(|key| Some((numbers(rows, key)?.len(), Reverse(key))));
     numeric.max().map(|(_, Reverse(key))| key)
 }
 
 /// The number of keys of the matrix.
-fn keys(rows: &[&Row<'_>]) -> usize {
+fn keys(rows: &[&VariantRuns<'_>]) -> usize {
     rows.first().map_or(0, |row| row.cell_settings().count())
 }
 
 /// A key of the matrix with its value in a row.
-fn setting<'a>(row: &'a Row<'_>, key: usize) -> (&'a str, &'a str) {
+fn setting<'a>(row: &'a VariantRuns<'_>, key: usize) -> (&'a str, &'a str) {
     row.cell_settings().nth(key).unwrap_or_default()
 }
 
 /// The values of a key in the order of the rows.
-fn values<'a>(rows: &[&'a Row<'_>], key: usize) -> Vec<&'a str> {
+fn values<'a>(rows: &[&'a VariantRuns<'_>], key: usize) -> Vec<&'a str> {
     let mut values = Vec::new();
     for row in rows {
         let value = setting(row, key).1;
@@ -259,7 +259,7 @@ fn values<'a>(rows: &[&'a Row<'_>], key: usize) -> Vec<&'a str> {
 }
 
 /// The values of a key, if they are at least two numbers.
-fn numbers(rows: &[&Row<'_>], key: usize) -> Option<Vec<f64>> {
+fn numbers(rows: &[&VariantRuns<'_>], key: usize) -> Option<Vec<f64>> {
     let mut numbers = Vec::new();
     for row in rows {
         let (key, value) = setting(row, key);
@@ -271,7 +271,7 @@ fn numbers(rows: &[&Row<'_>], key: usize) -> Option<Vec<f64>> {
 }
 
 /// The factor from a figure to the unit of its axis, and the format for the axis.
-pub(super) const fn in_unit(unit: Unit) -> (f64, Written) {
+pub(super) const fn in_unit(unit: Unit) -> (f64, PlacedTitle) {
     match unit {
         Unit::Bytes => (1.0, bytes),
         Unit::Rate => (1.0, rate),

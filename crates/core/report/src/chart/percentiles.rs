@@ -1,4 +1,4 @@
-use rumormill_metrics::{Percentiles, Record, Statistic, Variant};
+use rumormill_metrics::{Percentiles, Record, Statistic, VariantResult};
 use rumormill_protocol::units;
 
 use super::{
@@ -15,8 +15,12 @@ const NINES_MAX: f64 = 6.0;
 const FIRST_SHARE: f64 = 0.05;
 
 /// A metric by percentile, with the percentile axis of HdrHistogram's plots.
-pub(crate) fn percentiles(metric: Percentiles, variants: &[Variant], records: &[Record]) -> Option<Chart> {
-    let lines = drawn(variants, records, |_, record| record.histograms.of(metric));
+pub(crate) fn percentiles(
+    metric: Percentiles,
+    variants: &[VariantResult],
+    records: &[Record],
+) -> Option<Chart> {
+    let lines = drawn(variants, records, |_, record| record.histograms.get(metric));
     let most = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
     let nines = (most as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =

@@ -1,16 +1,16 @@
 //! Pictures as files, for slides and papers.
 
-use rumormill_metrics::{Basis, Figure, Level, Record, RunResult, Status};
+use rumormill_metrics::{Basis, Figure, Level, Record, RunResult, VerdictStatus};
 
 use super::{
     BOUND, Chart, Lines, WIDTH as CHART, answer, distribution, interval_bars,
-    matrix::Range,
+    matrix::ValueRange,
     plain::{FONTS, plain},
     svg::{Anchor, Svg, text_width},
 };
 use crate::{
     Distribution, Index,
-    answers::{Answer, answers, in_words, of_index, strong_colour},
+    answers::{Answer, answers, in_words, strong_colour, summarise_index},
     comparison::facts,
     estimates::cells,
     story::story,
@@ -34,7 +34,7 @@ const TITLE: f64 = 32.0;
 const LINE: f64 = 20.0;
 
 /// A question with its answer, and a picture beside it.
-pub(super) struct Section {
+pub(super) struct ChartSection {
     pub(super) question: &'static str,
     /// The figure in large letters, if one answers the question.
     pub(super) figure: Option<String>,
@@ -42,7 +42,7 @@ pub(super) struct Section {
     pub(super) picture: Option<Svg>,
 }
 
-impl Section {
+impl ChartSection {
     /// The distance from the top to the first line of the meaning.
     const fn meaning_top(&self) -> f64 {
         if self.figure.is_some() { 73.0 } else { 45.0 }
@@ -63,7 +63,7 @@ pub fn picture(result: &RunResult, records: &[Record]) -> Option<String> {
         let picture = answer::answer(&answer, result, records);
         let figure = answer.headline().map(str::to_owned);
         let Answer { question, meaning, .. } = answer;
-        sections.push(Section { question, figure, meaning, picture });
+        sections.push(ChartSection { question, figure, meaning, picture });
     }
     let label = format!("{}: {}. {}", result.scenario, facts(result).join(", "), in_words(result));
     let introduction = strategies::answer(result).unwrap_or_else(|| story(result));
@@ -74,7 +74,7 @@ pub fn picture(result: &RunResult, records: &[Record]) -> Option<String> {
 fn doubt(result: &RunResult) -> Option<String> {
     let which = if result.verdict.trusts(Basis::Bytes) { "times" } else { "figures" };
     match result.verdict.status {
-        Status::Valid => None,
+        VerdictStatus::Valid => None,
         status => Some(format!("The {which} are not valid: the run is {status}.")),
     }
 }
@@ -106,7 +106,7 @@ pub(super) fn page(
     result: &RunResult,
     introduction: &str,
     doubt: Option<String>,
-    sections: &[Section],
+    sections: &[ChartSection],
     colour: &str,
     label: &str,
 ) -> String {
@@ -114,7 +114,7 @@ pub(super) fn page(
         lines(introduction, WIDTH - 2.0 * MARGIN).into_iter().map(|line| ("words", line)).collect();
     intro.extend(doubt.map(|doubt| ("doubt", doubt)));
     let mut top = MARGIN + 34.0 + WORDS * intro.len() as f64;
-    let height: f64 = sections.iter().map(Section::height).sum();
+    let height: f64 = sections.iter().map(ChartSection::height).sum();
     let source = format!("{}, {}.", result.tool, facts(result).join(", "));
     let source = lines(&format!("{colour} {source}"), WIDTH - 2.0 * MARGIN);
     let mut svg = Svg::new(WIDTH, top + height + WORDS * source.len() as f64 + MARGIN / 2.0);
@@ -179,7 +179,7 @@ pub fn matrix_picture(index: &Index, wanted: &[Figure]) -> Option<String> {
         }
         // All panels have the same axis, so that they can be compared.
         let mut row: Vec<Chart> = Vec::new();
-        if let Some(range) = ranges.into_iter().reduce(Range::with) {
+        if let Some(range) = ranges.into_iter().reduce(ValueRange::with) {
             for (title, lines) in &panels {
                 let mut chart = lines.chart_within(figure, range, title);
                 if !row.is_empty() {
@@ -204,7 +204,7 @@ pub fn matrix_picture(index: &Index, wanted: &[Figure]) -> Option<String> {
         rows = rows.concat().chunks(2).map(<[Chart]>::to_vec).collect();
     }
     let has_bounds = index.has_bounds(&figures);
-    (!rows.is_empty()).then(|| arrange(&heading, &of_index(index), &legend, has_bounds, &rows))
+    (!rows.is_empty()).then(|| arrange(&heading, &summarise_index(index), &legend, has_bounds, &rows))
 }
 
 /// Rows of charts below a heading.

@@ -1,4 +1,4 @@
-use rumormill_metrics::{Epidemic, Milestone, Record, Variant};
+use rumormill_metrics::{EpidemicResult, Milestone, Record, VariantResult};
 
 use super::{
     Chart, colour, drawn,
@@ -8,7 +8,7 @@ use super::{
 };
 
 /// For an epidemic: the share of nodes that knew the rumor after each round, with the theoretical values.
-pub(crate) fn rounds(variants: &[Variant], records: &[Record]) -> Option<Chart> {
+pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
     let all = drawn(variants, records, |variant, _| variant.epidemic.as_ref());
     let ends = all.iter().flat_map(|(.., epidemic)| {
         let means = epidemic.milestones().map(|one| one.rounds.mean);
@@ -54,7 +54,7 @@ pub(crate) fn rounds(variants: &[Variant], records: &[Record]) -> Option<Chart> 
 
 /// Rounds, with the share of nodes that knew the rumor after them. With synchronous rounds the curve has
 /// steps, because no node learns the rumor between rounds.
-fn curve(epidemic: &Epidemic) -> impl Iterator<Item = (f64, f64)> {
+fn curve(epidemic: &EpidemicResult) -> impl Iterator<Item = (f64, f64)> {
     let known = &epidemic.known_by_round;
     let in_steps = epidemic.clock == "rounds";
     (0..known.len()).flat_map(move |round| {

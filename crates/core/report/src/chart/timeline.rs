@@ -1,4 +1,4 @@
-use rumormill_metrics::{FaultReport, Record, Span, Variant, causes};
+use rumormill_metrics::{FaultReport, Record, Span, VariantResult, causes};
 
 use super::{
     Chart, Drawn, POINTS_MAX, VARIANTS_MAX,
@@ -15,9 +15,9 @@ use super::{
 const MARKS_MAX: usize = 200;
 
 /// A variant with its time series.
-type Course<'a> = Drawn<'a, &'a [Span]>;
+type TimelineSeries<'a> = Drawn<'a, &'a [Span]>;
 
-fn courses<'a>(variants: &'a [Variant], records: &'a [Record]) -> Vec<Course<'a>> {
+fn courses<'a>(variants: &'a [VariantResult], records: &'a [Record]) -> Vec<TimelineSeries<'a>> {
     drawn(variants, records, |_, record| Some(&record.spans[..]).filter(|spans| spans.len() > 1))
 }
 
@@ -27,7 +27,7 @@ struct Panel {
     caption: &'static str,
     name: &'static str,
     /// The time since the start of the measured phase, and the value. Empty if the chart says nothing about the variant.
-    points: fn(&Course<'_>) -> Vec<(f64, f64)>,
+    points: fn(&TimelineSeries<'_>) -> Vec<(f64, f64)>,
     label: fn(f64) -> String,
     /// Creates the scale from the smallest value above 0 and the largest value.
     scale: fn(f64, f64) -> Scale,
@@ -88,12 +88,12 @@ const PANELS: [Panel; 6] = [
     },
 ];
 
-fn sampled((.., spans): &Course<'_>, value: fn(&Span) -> f64) -> Vec<(f64, f64)> {
+fn sampled((.., spans): &TimelineSeries<'_>, value: fn(&Span) -> f64) -> Vec<(f64, f64)> {
     thinned(spans, POINTS_MAX).iter().map(|span| (span.time_seconds, value(span))).collect()
 }
 
 /// The share of live nodes that writes reached. Empty if they always reached nearly all.
-fn reliability((_, variant, _): &Course<'_>) -> Vec<(f64, f64)> {
+fn reliability((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
     if !variant.convergence.has_outage() {
         return Vec::new();
     }
@@ -101,7 +101,7 @@ fn reliability((_, variant, _): &Course<'_>) -> Vec<(f64, f64)> {
 }
 
 /// The share of shards without a primary. It changes in steps.
-fn unserved((_, variant, _): &Course<'_>) -> Vec<(f64, f64)> {
+fn unserved((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
     let Some(shards) = &variant.shards else { return Vec::new() };
     let mut points = vec![(0.0, 0.0)];
     for at in &shards.over_time {
@@ -112,12 +112,12 @@ fn unserved((_, variant, _): &Course<'_>) -> Vec<(f64, f64)> {
 }
 
 /// The time series of all variants. Charts without data are left out.
-pub(crate) fn timelines(variants: &[Variant], records: &[Record]) -> Vec<Chart> {
+pub(crate) fn timelines(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
     let courses = courses(variants, records);
     PANELS.iter().filter_map(|panel| over_time(panel, &courses)).collect()
 }
 
-fn over_time(panel: &Panel, courses: &[Course<'_>]) -> Option<Chart> {
+fn over_time(panel: &Panel, courses: &[TimelineSeries<'_>]) -> Option<Chart> {
     let lines: Vec<_> = courses.iter().map(panel.points).collect();
     let values = lines.iter().flatten().map(|(_, value)| *value).filter(|&value| value > 0.0);
     let smallest = values.clone().reduce(f64::min)?;
@@ -136,12 +136,12 @@ fn over_time(panel: &Panel, courses: &[Course<'_>]) -> Option<Chart> {
 }
 
 /// The bytes of each variant by cause, as stacked areas.
-pub(crate) fn causes_over_time(variants: &[Variant], records: &[Record]) -> Vec<Chart> {
+pub(crate) fn causes_over_time(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
     let causes: Vec<_> = causes(&variants[..variants.len().min(VARIANTS_MAX)]).into_iter().take(7).collect();
     courses(variants, records).iter().map(|course| stacked(course, &causes)).collect()
 }
 
-fn stacked(course: &Course<'_>, causes: &[String]) -> Chart {
+fn stacked(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
     let spans = thinned(course.2, POINTS_MAX / 2);
     // The upper edge of each layer over time, from the bottom.
     let mut edges = vec![vec![0.0; spans.len()]];
@@ -184,7 +184,7 @@ fn stacked(course: &Course<'_>, causes: &[String]) -> Chart {
 
 /// A frame over the time of all series, with the phases and faults of the first. All variants of a run have
 /// the same ones.
-fn framed(y: &Axis<'_>, courses: &[Course<'_>]) -> Frame {
+fn framed(y: &Axis<'_>, courses: &[TimelineSeries<'_>]) -> Frame {
     let times = courses.iter().flat_map(|course| course.2.iter().map(|span| span.time_seconds));
     let (first, last) =
         (times.clone().fold(f64::INFINITY, f64::min), times.fold(f64::NEG_INFINITY, f64::max));
@@ -198,7 +198,7 @@ fn framed(y: &Axis<'_>, courses: &[Course<'_>]) -> Frame {
     frame
 }
 
-fn phases(frame: &mut Frame, course: &Course<'_>, first: f64, last: f64) {
+fn phases(frame: &mut Frame, course: &TimelineSeries<'_>, first: f64, last: f64) {
     let (top, bottom) = (frame.top(), frame.bottom());
     let measured = course.1.measured_seconds;
     if measured > 0.0 {

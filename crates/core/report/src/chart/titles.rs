@@ -25,7 +25,7 @@ const TITLES: [(&str, &str); 12] = [
 const SHARES: [&str; 6] = ["loss", "duplicate", "reorder", "deletes", "shared", "gossip_factor"];
 
 /// Formats a number for an axis.
-pub(crate) type Written = fn(f64) -> String;
+pub(crate) type PlacedTitle = fn(f64) -> String;
 
 /// The title of a key, such as `Packet loss` for `network.loss`.
 pub(crate) fn title(key: &str) -> String {
@@ -43,9 +43,9 @@ pub(crate) fn is_size(key: &str) -> bool {
 }
 
 /// A value of a key as a number, with the format for an axis. `None` if it is no number.
-pub(crate) fn number(key: &str, value: &str) -> Option<(f64, Written)> {
+pub(crate) fn number(key: &str, value: &str) -> Option<(f64, PlacedTitle)> {
     if let Ok(number) = value.parse() {
-        let written: Written = match last(key) {
+        let written: PlacedTitle = match last(key) {
             name if SHARES.contains(&name) => percent,
             name if name.ends_with("_bytes") => bytes,
             _ => plain,

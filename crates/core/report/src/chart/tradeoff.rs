@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     outcome::deaths,
-    tradeoff::{Per, Tradeoff, Tried},
+    tradeoff::{Candidate, Per, Tradeoff},
 };
 
 /// Side of a marked point.
@@ -21,7 +21,7 @@ pub(crate) fn tradeoff(page: &Tradeoff) -> Chart {
         Per::Failover => ("Faster failovers cost bytes", "sent per node and second", bytes),
         Per::Incident => ("Slower detection avoids false deaths", "false deaths per incident", plain),
     };
-    let cost = |one: &Tried| match page.per {
+    let cost = |one: &Candidate| match page.per {
         Per::Hour | Per::Failover => one.wire_bytes_per_second,
         Per::Incident => one.false_deaths,
     };

@@ -1,14 +1,14 @@
 //! `index.html`: all cells of a matrix, with links to the reports of their runs.
 
-use rumormill_metrics::{Figure, Level, Status, statistics::Interval};
+use rumormill_metrics::{Figure, Level, VerdictStatus, statistics::Interval};
 use rumormill_protocol::units;
 
 use super::{figure, head, legend, page, section_of, verdict::stated};
 use crate::{
     Index,
-    answers::of_index,
+    answers::summarise_index,
     chart::{BOUND, Lines, VARIANTS_MAX, escape, interval_bars},
-    estimates::{Row, cells},
+    estimates::{VariantRuns, cells},
     matrix::{RULE, columns, explained, keys, ranges, unfinished},
 };
 
@@ -28,13 +28,13 @@ fn header(index: &Index, cells: usize) -> String {
     let facts = [(cells, "cell"), (index.runs.len(), "run")].map(|(count, what)| {
         format!("{} {what}{}", units::count(count as u64), if count == 1 { "" } else { "s" })
     });
-    head(&index.scenario, &of_index(index), &facts) + "</header>\n"
+    head(&index.scenario, &summarise_index(index), &facts) + "</header>\n"
 }
 
 /// The worst verdict of all runs, and the number of runs that are not valid.
 fn verdict(index: &Index) -> String {
-    let finished: Vec<Status> = index.runs.iter().filter_map(|run| run.verdict).collect();
-    let worst = finished.iter().copied().max().unwrap_or(Status::Invalid);
+    let finished: Vec<VerdictStatus> = index.runs.iter().filter_map(|run| run.verdict).collect();
+    let worst = finished.iter().copied().max().unwrap_or(VerdictStatus::Invalid);
     let all = index.runs.len();
     let other = finished.iter().filter(|status| !status.is_valid()).count();
     let mut said = String::new();
@@ -53,7 +53,7 @@ fn verdict(index: &Index) -> String {
 }
 
 /// The rows of `summary.txt` with the range over the repetitions, and links to the reports.
-fn table(index: &Index, cells: &[Vec<Row<'_>>]) -> String {
+fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
     let columns = columns(index, cells);
     let names = columns.iter().map(|figure| figure.name.as_str());
     let headings = keys(index).chain(names).chain(["verdict", "reports"]);
@@ -70,7 +70,7 @@ fn table(index: &Index, cells: &[Vec<Row<'_>>]) -> String {
     )
 }
 
-fn line(row: &Row<'_>, columns: &[Figure]) -> String {
+fn line(row: &VariantRuns<'_>, columns: &[Figure]) -> String {
     let mut cells = String::new();
     for (_, value) in row.cell_settings() {
         cells += &format!("<td>{}</td>", escape(value));
@@ -92,7 +92,7 @@ fn line(row: &Row<'_>, columns: &[Figure]) -> String {
     )
 }
 
-fn cell(row: &Row<'_>, figure: &Figure) -> String {
+fn cell(row: &VariantRuns<'_>, figure: &Figure) -> String {
     let Figure { path, unit, .. } = figure;
     let Some(estimate) = row.estimate(path) else { return "<td>–</td>".to_owned() };
     let Interval { mean, low, high } = estimate.interval;
@@ -108,9 +108,9 @@ const fn mark(is_valid: bool) -> &'static str {
 }
 
 /// The charts. Empty if no key of the matrix has numeric values.
-fn pictures(index: &Index, cells: &[Vec<Row<'_>>]) -> String {
+fn pictures(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
     let figures = index.figures(Level::Compared).filter(|figure| figure.is_compared());
-    let (heading, count, what, legends, charts) = if let Some(lines) = Lines::of(cells) {
+    let (heading, count, what, legends, charts) = if let Some(lines) = Lines::from_cells(cells) {
         let charts: Vec<_> = figures.filter_map(|of| lines.chart(of)).collect();
         (format!("Over {}", lines.key()), lines.count(), "lines", legend(&lines.legend()), charts)
     } else {

@@ -1,4 +1,4 @@
-use rumormill_metrics::{Figure, Section, Variant};
+use rumormill_metrics::{Figure, Section, VariantResult};
 
 use crate::{
     chart::escape,
@@ -7,12 +7,12 @@ use crate::{
 
 /// A table with figures in rows and one column per variant. Each cell has the path of its figure in
 /// `result.json`.
-pub(super) fn key(figures: &[Figure], variants: &[Variant]) -> String {
+pub(super) fn key(figures: &[Figure], variants: &[VariantResult]) -> String {
     table("key", variants, &format!("<tbody>\n{}</tbody>\n", rows(figures, variants)))
 }
 
 /// A table like that of [`key`], with a heading for each section.
-pub(super) fn all(sections: &[Section], variants: &[Variant]) -> String {
+pub(super) fn all(sections: &[Section], variants: &[VariantResult]) -> String {
     let bodies: String = sections
         .iter()
         .map(|section| {
@@ -27,7 +27,7 @@ pub(super) fn all(sections: &[Section], variants: &[Variant]) -> String {
     table("all", variants, &bodies)
 }
 
-fn table(class: &str, variants: &[Variant], bodies: &str) -> String {
+fn table(class: &str, variants: &[VariantResult], bodies: &str) -> String {
     let names: String =
         variants.iter().map(|variant| format!("<th scope=\"col\">{}</th>", escape(&variant.name))).collect();
     format!(
@@ -35,7 +35,7 @@ fn table(class: &str, variants: &[Variant], bodies: &str) -> String {
     )
 }
 
-fn rows(figures: &[Figure], variants: &[Variant]) -> String {
+fn rows(figures: &[Figure], variants: &[VariantResult]) -> String {
     let mut rows = String::new();
     for figure in figures {
         let cells: String =
@@ -45,7 +45,7 @@ fn rows(figures: &[Figure], variants: &[Variant]) -> String {
     rows
 }
 
-fn cell(figure: &Figure, index: usize, variant: &Variant) -> String {
+fn cell(figure: &Figure, index: usize, variant: &VariantResult) -> String {
     let text = escape(&shown(variant, figure)).replace(MARK, "<span class=\"mark\"> !</span>");
     let Some(measured) = figure.get(variant) else { return format!("<td>{text}</td>") };
     let path = if measured.is_of_all { figure.path_of_all() } else { figure.path.clone() };

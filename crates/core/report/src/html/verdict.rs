@@ -1,4 +1,4 @@
-use rumormill_metrics::{RunResult, Status};
+use rumormill_metrics::{RunResult, VerdictStatus};
 
 use crate::{chart::escape, notes::said_once};
 
@@ -20,21 +20,21 @@ pub(super) fn warnings(result: &RunResult) -> String {
 }
 
 /// The explanation of a status, followed by `more`.
-pub(super) fn stated(status: Status, more: &str) -> String {
+pub(super) fn stated(status: VerdictStatus, more: &str) -> String {
     let (heading, meaning) = match status {
-        Status::Valid => ("Valid", "The figures describe the protocol."),
-        Status::Saturated => (
+        VerdictStatus::Valid => ("Valid", "The figures describe the protocol."),
+        VerdictStatus::Saturated => (
             "Not valid: saturated",
             "The machine was overloaded, so the figures describe the machine and not the protocol.",
         ),
-        Status::Invalid => {
+        VerdictStatus::Invalid => {
             ("Not valid: invalid", "Data is missing, so the figures say nothing about the protocol.")
         }
     };
     section(status, heading, meaning, more)
 }
 
-fn section(status: Status, heading: &str, meaning: &str, more: &str) -> String {
+fn section(status: VerdictStatus, heading: &str, meaning: &str, more: &str) -> String {
     format!(
         "<section id=\"verdict\" class=\"{status}\" data-status=\"{status}\">\n<h2>{heading}</h2>\n<p>{meaning}</p>\n{more}</section>\n"
     )

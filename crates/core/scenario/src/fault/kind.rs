@@ -39,7 +39,7 @@ choices! {
 
 /// All facts about one kind of fault.
 struct FaultSpec {
-    target: Target,
+    target: FaultTarget,
     drops: Drops,
     /// The keys that only this kind and similar ones have. The target decides about the others.
     keys: &'static [(&'static str, Need)],
@@ -48,7 +48,7 @@ struct FaultSpec {
 
 /// The things that a fault can disturb.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Target {
+enum FaultTarget {
     /// The nodes stop.
     Life,
     /// The nodes are up, but held up.
@@ -109,7 +109,7 @@ impl FaultKind {
         use Need::{Optional, Required};
         match self {
             Self::Crash => &FaultSpec {
-                target: Target::Life,
+                target: FaultTarget::Life,
                 drops: Drops::Nothing,
                 keys: &[],
                 words: FaultWords {
@@ -119,13 +119,13 @@ impl FaultKind {
                 },
             },
             Self::Leave => &FaultSpec {
-                target: Target::Life,
+                target: FaultTarget::Life,
                 drops: Drops::Nothing,
                 keys: &[("for", Optional)],
                 words: FaultWords { past: "left", begins: Verb { one: "leaves", many: "leave" }, ends: None },
             },
             Self::Restart => &FaultSpec {
-                target: Target::Life,
+                target: FaultTarget::Life,
                 drops: Drops::Nothing,
                 keys: &[("for", Need::Default("1s")), ("address", Optional)],
                 words: FaultWords {
@@ -135,7 +135,7 @@ impl FaultKind {
                 },
             },
             Self::Pause => &FaultSpec {
-                target: Target::Activity,
+                target: FaultTarget::Activity,
                 drops: Drops::Nothing,
                 keys: &[("for", Required)],
                 words: FaultWords {
@@ -145,7 +145,7 @@ impl FaultKind {
                 },
             },
             Self::Block => &FaultSpec {
-                target: Target::Activity,
+                target: FaultTarget::Activity,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("reading", Optional)],
                 words: FaultWords {
@@ -161,7 +161,7 @@ impl FaultKind {
                 },
             },
             Self::Partition => &FaultSpec {
-                target: Target::Links,
+                target: FaultTarget::Links,
                 drops: Drops::All,
                 keys: &[("for", Required), ("direction", Optional)],
                 words: FaultWords {
@@ -171,7 +171,7 @@ impl FaultKind {
                 },
             },
             Self::Loss => &FaultSpec {
-                target: Target::Links,
+                target: FaultTarget::Links,
                 drops: Drops::Part,
                 keys: &[("for", Required), ("direction", Optional), ("loss", Required)],
                 words: FaultWords {
@@ -181,7 +181,7 @@ impl FaultKind {
                 },
             },
             Self::Slow => &FaultSpec {
-                target: Target::Links,
+                target: FaultTarget::Links,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("direction", Optional), ("delay", Required)],
                 words: FaultWords {
@@ -194,7 +194,7 @@ impl FaultKind {
                 },
             },
             Self::Filter => &FaultSpec {
-                target: Target::Links,
+                target: FaultTarget::Links,
                 drops: Drops::Part,
                 keys: &[("for", Required), ("direction", Optional), ("longest", Required)],
                 words: FaultWords {
@@ -207,7 +207,7 @@ impl FaultKind {
                 },
             },
             Self::Rekey => &FaultSpec {
-                target: Target::Keys,
+                target: FaultTarget::Keys,
                 drops: Drops::All,
                 keys: &[("over", Required)],
                 words: FaultWords {
@@ -220,7 +220,7 @@ impl FaultKind {
                 },
             },
             Self::Skew => &FaultSpec {
-                target: Target::Clocks,
+                target: FaultTarget::Clocks,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("drift", Required)],
                 words: FaultWords {
@@ -233,7 +233,7 @@ impl FaultKind {
                 },
             },
             Self::JoinStorm => &FaultSpec {
-                target: Target::Members,
+                target: FaultTarget::Members,
                 drops: Drops::Nothing,
                 keys: &[],
                 words: FaultWords {
@@ -254,25 +254,25 @@ impl FaultKind {
     /// fault.
     #[inline]
     pub const fn ends_life(self) -> bool {
-        matches!(self.spec().target, Target::Life)
+        matches!(self.spec().target, FaultTarget::Life)
     }
 
     /// Whether the fault holds up its nodes. It has no effect on a node that is down.
     #[inline]
     pub const fn holds_up(self) -> bool {
-        matches!(self.spec().target, Target::Activity)
+        matches!(self.spec().target, FaultTarget::Activity)
     }
 
     /// Whether the fault concerns packets between two groups of nodes.
     #[inline]
     pub const fn concerns_links(self) -> bool {
-        matches!(self.spec().target, Target::Links)
+        matches!(self.spec().target, FaultTarget::Links)
     }
 
     /// Whether the fault concerns the clocks of the nodes.
     #[inline]
     pub const fn concerns_clocks(self) -> bool {
-        matches!(self.spec().target, Target::Clocks)
+        matches!(self.spec().target, FaultTarget::Clocks)
     }
 
     /// Whether the fault drops all packets between two groups of nodes.

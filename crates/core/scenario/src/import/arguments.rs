@@ -1,9 +1,9 @@
 //! Finds options and environment variables in any text: a command line, a unit file, or a manifest for Docker Compose or Kubernetes.
 
-use super::hcl::{Entry, Value};
+use super::hcl::{HclEntry, HclValue};
 
 /// The last value of an option such as `-memberlist.gossip-nodes`, or of a variable. An option without a value counts as `true`.
-pub(super) fn find(text: &str, name: &str) -> Option<Entry> {
+pub(super) fn find(text: &str, name: &str) -> Option<HclEntry> {
     let is_between = |letter: char| letter.is_whitespace() || "\"'`,[]{}\\".contains(letter);
     let mut words = Vec::new();
     for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| !text.trim_start().starts_with('#')) {
@@ -26,7 +26,8 @@ pub(super) fn find(text: &str, name: &str) -> Option<Entry> {
                 None => continue,
             },
         };
-        found = Some(Entry { line: *line, name: name.to_owned(), value: Value::Text(value.to_owned()) });
+        found =
+            Some(HclEntry { line: *line, name: name.to_owned(), value: HclValue::Text(value.to_owned()) });
     }
     found
 }
@@ -49,7 +50,7 @@ mod tests {
             ("-memberlist.gossip-nodes-max=5", "-memberlist.gossip-nodes", None),
         ] {
             let found = find(text, name).map(|entry| entry.value);
-            assert_eq!(found, expected.map(|value| Value::Text(value.to_owned())), "{text}");
+            assert_eq!(found, expected.map(|value| HclValue::Text(value.to_owned())), "{text}");
         }
     }
 }

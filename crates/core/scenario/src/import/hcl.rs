@@ -6,24 +6,25 @@ const DEPTH_MAX: usize = 64;
 
 /// A key with its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct HclEntry {
     /// Line number, from 1.
     pub(super) line: usize,
     pub(super) name: String,
-    pub(super) value: Value,
+    pub(super) value: HclValue,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Value {
+pub(super) enum HclValue {
     /// A text, number or flag.
     Text(String),
     /// A table. A list counts as one table with the entries of all its tables, as in Consul.
-    Table(Vec<Entry>),
+    Table(Vec<HclEntry>),
 }
 
 /// Returns the entries at the top level. An error names the line.
-pub(super) fn parse(text: &str) -> Result<Vec<Entry>, String> {
-    let mut reader = Reader { rest: text.trim_start_matches('\u{feff}'), line: 1, depth: 0, is_json: false };
+pub(super) fn parse(text: &str) -> Result<Vec<HclEntry>, String> {
+    let mut reader =
+        HclParser { rest: text.trim_start_matches('\u{feff}'), line: 1, depth: 0, is_json: false };
     reader.skip();
     reader.is_json = reader.peek() == Some('{');
     if reader.is_json {
@@ -38,7 +39,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Entry>, String> {
     reader.entries(None)
 }
 
-struct Reader<'a> {
+struct HclParser<'a> {
     rest: &'a str,
     line: usize,
     /// Number of tables and lists around the current position.
@@ -46,7 +47,7 @@ struct Reader<'a> {
     is_json: bool,
 }
 
-impl Reader<'_> {
+impl HclParser<'_> {
     fn error(&self, problem: &str) -> String {
         format!("line {}: {problem}", self.line)
     }
@@ -87,7 +88,7 @@ impl Reader<'_> {
     }
 
     /// Reads entries up to a bracket, or to the end of the text.
-    fn entries(&mut self, end: Option<char>) -> Result<Vec<Entry>, String> {
+    fn entries(&mut self, end: Option<char>) -> Result<Vec<HclEntry>, String> {
         let mut entries = Vec::new();
         loop {
             self.skip();
@@ -103,7 +104,7 @@ impl Reader<'_> {
         }
     }
 
-    fn entry(&mut self) -> Result<Entry, String> {
+    fn entry(&mut self) -> Result<HclEntry, String> {
         let line = self.line;
         let name = self.word()?;
         let mut has_label = false;
@@ -123,15 +124,15 @@ impl Reader<'_> {
                 _ => return Err(format!("line {line}: no value follows {name}: add = and the value")),
             }
         }
-        Ok(Entry { line, name, value: self.value()? })
+        Ok(HclEntry { line, name, value: self.value()? })
     }
 
-    fn value(&mut self) -> Result<Value, String> {
+    fn value(&mut self) -> Result<HclValue, String> {
         self.skip();
         let bracket = match self.peek() {
             Some(bracket @ ('{' | '[')) => bracket,
-            _ if self.rest.starts_with("<<") => return Ok(Value::Text(self.lines())),
-            _ => return self.word().map(Value::Text),
+            _ if self.rest.starts_with("<<") => return Ok(HclValue::Text(self.lines())),
+            _ => return self.word().map(HclValue::Text),
         };
         self.next();
         self.depth += 1;
@@ -140,11 +141,11 @@ impl Reader<'_> {
         }
         let entries = if bracket == '{' { self.entries(Some('}'))? } else { self.list()? };
         self.depth -= 1;
-        Ok(Value::Table(entries))
+        Ok(HclValue::Table(entries))
     }
 
     /// Reads a list, and returns the entries of all its tables.
-    fn list(&mut self) -> Result<Vec<Entry>, String> {
+    fn list(&mut self) -> Result<Vec<HclEntry>, String> {
         let mut entries = Vec::new();
         loop {
             self.skip();
@@ -155,7 +156,7 @@ impl Reader<'_> {
                 }
                 None => return Err(self.error("the file ends inside a list: add the missing ]")),
                 Some(_) => {
-                    if let Value::Table(own) = self.value()? {
+                    if let HclValue::Table(own) = self.value()? {
                         entries.extend(own);
                     }
                 }
@@ -227,12 +228,12 @@ mod tests {
     use super::*;
 
     /// The tables and texts as one line, without line numbers.
-    fn shown(entries: &[Entry]) -> String {
+    fn shown(entries: &[HclEntry]) -> String {
         let mut text = String::new();
         for entry in entries {
             text += &match &entry.value {
-                Value::Text(value) => format!("{}={value} ", entry.name),
-                Value::Table(inner) => format!("{}({}) ", entry.name, shown(inner).trim_end()),
+                HclValue::Text(value) => format!("{}={value} ", entry.name),
+                HclValue::Table(inner) => format!("{}({}) ", entry.name, shown(inner).trim_end()),
             };
         }
         text

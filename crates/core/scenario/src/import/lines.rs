@@ -1,9 +1,9 @@
 //! Reads a key and its value on each line, as in redis.conf and valkey.conf.
 
-use super::hcl::{Entry, Value};
+use super::hcl::{HclEntry, HclValue};
 
 /// The entries of a file. Empty lines and those that begin with `#` are left out.
-pub(super) fn parse(text: &str) -> Vec<Entry> {
+pub(super) fn parse(text: &str) -> Vec<HclEntry> {
     let mut entries = Vec::new();
     for (line, text) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
         let text = text.trim();
@@ -12,7 +12,7 @@ pub(super) fn parse(text: &str) -> Vec<Entry> {
         }
         let (name, value) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let value = value.trim().trim_matches(['"', '\'']);
-        entries.push(Entry { line, name: name.to_lowercase(), value: Value::Text(value.to_owned()) });
+        entries.push(HclEntry { line, name: name.to_lowercase(), value: HclValue::Text(value.to_owned()) });
     }
     entries
 }

@@ -10,7 +10,7 @@ use crate::{ProtocolSettings, Protocols, Scenario, ScenarioError};
 
 /// The difference between two settings of the nodes.
 #[derive(Clone, Debug, Default)]
-pub struct Change {
+pub struct SettingsChange {
     /// For each changed setting: its name, the old and the new value.
     pub values: Vec<[String; 3]>,
     /// The lines that make the change.
@@ -23,7 +23,7 @@ pub struct Change {
     pub node: &'static str,
 }
 
-impl Change {
+impl SettingsChange {
     /// The new settings, such as `suspicion_mult = 14`.
     pub fn settings(&self) -> String {
         let new: Vec<_> = self.values.iter().map(|[name, _, new]| format!("{name} = {new}")).collect();
@@ -61,7 +61,11 @@ pub fn changes(scenario: &Scenario, protocols: &Protocols) -> Result<String, Sce
 }
 
 /// The difference between two settings of the nodes, with the lines that make it. Without a product, these are lines of a scenario.
-pub fn change(before: &ProtocolSettings, after: &ProtocolSettings, product: Option<&Product>) -> Change {
+pub fn change(
+    before: &ProtocolSettings,
+    after: &ProtocolSettings,
+    product: Option<&Product>,
+) -> SettingsChange {
     let mut values = Vec::new();
     let mut new_values = Vec::new();
     let presets = [before.preset, after.preset].map(|preset| SettingValue::Name(preset.unwrap_or_default()));
@@ -74,7 +78,10 @@ pub fn change(before: &ProtocolSettings, after: &ProtocolSettings, product: Opti
         new_values.push((name, new));
     }
     if values.is_empty() {
-        return Change { node: product.map_or("", |product| product.node), ..Change::default() };
+        return SettingsChange {
+            node: product.map_or("", |product| product.node),
+            ..SettingsChange::default()
+        };
     }
     let Some(product) = product else {
         let mut lines = "[node]\n".to_owned();
@@ -82,13 +89,13 @@ pub fn change(before: &ProtocolSettings, after: &ProtocolSettings, product: Opti
             lines += &format!("{name} = {}\n", written(value));
         }
         let place = "a scenario. Programs set the same values in memberlist's Config".to_owned();
-        return Change { values, lines, place, ..Change::default() };
+        return SettingsChange { values, lines, place, ..SettingsChange::default() };
     };
     let (lines, rest) = lines(product, after, &new_values);
     let place = place(product, &lines);
     let applied = format!("Restart each {} to apply them.", product.node);
     let lines = if rest.is_empty() { lines } else { lines + &paragraph("", &rest) };
-    Change { values, lines, place, applied, node: product.node }
+    SettingsChange { values, lines, place, applied, node: product.node }
 }
 
 /// The words for a product that cannot make a change, such as `No flag of Loki`.

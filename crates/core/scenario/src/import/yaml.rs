@@ -1,10 +1,10 @@
 //! Finds a value in a YAML file. The file can also contain the product's configuration inside another one, as in Helm's values and in
 //! Kubernetes' ConfigMaps.
 
-use super::hcl::{self, Entry, Value};
+use super::hcl::{self, HclEntry, HclValue};
 
 /// The last value with a dotted path, at any depth.
-pub(super) fn find(text: &str, path: &str) -> Option<Entry> {
+pub(super) fn find(text: &str, path: &str) -> Option<HclEntry> {
     let mut open = Vec::<(usize, &str)>::new();
     let mut found = None;
     for (line, text) in (1..).zip(text.lines()) {
@@ -20,7 +20,7 @@ pub(super) fn find(text: &str, path: &str) -> Option<Entry> {
         for first in 0..names.len() {
             let reached = names[first..].join(".");
             let value = match path.strip_prefix(&reached) {
-                Some("") => Value::Text(value.trim_matches(['"', '\'']).to_owned()),
+                Some("") => HclValue::Text(value.trim_matches(['"', '\'']).to_owned()),
                 // A table on one line, such as `memberlist: {gossip_nodes: 5}`.
                 Some(rest) if rest.starts_with('.') && value.starts_with('{') => {
                     let Ok(entries) = hcl::parse(value) else { continue };
@@ -29,7 +29,7 @@ pub(super) fn find(text: &str, path: &str) -> Option<Entry> {
                 }
                 _ => continue,
             };
-            found = Some(Entry { line, name: path.to_owned(), value });
+            found = Some(HclEntry { line, name: path.to_owned(), value });
         }
     }
     found
@@ -47,7 +47,7 @@ mod tests {
         let short = "memberlist: {join_members: [a], gossip_nodes: 5}";
         for text in [file, helm, map, short] {
             let found = find(text, "memberlist.gossip_nodes").map(|entry| entry.value);
-            assert_eq!(found, Some(Value::Text("5".to_owned())), "{text}");
+            assert_eq!(found, Some(HclValue::Text("5".to_owned())), "{text}");
         }
         assert!(find("memberlist:\nother:\n  gossip_nodes: 5", "memberlist.gossip_nodes").is_none());
         assert!(find("#memberlist:\n  gossip_nodes: 5", "memberlist.gossip_nodes").is_none());

@@ -6,7 +6,7 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_harness::{Failure, Lock};
+use rumormill_harness::{Error, Lock};
 use rumormill_report::Export;
 
 use super::failure::{failed, unusable};
@@ -47,7 +47,7 @@ impl RunDirectory {
     ///
     /// # Errors
     /// If the directory is in use or cannot be written, or if it has files that `existing` protects.
-    pub fn claim(asked: Option<&Path>, existing: Existing, scenario: &str) -> Result<Self, Failure> {
+    pub fn claim(asked: Option<&Path>, existing: Existing, scenario: &str) -> Result<Self, Error> {
         let directory = match asked {
             Some(path) => Self::open(path, existing, !path.exists())?,
             None => Self::open(&Self::make(scenario)?, existing, true)?,
@@ -59,11 +59,11 @@ impl RunDirectory {
     }
 
     /// An existing directory, without a lock.
-    pub fn of_run(path: &Path) -> Self {
+    pub fn existing(path: &Path) -> Self {
         Self { path: path.to_owned(), made: false, _lock: None }
     }
 
-    fn open(path: &Path, existing: Existing, made: bool) -> Result<Self, Failure> {
+    fn open(path: &Path, existing: Existing, made: bool) -> Result<Self, Error> {
         let shown = path.display();
         let refused = |error| unusable(&format!("--out {shown} cannot be used"), &error);
         let mut lock = Self::lock(path);
@@ -75,7 +75,7 @@ impl RunDirectory {
         let Some(lock) = lock.map_err(refused)? else {
             let problem =
                 format!("--out {shown} is in use by another run: wait for its end, or choose another");
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         };
         let directory = Self { path: path.to_owned(), made, _lock: Some(lock) };
         if existing == Existing::Refuse && !directory.is_empty().map_err(refused)? {
@@ -83,7 +83,7 @@ impl RunDirectory {
                 "--out {shown} is not empty: choose another, or give --overwrite to replace its result, or --resume to \
                  finish it"
             );
-            return Err(Failure::BadInput(problem));
+            return Err(Error::BadInput(problem));
         }
         Ok(directory)
     }
@@ -97,7 +97,7 @@ impl RunDirectory {
         }
     }
 
-    fn make(scenario: &str) -> Result<PathBuf, Failure> {
+    fn make(scenario: &str) -> Result<PathBuf, Error> {
         let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string().replace([':', '-'], "");
         let runs = Path::new("runs");
         fs::create_dir_all(runs).map_err(|error| cannot_make(runs, &error))?;
@@ -118,7 +118,7 @@ impl RunDirectory {
     ///
     /// # Errors
     /// If it cannot be created.
-    pub fn within(&self, name: &str) -> Result<Self, Failure> {
+    pub fn within(&self, name: &str) -> Result<Self, Error> {
         let path = self.path.join(name);
         fs::create_dir_all(&path)
             .map_err(|error| failed(&format!("{} cannot be made", path.display()), &error))?;
@@ -131,7 +131,7 @@ impl RunDirectory {
     }
 
     /// Creates a subdirectory for results that must not replace the existing ones yet.
-    pub(crate) fn aside(&self) -> Result<Self, Failure> {
+    pub(crate) fn aside(&self) -> Result<Self, Error> {
         let last = self.numbers_aside().pop().unwrap_or(0);
         self.within(&format!("{UNFINISHED}{}", last.saturating_add(1)))
     }
@@ -139,7 +139,7 @@ impl RunDirectory {
     /// The subdirectories made by [`Self::aside`], oldest first.
     pub(crate) fn all_aside(&self) -> Vec<Self> {
         let numbers = self.numbers_aside().into_iter();
-        numbers.map(|number| Self::of_run(&self.path.join(format!("{UNFINISHED}{number}")))).collect()
+        numbers.map(|number| Self::existing(&self.path.join(format!("{UNFINISHED}{number}")))).collect()
     }
 
     fn numbers_aside(&self) -> Vec<u32> {
@@ -153,7 +153,7 @@ impl RunDirectory {
     }
 
     /// Moves all files into another directory and replaces files of the same name.
-    pub(crate) fn move_into(&self, other: &Self) -> Result<(), Failure> {
+    pub(crate) fn move_into(&self, other: &Self) -> Result<(), Error> {
         let what = format!("cannot move {} into {}", self.path.display(), other.path.display());
         move_all(&self.path, &other.path).map_err(|error| failed(&what, &error))
     }
@@ -184,7 +184,7 @@ impl RunDirectory {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
+    pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let path = self.path.join(name);
         write(&path, content).map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
     }
@@ -193,7 +193,7 @@ impl RunDirectory {
     ///
     /// # Errors
     /// If a file cannot be written.
-    pub fn write_all(&self, files: Vec<Export>) -> Result<Vec<String>, Failure> {
+    pub fn write_all(&self, files: Vec<Export>) -> Result<Vec<String>, Error> {
         let written: Vec<_> =
             files.into_iter().map(|file| self.write(&file.name, &file.content).map(|()| file.name)).collect();
         written.into_iter().collect()
@@ -226,7 +226,7 @@ fn draft(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{name}.{}", process::id()))
 }
 
-fn cannot_make(path: &Path, error: &io::Error) -> Failure {
+fn cannot_make(path: &Path, error: &io::Error) -> Error {
     unusable(&format!("{} cannot be made", path.display()), error)
 }
 
@@ -284,7 +284,7 @@ mod tests {
         fs::write(home.path().join("notes"), "mine").expect("writable");
         let refusal =
             RunDirectory::claim(Some(home.path()), Existing::Refuse, "idle").expect_err("not empty");
-        assert!(matches!(refusal, Failure::BadInput(sentence) if sentence.contains("--overwrite")));
+        assert!(matches!(refusal, Error::BadInput(sentence) if sentence.contains("--overwrite")));
         let directory =
             RunDirectory::claim(Some(home.path()), Existing::Overwrite, "idle").expect("asked for");
         assert_eq!(fs::read_to_string(home.path().join("result.json")).expect("still there"), "old");
@@ -302,7 +302,7 @@ mod tests {
         for existing in [Existing::Refuse, Existing::Overwrite, Existing::Resume] {
             let refusal = claim(existing).expect_err("the first run has it");
             assert!(
-                matches!(refusal, Failure::BadInput(sentence) if sentence.contains("in use by another run"))
+                matches!(refusal, Error::BadInput(sentence) if sentence.contains("in use by another run"))
             );
         }
         assert!(asked.exists(), "a refused run removes nothing");
@@ -313,7 +313,7 @@ mod tests {
     #[test]
     fn unfinished_results_are_numbered_and_can_replace_others() {
         let home = tempfile::tempdir().expect("a temporary directory");
-        let here = RunDirectory::of_run(home.path());
+        let here = RunDirectory::existing(home.path());
         let [first, second] = [(), ()].map(|()| {
             let aside = here.aside().expect("writable");
             aside.within("cell").and_then(|cell| cell.write("result.json", b"new")).expect("writable");

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_report::{Index, export_names, is_export};
 
 use super::{
@@ -37,14 +37,14 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
         if let Ok(result) = result::read(&path.join(RESULT)) {
             names.extend([RESULT, SCENARIO].map(str::to_owned));
             names.extend(export_names(&result));
-            names.extend(logs::of(&result.variants, &path));
+            names.extend(logs::log_names(&result.variants, &path));
         }
         if let Ok(Some(index)) = index::read(&path) {
             names.extend([Index::NAME, SCENARIO].map(str::to_owned));
             names.extend(Index::MADE.map(str::to_owned));
             waiting.extend(index.runs.iter().map(|run| (path.join(&run.directory), depth + 1)));
         }
-        let aside = RunDirectory::of_run(&path).all_aside();
+        let aside = RunDirectory::existing(&path).all_aside();
         waiting.extend(aside.iter().map(|other| (other.path().to_owned(), depth + 1)));
         files.extend(names.iter().map(|name| path.join(name)).filter(|file| is_own(file)));
     }
@@ -67,11 +67,11 @@ fn is_own(path: &Path) -> bool {
 ///
 /// # Errors
 /// If there is such a file.
-pub fn spare_others(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Failure> {
+pub fn spare_others(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
     let earlier = files(home);
     for path in written {
         if path.symlink_metadata().is_ok() && !earlier.contains(path) {
-            return Err(Failure::BadInput(format!(
+            return Err(Error::BadInput(format!(
                 "{} is not part of an earlier result, but would be replaced: move it, or choose another directory",
                 path.display()
             )));
@@ -84,7 +84,7 @@ pub fn spare_others(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Fail
 ///
 /// # Errors
 /// If a file cannot be removed.
-pub fn remove(files: &BTreeSet<PathBuf>, home: &Path) -> Result<(), Failure> {
+pub fn remove(files: &BTreeSet<PathBuf>, home: &Path) -> Result<(), Error> {
     for file in files {
         fs::remove_file(file)
             .map_err(|error| failed(&format!("cannot remove {}", file.display()), &error))?;

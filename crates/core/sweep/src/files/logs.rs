@@ -6,8 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rumormill_harness::{Failure, NEW_LOGS, Variant};
-use rumormill_metrics::{Variant as Measured, host_name, is_log, log_name};
+use rumormill_harness::{Error, NEW_LOGS, Variant};
+use rumormill_metrics::{VariantResult as Measured, host_name, is_log, log_name};
 
 use super::{RunDirectory, inventory};
 
@@ -15,11 +15,11 @@ use super::{RunDirectory, inventory};
 const LOGS: &str = "logs";
 
 /// Moves the logs of the measured variants beside their result. The logs of a failed variant stay until the next run.
-pub(crate) fn keep(variants: &[Measured], run: &Path, directory: &RunDirectory) -> Result<(), Failure> {
+pub(crate) fn keep(variants: &[Measured], run: &Path, directory: &RunDirectory) -> Result<(), Error> {
     for variant in variants {
         let new = run.join(NEW_LOGS).join(&variant.name);
         if new.exists() {
-            RunDirectory::of_run(&new).move_into(&directory.within(LOGS)?.within(&variant.name)?)?;
+            RunDirectory::existing(&new).move_into(&directory.within(LOGS)?.within(&variant.name)?)?;
         }
     }
     // Fails if a failed variant left logs, which is intended.
@@ -38,7 +38,7 @@ pub fn changes(directory: &Path, variant: &str) -> Option<PathBuf> {
 }
 
 /// The logs of a result, as paths relative to its directory.
-pub(crate) fn of(variants: &[Measured], directory: &Path) -> Vec<String> {
+pub(crate) fn log_names(variants: &[Measured], directory: &Path) -> Vec<String> {
     // The names come from a file, so they only select existing entries.
     let mut logs = below(directory, LOGS);
     logs.retain(|(variant, _)| variants.iter().any(|measured| measured.name == *variant));
@@ -46,7 +46,7 @@ pub(crate) fn of(variants: &[Measured], directory: &Path) -> Vec<String> {
 }
 
 /// Removes the logs that a failed variant of an earlier run left.
-pub(crate) fn forget_new(directory: &Path) -> Result<(), Failure> {
+pub(crate) fn forget_new(directory: &Path) -> Result<(), Error> {
     let logs = below(directory, NEW_LOGS).into_iter().map(|(_, path)| directory.join(path));
     inventory::remove(&logs.collect(), directory)
 }
@@ -91,9 +91,9 @@ mod tests {
             fs::write(logs.join("n0.log"), "ready").expect("writable");
         }
         let measured = [Measured { name: "measured".into(), ..Measured::default() }];
-        keep(&measured, home.path(), &RunDirectory::of_run(home.path())).expect("writable");
+        keep(&measured, home.path(), &RunDirectory::existing(home.path())).expect("writable");
         let exists = [LOGS, NEW_LOGS].map(|folder| names(&home.path().join(folder)));
         assert_eq!(exists, [["measured"], ["failed"]]);
-        assert_eq!(of(&measured, home.path()), ["logs/measured/n0.log"]);
+        assert_eq!(log_names(&measured, home.path()), ["logs/measured/n0.log"]);
     }
 }

@@ -1,6 +1,6 @@
 use std::{fs, path::Path};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 
 use super::{Existing, RunDirectory};
 
@@ -20,15 +20,13 @@ impl NewDirectory {
     ///
     /// # Errors
     /// If the directory is in use, cannot be written, or is not empty.
-    pub fn claim(asked: Option<&Path>, command: &str) -> Result<Self, Failure> {
+    pub fn claim(asked: Option<&Path>, command: &str) -> Result<Self, Error> {
         let home = RunDirectory::claim(asked, Existing::Overwrite, command)?;
         // A command that was killed can have left one. It does not run any more, because the directory is locked.
         let _ = fs::remove_dir_all(home.path().join(DRAFT));
         if !home.is_empty().is_ok_and(|empty| empty) {
             let directory = home.path().display();
-            return Err(Failure::BadInput(format!(
-                "--out {directory} is not empty: choose another directory"
-            )));
+            return Err(Error::BadInput(format!("--out {directory} is not empty: choose another directory")));
         }
         let draft = home.within(DRAFT)?;
         Ok(Self { home, draft })
@@ -43,7 +41,7 @@ impl NewDirectory {
     ///
     /// # Errors
     /// If a file cannot be moved.
-    pub fn finish(&self) -> Result<(), Failure> {
+    pub fn finish(&self) -> Result<(), Error> {
         self.draft.move_into(&self.home)
     }
 }
@@ -74,6 +72,6 @@ mod tests {
         write().finish().expect("writable");
         assert!(asked.join("now/result.json").exists());
         let refusal = NewDirectory::claim(Some(&asked), "tune").err();
-        assert!(matches!(refusal, Some(Failure::BadInput(why)) if why.ends_with("choose another directory")));
+        assert!(matches!(refusal, Some(Error::BadInput(why)) if why.ends_with("choose another directory")));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Read, path::Path};
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::RunResult;
 use serde_json::Value;
 
@@ -33,8 +33,8 @@ pub fn read(path: &Path) -> Result<RunResult, String> {
 ///
 /// # Errors
 /// If the result cannot be serialised.
-pub fn json(result: &RunResult) -> Result<String, Failure> {
+pub fn json(result: &RunResult) -> Result<String, Error> {
     serde_json::to_string_pretty(result)
         .map(|text| text + "\n")
-        .map_err(|error| Failure::Undone(format!("the result cannot be written as JSON: {error}")))
+        .map_err(|error| Error::Undone(format!("the result cannot be written as JSON: {error}")))
 }

@@ -1,6 +1,6 @@
 //! Saves the files of a result.
 
-use rumormill_harness::Failure;
+use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult};
 
 use super::{
@@ -13,7 +13,7 @@ pub struct Saved {
     /// The place of the files.
     pub directory: RunDirectory,
     /// Whether the additional files could be written.
-    pub files: Result<(), Failure>,
+    pub files: Result<(), Error>,
 }
 
 /// Writes the result first, then the scenario and all other files. If `home` has an earlier result, they go to a new directory. That replaces
@@ -26,10 +26,10 @@ pub fn save(
     scenario: &str,
     result: &RunResult,
     records: &[Record],
-) -> Result<Saved, Failure> {
+) -> Result<Saved, Error> {
     let json = json(result)?;
     let has_earlier = !inventory::files(home).is_empty();
-    let directory = if has_earlier { home.aside()? } else { RunDirectory::of_run(home.path()) };
+    let directory = if has_earlier { home.aside()? } else { RunDirectory::existing(home.path()) };
     directory.write(RESULT, json.as_bytes())?;
     let files = directory
         .write(SCENARIO, scenario.as_bytes())
@@ -37,13 +37,13 @@ pub fn save(
         .and_then(|()| directory.write_all(rumormill_report::exports(result, &json, records)));
     if has_earlier && result.is_finished() && files.is_ok() {
         replace(home, &directory)?;
-        return Ok(Saved { directory: RunDirectory::of_run(home.path()), files: Ok(()) });
+        return Ok(Saved { directory: RunDirectory::existing(home.path()), files: Ok(()) });
     }
     Ok(Saved { directory, files: files.map(drop) })
 }
 
 /// Replaces all other results in `home` with those in `finished`, which [`RunDirectory::aside`] made.
-pub(crate) fn replace(home: &RunDirectory, finished: &RunDirectory) -> Result<(), Failure> {
+pub(crate) fn replace(home: &RunDirectory, finished: &RunDirectory) -> Result<(), Error> {
     let mut replaced = inventory::files(home);
     replaced.retain(|file| !file.starts_with(finished.path()));
     inventory::remove(&replaced, home.path())?;

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use rumormill_protocol::{DecodeError, Dot, Entry, MAX_KEY_BYTES, MAX_VALUE_BYTES, Reader, Sizes, Tag};
 
 use super::{
-    identity::Identity,
+    identity::ChitchatId,
     stream::{StreamWriter, read_stream},
     text::{put_text, read_text},
 };
@@ -21,7 +21,7 @@ pub(super) struct Delta {
 /// The writes of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct NodeDelta {
-    pub(super) id: Identity,
+    pub(super) id: ChitchatId,
     /// The receiver must have the writes up to this version.
     pub(super) after: u64,
     /// In ascending order.
@@ -49,7 +49,7 @@ impl DeltaWriter {
     }
 
     /// Begins the writes of the next node. Returns whether there was room.
-    pub(super) fn add_node(&mut self, id: Identity, after: u64) -> bool {
+    pub(super) fn add_node(&mut self, id: ChitchatId, after: u64) -> bool {
         let mut item = vec![NODE];
         id.put(&mut item, self.ipv6);
         item.extend(FORGOTTEN);
@@ -112,14 +112,14 @@ impl Delta {
 }
 
 fn read_node(reader: &mut Reader<'_>, ipv6: &mut bool) -> Result<NodeDelta, DecodeError> {
-    let id = Identity::read(reader, ipv6)?;
+    let id = ChitchatId::read(reader, ipv6)?;
     if reader.array()? != FORGOTTEN {
         return Err(DecodeError::Range);
     }
     Ok(NodeDelta { id, after: u64::from_le_bytes(reader.array()?), writes: Vec::new() })
 }
 
-fn read_write(reader: &mut Reader<'_>, writer: Identity) -> Result<Entry, DecodeError> {
+fn read_write(reader: &mut Reader<'_>, writer: ChitchatId) -> Result<Entry, DecodeError> {
     let (key, value) = (read_text(reader)?, read_text(reader)?);
     if key.len() > MAX_KEY_BYTES || value.len() > MAX_VALUE_BYTES {
         return Err(DecodeError::TooLong);
@@ -142,7 +142,7 @@ mod tests {
     use rumormill_protocol::Wire;
 
     use super::{
-        super::packet::{Content, Packet},
+        super::packet::{ChitchatPacket, Content},
         *,
     };
 
@@ -153,9 +153,9 @@ mod tests {
         for line in include_str!("../../tests/vectors/chitchat.txt").lines() {
             let digits = line.as_bytes().chunks(2).map(|pair| std::str::from_utf8(pair).expect("text"));
             let wire: Vec<_> = digits.map(|pair| u8::from_str_radix(pair, 16).expect("a byte")).collect();
-            let packet = Packet::decode(&wire).expect("a message of the library");
+            let packet = ChitchatPacket::decode(&wire).expect("a message of the library");
             let (Content::SynAck(_, theirs) | Content::Ack(theirs)) = packet.content else { continue };
-            let mut ours = DeltaWriter::new(Packet::room_for_delta(0), false);
+            let mut ours = DeltaWriter::new(ChitchatPacket::room_for_delta(0), false);
             for node in &theirs.nodes {
                 assert!(ours.add_node(node.id, node.after));
                 assert!(node.writes.iter().all(|write| ours.add_write(write)));

@@ -2,12 +2,12 @@ use std::sync::Arc;
 
 use rumormill_protocol::{DecodeError, Reader};
 
-use super::identity::Identity;
+use super::identity::ChitchatId;
 
 /// A node's heartbeat and version, as another node knows them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NodeDigest {
-    pub(super) id: Identity,
+    pub(super) id: ChitchatId,
     pub(super) heartbeat: u64,
     /// The version of the node's last write.
     pub(super) version: u64,
@@ -15,7 +15,7 @@ pub(super) struct NodeDigest {
 
 /// The heartbeats and versions of all nodes, in the order of their identities.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Digest {
+pub(super) struct ChitchatDigest {
     pub(super) nodes: Arc<[NodeDigest]>,
     /// Length of the encoded digest.
     pub(super) bytes: usize,
@@ -27,11 +27,11 @@ const NUMBERS_BYTES: usize = 3 * 8;
 const ENTRY_BYTES_MIN: usize = 19 + NUMBERS_BYTES;
 
 /// Length of the entry of a node.
-pub(super) fn entry_bytes(id: Identity, ipv6: bool) -> usize {
+pub(super) fn entry_bytes(id: ChitchatId, ipv6: bool) -> usize {
     id.bytes(ipv6) + NUMBERS_BYTES
 }
 
-impl Digest {
+impl ChitchatDigest {
     pub(super) fn new(nodes: Vec<NodeDigest>, ipv6: bool) -> Self {
         let bytes = 2 + nodes.iter().map(|node| entry_bytes(node.id, ipv6)).sum::<usize>();
         Self { nodes: nodes.into(), bytes }
@@ -56,7 +56,7 @@ impl Digest {
         }
         let mut nodes = Vec::with_capacity(count);
         for _ in 0..count {
-            let id = Identity::read(reader, ipv6)?;
+            let id = ChitchatId::read(reader, ipv6)?;
             let [heartbeat, forgotten, version] =
                 [reader.array()?, reader.array()?, reader.array()?].map(u64::from_le_bytes);
             if forgotten != 0 {

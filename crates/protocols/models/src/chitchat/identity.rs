@@ -8,7 +8,7 @@ use crate::roster::MAX_MEMBERS;
 /// One generation of a node, as in the library's `ChitchatId`. The name `n17`, the address `10.0.0.17:7946` and the start time are
 /// derived from these numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Identity {
+pub(super) struct ChitchatId {
     pub(super) node: NodeId,
     /// Number of earlier starts of the node.
     pub(super) generation: u32,
@@ -19,7 +19,7 @@ const PORT: u16 = 7_946;
 /// Real nodes use their start time in milliseconds as generation. It compresses worse than a small number.
 const FIRST_START_MS: u64 = 1_766_448_000_123;
 
-impl Identity {
+impl ChitchatId {
     /// Length of the encoded identity.
     pub(super) fn bytes(self, ipv6: bool) -> usize {
         let digits = self.node.0.checked_ilog10().unwrap_or(0) as usize + 1;

@@ -4,9 +4,9 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{
     ChitchatConfig,
-    digest::{Digest, NodeDigest},
+    digest::{ChitchatDigest, NodeDigest},
     heartbeats::Heartbeats,
-    identity::Identity,
+    identity::ChitchatId,
 };
 
 /// Maximum number of members, earlier generations included. Further ones are ignored.
@@ -17,7 +17,7 @@ const REMOVED_MAX: usize = 5_000;
 /// A node's knowledge about one generation of a node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Member {
-    pub(super) id: Identity,
+    pub(super) id: ChitchatId,
     /// The highest known heartbeat. 0 if none is known.
     pub(super) heartbeat: u64,
     /// The version up to which its writes are known.
@@ -38,12 +38,12 @@ enum State {
 }
 
 impl Member {
-    pub(super) fn new(id: Identity) -> Self {
+    pub(super) fn new(id: ChitchatId) -> Self {
         Self { id, heartbeat: 0, version: 0, heartbeats: Heartbeats::default(), state: State::New }
     }
 
     /// A member of a cluster that is already running.
-    pub(super) fn live(id: Identity, version: u64, now: Time, config: &ChitchatConfig) -> Self {
+    pub(super) fn live(id: ChitchatId, version: u64, now: Time, config: &ChitchatConfig) -> Self {
         Self { id, heartbeat: 1, version, heartbeats: Heartbeats::begin(now, config), state: State::Live }
     }
 
@@ -98,7 +98,7 @@ impl Member {
 pub(super) struct Members {
     all: Vec<Member>,
     /// Removed members and their last heartbeats. Others may still mention them.
-    removed: VecDeque<(Identity, u64)>,
+    removed: VecDeque<(ChitchatId, u64)>,
 }
 
 impl Members {
@@ -112,7 +112,7 @@ impl Members {
         self.all.iter()
     }
 
-    pub(super) fn get_mut(&mut self, id: Identity) -> Option<&mut Member> {
+    pub(super) fn get_mut(&mut self, id: ChitchatId) -> Option<&mut Member> {
         let at = self.all.binary_search_by_key(&id, |member| member.id).ok()?;
         Some(&mut self.all[at])
     }
@@ -124,16 +124,22 @@ impl Members {
         &self.all[first..first + count]
     }
 
-    pub(super) fn digest(&self, now: Time, config: &ChitchatConfig, ipv6: bool) -> Digest {
+    pub(super) fn digest(&self, now: Time, config: &ChitchatConfig, ipv6: bool) -> ChitchatDigest {
         let mut nodes = Vec::with_capacity(self.all.len());
         for member in self.all.iter().filter(|member| member.is_shared(now, config)) {
             nodes.push(NodeDigest { id: member.id, heartbeat: member.heartbeat, version: member.version });
         }
-        Digest::new(nodes, ipv6)
+        ChitchatDigest::new(nodes, ipv6)
     }
 
     /// Handles the heartbeats in a digest.
-    pub(super) fn hear(&mut self, now: Time, me: Identity, digest: &Digest, config: &ChitchatConfig) {
+    pub(super) fn hear(
+        &mut self,
+        now: Time,
+        me: ChitchatId,
+        digest: &ChitchatDigest,
+        config: &ChitchatConfig,
+    ) {
         // Both lists have the same order.
         let mut at = 0;
         for &NodeDigest { id, heartbeat, .. } in &*digest.nodes {
@@ -153,7 +159,7 @@ impl Members {
     }
 
     /// Whether a node adds an unknown member to its list.
-    fn admits(&mut self, id: Identity, heartbeat: u64) -> bool {
+    fn admits(&mut self, id: ChitchatId, heartbeat: u64) -> bool {
         let is_old = self.removed.iter().any(|&(removed, last)| removed == id && last >= heartbeat);
         if self.all.len() >= MEMBERS_MAX || is_old {
             return false;
@@ -163,7 +169,12 @@ impl Members {
     }
 
     /// The members whose writes the sender of a digest lacks, as the sender knows them.
-    pub(super) fn ahead_of(&self, now: Time, digest: &Digest, config: &ChitchatConfig) -> Vec<NodeDigest> {
+    pub(super) fn ahead_of(
+        &self,
+        now: Time,
+        digest: &ChitchatDigest,
+        config: &ChitchatConfig,
+    ) -> Vec<NodeDigest> {
         let (mut ahead, mut theirs) = (Vec::new(), digest.nodes.iter().peekable());
         for member in &self.all {
             while theirs.next_if(|node| node.id < member.id).is_some() {}
@@ -177,7 +188,7 @@ impl Members {
     }
 
     /// Checks which members are alive. Returns those whose state has changed.
-    pub(super) fn check(&mut self, now: Time, me: Identity, config: &ChitchatConfig) -> Vec<Identity> {
+    pub(super) fn check(&mut self, now: Time, me: ChitchatId, config: &ChitchatConfig) -> Vec<ChitchatId> {
         let mut changed = Vec::new();
         for member in self.all.iter_mut().filter(|member| member.id != me) {
             let was_live = member.is_live();
@@ -190,7 +201,7 @@ impl Members {
     }
 
     /// Removes members that have been dead for a long time, and returns them.
-    pub(super) fn remove_expired(&mut self, now: Time, config: &ChitchatConfig) -> Vec<Identity> {
+    pub(super) fn remove_expired(&mut self, now: Time, config: &ChitchatConfig) -> Vec<ChitchatId> {
         let expired = self.all.extract_if(.., |member| member.has_expired(now, config));
         let expired: Vec<_> = expired.map(|member| (member.id, member.heartbeat)).collect();
         self.removed.extend(&expired);

@@ -2,13 +2,13 @@ use rumormill_protocol::{Cause, DecodeError, Reader, Sizes, Wire};
 
 use super::{
     delta::Delta,
-    digest::Digest,
+    digest::ChitchatDigest,
     text::{put_text, read_text},
 };
 
 /// A message between chitchat nodes. Its length is that of the library's message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Packet {
+pub struct ChitchatPacket {
     /// Whether the nodes have IPv6 addresses.
     pub(super) ipv6: bool,
     pub(super) content: Content,
@@ -17,8 +17,8 @@ pub struct Packet {
 /// The three messages of an exchange between two nodes, in their order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Content {
-    Syn(Digest),
-    SynAck(Digest, Delta),
+    Syn(ChitchatDigest),
+    SynAck(ChitchatDigest, Delta),
     Ack(Delta),
 }
 
@@ -37,7 +37,7 @@ const ACK: u8 = 2;
 /// The name of the cluster in the library's tests.
 const CLUSTER: &[u8] = b"default-cluster";
 
-impl Packet {
+impl ChitchatPacket {
     /// The room for a delta beside a digest of this length.
     pub(super) const fn room_for_delta(digest_bytes: usize) -> usize {
         (PACKET_BYTES_MAX - HEADER_BYTES).saturating_sub(digest_bytes)
@@ -52,7 +52,7 @@ impl Packet {
     }
 }
 
-impl Wire for Packet {
+impl Wire for ChitchatPacket {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
         out.extend(MAGIC);
         out.push(VERSION);
@@ -98,15 +98,16 @@ impl Wire for Packet {
         let mut ipv6 = false;
         let content = match reader.u8()? {
             SYN => {
-                let digest = Digest::read(&mut reader, &mut ipv6)?;
+                let digest = ChitchatDigest::read(&mut reader, &mut ipv6)?;
                 if read_text(&mut reader)? != CLUSTER {
                     return Err(DecodeError::UnknownIdentity);
                 }
                 Content::Syn(digest)
             }
-            SYN_ACK => {
-                Content::SynAck(Digest::read(&mut reader, &mut ipv6)?, Delta::read(&mut reader, &mut ipv6)?)
-            }
+            SYN_ACK => Content::SynAck(
+                ChitchatDigest::read(&mut reader, &mut ipv6)?,
+                Delta::read(&mut reader, &mut ipv6)?,
+            ),
             ACK => Content::Ack(Delta::read(&mut reader, &mut ipv6)?),
             other => return Err(DecodeError::Tag(other)),
         };

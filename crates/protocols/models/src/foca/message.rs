@@ -22,24 +22,24 @@ pub(super) struct Payload {
 }
 
 /// A write, and its round: the number of nodes that have passed it on.
-pub(super) type Digest = (Dot, u32);
+pub(super) type BatchDigest = (Dot, u32);
 
 /// A message that carries or announces writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Message {
+pub(super) enum SpreadMessage {
     /// A write with `node.broadcast = "push"`, and its round.
     Push(Payload, u16),
     /// A write for a peer in the tree, and its round (GOSSIP).
     Gossip(Payload, u32),
     /// Writes that the sender has (IHAVE).
-    IHave(Arc<[Digest]>),
+    IHave(Arc<[BatchDigest]>),
     /// Makes the sender a peer in the tree, and asks for these writes if `wants` is true (GRAFT).
-    Graft { wants: bool, writes: Vec<Digest> },
+    Graft { wants: bool, writes: Vec<BatchDigest> },
     /// Removes the sender from the tree, because of duplicates of this write (PRUNE).
     Prune(Dot),
 }
 
-impl Message {
+impl SpreadMessage {
     pub(super) const fn cause(&self) -> Cause {
         match self {
             Self::Push(..) | Self::Gossip(..) => Cause::Delta,
@@ -145,7 +145,7 @@ fn put_id(out: &mut impl Sink, dot: Dot) {
     out.put(&[0; 24]);
 }
 
-fn put_digests(out: &mut impl Sink, writes: &[Digest]) {
+fn put_digests(out: &mut impl Sink, writes: &[BatchDigest]) {
     put_numbers(out, &[writes.len() as u32]);
     for (dot, round) in writes {
         put_id(out, *dot);
@@ -175,7 +175,7 @@ fn id(reader: &mut Reader<'_>) -> Result<Dot, DecodeError> {
     Ok(Dot { writer, counter })
 }
 
-fn digests(reader: &mut Reader<'_>) -> Result<Vec<Digest>, DecodeError> {
+fn digests(reader: &mut Reader<'_>) -> Result<Vec<BatchDigest>, DecodeError> {
     let count = number(reader)? as usize;
     if count > reader.remaining() / DIGEST_BYTES {
         return Err(DecodeError::TooLong);
@@ -216,10 +216,10 @@ mod tests {
         let dot = Dot { writer: NodeId(7), counter: 5 };
         let payload = Payload { dot, bytes: Bytes::from_static(&[1, 2, 3]) };
         for (message, bytes) in [
-            (Message::Gossip(payload, 3), 101),
-            (Message::IHave([(dot, 3); 2].into()), 150),
-            (Message::Graft { wants: true, writes: vec![(dot, 3)] }, 95),
-            (Message::Prune(dot), 87),
+            (SpreadMessage::Gossip(payload, 3), 101),
+            (SpreadMessage::IHave([(dot, 3); 2].into()), 150),
+            (SpreadMessage::Graft { wants: true, writes: vec![(dot, 3)] }, 95),
+            (SpreadMessage::Prune(dot), 87),
         ] {
             assert_eq!(length(|out| message.put(out)), bytes, "{message:?}");
         }
@@ -233,21 +233,21 @@ mod tests {
         let (dot, bytes) = (entry(5).dot, encode_write(&entry(5)).into());
         let payload = Payload { dot, bytes };
         for message in [
-            Message::Push(payload.clone(), 2),
-            Message::Gossip(payload, 3),
-            Message::IHave([(dot, 3); 2].into()),
-            Message::Graft { wants: true, writes: vec![(dot, 3)] },
-            Message::Prune(dot),
+            SpreadMessage::Push(payload.clone(), 2),
+            SpreadMessage::Gossip(payload, 3),
+            SpreadMessage::IHave([(dot, 3); 2].into()),
+            SpreadMessage::Graft { wants: true, writes: vec![(dot, 3)] },
+            SpreadMessage::Prune(dot),
         ] {
             let mut encoded = Vec::new();
             message.put(&mut encoded);
-            assert_eq!(Message::read(&encoded), Ok(message));
+            assert_eq!(SpreadMessage::read(&encoded), Ok(message));
             for index in 0..encoded.len() {
                 for change in [1, 2, 0x80, 0xff] {
                     let mut damaged = encoded.clone();
                     damaged[index] ^= change;
                     let mut again = Vec::new();
-                    if let Ok(read) = Message::read(&damaged) {
+                    if let Ok(read) = SpreadMessage::read(&damaged) {
                         read.put(&mut again);
                         assert_eq!(again, damaged);
                     }

@@ -15,15 +15,15 @@ const LENGTH_BYTES: usize = 4;
 
 /// A packet of foca, or a message that spreads writes without foca's broadcasts.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Packet(pub(super) Content);
+pub struct FocaPacket(pub(super) Content);
 
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Content {
     Swim(Bytes),
-    Broadcast(message::Message),
+    Broadcast(message::SpreadMessage),
 }
 
-impl Packet {
+impl FocaPacket {
     pub(super) fn new(data: &[u8]) -> Self {
         Self(Content::Swim(Bytes::copy_from_slice(data)))
     }
@@ -54,7 +54,7 @@ impl Packet {
     }
 }
 
-impl fmt::Debug for Packet {
+impl fmt::Debug for FocaPacket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             Content::Swim(bytes) => {
@@ -66,7 +66,7 @@ impl fmt::Debug for Packet {
     }
 }
 
-impl Wire for Packet {
+impl Wire for FocaPacket {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
         match &self.0 {
             Content::Swim(bytes) => out.extend_from_slice(bytes),
@@ -93,7 +93,7 @@ impl Wire for Packet {
             if u32::from_be_bytes([0, *a, *b, *c]) as usize != rest.len() {
                 return Err(DecodeError::TooLong);
             }
-            return message::Message::read(rest).map(|message| Self(Content::Broadcast(message)));
+            return message::SpreadMessage::read(rest).map(|message| Self(Content::Broadcast(message)));
         }
         if bytes.len() > PACKET_BYTES {
             return Err(DecodeError::TooLong);

@@ -20,7 +20,7 @@ pub(super) struct Peer {
 }
 
 impl Peer {
-    pub(super) const fn of(id: NodeId, address: SocketAddr, generation: u32) -> Self {
+    pub(super) const fn from_parts(id: NodeId, address: SocketAddr, generation: u32) -> Self {
         Self { id, address, life: generation << RETURNS_BITS }
     }
 

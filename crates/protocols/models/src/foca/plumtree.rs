@@ -9,7 +9,7 @@ use rumormill_protocol::{Dot, Later, NodeId, Random, Time};
 use super::{
     broadcast::{Broadcast, Sends},
     had_writes::HadWrites,
-    message::{Digest, Message, Payload},
+    message::{BatchDigest, Payload, SpreadMessage},
 };
 
 /// Time between two announcements of new writes to lazy peers.
@@ -45,7 +45,7 @@ pub(super) struct Plumtree {
     neighbours: [Option<NodeId>; 2],
     had: HadWrites,
     /// New writes for the next announcement, and its time.
-    news: Vec<Digest>,
+    news: Vec<BatchDigest>,
     announce_at: Option<Time>,
     /// Announced writes that have not arrived, with the peer that announced them first.
     missing: BTreeMap<Dot, (NodeId, u32)>,
@@ -139,7 +139,7 @@ impl Plumtree {
     /// Sends a write to all eager peers but these two.
     fn pass_on(&self, payload: &Payload, round: u32, but: [NodeId; 2], sends: &mut Sends) {
         for &peer in self.eager.iter().filter(|peer| !but.contains(peer)) {
-            sends.push((peer, Message::Gossip(payload.clone(), round)));
+            sends.push((peer, SpreadMessage::Gossip(payload.clone(), round)));
         }
     }
 
@@ -152,7 +152,7 @@ impl Plumtree {
         let is_spared = self.spared.get(&from).is_some_and(|until| now < *until);
         if !is_spared && !self.neighbours.contains(&Some(from)) {
             self.spared.insert(from, now + PRUNE_INTERVAL);
-            sends.push((from, Message::Prune(dot)));
+            sends.push((from, SpreadMessage::Prune(dot)));
             self.make_lazy(from, members);
         }
     }
@@ -166,12 +166,12 @@ impl Plumtree {
                 .is_some_and(|threshold| announced.saturating_add(threshold) < round)
             && peer != from
         {
-            sends.push((peer, Message::Graft { wants: false, writes: vec![(dot, announced)] }));
+            sends.push((peer, SpreadMessage::Graft { wants: false, writes: vec![(dot, announced)] }));
         }
     }
 
     /// Handles announced writes. The node asks the sender for those that do not arrive in time, and then an eager peer.
-    fn hear_digests(&mut self, now: Time, from: NodeId, digests: &[Digest]) {
+    fn hear_digests(&mut self, now: Time, from: NodeId, digests: &[BatchDigest]) {
         let mut writes = Vec::new();
         for &(dot, round) in digests {
             let is_known = dot.writer == self.me || self.had.get(dot).is_some();
@@ -194,7 +194,7 @@ impl Plumtree {
         let Some(peer) = peers.pop().filter(|_| !writes.is_empty()) else { return };
         for some in writes.chunks(GRAFT_WRITES_MAX) {
             let writes = some.iter().map(|dot| (*dot, self.missing[dot].1)).collect();
-            sends.push((peer, Message::Graft { wants: true, writes }));
+            sends.push((peer, SpreadMessage::Graft { wants: true, writes }));
         }
         self.spared.insert(peer, now + GRAFTED_FOR);
         if peers.is_empty() {
@@ -218,13 +218,13 @@ impl Broadcast for Plumtree {
         &mut self,
         now: Time,
         from: NodeId,
-        message: Message,
+        message: SpreadMessage,
         members: &[NodeId],
         sends: &mut Sends,
     ) -> Option<Payload> {
         match message {
-            Message::Gossip(payload, _) if payload.dot.writer == self.me => {}
-            Message::Gossip(payload, round) => {
+            SpreadMessage::Gossip(payload, _) if payload.dot.writer == self.me => {}
+            SpreadMessage::Gossip(payload, round) => {
                 // Corrosion answers a GRAFT with the round that it received. Here the number of hops stays exact.
                 let next = round.saturating_add(1);
                 let duplicates = self.had.add(&payload, next);
@@ -241,17 +241,17 @@ impl Broadcast for Plumtree {
                     self.hear_duplicate(now, from, payload.dot, members, sends);
                 }
             }
-            Message::IHave(digests) => self.hear_digests(now, from, &digests),
-            Message::Graft { wants, writes } => {
+            SpreadMessage::IHave(digests) => self.hear_digests(now, from, &digests),
+            SpreadMessage::Graft { wants, writes } => {
                 self.make_eager(from, members);
                 if wants {
                     for had in writes.iter().filter_map(|(dot, _)| self.had.get(*dot)) {
-                        sends.push((from, Message::Gossip(had.payload.clone(), had.round)));
+                        sends.push((from, SpreadMessage::Gossip(had.payload.clone(), had.round)));
                     }
                 }
             }
-            Message::Prune(_) => self.make_lazy(from, members),
-            Message::Push(..) => {}
+            SpreadMessage::Prune(_) => self.make_lazy(from, members),
+            SpreadMessage::Push(..) => {}
         }
         None
     }
@@ -265,7 +265,7 @@ impl Broadcast for Plumtree {
         }
         if self.announce_at.is_some_and(|at| at <= now) {
             self.announce_at = None;
-            let news = Message::IHave(std::mem::take(&mut self.news).into());
+            let news = SpreadMessage::IHave(std::mem::take(&mut self.news).into());
             sends.extend(self.lazy.iter().map(|peer| (*peer, news.clone())));
         }
     }

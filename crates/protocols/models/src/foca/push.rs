@@ -6,7 +6,7 @@ use rumormill_protocol::{Later, NodeId, NodeSet, Random, Time};
 use super::{
     broadcast::{Broadcast, Sends},
     had_writes::{HadWrites, WRITES_MAX},
-    message::{Message, Payload},
+    message::{Payload, SpreadMessage},
 };
 
 /// A node collects its own and received writes for this time, or until they have this many bytes. Then it sends all of them.
@@ -85,7 +85,7 @@ impl Push {
             members.iter().copied().filter(|member| !write.sent_to.contains(*member)).collect();
         for &to in others.sample(&mut self.random, fanout) {
             write.sent_to.insert(to);
-            sends.push((to, Message::Push(write.payload.clone(), write.round as u16)));
+            sends.push((to, SpreadMessage::Push(write.payload.clone(), write.round as u16)));
         }
         write.sent += 1;
         if write.sent < self.transmissions && self.waiting.count() < WRITES_MAX {
@@ -104,11 +104,11 @@ impl Broadcast for Push {
         &mut self,
         now: Time,
         _from: NodeId,
-        message: Message,
+        message: SpreadMessage,
         members: &[NodeId],
         sends: &mut Sends,
     ) -> Option<Payload> {
-        let Message::Push(payload, round) = message else { return None };
+        let SpreadMessage::Push(payload, round) = message else { return None };
         let round = u32::from(round) + 1;
         if payload.dot.writer == self.me || self.had.add(&payload, round) > 0 {
             return None;

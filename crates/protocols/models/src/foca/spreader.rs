@@ -3,7 +3,7 @@ use rumormill_protocol::{Entry, NodeId, Start, Time, generator, mix};
 use super::{
     broadcast::{Broadcast, Sends},
     config::{BroadcastMethod, FocaConfig},
-    message::{Message, Payload},
+    message::{Payload, SpreadMessage},
     plumtree::Plumtree,
     push::Push,
     received_writes::encode_write,
@@ -53,7 +53,12 @@ impl Spreader {
     }
 
     /// Handles a message. Returns a new write.
-    pub(super) fn handle_message(&mut self, now: Time, from: NodeId, message: Message) -> Option<Payload> {
+    pub(super) fn handle_message(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        message: SpreadMessage,
+    ) -> Option<Payload> {
         self.protocol.handle_message(now, from, message, &self.members, &mut self.sends)
     }
 

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, Preset, ProtocolTraits, Range, SettingValue as Value, Settings, Similar, Topics, settings,
+    Contradiction, Preset, ProtocolTraits, Range, SettingValue, Settings, Similar, Topics, settings,
 };
 
 /// Longest message, in bytes. Ethereum's limit is the same (`MAX_PAYLOAD_SIZE`).
@@ -89,29 +89,29 @@ impl Settings for GossipsubSettings {
             name: "go-libp2p",
             meaning: "The defaults of go-libp2p-pubsub 0.15. Kubo and Lotus also set `flood_publish`.",
             values: &[
-                ("seen_ttl", Value::Duration(Duration::from_secs(120))),
-                ("flood_publish", Value::Flag(false)),
+                ("seen_ttl", SettingValue::Duration(Duration::from_secs(120))),
+                ("flood_publish", SettingValue::Flag(false)),
                 // Go compares 1,024 bytes with the data alone. The topic and two lengths take 11 bytes.
-                ("idontwant_threshold", Value::Whole(1_034)),
-                ("graft_subscribers", Value::Flag(false)),
-                ("iwant_all", Value::Flag(true)),
-                ("idontwant_unqueues", Value::Flag(false)),
-                ("queue_length", Value::Whole(32)),
-                ("publish_queue_duration", Value::Duration(Duration::ZERO)),
-                ("forward_queue_duration", Value::Duration(Duration::ZERO)),
-                ("connection_timeout", Value::Duration(Duration::from_secs(40))),
+                ("idontwant_threshold", SettingValue::Whole(1_034)),
+                ("graft_subscribers", SettingValue::Flag(false)),
+                ("iwant_all", SettingValue::Flag(true)),
+                ("idontwant_unqueues", SettingValue::Flag(false)),
+                ("queue_length", SettingValue::Whole(32)),
+                ("publish_queue_duration", SettingValue::Duration(Duration::ZERO)),
+                ("forward_queue_duration", SettingValue::Duration(Duration::ZERO)),
+                ("connection_timeout", SettingValue::Duration(Duration::from_secs(40))),
             ],
         },
         Preset {
             name: "ethereum",
             meaning: "Ethereum's consensus layer (consensus-specs, phase0/p2p-interface.md). Clients do not flood.",
             values: &[
-                ("flood_publish", Value::Flag(false)),
-                ("d", Value::Whole(8)),
-                ("d_low", Value::Whole(6)),
-                ("heartbeat_interval", Value::Duration(Duration::from_millis(700))),
-                ("mcache_len", Value::Whole(6)),
-                ("seen_ttl", Value::Duration(Duration::from_secs(768))),
+                ("flood_publish", SettingValue::Flag(false)),
+                ("d", SettingValue::Whole(8)),
+                ("d_low", SettingValue::Whole(6)),
+                ("heartbeat_interval", SettingValue::Duration(Duration::from_millis(700))),
+                ("mcache_len", SettingValue::Whole(6)),
+                ("seen_ttl", SettingValue::Duration(Duration::from_secs(768))),
             ],
         },
     ];

@@ -72,7 +72,7 @@ impl Dials {
         self.turns += 1;
         for _ in 0..DRAWS_MAX {
             let drawn = self.contacts[random.random_range(0..self.contacts.len())];
-            if self.topics.of(drawn).contains(topic) && drawn != me && !self.includes(drawn) {
+            if self.topics.node_topics(drawn).contains(topic) && drawn != me && !self.includes(drawn) {
                 self.dialled.push(Dialled { peer: drawn, missing: Some(now) });
                 return Some(drawn);
             }

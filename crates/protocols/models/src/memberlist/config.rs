@@ -1,8 +1,8 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Contradiction, NodeId, Preset, Product, ProtocolTraits, Range, SettingValue as Value, Settings, Similar,
-    choices, settings,
+    Contradiction, NodeId, Preset, Product, ProtocolTraits, Range, SettingValue, Settings, Similar, choices,
+    settings,
 };
 
 use super::{names, products::PRODUCTS, serf, user_message, zones::ZoneRoles};
@@ -166,15 +166,15 @@ choices! {
 pub(super) const CONSUL_WAN: &str = "consul-wan";
 
 /// The settings of `DefaultWANConfig` that differ from `DefaultLANConfig`, with this number of `gossip_nodes`.
-const fn wan(gossip_nodes: u64) -> [(&'static str, Value); 7] {
+const fn wan(gossip_nodes: u64) -> [(&'static str, SettingValue); 7] {
     [
-        ("gossip_nodes", Value::Whole(gossip_nodes)),
-        ("gossip_interval", Value::Duration(Duration::from_millis(500))),
-        ("gossip_to_the_dead_time", Value::Duration(Duration::from_secs(60))),
-        ("probe_interval", Value::Duration(Duration::from_secs(5))),
-        ("probe_timeout", Value::Duration(Duration::from_secs(3))),
-        ("suspicion_mult", Value::Whole(6)),
-        ("push_pull_interval", Value::Duration(Duration::from_secs(60))),
+        ("gossip_nodes", SettingValue::Whole(gossip_nodes)),
+        ("gossip_interval", SettingValue::Duration(Duration::from_millis(500))),
+        ("gossip_to_the_dead_time", SettingValue::Duration(Duration::from_secs(60))),
+        ("probe_interval", SettingValue::Duration(Duration::from_secs(5))),
+        ("probe_timeout", SettingValue::Duration(Duration::from_secs(3))),
+        ("suspicion_mult", SettingValue::Whole(6)),
+        ("push_pull_interval", SettingValue::Duration(Duration::from_secs(60))),
     ]
 }
 
@@ -206,13 +206,13 @@ impl Settings for MemberlistSettings {
             name: "local",
             meaning: "memberlist's DefaultLocalConfig, for nodes on one machine.",
             values: &[
-                ("gossip_interval", Value::Duration(Duration::from_millis(100))),
-                ("gossip_to_the_dead_time", Value::Duration(Duration::from_secs(15))),
-                ("probe_timeout", Value::Duration(Duration::from_millis(200))),
-                ("indirect_checks", Value::Whole(1)),
-                ("retransmit_mult", Value::Whole(2)),
-                ("suspicion_mult", Value::Whole(3)),
-                ("push_pull_interval", Value::Duration(Duration::from_secs(15))),
+                ("gossip_interval", SettingValue::Duration(Duration::from_millis(100))),
+                ("gossip_to_the_dead_time", SettingValue::Duration(Duration::from_secs(15))),
+                ("probe_timeout", SettingValue::Duration(Duration::from_millis(200))),
+                ("indirect_checks", SettingValue::Whole(1)),
+                ("retransmit_mult", SettingValue::Whole(2)),
+                ("suspicion_mult", SettingValue::Whole(3)),
+                ("push_pull_interval", SettingValue::Duration(Duration::from_secs(15))),
             ],
         },
     ];

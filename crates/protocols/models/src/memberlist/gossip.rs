@@ -6,8 +6,8 @@ use super::{
     Memberlist, MemberlistSettings, Packets,
     address::Address,
     member::State,
-    message::Message,
-    packet::{Carrier, SEAL_BYTES},
+    message::MemberlistMessage,
+    packet::{PacketTransport, SEAL_BYTES},
     queue::transmissions,
 };
 
@@ -34,14 +34,14 @@ pub(super) const fn message_bytes_max(config: &MemberlistSettings) -> usize {
 
 impl Memberlist {
     /// Sends a message, and adds as much news as fits into the packet.
-    pub(super) fn send_with_news(&mut self, to: Address, cause: Cause, message: Message) {
+    pub(super) fn send_with_news(&mut self, to: Address, cause: Cause, message: MemberlistMessage) {
         let room = room(&self.config) - message.length(self.encoding());
         let mut messages = vec![message];
         self.take_news(room, &mut messages);
-        self.send(to, Carrier::Datagram, cause, messages);
+        self.send(to, PacketTransport::Datagram, cause, messages);
     }
 
-    fn take_news(&mut self, mut room: usize, messages: &mut Vec<Message>) {
+    fn take_news(&mut self, mut room: usize, messages: &mut Vec<MemberlistMessage>) {
         let mult = self.config.retransmit_mult;
         if !self.news.is_empty() {
             room = self.news.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
@@ -80,9 +80,9 @@ impl Memberlist {
                 break;
             }
             // The cause of a packet with news about members is not `Delta`, even if it also contains events.
-            let mut causes = messages.iter().map(Message::cause);
+            let mut causes = messages.iter().map(MemberlistMessage::cause);
             let cause = causes.find(|&cause| cause != Cause::Delta).unwrap_or(Cause::Delta);
-            self.send(self.table.address(peer), Carrier::CheckedDatagram, cause, messages);
+            self.send(self.table.address(peer), PacketTransport::CheckedDatagram, cause, messages);
         }
     }
 

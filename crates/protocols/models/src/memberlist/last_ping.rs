@@ -10,7 +10,7 @@ use rumormill_protocol::{Cause, Event, NodeId, Time};
 use super::{
     Memberlist, Switch,
     member::State,
-    message::{Message, Verdict},
+    message::{Accusation, MemberlistMessage},
 };
 
 /// A node counts as cut off if it got no ack for this many `probe_interval`.
@@ -35,7 +35,8 @@ impl Memberlist {
                 let sequence = self.prober.next_sequence();
                 suspicion.last_ping = Some(sequence);
                 self.suspicions_end.set(node, now + self.config.probe_timeout);
-                let ping = Message::Ping { sequence, to: node, from: self.table.address(self.start.me) };
+                let ping =
+                    MemberlistMessage::Ping { sequence, to: node, from: self.table.address(self.start.me) };
                 return self.send_with_news(self.table.address(node), Cause::Probe, ping);
             }
             if is_cut_off && now < suspicion.waits_until() {
@@ -44,7 +45,7 @@ impl Memberlist {
             }
         }
         let incarnation = self.member(node).incarnation();
-        self.declare_dead(now, Verdict { incarnation, node, from: self.start.me });
+        self.declare_dead(now, Accusation { incarnation, node, from: self.start.me });
     }
 
     /// Ends a suspicion if this ack answers its last ping. Returns whether it does.

@@ -4,7 +4,7 @@ use rumormill_protocol::Time;
 
 use super::{
     Memberlist, Stage,
-    message::{Message, Verdict},
+    message::{Accusation, MemberlistMessage},
 };
 
 /// The maximum time that a message about the leave can stay in the queue (`BroadcastTimeout`).
@@ -15,13 +15,13 @@ const PROPAGATE_DELAY: Duration = Duration::from_secs(1);
 /// The progress of a leaving node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Leaving {
-    step: Step,
+    step: LeaveStep,
     /// The latest time of the next step.
     pub(super) until: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum LeaveStep {
     /// Serf's leave intent is being gossiped.
     Intends,
     /// memberlist's dead message about the node itself is being gossiped.
@@ -36,20 +36,20 @@ impl Memberlist {
             self.say_goodbye(now);
             return;
         }
-        self.enter(Step::Intends, now + BROADCAST_TIMEOUT);
+        self.enter(LeaveStep::Intends, now + BROADCAST_TIMEOUT);
         let (time, node) = (self.serf.clock, self.start.me);
         self.hear_leave(now, time, node);
-        self.serf.pass_on_intent(Message::Leave { time, node }, self.encoding());
+        self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
     }
 
     fn say_goodbye(&mut self, now: Time) {
-        self.enter(Step::SaysGoodbye, now + BROADCAST_TIMEOUT);
+        self.enter(LeaveStep::SaysGoodbye, now + BROADCAST_TIMEOUT);
         let me = self.start.me;
         let incarnation = self.member(me).incarnation();
-        self.declare_dead(now, Verdict { incarnation, node: me, from: me });
+        self.declare_dead(now, Accusation { incarnation, node: me, from: me });
     }
 
-    const fn enter(&mut self, step: Step, until: Time) {
+    const fn enter(&mut self, step: LeaveStep, until: Time) {
         self.stage = Stage::Leaving(Leaving { step, until });
     }
 
@@ -58,17 +58,19 @@ impl Memberlist {
         let Stage::Leaving(Leaving { step, until }) = self.stage else { return };
         let me = self.start.me;
         let is_told = match step {
-            Step::Intends => !self.serf.intents.announces_leave(me),
-            Step::SaysGoodbye => !self.news.announces_leave(me),
-            Step::Lingers => false,
+            LeaveStep::Intends => !self.serf.intents.announces_leave(me),
+            LeaveStep::SaysGoodbye => !self.news.announces_leave(me),
+            LeaveStep::Lingers => false,
         };
         if !is_told && until > now {
             return;
         }
         match step {
-            Step::Intends => self.say_goodbye(now),
-            Step::SaysGoodbye if self.config.serf => self.enter(Step::Lingers, now + PROPAGATE_DELAY),
-            Step::SaysGoodbye | Step::Lingers => self.stage = Stage::Gone,
+            LeaveStep::Intends => self.say_goodbye(now),
+            LeaveStep::SaysGoodbye if self.config.serf => {
+                self.enter(LeaveStep::Lingers, now + PROPAGATE_DELAY)
+            }
+            LeaveStep::SaysGoodbye | LeaveStep::Lingers => self.stage = Stage::Gone,
         }
     }
 }

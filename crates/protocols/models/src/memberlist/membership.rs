@@ -6,7 +6,7 @@ use super::{
     Memberlist, Stage,
     address::Address,
     member::State,
-    message::{Message, Verdict},
+    message::{Accusation, MemberlistMessage},
     suspicion::{Suspicion, Timeouts},
 };
 
@@ -16,14 +16,18 @@ impl Memberlist {
         let (me, life) = (self.start.me, self.start.generation);
         let member = self.member(me).with_state(State::Alive).with_incarnation(1).with_life(life);
         self.set(now, me, member);
-        self.tell(Message::Alive { incarnation: 1, node: self.table.address(me), life: member.life() });
+        self.tell(MemberlistMessage::Alive {
+            incarnation: 1,
+            node: self.table.address(me),
+            life: member.life(),
+        });
     }
 
     /// Gossips news about a member. It replaces older news about this member.
-    pub(super) fn tell(&mut self, message: Message) {
+    pub(super) fn tell(&mut self, message: MemberlistMessage) {
         let about = match message {
-            Message::Alive { node, .. } => node.id(),
-            Message::Suspect(verdict) | Message::Dead(verdict) => verdict.node,
+            MemberlistMessage::Alive { node, .. } => node.id(),
+            MemberlistMessage::Suspect(verdict) | MemberlistMessage::Dead(verdict) => verdict.node,
             _ => return,
         };
         let bytes = message.length(self.encoding());
@@ -49,7 +53,7 @@ impl Memberlist {
             return;
         }
         self.clear_suspicion(node);
-        self.tell(Message::Alive { incarnation, node: address, life });
+        self.tell(MemberlistMessage::Alive { incarnation, node: address, life });
         let mut member = before.with_state(State::Alive).with_incarnation(incarnation).with_life(life);
         if before.state() == State::Unknown {
             member = self.serf.recall_intent(node, member);
@@ -77,8 +81,8 @@ impl Memberlist {
         }
     }
 
-    pub(super) fn suspect(&mut self, now: Time, verdict: Verdict) {
-        let Verdict { incarnation, node, from } = verdict;
+    pub(super) fn suspect(&mut self, now: Time, verdict: Accusation) {
+        let Accusation { incarnation, node, from } = verdict;
         let before = self.member(node);
         if !before.state().is_listed() || incarnation < before.incarnation() {
             return;
@@ -88,7 +92,7 @@ impl Memberlist {
                 if !suspicion.is_over {
                     self.suspicions_end.set(node, suspicion.ends());
                 }
-                self.tell(Message::Suspect(verdict));
+                self.tell(MemberlistMessage::Suspect(verdict));
             }
             return;
         }
@@ -99,7 +103,7 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
-        self.tell(Message::Suspect(verdict));
+        self.tell(MemberlistMessage::Suspect(verdict));
         self.set(now, node, before.with_state(State::Suspect).with_incarnation(incarnation));
         let config = &self.config;
         let timeouts = Timeouts::new(
@@ -116,8 +120,8 @@ impl Memberlist {
     }
 
     /// Declares a member dead. If the message comes from the member itself, it has left.
-    pub(super) fn declare_dead(&mut self, now: Time, verdict: Verdict) {
-        let Verdict { incarnation, node, from } = verdict;
+    pub(super) fn declare_dead(&mut self, now: Time, verdict: Accusation) {
+        let Accusation { incarnation, node, from } = verdict;
         let before = self.member(node);
         if !before.state().is_listed() || incarnation < before.incarnation() {
             return;
@@ -130,7 +134,7 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
-        self.tell(Message::Dead(verdict));
+        self.tell(MemberlistMessage::Dead(verdict));
         let state = if node == from { State::Left } else { State::Dead };
         // With Serf, only an intent announces a leave.
         let leaves = before.leaves() || state == State::Left && !self.config.serf;
@@ -154,7 +158,7 @@ impl Memberlist {
         self.set(now, me, member);
         self.change_health(1);
         let (incarnation, node) = (member.incarnation(), self.table.address(me));
-        self.tell(Message::Alive { incarnation, node, life: member.life() });
+        self.tell(MemberlistMessage::Alive { incarnation, node, life: member.life() });
     }
 
     pub(super) fn clear_suspicion(&mut self, node: NodeId) {

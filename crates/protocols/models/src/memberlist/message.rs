@@ -19,7 +19,7 @@ use super::{
 
 /// A message of memberlist. The messages of Serf and of other programs are user messages of memberlist.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Message {
+pub(super) enum MemberlistMessage {
     Ping {
         sequence: u32,
         to: NodeId,
@@ -38,13 +38,13 @@ pub(super) enum Message {
     Nack {
         sequence: u32,
     },
-    Suspect(Verdict),
+    Suspect(Accusation),
     Alive {
         incarnation: u32,
         node: Address,
         life: u32,
     },
-    Dead(Verdict),
+    Dead(Accusation),
     /// Serf: the member has joined, or refutes that it leaves.
     Join {
         time: u64,
@@ -65,7 +65,7 @@ pub(super) enum Message {
 
 /// A suspicion or death of a member, reported by `from`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct Accusation {
     pub(super) incarnation: u32,
     pub(super) node: NodeId,
     pub(super) from: NodeId,
@@ -193,7 +193,7 @@ mod serf {
     pub(super) const EVENT: u8 = 3;
 }
 
-impl Message {
+impl MemberlistMessage {
     /// The encoded length, including the type.
     pub(super) fn length(&self, encoding: Encoding) -> usize {
         length(|out| self.put(out, encoding))
@@ -322,8 +322,8 @@ impl Message {
                 expect_map(reader, 1)?;
                 Self::Nack { sequence: read_sequence(reader)? }
             }
-            kind::SUSPECT => Self::Suspect(Verdict::read(reader, encoding)?),
-            kind::DEAD => Self::Dead(Verdict::read(reader, encoding)?),
+            kind::SUSPECT => Self::Suspect(Accusation::read(reader, encoding)?),
+            kind::DEAD => Self::Dead(Accusation::read(reader, encoding)?),
             kind::ALIVE => {
                 expect_map(reader, 6)?;
                 read_ip(read_field(reader, "Addr")?, encoding)?;
@@ -369,7 +369,7 @@ impl Message {
     }
 }
 
-impl Verdict {
+impl Accusation {
     fn put(&self, out: &mut impl Sink, kind: u8, encoding: Encoding) {
         out.put(&[kind]);
         put_map(out, 3);

@@ -5,7 +5,7 @@ use rumormill_protocol::{DecodeError, Reader, Sink, Sizes, Wire, length};
 use super::{
     identity::Encoding,
     lzw,
-    message::{Message, kind},
+    message::{MemberlistMessage, kind},
     msgpack::{
         expect_map, put_field, put_map, put_number, put_text_length, read_field, read_number, read_text,
     },
@@ -14,8 +14,8 @@ use super::{
 
 /// The message type of [`Memberlist`](crate::Memberlist): a UDP datagram, or one message on a TCP connection.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Packet {
-    messages: Vec<Message>,
+pub struct MemberlistPacket {
+    messages: Vec<MemberlistMessage>,
     form: Form,
 }
 
@@ -28,7 +28,7 @@ pub(super) struct Form {
     pub(super) is_connection: bool,
     /// Whether the packet is as long as an encrypted one. The simulation does not encrypt anything.
     pub(super) is_sealed: bool,
-    pub(super) carrier: Carrier,
+    pub(super) carrier: PacketTransport,
 }
 
 impl Form {
@@ -38,12 +38,12 @@ impl Form {
         compress: true,
         is_connection: false,
         is_sealed: false,
-        carrier: Carrier::Datagram,
+        carrier: PacketTransport::Datagram,
     };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Carrier {
+pub(super) enum PacketTransport {
     /// A datagram. It is compressed if that makes it shorter.
     Datagram,
     /// A datagram with a checksum. memberlist adds one if it has looked up the receiver's versions.
@@ -67,26 +67,26 @@ pub(super) const SEAL_BYTES: usize = 1 + 12 + 16;
 /// The bytes that encryption adds to a TCP message, including its type and length.
 const STREAM_SEAL_BYTES: usize = 1 + 4 + SEAL_BYTES;
 
-impl Packet {
+impl MemberlistPacket {
     /// Creates a packet. There must be at least one message.
-    pub(super) fn new(messages: Vec<Message>, form: Form) -> Self {
+    pub(super) fn new(messages: Vec<MemberlistMessage>, form: Form) -> Self {
         Self { messages, form }
     }
 
     /// Creates packets for messages that are too many or too long for one (`makeCompoundMessages`).
-    pub(super) fn several(messages: Vec<Message>, form: Form) -> Vec<Self> {
-        let is_long = |message: &Message| message.length(form.encoding) > PART_BYTES_MAX;
+    pub(super) fn several(messages: Vec<MemberlistMessage>, form: Form) -> Vec<Self> {
+        let is_long = |message: &MemberlistMessage| message.length(form.encoding) > PART_BYTES_MAX;
         let (long, short): (Vec<_>, Vec<_>) = messages.into_iter().partition(is_long);
         let alone = long.into_iter().map(|message| Self::new(vec![message], form));
         alone.chain(short.chunks(PARTS_MAX).map(|some| Self::new(some.to_vec(), form))).collect()
     }
 
-    pub(super) fn into_messages(self) -> Vec<Message> {
+    pub(super) fn into_messages(self) -> Vec<MemberlistMessage> {
         self.messages
     }
 
     pub(super) const fn is_on_stream(&self) -> bool {
-        matches!(self.form.carrier, Carrier::Stream)
+        matches!(self.form.carrier, PacketTransport::Stream)
     }
 
     /// Writes the packet before compression and checksum.
@@ -106,7 +106,7 @@ impl Packet {
         self.form.compress
             && (self.is_on_stream()
                 || self.messages.len() > 1
-                || self.messages.iter().any(Message::is_compressible))
+                || self.messages.iter().any(MemberlistMessage::is_compressible))
     }
 
     /// The lengths before and after compression.
@@ -117,7 +117,7 @@ impl Packet {
         }
         let encoding = self.form.encoding;
         let (plain_bytes, compressed_bytes) = match &*self.messages {
-            [Message::PushPull(state)]
+            [MemberlistMessage::PushPull(state)]
                 if state.members.len() >= table_size::estimated_from(encoding.tags) =>
             {
                 let plain_bytes = length(|out| self.put_plain(out));
@@ -135,7 +135,8 @@ impl Packet {
 
     /// The bytes that the packet has besides its messages.
     const fn header_bytes(&self) -> usize {
-        let checksum = if matches!(self.form.carrier, Carrier::CheckedDatagram) { CHECKSUM_BYTES } else { 0 };
+        let checksum =
+            if matches!(self.form.carrier, PacketTransport::CheckedDatagram) { CHECKSUM_BYTES } else { 0 };
         let connection = if self.form.is_connection { CONNECTION_BYTES } else { 0 };
         checksum + self.seal_bytes() + connection
     }
@@ -143,7 +144,7 @@ impl Packet {
     const fn seal_bytes(&self) -> usize {
         match self.form {
             Form { is_sealed: false, .. } => 0,
-            Form { carrier: Carrier::Stream, .. } => STREAM_SEAL_BYTES,
+            Form { carrier: PacketTransport::Stream, .. } => STREAM_SEAL_BYTES,
             Form { .. } => SEAL_BYTES,
         }
     }
@@ -173,7 +174,7 @@ fn put_compressed_header(out: &mut impl Sink, compressed_bytes: usize) {
     put_text_length(put_field(out, "Buf"), compressed_bytes);
 }
 
-impl Wire for Packet {
+impl Wire for MemberlistPacket {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
         let mut plain = Vec::new();
         self.put_plain(&mut plain);
@@ -196,7 +197,7 @@ impl Wire for Packet {
             out.extend([kind::ENCRYPTED, u8::from(self.is_on_stream())]);
             out.resize(end, 0);
         }
-        if self.form.carrier == Carrier::CheckedDatagram {
+        if self.form.carrier == PacketTransport::CheckedDatagram {
             out.push(kind::CHECKSUM);
             out.extend(crc32fast::hash(&body).to_be_bytes());
         }
@@ -221,12 +222,12 @@ impl Wire for Packet {
         };
         let is_sealed = seal > 0;
         let mut body = bytes.get(seal..).ok_or(DecodeError::Truncated)?;
-        let mut carrier = Carrier::Datagram;
+        let mut carrier = PacketTransport::Datagram;
         if let [kind::CHECKSUM, a, b, c, d, rest @ ..] = body {
             if crc32fast::hash(rest).to_be_bytes() != [*a, *b, *c, *d] {
                 return Err(DecodeError::Compression);
             }
-            (body, carrier) = (rest, Carrier::CheckedDatagram);
+            (body, carrier) = (rest, PacketTransport::CheckedDatagram);
         }
         let plain;
         let is_compressed = body.first() == Some(&kind::COMPRESSED);
@@ -238,9 +239,9 @@ impl Wire for Packet {
         let messages = read_messages(body, &mut encoding)?;
         let packet = Self::new(messages, Form { encoding, is_sealed, carrier, ..Form::PLAIN });
         // Only TCP messages can contain tables, or be compressed although that makes them longer.
-        let is_on_stream =
-            is_compressed && !packet.may_compress() || matches!(&*packet.messages, [Message::PushPull(_)]);
-        let carrier = if is_on_stream { Carrier::Stream } else { carrier };
+        let is_on_stream = is_compressed && !packet.may_compress()
+            || matches!(&*packet.messages, [MemberlistMessage::PushPull(_)]);
+        let carrier = if is_on_stream { PacketTransport::Stream } else { carrier };
         Ok(Self { form: Form { carrier, ..packet.form }, ..packet })
     }
 }
@@ -257,7 +258,7 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
 }
 
 /// Reads the messages of a datagram, and stores in `encoding` what their addresses and tags show.
-fn read_messages(body: &[u8], encoding: &mut Encoding) -> Result<Vec<Message>, DecodeError> {
+fn read_messages(body: &[u8], encoding: &mut Encoding) -> Result<Vec<MemberlistMessage>, DecodeError> {
     let mut reader = Reader::new(body);
     let mut lengths = vec![body.len()];
     if let [kind::COMPOUND, count, ..] = body {
@@ -268,7 +269,7 @@ fn read_messages(body: &[u8], encoding: &mut Encoding) -> Result<Vec<Message>, D
     let mut messages = Vec::with_capacity(lengths.len());
     for length in lengths {
         let mut part = Reader::new(reader.take(length)?);
-        messages.push(Message::read(&mut part, encoding)?);
+        messages.push(MemberlistMessage::read(&mut part, encoding)?);
         part.finish()?;
     }
     reader.finish()?;
@@ -283,17 +284,22 @@ mod tests {
     /// and net.go.
     #[test]
     fn encryption_adds_29_bytes_to_a_datagram_and_34_to_a_tcp_message() {
-        for (carrier, added) in
-            [(Carrier::Datagram, 29), (Carrier::CheckedDatagram, 29), (Carrier::Stream, 34)]
-        {
+        for (carrier, added) in [
+            (PacketTransport::Datagram, 29),
+            (PacketTransport::CheckedDatagram, 29),
+            (PacketTransport::Stream, 34),
+        ] {
             let packet = |is_sealed| {
-                Packet::new(vec![Message::Nack { sequence: 7 }], Form { is_sealed, carrier, ..Form::PLAIN })
+                MemberlistPacket::new(
+                    vec![MemberlistMessage::Nack { sequence: 7 }],
+                    Form { is_sealed, carrier, ..Form::PLAIN },
+                )
             };
             let mut wire = Vec::new();
             let sizes = packet(true).encode(&mut wire);
             assert_eq!((sizes, wire.len()), (packet(true).sizes(), sizes.compressed));
             assert_eq!(sizes.compressed, packet(false).sizes().compressed + added);
-            assert_eq!(Packet::decode(&wire), Ok(packet(true)));
+            assert_eq!(MemberlistPacket::decode(&wire), Ok(packet(true)));
         }
     }
 }

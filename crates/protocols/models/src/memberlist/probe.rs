@@ -6,8 +6,8 @@ use super::{
     Memberlist, MemberlistSettings, Packets,
     address::Address,
     member::State,
-    message::{Message, Verdict},
-    packet::Carrier,
+    message::{Accusation, MemberlistMessage},
+    packet::PacketTransport,
 };
 
 /// Maximum number of simultaneous pings for other nodes. Further requests are ignored.
@@ -164,14 +164,19 @@ impl Memberlist {
 
     fn ping(&mut self, target: NodeId, sequence: u32) {
         let me = self.start.me;
-        let ping = Message::Ping { sequence, to: target, from: self.table.address(me) };
+        let ping = MemberlistMessage::Ping { sequence, to: target, from: self.table.address(me) };
         let (member, address) = (self.member(target), self.table.address(target));
         if member.state() == State::Alive {
             return self.send_with_news(address, Cause::Probe, ping);
         }
         // The target gets the suspicion immediately, so that it can refute it.
-        let verdict = Verdict { incarnation: member.incarnation(), node: target, from: me };
-        self.send(address, Carrier::CheckedDatagram, Cause::Probe, vec![ping, Message::Suspect(verdict)]);
+        let verdict = Accusation { incarnation: member.incarnation(), node: target, from: me };
+        self.send(
+            address,
+            PacketTransport::CheckedDatagram,
+            Cause::Probe,
+            vec![ping, MemberlistMessage::Suspect(verdict)],
+        );
     }
 
     fn ask_others(&mut self, target: NodeId, sequence: u32, is_over: bool) {
@@ -185,12 +190,12 @@ impl Memberlist {
             probe.asked = helpers.len() as u32;
         }
         for helper in helpers {
-            let request = Message::IndirectPing { sequence, target: address, from };
+            let request = MemberlistMessage::IndirectPing { sequence, target: address, from };
             self.send_with_news(self.table.address(helper), Cause::Indirect, request);
         }
         if !is_over && self.config.packets == Packets::Udp {
-            let ping = Message::Ping { sequence, to: target, from };
-            self.send(address, Carrier::Stream, Cause::Indirect, vec![ping]);
+            let ping = MemberlistMessage::Ping { sequence, to: target, from };
+            self.send(address, PacketTransport::Stream, Cause::Indirect, vec![ping]);
         }
     }
 
@@ -205,7 +210,7 @@ impl Memberlist {
         let missing = if probe.asked > 0 { probe.asked.saturating_sub(probe.nacks) } else { 1 };
         self.change_health(missing as i32);
         let Probe { incarnation, target, .. } = probe;
-        self.suspect(now, Verdict { incarnation, node: target, from: self.start.me });
+        self.suspect(now, Accusation { incarnation, node: target, from: self.start.me });
     }
 
     pub(super) fn hear_ack(&mut self, now: Time, from: NodeId, sequence: u32, is_on_stream: bool) {
@@ -225,17 +230,17 @@ impl Memberlist {
         }
         let index = self.prober.relays.iter().position(|relay| relay.sequence == sequence);
         if let Some(relay) = index.and_then(|index| self.prober.relays.remove(index)) {
-            let ack = Message::Ack { sequence: relay.origin_sequence, coordinate: None };
+            let ack = MemberlistMessage::Ack { sequence: relay.origin_sequence, coordinate: None };
             self.send_with_news(relay.origin, Cause::Indirect, ack);
         }
     }
 
     pub(super) fn answer_ping(&mut self, sequence: u32, from: Address, is_on_stream: bool) {
         if is_on_stream {
-            let ack = Message::Ack { sequence, coordinate: None };
-            self.send(from, Carrier::Stream, Cause::Indirect, vec![ack]);
+            let ack = MemberlistMessage::Ack { sequence, coordinate: None };
+            self.send(from, PacketTransport::Stream, Cause::Indirect, vec![ack]);
         } else {
-            let ack = Message::Ack { sequence, coordinate: self.coordinate.clone() };
+            let ack = MemberlistMessage::Ack { sequence, coordinate: self.coordinate.clone() };
             self.send_with_news(from, Cause::Ack, ack);
         }
     }
@@ -247,7 +252,8 @@ impl Memberlist {
         let sequence = self.prober.next_sequence();
         let until = now + self.config.probe_timeout;
         self.prober.relays.push_back(Relay { until, sequence, origin, origin_sequence });
-        let ping = Message::Ping { sequence, to: target.id(), from: self.table.address(self.start.me) };
+        let ping =
+            MemberlistMessage::Ping { sequence, to: target.id(), from: self.table.address(self.start.me) };
         self.send_with_news(target, Cause::Indirect, ping);
     }
 
@@ -255,7 +261,7 @@ impl Memberlist {
     pub(super) fn send_nacks(&mut self, now: Time) {
         while let Some(relay) = self.prober.relays.front().copied().filter(|relay| relay.until <= now) {
             self.prober.relays.pop_front();
-            let nack = Message::Nack { sequence: relay.origin_sequence };
+            let nack = MemberlistMessage::Nack { sequence: relay.origin_sequence };
             self.send_with_news(relay.origin, Cause::Indirect, nack);
         }
     }

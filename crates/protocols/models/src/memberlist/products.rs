@@ -2,32 +2,33 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue as Value};
+use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue};
 
 use super::config::{CONSUL_WAN, MemberChoice, Packets, Services, Tags};
 
 /// The setting of products whose agents run Serf.
-const SERF: (&str, Value) = ("serf", Value::Flag(true));
+const SERF: (&str, SettingValue) = ("serf", SettingValue::Flag(true));
 
-const fn seconds(name: &'static str, seconds: u64) -> (&'static str, Value) {
-    (name, Value::Duration(Duration::from_secs(seconds)))
+const fn seconds(name: &'static str, seconds: u64) -> (&'static str, SettingValue) {
+    (name, SettingValue::Duration(Duration::from_secs(seconds)))
 }
 
 /// The settings that Grafana's dskit fixes in Loki, Mimir and Tempo, and the names of the pods.
-const fn dskit(name: &'static str) -> [(&'static str, Value); 4] {
+const fn dskit(name: &'static str) -> [(&'static str, SettingValue); 4] {
     [
-        ("packets", Value::Name(Packets::Tcp.name())),
+        ("packets", SettingValue::Name(Packets::Tcp.name())),
         seconds("probe_interval", 5),
         seconds("probe_timeout", 2),
-        ("name", Value::Name(name)),
+        ("name", SettingValue::Name(name)),
     ]
 }
 
 /// Tempo sets four more defaults.
-const fn tempo() -> [(&'static str, Value); 8] {
+const fn tempo() -> [(&'static str, SettingValue); 8] {
     let [packets, interval, timeout, name] = dskit("tempo-{}-????????");
-    let (copies, nodes) = (("retransmit_mult", Value::Whole(2)), ("gossip_nodes", Value::Whole(2)));
-    let (gossip, compress) = (seconds("gossip_interval", 1), ("compress", Value::Flag(false)));
+    let (copies, nodes) =
+        (("retransmit_mult", SettingValue::Whole(2)), ("gossip_nodes", SettingValue::Whole(2)));
+    let (gossip, compress) = (seconds("gossip_interval", 1), ("compress", SettingValue::Flag(false)));
     [packets, interval, timeout, name, copies, nodes, gossip, compress]
 }
 
@@ -74,22 +75,26 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "consul",
         title: "Consul",
         node: "agent",
-        values: &[SERF, ("tags", Value::Name(Tags::Consul.name())), seconds("dead_node_reclaim_time", 30)],
+        values: &[
+            SERF,
+            ("tags", SettingValue::Name(Tags::Consul.name())),
+            seconds("dead_node_reclaim_time", 30),
+        ],
         presets: &["lan", CONSUL_WAN],
         format: FileFormat::Hcl,
         keys: &[
-            ProductKey::of_preset("lan", "gossip_nodes", "gossip_lan.gossip_nodes"),
-            ProductKey::of_preset("lan", "gossip_interval", "gossip_lan.gossip_interval"),
-            ProductKey::of_preset("lan", "probe_interval", "gossip_lan.probe_interval"),
-            ProductKey::of_preset("lan", "probe_timeout", "gossip_lan.probe_timeout"),
-            ProductKey::of_preset("lan", "retransmit_mult", "gossip_lan.retransmit_mult"),
-            ProductKey::of_preset("lan", "suspicion_mult", "gossip_lan.suspicion_mult"),
-            ProductKey::of_preset(CONSUL_WAN, "gossip_nodes", "gossip_wan.gossip_nodes"),
-            ProductKey::of_preset(CONSUL_WAN, "gossip_interval", "gossip_wan.gossip_interval"),
-            ProductKey::of_preset(CONSUL_WAN, "probe_interval", "gossip_wan.probe_interval"),
-            ProductKey::of_preset(CONSUL_WAN, "probe_timeout", "gossip_wan.probe_timeout"),
-            ProductKey::of_preset(CONSUL_WAN, "retransmit_mult", "gossip_wan.retransmit_mult"),
-            ProductKey::of_preset(CONSUL_WAN, "suspicion_mult", "gossip_wan.suspicion_mult"),
+            ProductKey::for_preset("lan", "gossip_nodes", "gossip_lan.gossip_nodes"),
+            ProductKey::for_preset("lan", "gossip_interval", "gossip_lan.gossip_interval"),
+            ProductKey::for_preset("lan", "probe_interval", "gossip_lan.probe_interval"),
+            ProductKey::for_preset("lan", "probe_timeout", "gossip_lan.probe_timeout"),
+            ProductKey::for_preset("lan", "retransmit_mult", "gossip_lan.retransmit_mult"),
+            ProductKey::for_preset("lan", "suspicion_mult", "gossip_lan.suspicion_mult"),
+            ProductKey::for_preset(CONSUL_WAN, "gossip_nodes", "gossip_wan.gossip_nodes"),
+            ProductKey::for_preset(CONSUL_WAN, "gossip_interval", "gossip_wan.gossip_interval"),
+            ProductKey::for_preset(CONSUL_WAN, "probe_interval", "gossip_wan.probe_interval"),
+            ProductKey::for_preset(CONSUL_WAN, "probe_timeout", "gossip_wan.probe_timeout"),
+            ProductKey::for_preset(CONSUL_WAN, "retransmit_mult", "gossip_wan.retransmit_mult"),
+            ProductKey::for_preset(CONSUL_WAN, "suspicion_mult", "gossip_wan.suspicion_mult"),
             ProductKey {
                 notation: Notation::Flag("off", "on"),
                 ..ProductKey::same("coordinates", "disable_coordinates")
@@ -121,9 +126,9 @@ pub(super) const PRODUCTS: &[Product] = &[
         note: "Only the servers of Nomad gossip, so set `cluster.nodes` to their number.",
         values: &[
             SERF,
-            ("preset", Value::Name("wan")),
-            ("tags", Value::Name(Tags::Nomad.name())),
-            ("name", Value::Name("n{}.global")),
+            ("preset", SettingValue::Name("wan")),
+            ("tags", SettingValue::Name(Tags::Nomad.name())),
+            ("name", SettingValue::Name("n{}.global")),
         ],
         presets: &["wan"],
         format: FileFormat::Hcl,
@@ -141,11 +146,11 @@ pub(super) const PRODUCTS: &[Product] = &[
         title: "Docker Swarm",
         note: "Docker Swarm has no gossip settings.",
         values: &[
-            ("member_choice", Value::Name(MemberChoice::Exhaustive.name())),
-            ("encrypt", Value::Flag(true)),
-            ("name", Value::Name("????????????")),
+            ("member_choice", SettingValue::Name(MemberChoice::Exhaustive.name())),
+            ("encrypt", SettingValue::Flag(true)),
+            ("name", SettingValue::Name("????????????")),
             seconds("reconnect_interval", 1),
-            ("services", Value::Name(Services::Hidden.name())),
+            ("services", SettingValue::Name(Services::Hidden.name())),
         ],
         presets: &["lan"],
         ..Product::FIXED
@@ -180,7 +185,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "weaviate",
         title: "Weaviate",
-        values: &[("name", Value::Name("weaviate-{}")), seconds("dead_node_reclaim_time", 60)],
+        values: &[("name", SettingValue::Name("weaviate-{}")), seconds("dead_node_reclaim_time", 60)],
         presets: &["lan", "wan"],
         keys: &[
             ProductKey::selects("preset", "wan", "CLUSTER_ADVERTISE_ADDR", "ADDRESS"),
@@ -198,7 +203,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         title: "MetalLB",
         node: "speaker",
         note: "Only the speakers of MetalLB gossip, one on each Kubernetes node.",
-        values: &[("encrypt", Value::Flag(true)), seconds("reconnect_interval", 60)],
+        values: &[("encrypt", SettingValue::Flag(true)), seconds("reconnect_interval", 60)],
         presets: &["lan", "wan"],
         format: FileFormat::Json,
         keys: &[
@@ -217,13 +222,13 @@ pub(super) const PRODUCTS: &[Product] = &[
             ProductKey::selects("preset", "wan", "--ml-wan-config", "true"),
         ],
         required: &[
-            ("TCPTimeout", Value::Name("10s")),
-            ("DisableTcpPings", Value::Flag(false)),
-            ("GossipVerifyIncoming", Value::Flag(true)),
-            ("GossipVerifyOutgoing", Value::Flag(true)),
-            ("HandoffQueueDepth", Value::Whole(1_024)),
-            ("UDPBufferSize", Value::Whole(1_400)),
-            ("QueueCheckInterval", Value::Name("30s")),
+            ("TCPTimeout", SettingValue::Name("10s")),
+            ("DisableTcpPings", SettingValue::Flag(false)),
+            ("GossipVerifyIncoming", SettingValue::Flag(true)),
+            ("GossipVerifyOutgoing", SettingValue::Flag(true)),
+            ("HandoffQueueDepth", SettingValue::Whole(1_024)),
+            ("UDPBufferSize", SettingValue::Whole(1_400)),
+            ("QueueCheckInterval", SettingValue::Name("30s")),
         ],
     },
     Product {
@@ -231,7 +236,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         title: "Alertmanager",
         values: &[
             // A ULID: 10 letters of the time, of which the first ones stay the same for years, and 16 random ones.
-            ("name", Value::Name("01K???????????????????????")),
+            ("name", SettingValue::Name("01K???????????????????????")),
             seconds("push_pull_interval", 60),
             seconds("reconnect_interval", 10),
         ],

@@ -11,9 +11,9 @@ use super::{
     Memberlist, MemberlistSettings, Services,
     address::Address,
     member::State,
-    message::{Message, Verdict},
-    packet::Carrier,
-    state::{Listed, PushPull, UserState},
+    message::{Accusation, MemberlistMessage},
+    packet::PacketTransport,
+    state::{ListedMember, PushPull, UserState},
 };
 
 /// The time until a node that reached no seed tries all of them again (`retry-interval` of Serf and Consul).
@@ -36,7 +36,7 @@ pub(super) struct Exchanges {
     /// `None` if the node never joins again.
     rejoin_at: Option<Time>,
     /// The peers that have not answered.
-    open: BTreeMap<NodeId, Purpose>,
+    open: BTreeMap<NodeId, PushPullPurpose>,
     /// The peers that this node has answered, with the time and the peer's generation. If two nodes ask each other at the same time, each
     /// takes the question of the other for the answer. Without this list, they would then answer each other's answers forever.
     answered: BTreeMap<NodeId, (Time, Option<u32>)>,
@@ -49,7 +49,7 @@ pub(super) struct Exchanges {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Purpose {
+enum PushPullPurpose {
     Join,
     /// A regular push/pull between two live members.
     Regular,
@@ -104,7 +104,7 @@ impl Memberlist {
     fn ask_next_seed(&mut self, now: Time) {
         while let Some(seed) = self.exchanges.unasked.pop_front() {
             if seed.id() != self.start.me && !self.exchanges.open.contains_key(&seed.id()) {
-                return self.ask(seed, Purpose::Join);
+                return self.ask(seed, PushPullPurpose::Join);
             }
         }
         if self.exchanges.has_joined {
@@ -128,7 +128,7 @@ impl Memberlist {
             self.exchanges.push_pull_at = now + self.config.push_pull_every(self.table.listed());
             if !std::mem::take(&mut self.exchanges.only_waits) {
                 for peer in self.choose_peers(self.push_pull_nodes(), |_, _, state| state == State::Alive) {
-                    self.ask(self.table.address(peer), Purpose::Regular);
+                    self.ask(self.table.address(peer), PushPullPurpose::Regular);
                 }
             }
         }
@@ -146,13 +146,13 @@ impl Memberlist {
     /// failed member, with a probability such that all nodes together try each failed member about once per interval.
     fn reconnect(&mut self) {
         let is_swarm = self.config.services != Services::None;
-        if is_swarm && self.exchanges.open.values().any(|purpose| *purpose == Purpose::Reconnect) {
+        if is_swarm && self.exchanges.open.values().any(|purpose| *purpose == PushPullPurpose::Reconnect) {
             return;
         }
         if !self.config.serf && !is_swarm {
             let gone: Vec<NodeId> = self.table.gone().collect();
             for member in gone {
-                self.ask(self.table.address(member), Purpose::Reconnect);
+                self.ask(self.table.address(member), PushPullPurpose::Reconnect);
             }
             return;
         }
@@ -163,21 +163,21 @@ impl Memberlist {
         let probability = failed.len() as f64 / self.table.up().max(1) as f64;
         if is_swarm || self.random.random_range(0.0..1.0) <= probability {
             let member = failed[self.random.random_range(0..failed.len())];
-            self.ask(self.table.address(member), Purpose::Reconnect);
+            self.ask(self.table.address(member), PushPullPurpose::Reconnect);
         }
     }
 
-    fn ask(&mut self, peer: Address, purpose: Purpose) {
+    fn ask(&mut self, peer: Address, purpose: PushPullPurpose) {
         if self.exchanges.open.contains_key(&peer.id()) {
             return;
         }
         self.exchanges.open.insert(peer.id(), purpose);
         let cause = match purpose {
-            Purpose::Join => Cause::Meet,
-            Purpose::Regular => Cause::Members,
-            Purpose::Reconnect => Cause::Reconnect,
+            PushPullPurpose::Join => Cause::Meet,
+            PushPullPurpose::Regular => Cause::Members,
+            PushPullPurpose::Reconnect => Cause::Reconnect,
         };
-        self.push(peer, purpose != Purpose::Regular, cause);
+        self.push(peer, purpose != PushPullPurpose::Regular, cause);
     }
 
     fn push(&mut self, peer: Address, joins: bool, cause: Cause) {
@@ -192,12 +192,12 @@ impl Memberlist {
             user,
             missing_services: self.missing_services.clone(),
         };
-        self.send(peer, Carrier::Stream, cause, vec![Message::PushPull(Arc::new(state))]);
+        self.send(peer, PacketTransport::Stream, cause, vec![MemberlistMessage::PushPull(Arc::new(state))]);
     }
 
     /// Handles a peer that did not answer.
     pub(super) fn exchange_failed(&mut self, now: Time, peer: NodeId) {
-        if self.exchanges.open.remove(&peer) == Some(Purpose::Join) {
+        if self.exchanges.open.remove(&peer) == Some(PushPullPurpose::Join) {
             self.ask_next_seed(now);
         }
     }
@@ -225,7 +225,7 @@ impl Memberlist {
         state.members.iter().for_each(|listed| self.merge(now, *listed));
         match &state.user {
             UserState::Serf(serf) => {
-                if purpose == Some(Purpose::Join) {
+                if purpose == Some(PushPullPurpose::Join) {
                     self.serf.ignore_events_before(serf.event_clock);
                 }
                 self.serf.witness_event(serf.event_clock.saturating_sub(1));
@@ -235,15 +235,15 @@ impl Memberlist {
                 messages.iter().for_each(|message| self.hear_user_message(Arc::clone(message), false));
             }
         }
-        self.learn_networks(now, from, state, state.joins || purpose == Some(Purpose::Reconnect));
-        if purpose == Some(Purpose::Join) {
+        self.learn_networks(now, from, state, state.joins || purpose == Some(PushPullPurpose::Reconnect));
+        if purpose == Some(PushPullPurpose::Join) {
             self.exchanges.has_joined = true;
             self.ask_next_seed(now);
         }
     }
 
-    fn merge(&mut self, now: Time, listed: Listed) {
-        let Listed { address, member } = listed;
+    fn merge(&mut self, now: Time, listed: ListedMember) {
+        let ListedMember { address, member } = listed;
         let node = address.id();
         if self.member(node) == member && member.state() == State::Alive {
             return;
@@ -251,10 +251,10 @@ impl Memberlist {
         let incarnation = member.incarnation();
         match member.state() {
             State::Alive => self.hear_alive(now, incarnation, address, member.life()),
-            State::Left => self.declare_dead(now, Verdict { incarnation, node, from: node }),
+            State::Left => self.declare_dead(now, Accusation { incarnation, node, from: node }),
             // The peer can be wrong. So the member is only suspected here, and can refute the suspicion.
             State::Dead | State::Suspect => {
-                self.suspect(now, Verdict { incarnation, node, from: self.start.me });
+                self.suspect(now, Accusation { incarnation, node, from: self.start.me });
             }
             State::Forgotten | State::Unknown => {}
         }

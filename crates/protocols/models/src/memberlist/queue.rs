@@ -2,7 +2,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use rumormill_protocol::NodeId;
 
-use super::message::Message;
+use super::message::MemberlistMessage;
 
 /// Maximum length of Serf's queues between two checks of their length. memberlist's queue has at most one message per member.
 const QUEUE_MAX: usize = 65_536;
@@ -11,7 +11,7 @@ const QUEUE_MAX: usize = 65_536;
 /// first, then longer ones, then newer ones.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    waiting: BTreeMap<Priority, Message>,
+    waiting: BTreeMap<Priority, MemberlistMessage>,
     /// The position of the message about each member.
     named: BTreeMap<NodeId, Priority>,
     serial: u32,
@@ -39,7 +39,7 @@ impl Queue {
     }
 
     /// Drops the messages that would be sent last, until at most `most` are left. Returns the dropped messages.
-    pub(super) fn prune(&mut self, most: usize) -> Vec<Message> {
+    pub(super) fn prune(&mut self, most: usize) -> Vec<MemberlistMessage> {
         let mut dropped = Vec::new();
         while self.waiting.len() > most {
             dropped.extend(self.waiting.pop_last().map(|(_, message)| message));
@@ -50,15 +50,15 @@ impl Queue {
     /// Whether a message about the leave or death of this member is waiting.
     pub(super) fn announces_leave(&self, member: NodeId) -> bool {
         self.waiting.values().any(|message| match message {
-            Message::Leave { node, .. } => *node == member,
-            Message::Dead(verdict) => verdict.node == member,
+            MemberlistMessage::Leave { node, .. } => *node == member,
+            MemberlistMessage::Dead(verdict) => verdict.node == member,
             _ => false,
         })
     }
 
     /// Adds a message with a length of `bytes`. A message about a member replaces the earlier one about this
     /// member.
-    pub(super) fn push(&mut self, about: Option<NodeId>, message: Message, bytes: usize) {
+    pub(super) fn push(&mut self, about: Option<NodeId>, message: MemberlistMessage, bytes: usize) {
         if self.waiting.len() >= QUEUE_MAX && about.is_none() {
             self.waiting.pop_last();
         }
@@ -76,7 +76,7 @@ impl Queue {
         mut room: usize,
         overhead: usize,
         transmissions: usize,
-        into: &mut Vec<Message>,
+        into: &mut Vec<MemberlistMessage>,
     ) -> usize {
         let (mut sent, mut again) = (0, Vec::new());
         while let Some(free) = room.checked_sub(overhead).filter(|&free| free > 0) {
@@ -112,10 +112,10 @@ impl Queue {
 }
 
 /// The member that a message of memberlist is about.
-const fn about(message: &Message) -> Option<NodeId> {
+const fn about(message: &MemberlistMessage) -> Option<NodeId> {
     match message {
-        Message::Alive { node, .. } => Some(node.id()),
-        Message::Suspect(verdict) | Message::Dead(verdict) => Some(verdict.node),
+        MemberlistMessage::Alive { node, .. } => Some(node.id()),
+        MemberlistMessage::Suspect(verdict) | MemberlistMessage::Dead(verdict) => Some(verdict.node),
         _ => None,
     }
 }
@@ -125,8 +125,8 @@ mod tests {
     use super::*;
     use crate::memberlist::address::Address;
 
-    fn alive(node: u32, incarnation: u32) -> Message {
-        Message::Alive { incarnation, node: Address::first(NodeId(node)), life: 0 }
+    fn alive(node: u32, incarnation: u32) -> MemberlistMessage {
+        MemberlistMessage::Alive { incarnation, node: Address::first(NodeId(node)), life: 0 }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{Event, Queues, Time};
 
-use super::{Memberlist, config::Tags, gossip::next_tick, message::Message};
+use super::{Memberlist, config::Tags, gossip::next_tick, message::MemberlistMessage};
 
 /// Time between two checks (`QueueCheckInterval`).
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -29,7 +29,7 @@ struct Limits {
 
 impl Limits {
     /// Nomad has the limits of Serf. Consul switches the warnings off, and its second limit grows with the cluster (`lib/serf.go`).
-    fn of(tags: Tags, members: usize) -> Self {
+    fn for_cluster(tags: Tags, members: usize) -> Self {
         match tags {
             Tags::None | Tags::Nomad | Tags::Dskit => Self { warning: 128, most: 4_096 },
             Tags::Consul => Self { warning: 1_000_000, most: (2 * members).max(4_096) },
@@ -53,7 +53,7 @@ impl Memberlist {
             return;
         }
         self.queue_checks.next = None;
-        let limits = Limits::of(self.config.tags, self.table.known());
+        let limits = Limits::for_cluster(self.config.tags, self.table.known());
         for queue in [&mut self.serf.intents, &mut self.serf.events] {
             // Serf writes one line about the length, and another one if it drops messages.
             let is_long = queue.len() >= limits.warning;
@@ -61,7 +61,7 @@ impl Memberlist {
             self.queue_checks.warnings += u64::from(is_long) + u64::from(!dropped.is_empty());
             self.queue_checks.dropped += dropped.len() as u64;
             for message in dropped {
-                if let Message::Event(event) = message {
+                if let MemberlistMessage::Event(event) = message {
                     self.out.emit(Event::Dropped(event.dot));
                 }
             }
@@ -85,8 +85,8 @@ mod tests {
 
     #[test]
     fn only_consul_has_a_limit_that_grows_with_the_cluster() {
-        assert_eq!(Limits::of(Tags::None, 10_000), Limits { warning: 128, most: 4_096 });
-        assert_eq!(Limits::of(Tags::Consul, 100).most, 4_096);
-        assert_eq!(Limits::of(Tags::Consul, 10_000), Limits { warning: 1_000_000, most: 20_000 });
+        assert_eq!(Limits::for_cluster(Tags::None, 10_000), Limits { warning: 128, most: 4_096 });
+        assert_eq!(Limits::for_cluster(Tags::Consul, 100).most, 4_096);
+        assert_eq!(Limits::for_cluster(Tags::Consul, 10_000), Limits { warning: 1_000_000, most: 20_000 });
     }
 }

@@ -8,7 +8,7 @@ use super::{
     Memberlist, Stage,
     identity::Encoding,
     member::{Member, State},
-    message::{Message, UserEvent},
+    message::{MemberlistMessage, UserEvent},
     queue::Queue,
     state::{EVENT_BUFFER, SerfState},
 };
@@ -77,7 +77,7 @@ impl Serf {
         !self.intents.is_empty() || !self.events.is_empty()
     }
 
-    pub(super) fn pass_on_intent(&mut self, intent: Message, encoding: Encoding) {
+    pub(super) fn pass_on_intent(&mut self, intent: MemberlistMessage, encoding: Encoding) {
         let bytes = intent.length(encoding);
         self.intents.push(None, intent, bytes);
     }
@@ -122,7 +122,7 @@ impl Memberlist {
     /// Sends a write as a user event. Returns false if it is too long.
     pub(super) fn send_event(&mut self, dot: Dot, key: &str, value: Value) -> bool {
         let event = Arc::new(UserEvent::new(self.serf.event_clock, dot, key, value));
-        let message = Message::Event(Arc::clone(&event));
+        let message = MemberlistMessage::Event(Arc::clone(&event));
         // Serf's limit does not include memberlist's type byte.
         let bytes = message.length(self.encoding());
         let fits = event.content_bytes() <= EVENT_BYTES_MAX && bytes - 1 <= EVENT_BYTES_MAX;
@@ -145,7 +145,7 @@ impl Memberlist {
             self.out.emit(Event::Received(event.dot));
         }
         if is_gossip {
-            let message = Message::Event(event);
+            let message = MemberlistMessage::Event(event);
             let bytes = message.length(self.encoding());
             self.serf.events.push(None, message, bytes);
         }
@@ -155,7 +155,7 @@ impl Memberlist {
     pub(super) fn announce_join(&mut self, now: Time) {
         let (time, node) = (self.serf.clock, self.start.me);
         self.hear_join(now, time, node);
-        self.serf.pass_on_intent(Message::Join { time, node }, self.encoding());
+        self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
     }
 
     /// Handles a join intent. Returns whether it must be passed on.
@@ -205,7 +205,8 @@ mod tests {
         let writer = NodeId(MAX_MEMBERS as u32 - 1);
         let dot = Dot { writer, counter: written_before(9) + 100_000 };
         let event = UserEvent::new(u64::MAX, dot, "~h65535", vec![7; WRITE_BYTES_MAX].into());
-        let bytes = Message::Event(Arc::new(event)).length(Encoding { ipv6: true, ..Encoding::PLAIN }) - 1;
+        let bytes =
+            MemberlistMessage::Event(Arc::new(event)).length(Encoding { ipv6: true, ..Encoding::PLAIN }) - 1;
         assert!(bytes <= EVENT_BYTES_MAX && bytes + 20 > EVENT_BYTES_MAX, "{bytes}");
     }
 }

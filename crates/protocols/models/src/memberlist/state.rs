@@ -33,7 +33,7 @@ const SERF_PUSH_PULL: u8 = 2;
 pub(super) struct PushPull {
     /// Whether the sender joins with this push/pull.
     pub(super) joins: bool,
-    pub(super) members: Vec<Listed>,
+    pub(super) members: Vec<ListedMember>,
     pub(super) user: UserState,
     /// The members whose services the sender lacks. It stands for the tables of Docker Swarm, and has no bytes.
     pub(super) missing_services: MissingServices,
@@ -57,14 +57,14 @@ pub(super) struct SerfState {
 
 /// A member in a push/pull.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Listed {
+pub(super) struct ListedMember {
     pub(super) address: Address,
     pub(super) member: Member,
 }
 
 impl PushPull {
     /// A state without writes.
-    pub(super) fn of_members(members: Vec<Listed>, serf: bool) -> Self {
+    pub(super) fn from_members(members: Vec<ListedMember>, serf: bool) -> Self {
         let user = if serf {
             let clock = members.len() as u64 + 1;
             UserState::Serf(SerfState { clock, event_clock: 1, events: Vec::new() })
@@ -138,7 +138,7 @@ impl PushPull {
         let user_bytes = read_number(read_field(reader, "UserStateLen")?)?;
         let mut members = Vec::new();
         for _ in 0..nodes {
-            members.push(Listed::read(reader, encoding)?);
+            members.push(ListedMember::read(reader, encoding)?);
         }
         let user = match reader.take(user_bytes as usize)? {
             [SERF_PUSH_PULL, serf @ ..] => {
@@ -152,7 +152,11 @@ impl PushPull {
 
 impl SerfState {
     /// Reads the state, and adds to `members` the intents and the members that only Serf knows.
-    fn read(reader: &mut Reader<'_>, members: &mut Vec<Listed>, names: &str) -> Result<Self, DecodeError> {
+    fn read(
+        reader: &mut Reader<'_>,
+        members: &mut Vec<ListedMember>,
+        names: &str,
+    ) -> Result<Self, DecodeError> {
         expect_map(reader, 6)?;
         let mut serf = Self { clock: 0, event_clock: 0, events: Vec::new() };
         serf.event_clock = read_number(read_field(reader, "EventLTime")?)?;
@@ -175,7 +179,7 @@ impl SerfState {
                 Some(&index) => members[index].member.time = time,
                 None => {
                     let member = Member::new(State::Forgotten, 0, 0, time);
-                    members.push(Listed { address: Address::first(id), member });
+                    members.push(ListedMember { address: Address::first(id), member });
                 }
             }
         }
@@ -211,7 +215,7 @@ impl SerfState {
     }
 }
 
-impl Listed {
+impl ListedMember {
     pub(super) const fn id(&self) -> NodeId {
         self.address.id()
     }

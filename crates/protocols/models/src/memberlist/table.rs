@@ -7,13 +7,13 @@ use super::{
     address::Address,
     config::MemberChoice,
     member::{Member, State},
-    state::Listed,
+    state::ListedMember,
 };
 use crate::roster::MAX_MEMBERS;
 
 /// All members that a node knows, and the order in which it probes them. A member needs 12 bytes.
 #[derive(Debug, Default)]
-pub(super) struct Table {
+pub(super) struct MemberlistTable {
     /// The members by node number.
     members: Vec<Member>,
     /// The members that memberlist lists, including this node, in the order of probes.
@@ -29,7 +29,7 @@ pub(super) struct Table {
     moved: BTreeMap<NodeId, Address>,
 }
 
-impl Table {
+impl MemberlistTable {
     /// Fills the table as in a running cluster: all members are alive, and joined one after the other.
     pub(super) fn load(&mut self, count: usize, random: &mut Random) {
         let joined = 1..=count.min(MAX_MEMBERS) as u32;
@@ -185,10 +185,10 @@ impl Table {
     }
 
     /// All members in the form of a push/pull.
-    pub(super) fn list(&self) -> Vec<Listed> {
+    pub(super) fn list(&self) -> Vec<ListedMember> {
         let forgotten = self.gone.keys().copied().filter(|&id| self.member(id).state() == State::Forgotten);
         let all = self.ring.iter().copied().chain(forgotten);
-        all.map(|id| Listed { address: self.address(id), member: self.member(id) }).collect()
+        all.map(|id| ListedMember { address: self.address(id), member: self.member(id) }).collect()
     }
 }
 
@@ -203,7 +203,7 @@ mod tests {
     /// One of three servers looks for the only helper. It draws 9 times among three members, and misses it with (2/3)⁹ = 2.6 %.
     #[test]
     fn only_draws_can_miss_a_member_of_a_small_cluster() {
-        let (mut table, mut random) = (Table::default(), generator(1));
+        let (mut table, mut random) = (MemberlistTable::default(), generator(1));
         table.load(3, &mut random);
         let mut misses = |choice| {
             let mut choose = || table.choose(choice, 3, &mut random, |id, _| id == NodeId(2));
@@ -215,10 +215,10 @@ mod tests {
 
     #[test]
     fn each_round_probes_everyone_else_once_and_forgets_members_that_died_or_left() {
-        let (mut table, mut random) = (Table::default(), generator(1));
+        let (mut table, mut random) = (MemberlistTable::default(), generator(1));
         table.load(50, &mut random);
         let me = NodeId(7);
-        let mut round = |table: &mut Table, now, count| {
+        let mut round = |table: &mut MemberlistTable, now, count| {
             let mut probed: Vec<_> =
                 (0..count).filter_map(|_| table.next_probe(now, me, MINUTE, &mut random)).collect();
             let order = probed.clone();

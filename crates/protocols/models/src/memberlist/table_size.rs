@@ -11,8 +11,8 @@ use super::{
     config::Tags,
     identity::Encoding,
     lzw,
-    state::{Listed, PushPull},
-    table::Table,
+    state::{ListedMember, PushPull},
+    table::MemberlistTable,
 };
 
 /// The number of members of each table that are compressed. They show how much the members differ. With longer tags, fewer members are
@@ -42,7 +42,7 @@ pub(super) fn compressed_bytes(state: &PushPull, plain_bytes: usize, encoding: E
     }
     // Writes can have any content, so they are always compressed.
     let mut plain = Vec::new();
-    PushPull { user: state.user.clone(), ..PushPull::of_members(Vec::new(), encoding.serf) }
+    PushPull { user: state.user.clone(), ..PushPull::from_members(Vec::new(), encoding.serf) }
         .put(&mut plain, encoding);
     lzw::compressed_bytes(&plain) + ((plain_bytes - plain.len()) as f64 * ratio) as usize
 }
@@ -58,7 +58,7 @@ fn gain(members: usize, encoding: Encoding) -> f64 {
     let key = (members, encoding.ipv6, encoding.tags.name(), encoding.serf, encoding.names);
     let mut gains = GAINS.lock().expect("compression does not panic");
     *gains.entry(key).or_insert_with(|| {
-        let mut table = Table::default();
+        let mut table = MemberlistTable::default();
         table.load(members, &mut generator(0));
         let list = table.list();
         let all = &list[..members.min(TYPICAL_MEMBERS_MAX)];
@@ -70,9 +70,9 @@ fn gain(members: usize, encoding: Encoding) -> f64 {
 }
 
 /// The compression ratio of a table with these members, without writes.
-fn ratio(members: &[Listed], encoding: Encoding) -> f64 {
+fn ratio(members: &[ListedMember], encoding: Encoding) -> f64 {
     let mut plain = Vec::new();
-    PushPull::of_members(members.to_vec(), encoding.serf).put(&mut plain, encoding);
+    PushPull::from_members(members.to_vec(), encoding.serf).put(&mut plain, encoding);
     lzw::compressed_bytes(&plain) as f64 / plain.len() as f64
 }
 
@@ -93,7 +93,7 @@ mod tests {
 
     /// A table in which a share of the members has restarted, and events with random payloads.
     fn state(nodes: usize, restarted: f64, events: u64, serf: bool) -> PushPull {
-        let (mut table, mut random) = (Table::default(), generator(5));
+        let (mut table, mut random) = (MemberlistTable::default(), generator(5));
         table.load(nodes, &mut random);
         let mut members = table.list();
         for listed in &mut members {
@@ -107,7 +107,7 @@ mod tests {
             let payload: Vec<u8> = (0..400).map(|_| random.random()).collect();
             Arc::new(UserEvent::new(time, Dot { writer: NodeId(7), counter: time }, "key", payload.into()))
         };
-        let mut state = PushPull::of_members(members, serf);
+        let mut state = PushPull::from_members(members, serf);
         match &mut state.user {
             UserState::Serf(serf) => serf.events = (1..=events).map(event).collect(),
             UserState::Program(_) => {}

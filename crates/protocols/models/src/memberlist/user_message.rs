@@ -13,7 +13,7 @@ use rumormill_protocol::{
 use super::{
     Memberlist, MemberlistSettings, Packets,
     gossip::message_bytes_max,
-    message::{Message, read_write_name, write_name},
+    message::{MemberlistMessage, read_write_name, write_name},
     queue::Queue,
 };
 use crate::{roster::MAX_MEMBERS, writer_version::WriterVersion};
@@ -130,7 +130,7 @@ impl Memberlist {
     /// Sends a write as a user message. Returns false if it does not fit into a packet.
     pub(super) fn send_user_message(&mut self, dot: Dot, key: &str, value: Value) -> bool {
         let content = Arc::new(UserMessage::new(dot, key, value));
-        let message = Message::User(Arc::clone(&content));
+        let message = MemberlistMessage::User(Arc::clone(&content));
         let bytes = message.length(self.encoding());
         let fits = bytes <= message_bytes_max(&self.config);
         if fits {
@@ -152,7 +152,7 @@ impl Memberlist {
             self.out.emit(Event::Received(dot));
         }
         if is_gossip {
-            let message = Message::User(content);
+            let message = MemberlistMessage::User(content);
             let bytes = message.length(self.encoding());
             self.user_messages.queue.push(None, message, bytes);
         }
@@ -191,6 +191,6 @@ mod tests {
         put_state(&mut state, &messages);
         assert_eq!(read_state(Reader::new(&state)).as_deref(), Ok(&messages[..]));
         let encoding = Encoding { serf: false, ..Encoding::PLAIN };
-        assert_eq!(Message::User(message(1)).length(encoding), 1 + 2 + 8 + 3 + 200);
+        assert_eq!(MemberlistMessage::User(message(1)).length(encoding), 1 + 2 + 8 + 3 + 200);
     }
 }

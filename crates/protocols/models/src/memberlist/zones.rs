@@ -3,7 +3,7 @@
 use rand::seq::IndexedRandom;
 use rumormill_protocol::NodeId;
 
-use super::{Memberlist, config::ZoneRouting, member::State, table::Table};
+use super::{Memberlist, config::ZoneRouting, member::State, table::MemberlistTable};
 
 /// The zone and the role of each member. Real members announce both in their metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl ZoneRoles {
     }
 
     /// Whether a zone has listed members, but no live bridge.
-    fn is_cut_off(&self, zone: usize, table: &Table) -> bool {
+    fn is_cut_off(&self, zone: usize, table: &MemberlistTable) -> bool {
         let bridges = &self.bridges[zone];
         let has_bridge = bridges.iter().any(|&bridge| table.member(bridge).state() == State::Alive);
         !has_bridge && table.listed_members().any(|id| self.zone(id) == zone && !bridges.contains(&id))
@@ -51,7 +51,7 @@ impl ZoneRoles {
 
 impl ZoneRouting {
     /// Whether members of other zones are left out now.
-    fn applies(self, zones: &ZoneRoles, table: &Table) -> bool {
+    fn applies(self, zones: &ZoneRoles, table: &MemberlistTable) -> bool {
         match self {
             Self::Off => false,
             Self::Strict => true,
@@ -71,7 +71,7 @@ impl Memberlist {
     pub(super) fn choose_peers(
         &mut self,
         count: usize,
-        may: impl Fn(&Table, NodeId, State) -> bool,
+        may: impl Fn(&MemberlistTable, NodeId, State) -> bool,
     ) -> Vec<NodeId> {
         let (me, table) = (self.start.me, &self.table);
         let may = |id, state| id != me && may(table, id, state);

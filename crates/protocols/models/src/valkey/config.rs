@@ -4,7 +4,7 @@ use rumormill_protocol::{
     FileFormat, Notation, Product, ProductKey, ProtocolTraits, Range, SettingValue, Settings, settings,
 };
 
-use super::shards::Shards;
+use super::shards::ShardLayout;
 
 /// Interval between two pings of a node to a random member.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
@@ -82,7 +82,7 @@ pub struct ValkeyConfig {
     /// The settings of the scenario.
     pub settings: ValkeySettings,
     /// The shards of the nodes that are there from the start.
-    pub shards: Arc<Shards>,
+    pub shards: Arc<ShardLayout>,
     /// The number of nodes, with those that join later.
     pub nodes: usize,
     /// The seed of the run.

@@ -5,7 +5,7 @@ use rumormill_protocol::{NodeId, RngExt};
 use super::{
     Valkey,
     member::{Health, Millis},
-    message::{Body, Sender},
+    message::{BusBody, Sender},
     time,
 };
 
@@ -20,7 +20,7 @@ const SAVING: Millis = 15;
 
 /// The election that a replica plans, holds or has held.
 #[derive(Debug, Default)]
-pub(super) struct Election {
+pub(super) struct FailoverElection {
     /// When it asks for votes.
     at: i64,
     has_asked: bool,
@@ -58,7 +58,8 @@ impl Valkey {
                 + self.random.random_range(0..delay)
                 + 2 * delay * replica_rank
                 + delay * primary_rank;
-            self.election = Election { at, replica_rank, primary_rank, ..Election::default() };
+            self.election =
+                FailoverElection { at, replica_rank, primary_rank, ..FailoverElection::default() };
         }
         let election = &mut self.election;
         if !election.has_asked {
@@ -79,7 +80,7 @@ impl Valkey {
             self.asks_at = Some(time(now + SAVING));
         } else if election.votes > self.table.len() / 2 {
             let epoch = election.epoch;
-            self.election = Election::default();
+            self.election = FailoverElection::default();
             self.change_primary(shard, self.start.me, epoch);
             self.has_news = true;
         }
@@ -87,7 +88,7 @@ impl Valkey {
 
     pub(super) fn ask_for_votes(&mut self) {
         if self.election.has_asked {
-            self.broadcast(&Body::AskVote);
+            self.broadcast(&BusBody::AskVote);
         }
     }
 
@@ -111,7 +112,7 @@ impl Valkey {
 
     /// A replica asks for the vote of this node (`clusterSendFailoverAuthIfNeeded`).
     pub(super) fn asked_for_vote(&mut self, from: NodeId, sender: Sender) {
-        let Some(shard) = self.config.shards.of(from).filter(|_| self.is_primary()) else { return };
+        let Some(shard) = self.config.shards.shard(from).filter(|_| self.is_primary()) else { return };
         let known = self.table[shard as usize];
         let has_voted = self.voted_in == self.epoch;
         // The best replica asks before all primaries know of the failure, and gets their votes too (`CLUSTERMSG_FLAG0_FORCEACK`).
@@ -121,11 +122,11 @@ impl Valkey {
             return;
         }
         if known.epoch > sender.config_epoch {
-            self.send(from, Body::Update(known.primary, known.epoch));
+            self.send(from, BusBody::Update(known.primary, known.epoch));
             return;
         }
         self.voted_in = self.epoch;
-        self.send(from, Body::Vote);
+        self.send(from, BusBody::Vote);
     }
 
     /// A primary has voted for this node.
@@ -140,7 +141,7 @@ impl Valkey {
     pub(super) fn give_up_election(&mut self, epoch: u32) {
         let can_win = epoch < self.election.epoch;
         if self.election.has_asked && !can_win && self.config.settings.ranks_failovers {
-            self.election = Election::default();
+            self.election = FailoverElection::default();
             self.may_failover = true;
         }
     }
@@ -153,7 +154,7 @@ impl Valkey {
         self.count_primary(self.members[before.index()].health, -1);
         self.count_primary(self.members[primary.index()].health, 1);
         if before != primary && self.shard == Some(shard) {
-            self.election = Election::default();
+            self.election = FailoverElection::default();
             // All members must learn that this node is a replica now.
             self.has_news |= before == self.start.me;
         }

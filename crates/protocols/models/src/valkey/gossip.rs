@@ -5,7 +5,7 @@ use rumormill_protocol::{Event, NodeId, RngExt};
 use super::{
     Valkey,
     member::{Answered, Health, Millis},
-    message::{Body, Entry},
+    message::{BusBody, GossipEntry},
     reports::Reports,
 };
 
@@ -16,7 +16,7 @@ const AHEAD_MAX: Millis = 500;
 
 impl Valkey {
     /// The gossip section of a message (`clusterSendPing`).
-    pub(super) fn gossip(&mut self, to: NodeId) -> Box<[Entry]> {
+    pub(super) fn gossip(&mut self, to: NodeId) -> Box<[GossipEntry]> {
         let wanted = (self.known / 10).max(ENTRIES_MIN).min(self.known.saturating_sub(2));
         let mut entries = Vec::with_capacity(wanted + self.silent.len());
         self.told.clone_from(&self.untold);
@@ -30,17 +30,18 @@ impl Valkey {
                 self.told.insert(node);
                 let answered = self.answered[node.index()];
                 let fails = !answered.is_well() && self.members[node.index()].health != Health::Good;
-                entries.push(Entry::new(node, answered.time() / 1_000, fails));
+                entries.push(GossipEntry::new(node, answered.time() / 1_000, fails));
             }
         }
         let silent = self.silent.iter();
-        entries
-            .extend(silent.map(|node| Entry::new(*node, self.answered[node.index()].time() / 1_000, true)));
+        entries.extend(
+            silent.map(|node| GossipEntry::new(*node, self.answered[node.index()].time() / 1_000, true)),
+        );
         entries.into()
     }
 
     /// Reads the gossip section of a message (`clusterProcessGossipSection`).
-    pub(super) fn read_gossip(&mut self, now: Millis, from: NodeId, entries: &[Entry]) {
+    pub(super) fn read_gossip(&mut self, now: Millis, from: NodeId, entries: &[GossipEntry]) {
         for entry in entries {
             let Some(answered) = self.answered.get_mut(entry.node.index()) else { continue };
             let time = entry.answered_s().saturating_mul(1_000);
@@ -53,7 +54,7 @@ impl Valkey {
     }
 
     /// Reads an entry about a member that fails, according to this node or to another one.
-    fn read_doubtful(&mut self, now: Millis, from: NodeId, entry: Entry) {
+    fn read_doubtful(&mut self, now: Millis, from: NodeId, entry: GossipEntry) {
         let member = &mut self.members[entry.node.index()];
         if entry.node == self.start.me {
             return;
@@ -62,7 +63,8 @@ impl Valkey {
             return self.meet(now, entry.node);
         }
         // Only primaries have a vote.
-        let shard = self.config.shards.of(from).filter(|shard| self.table[*shard as usize].primary == from);
+        let shard =
+            self.config.shards.shard(from).filter(|shard| self.table[*shard as usize].primary == from);
         let Some(shard) = shard else { return };
         let valid = 2 * self.timeout;
         if !entry.fails() {
@@ -86,7 +88,7 @@ impl Valkey {
         let reported = reports.map_or(0, |reports| reports.count(now, 2 * self.timeout));
         if reported + usize::from(self.is_primary()) >= self.quorum() {
             self.fail(now, node);
-            self.broadcast(&Body::Fail(node));
+            self.broadcast(&BusBody::Fail(node));
         }
     }
 

@@ -16,10 +16,10 @@ const PUBLISH_BYTES: usize = 16 + 8;
 ///
 /// The encoding has the length of a real message, but not its layout. Names, addresses and bitmaps are left out, and zeros fill the rest.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Message {
+pub struct BusMessage {
     /// The state of the sender.
     pub(super) sender: Sender,
-    pub(super) body: Body,
+    pub(super) body: BusBody,
 }
 
 /// The part of the header that matters.
@@ -35,14 +35,14 @@ pub(super) struct Sender {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Body {
-    Ping(Box<[Entry]>),
+pub(super) enum BusBody {
+    Ping(Box<[GossipEntry]>),
     /// The answer to a ping.
-    Pong(Box<[Entry]>),
+    Pong(Box<[GossipEntry]>),
     /// A `PONG` that nobody asked for. It tells all members about a change.
-    Notice(Box<[Entry]>),
+    Notice(Box<[GossipEntry]>),
     /// The first message of a node that the receiver does not know yet.
-    Meet(Box<[Entry]>),
+    Meet(Box<[GossipEntry]>),
     /// Most primaries think that this node fails.
     Fail(NodeId),
     /// A replica asks for a vote, and a primary gives it.
@@ -56,13 +56,13 @@ pub(super) enum Body {
 
 /// An entry of the gossip section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct GossipEntry {
     pub(super) node: NodeId,
     /// When the node last answered, in seconds. The lowest bit says whether the sender thinks that the node fails.
     answered: u32,
 }
 
-impl Entry {
+impl GossipEntry {
     pub(super) const fn new(node: NodeId, answered_s: u32, fails: bool) -> Self {
         Self { node, answered: answered_s << 1 | fails as u32 }
     }
@@ -76,53 +76,56 @@ impl Entry {
     }
 }
 
-impl Message {
+impl BusMessage {
     pub(super) const fn cause(&self) -> Cause {
         match &self.body {
-            Body::Ping(_) => Cause::Probe,
-            Body::Pong(_) => Cause::Ack,
-            Body::Notice(_) | Body::Fail(_) | Body::Update(..) => Cause::News,
-            Body::Meet(_) => Cause::Meet,
-            Body::AskVote | Body::Vote => Cause::Election,
-            Body::Publish(..) => Cause::Delta,
+            BusBody::Ping(_) => Cause::Probe,
+            BusBody::Pong(_) => Cause::Ack,
+            BusBody::Notice(_) | BusBody::Fail(_) | BusBody::Update(..) => Cause::News,
+            BusBody::Meet(_) => Cause::Meet,
+            BusBody::AskVote | BusBody::Vote => Cause::Election,
+            BusBody::Publish(..) => Cause::Delta,
         }
     }
 
     fn kind(&self) -> u8 {
         match &self.body {
-            Body::Ping(_) => 0,
-            Body::Pong(_) => 1,
-            Body::Meet(_) => 2,
-            Body::Fail(_) => 3,
-            Body::Publish(..) => 4,
-            Body::AskVote => 5,
-            Body::Vote => 6,
-            Body::Update(..) => 7,
-            Body::Notice(_) => 8,
+            BusBody::Ping(_) => 0,
+            BusBody::Pong(_) => 1,
+            BusBody::Meet(_) => 2,
+            BusBody::Fail(_) => 3,
+            BusBody::Publish(..) => 4,
+            BusBody::AskVote => 5,
+            BusBody::Vote => 6,
+            BusBody::Update(..) => 7,
+            BusBody::Notice(_) => 8,
         }
     }
 }
 
-impl Wire for Message {
+impl Wire for BusMessage {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
         let (before, sizes) = (out.len(), self.sizes());
         out.push(self.kind());
         let Sender { life, epoch, config_epoch, primary } = self.sender;
         [life, epoch, config_epoch, primary.0].into_iter().for_each(|number| put_varint(out, number.into()));
         match &self.body {
-            Body::Ping(gossip) | Body::Pong(gossip) | Body::Notice(gossip) | Body::Meet(gossip) => {
+            BusBody::Ping(gossip)
+            | BusBody::Pong(gossip)
+            | BusBody::Notice(gossip)
+            | BusBody::Meet(gossip) => {
                 put_varint(out, gossip.len() as u64);
-                for Entry { node, answered } in gossip {
+                for GossipEntry { node, answered } in gossip {
                     put_varint(out, node.0.into());
                     put_varint(out, (*answered).into());
                 }
             }
-            Body::Fail(node) => put_varint(out, node.0.into()),
-            Body::AskVote | Body::Vote => {}
-            Body::Update(primary, epoch) => {
+            BusBody::Fail(node) => put_varint(out, node.0.into()),
+            BusBody::AskVote | BusBody::Vote => {}
+            BusBody::Update(primary, epoch) => {
                 [primary.0, *epoch].into_iter().for_each(|number| put_varint(out, number.into()));
             }
-            Body::Publish(dot, bytes) => {
+            BusBody::Publish(dot, bytes) => {
                 [dot.writer.0.into(), dot.counter, (*bytes).into()]
                     .into_iter()
                     .for_each(|number| put_varint(out, number));
@@ -134,13 +137,14 @@ impl Wire for Message {
 
     fn sizes(&self) -> Sizes {
         let payload = match &self.body {
-            Body::Ping(gossip) | Body::Pong(gossip) | Body::Notice(gossip) | Body::Meet(gossip) => {
-                HEADER_BYTES + gossip.len() * ENTRY_BYTES + SHARD_ID_BYTES
-            }
-            Body::Fail(_) => HEADER_BYTES + NAME_BYTES,
-            Body::AskVote | Body::Vote => HEADER_BYTES,
-            Body::Update(..) => HEADER_BYTES + UPDATE_BYTES,
-            Body::Publish(_, bytes) => PUBLISH_BYTES + *bytes as usize,
+            BusBody::Ping(gossip)
+            | BusBody::Pong(gossip)
+            | BusBody::Notice(gossip)
+            | BusBody::Meet(gossip) => HEADER_BYTES + gossip.len() * ENTRY_BYTES + SHARD_ID_BYTES,
+            BusBody::Fail(_) => HEADER_BYTES + NAME_BYTES,
+            BusBody::AskVote | BusBody::Vote => HEADER_BYTES,
+            BusBody::Update(..) => HEADER_BYTES + UPDATE_BYTES,
+            BusBody::Publish(_, bytes) => PUBLISH_BYTES + *bytes as usize,
         };
         Sizes { payload, compressed: payload }
     }
@@ -155,29 +159,29 @@ impl Wire for Message {
             primary: NodeId(reader.varint_u32()?),
         };
         let body = match kind {
-            0 => Body::Ping(gossip(&mut reader)?),
-            1 => Body::Pong(gossip(&mut reader)?),
-            2 => Body::Meet(gossip(&mut reader)?),
-            3 => Body::Fail(NodeId(reader.varint_u32()?)),
+            0 => BusBody::Ping(gossip(&mut reader)?),
+            1 => BusBody::Pong(gossip(&mut reader)?),
+            2 => BusBody::Meet(gossip(&mut reader)?),
+            3 => BusBody::Fail(NodeId(reader.varint_u32()?)),
             4 => {
                 let dot = Dot { writer: NodeId(reader.varint_u32()?), counter: reader.varint()? };
-                Body::Publish(dot, reader.varint_u32()?)
+                BusBody::Publish(dot, reader.varint_u32()?)
             }
-            5 => Body::AskVote,
-            6 => Body::Vote,
-            7 => Body::Update(NodeId(reader.varint_u32()?), reader.varint_u32()?),
-            8 => Body::Notice(gossip(&mut reader)?),
+            5 => BusBody::AskVote,
+            6 => BusBody::Vote,
+            7 => BusBody::Update(NodeId(reader.varint_u32()?), reader.varint_u32()?),
+            8 => BusBody::Notice(gossip(&mut reader)?),
             other => return Err(DecodeError::Tag(other)),
         };
         Ok(Self { sender, body })
     }
 }
 
-fn gossip(reader: &mut Reader<'_>) -> Result<Box<[Entry]>, DecodeError> {
+fn gossip(reader: &mut Reader<'_>) -> Result<Box<[GossipEntry]>, DecodeError> {
     let count = reader.count(2)?;
     let mut entries = Vec::with_capacity(count);
     for _ in 0..count {
-        entries.push(Entry { node: NodeId(reader.varint_u32()?), answered: reader.varint_u32()? });
+        entries.push(GossipEntry { node: NodeId(reader.varint_u32()?), answered: reader.varint_u32()? });
     }
     Ok(entries.into())
 }
@@ -191,8 +195,8 @@ mod tests {
     #[test]
     fn the_length_is_that_of_a_real_message() {
         let sender = Sender { life: 0, epoch: 3, config_epoch: 1, primary: NodeId(0) };
-        let gossip = [1, 2, 3].map(|node| Entry::new(NodeId(node), 7, false)).into();
-        let message = Message { sender, body: Body::Meet(gossip) };
+        let gossip = [1, 2, 3].map(|node| GossipEntry::new(NodeId(node), 7, false)).into();
+        let message = BusMessage { sender, body: BusBody::Meet(gossip) };
         assert_eq!(message.sizes().payload, 2_568 + SHARD_ID_BYTES);
     }
 }

@@ -2,14 +2,14 @@ use rumormill_protocol::NodeId;
 
 /// The shards of a cluster. Each has a primary and its replicas, and an equal part of all 16,384 slots.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shards {
+pub struct ShardLayout {
     /// The nodes of each shard. The first one is the primary at the start.
     members: Vec<Vec<NodeId>>,
     /// The shard of each node.
     of_node: Vec<u32>,
 }
 
-impl Shards {
+impl ShardLayout {
     /// Divides nodes into shards with this number of replicas. The nodes with the lowest numbers are the primaries. `zones` has the zone of each
     /// node. The nodes of a shard are in different zones, as far as possible.
     pub fn new(zones: &[u8], replicas: usize) -> Self {
@@ -46,7 +46,7 @@ impl Shards {
     }
 
     /// The shard of a node. `None` for a node that joined later.
-    pub(super) fn of(&self, node: NodeId) -> Option<u32> {
+    pub(super) fn shard(&self, node: NodeId) -> Option<u32> {
         self.of_node.get(node.index()).copied()
     }
 
@@ -62,10 +62,10 @@ mod tests {
 
     #[test]
     fn without_zones_the_first_nodes_are_the_primaries() {
-        let shards = Shards::new(&[0; 8], 1);
+        let shards = ShardLayout::new(&[0; 8], 1);
         let members: Vec<_> = (0..4).map(|shard| shards.members(shard).to_vec()).collect();
         assert_eq!(members, [[0, 4], [1, 5], [2, 6], [3, 7]].map(|both| both.map(NodeId).to_vec()));
-        assert_eq!((shards.of(NodeId(6)), shards.of(NodeId(8))), (Some(2), None));
+        assert_eq!((shards.shard(NodeId(6)), shards.shard(NodeId(8))), (Some(2), None));
     }
 
     /// `valkey-cli --cluster create` also places replicas on other hosts than their primaries.
@@ -73,7 +73,7 @@ mod tests {
     fn no_zone_has_a_whole_shard() {
         for (zones, nodes, replicas) in [(3, 300, 1), (3, 300, 2), (2, 20, 1), (3, 20, 1), (5, 64, 3)] {
             let zones: Vec<u8> = (0..nodes).map(|node| (node % zones) as u8).collect();
-            let shards = Shards::new(&zones, replicas);
+            let shards = ShardLayout::new(&zones, replicas);
             assert_eq!(shards.members.iter().map(Vec::len).sum::<usize>(), nodes);
             for members in &shards.members {
                 let mut of_shard: Vec<_> = members.iter().map(|node| zones[node.index()]).collect();

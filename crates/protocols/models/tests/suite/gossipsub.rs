@@ -203,13 +203,13 @@ fn subscribers_of_a_topic_get_its_messages_and_others_do_not() {
     for writer in 0..20 {
         let message = publish(&mut world, writer, 2_000);
         world.run(seconds(2));
-        let topic = topics.of_write(message);
+        let topic = topics.write_topic(message);
         for node in (0..400).filter(|node| *node != writer) {
             let got = world
                 .events
                 .iter()
                 .any(|event| event.1 == NodeId(node) && event.2 == Event::Received(message));
-            assert_eq!(got, topics.of(NodeId(node)).contains(topic), "{node} {topic}");
+            assert_eq!(got, topics.node_topics(NodeId(node)).contains(topic), "{node} {topic}");
         }
     }
 }

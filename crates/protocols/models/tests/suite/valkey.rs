@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use rumormill_models::{Shards, Valkey, ValkeyConfig, ValkeyMessage, ValkeySettings};
+use rumormill_models::{ShardLayout, Valkey, ValkeyConfig, ValkeyMessage, ValkeySettings};
 use rumormill_protocol::{Cause, Event, NodeId, Status, Wire};
 
 use crate::world::{World, only, seconds};
@@ -11,7 +11,7 @@ use crate::world::{World, only, seconds};
 /// A cluster in which nodes 0 to `primaries` - 1 are primaries with one replica each, after 40 s.
 fn cluster(primaries: u32, settings: ValkeySettings) -> World<Valkey> {
     let nodes = 2 * primaries;
-    let shards = Arc::new(Shards::new(&vec![0; nodes as usize], settings.replicas));
+    let shards = Arc::new(ShardLayout::new(&vec![0; nodes as usize], settings.replicas));
     let mut world = World::warm(nodes, &ValkeyConfig { settings, shards, nodes: nodes as usize, seed: 1 }, 1);
     world.run(seconds(40));
     assert_eq!(world.alarms(), 0, "{:?}", world.events);

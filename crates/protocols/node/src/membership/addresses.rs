@@ -19,7 +19,7 @@ type Packed<const N: usize> = ([u8; N], [u8; 2]);
 
 impl Addresses {
     /// The address of the `number`-th member after the roster.
-    pub(crate) fn of(&self, number: u32) -> Option<SocketAddr> {
+    pub(crate) fn get(&self, number: u32) -> Option<SocketAddr> {
         let v4 = known(&self.v4, number).map(SocketAddr::from);
         let known = v4.or_else(|| known(&self.v6, number).map(SocketAddr::from));
         known.or_else(|| self.others.get(&number).copied())
@@ -27,7 +27,7 @@ impl Addresses {
 
     /// Stores an address. Returns whether it is new.
     pub(crate) fn insert(&mut self, number: u32, address: SocketAddr) -> bool {
-        if self.of(number) == Some(address) {
+        if self.get(number) == Some(address) {
             return false;
         }
         self.forget(number);
@@ -83,7 +83,7 @@ mod tests {
                 let ip = ["10.0.0.1", "0.0.0.0", "::1", "fd00::7"][usize::from(ip)].parse().expect("a literal address");
                 let address = SocketAddr::new(ip, port);
                 prop_assert_eq!(addresses.insert(number, address), map.insert(number, address) != Some(address));
-                prop_assert!((0..20).all(|number| addresses.of(number) == map.get(&number).copied()));
+                prop_assert!((0..20).all(|number| addresses.get(number) == map.get(&number).copied()));
             }
         }
     }

@@ -5,22 +5,22 @@ use rumormill_protocol::{NodeId, Status};
 use super::{
     addresses::{Addresses, past},
     state::{MemberState, state_hash},
-    table::Table,
+    table::MemberTable,
 };
 use crate::{
-    replication::store::Boot,
+    replication::store::BootState,
     util::{limits::MAX_MEMBERS, mix2},
 };
 
 /// The states of all members, as this node knows them.
 #[derive(Debug, Default)]
 pub(crate) struct Members {
-    table: Table,
+    table: MemberTable,
     /// Addresses of members outside the roster.
     addresses: Addresses,
     /// New addresses of roster members that restarted elsewhere.
     moved: BTreeMap<NodeId, SocketAddr>,
-    boot: Option<Arc<Boot>>,
+    boot: Option<Arc<BootState>>,
     /// Whether the table stores only what changed since a warm boot.
     is_compact: bool,
     count: usize,
@@ -37,10 +37,10 @@ impl Members {
     }
 
     /// Fills a new table: all members of the roster are alive in their first incarnation.
-    pub(crate) fn load(&mut self, boot: Arc<Boot>) {
+    pub(crate) fn load(&mut self, boot: Arc<BootState>) {
         let roster = boot.roster_len();
         if self.is_compact && roster <= MAX_MEMBERS {
-            self.table = Table::all_alive(roster as u32);
+            self.table = MemberTable::all_alive(roster as u32);
             (self.count, self.electorate, self.hash) = (roster, roster, boot.members_hash);
         } else {
             for contact in &boot.warm.roster {
@@ -153,7 +153,7 @@ impl Members {
     /// The address of a member, if it is known.
     pub(crate) fn address(&self, member: NodeId) -> Option<SocketAddr> {
         match past(member, self.roster_len()) {
-            Some(number) => self.addresses.of(number),
+            Some(number) => self.addresses.get(number),
             None => self.moved.get(&member).copied().or_else(|| {
                 self.boot.as_ref()?.warm.roster.get(member.index()).map(|contact| contact.address)
             }),

@@ -7,7 +7,7 @@ use crate::util::extend_to;
 
 /// Member states by number, in one of two forms.
 #[derive(Debug)]
-pub(crate) enum Table {
+pub(crate) enum MemberTable {
     /// One state for each member number. A state takes 4 bytes.
     Dense(Vec<MemberState>),
     /// All members of the roster are alive in the first incarnation, except for those in `exceptions`. They ascend, and take 8 bytes each.
@@ -17,13 +17,13 @@ pub(crate) enum Table {
 /// A table becomes dense if more than one in this number of members is an exception.
 const MEMBERS_PER_EXCEPTION: usize = 8;
 
-impl Default for Table {
+impl Default for MemberTable {
     fn default() -> Self {
         Self::Dense(Vec::new())
     }
 }
 
-impl Table {
+impl MemberTable {
     pub(crate) const fn all_alive(roster: u32) -> Self {
         Self::Sparse { roster, exceptions: Vec::new() }
     }
@@ -118,8 +118,8 @@ mod tests {
             said in proptest::collection::vec((0u32..300, 1u32..40), 0..40),
             first in 0u32..300,
         ) {
-            let mut sparse = Table::all_alive(roster);
-            let mut dense = Table::Dense(vec![MemberState::first_of_generation(0); roster as usize]);
+            let mut sparse = MemberTable::all_alive(roster);
+            let mut dense = MemberTable::Dense(vec![MemberState::first_of_generation(0); roster as usize]);
             for (number, state) in said {
                 let (member, state) = (NodeId(number), MemberState::from_wire(state));
                 sparse.set(member, state);
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn a_table_with_many_exceptions_becomes_dense() {
-        let mut table = Table::all_alive(80);
+        let mut table = MemberTable::all_alive(80);
         (0..10).for_each(|number| table.set(NodeId(number), MemberState::alive(2)));
         assert!(!table.is_dense());
         table.set(NodeId(20), MemberState::alive(2));

@@ -8,7 +8,7 @@ use super::{MemberState, Membership};
 use crate::{
     config::{Config, Lifeguard, Peers},
     node::{Context, Stage},
-    replication::store::Boot,
+    replication::store::BootState,
     wire::{Body, Update},
 };
 
@@ -32,7 +32,7 @@ impl Script {
         let roster = (0..10).map(|number| Contact { id: NodeId(number), address }).collect();
         let start = Start { me: ME, address, generation: 0, seed: 1 };
         let mut cx = Context::new(&Arc::new(config), &start, Time::ZERO);
-        cx.members.load(Arc::new(Boot::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
+        cx.members.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
         cx.stage = Stage::Running;
         let mut membership = Membership::default();
         membership.begin(&mut cx);

@@ -16,7 +16,7 @@ use crate::{
         MemberState, Members, Reconnect,
         overlay::{Partners, Rings, random_members},
     },
-    node::{Divergence, Links, Stall},
+    node::{Divergence, PeerLinks, StallDetector},
     util::mix2,
     wire::{Body, Check, Hello, Message, Names, Update},
 };
@@ -39,15 +39,15 @@ pub(crate) struct Context {
     pub(crate) members: Members,
     pub(crate) partners: Partners,
     pub(crate) reconnect: Reconnect,
-    pub(crate) links: Links,
-    pub(crate) summary: Summary,
+    pub(crate) links: PeerLinks,
+    pub(crate) summary: StateSummary,
     /// How the member tables of other nodes compare with this node's table.
     pub(crate) members_divergence: Divergence,
     /// How the replicated state of other nodes compares with this node's state.
     pub(crate) state_divergence: Divergence,
     /// The mean round trip of this node's probes. 0 before the first answer.
     pub(crate) round_trip: Duration,
-    pub(crate) stall: Stall,
+    pub(crate) stall: StallDetector,
     /// The node gossips at whole gossip intervals after this phase.
     pub(crate) gossip_phase: Duration,
     /// The time of the next gossip round, while the node has anything to send.
@@ -61,7 +61,7 @@ pub(crate) struct RandomStreams([Random; 3]);
 
 /// A part of the node that has its own random numbers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Part {
+pub(crate) enum NodePart {
     Membership,
     Replication,
     Quorum,
@@ -73,16 +73,16 @@ impl RandomStreams {
     }
 }
 
-impl Index<Part> for RandomStreams {
+impl Index<NodePart> for RandomStreams {
     type Output = Random;
 
-    fn index(&self, part: Part) -> &Random {
+    fn index(&self, part: NodePart) -> &Random {
         &self.0[part as usize]
     }
 }
 
-impl IndexMut<Part> for RandomStreams {
-    fn index_mut(&mut self, part: Part) -> &mut Random {
+impl IndexMut<NodePart> for RandomStreams {
+    fn index_mut(&mut self, part: NodePart) -> &mut Random {
         &mut self.0[part as usize]
     }
 }
@@ -102,7 +102,7 @@ pub(crate) enum Stage {
 
 /// Hashes that a node compares with its peers, besides that of the member table. `replication` and `quorum` each write their fields.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Summary {
+pub(crate) struct StateSummary {
     /// Hash of the versions of all writers. 0 if this node does not send deltas.
     pub(crate) state: u64,
     /// Length of the log of applied writes.
@@ -124,12 +124,12 @@ impl Context {
                 Rings::new(config.partners, config.rotate_every).in_zones(config.zones.clone()),
             ),
             reconnect: Reconnect::default(),
-            links: Links::default(),
-            summary: Summary::default(),
+            links: PeerLinks::default(),
+            summary: StateSummary::default(),
             members_divergence: Divergence::default(),
             state_divergence: Divergence::default(),
             round_trip: Duration::ZERO,
-            stall: Stall::default(),
+            stall: StallDetector::default(),
             gossip_phase: Duration::ZERO,
             next_gossip: None,
             outputs: VecDeque::new(),
@@ -222,7 +222,7 @@ impl Context {
     }
 
     /// Up to `count` other members, uniformly at random.
-    pub(crate) fn random_members(&mut self, part: Part, count: usize) -> Vec<NodeId> {
+    pub(crate) fn random_members(&mut self, part: NodePart, count: usize) -> Vec<NodeId> {
         random_members(self.start.me, &self.members, count, &mut self.random[part])
     }
 
@@ -232,7 +232,7 @@ impl Context {
     }
 
     /// A random member, or a random partner with a connection.
-    pub(crate) fn random_peer(&mut self, part: Part) -> Option<NodeId> {
+    pub(crate) fn random_peer(&mut self, part: NodePart) -> Option<NodeId> {
         if self.config.is_sticky() {
             return self.connected_partners().choose(&mut self.random[part]).copied();
         }
@@ -245,7 +245,7 @@ impl Context {
     }
 
     /// A random part of a duration. Nodes that start together must not act at the same moments.
-    pub(crate) fn random_part_of(&mut self, part: Part, whole: Duration) -> Duration {
+    pub(crate) fn random_part_of(&mut self, part: NodePart, whole: Duration) -> Duration {
         whole.mul_f64(self.random[part].random_range(0.0..1.0))
     }
 

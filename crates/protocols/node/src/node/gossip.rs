@@ -5,7 +5,7 @@ use rumormill_protocol::{Cause, Channel, NodeId};
 
 use crate::{
     config::{Dissemination, Peers},
-    node::{Node, Part, Stage},
+    node::{Node, NodePart, Stage},
     wire::{Body, Check},
 };
 
@@ -41,7 +41,7 @@ impl Node {
         let told = if eager == 0 { behind } else { behind & eager };
         let mut waiting = self.cx.connected_partners();
         waiting.retain(|peer| self.cx.links.bit(*peer) & told != 0 || self.replication.owes(&self.cx, *peer));
-        waiting.shuffle(&mut self.cx.random[Part::Replication]);
+        waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
         let mut later = waiting.split_off(waiting.len().min(self.cx.config.fanout));
         for peer in waiting {
             if self.replication.owes(&self.cx, peer) || self.membership.may_send_updates(&self.cx) {
@@ -61,7 +61,7 @@ impl Node {
 
     /// Sends updates to `fanout` random members. Nobody knows who lacks an update, so each one is sent a limited number of times.
     fn gossip_with_anyone(&mut self) {
-        for peer in self.cx.random_members(Part::Replication, self.cx.config.fanout) {
+        for peer in self.cx.random_members(NodePart::Replication, self.cx.config.fanout) {
             if self.cx.config.dissemination == Dissemination::Push {
                 self.replication.skip_old_writes(&self.cx, peer);
             }
@@ -84,8 +84,8 @@ impl Node {
     /// Asks `fanout` random members for updates.
     pub(super) fn pull(&mut self) {
         self.next_pull = self.next_after(self.next_pull, self.cx.config.gossip_interval);
-        let salt = self.cx.random[Part::Replication].random();
-        for peer in self.cx.random_members(Part::Replication, self.cx.config.fanout) {
+        let salt = self.cx.random[NodePart::Replication].random();
+        for peer in self.cx.random_members(NodePart::Replication, self.cx.config.fanout) {
             let check = self.cx.check(salt);
             self.cx.send(peer, Channel::Datagram, Cause::Pull, Body::Pull { salt, check });
             if self.cx.config.dissemination == Dissemination::PushPull {

@@ -12,7 +12,7 @@ pub(crate) type LinkSet = u64;
 
 /// All connections that are up. Only the module `node` opens and closes them.
 #[derive(Debug, Default)]
-pub(crate) struct Links {
+pub(crate) struct PeerLinks {
     links: PeerMap<Link>,
     /// Bits of open connections.
     used: LinkSet,
@@ -27,7 +27,7 @@ struct Link {
     names: Names,
     /// The last Hello to the peer and the length of the log at that time, until the peer's Hello arrives.
     sent: Option<Box<(Hello, u64)>>,
-    role: Role,
+    role: LinkRole,
     /// The hash of the peer's member table at the last Hello, until this node sends its own table.
     table_hash: Option<u64>,
     contact: Liveness,
@@ -44,7 +44,7 @@ pub(crate) struct Liveness {
 
 /// The role of a link in the tree along which writes travel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
+pub(crate) enum LinkRole {
     /// There is no tree yet. Writes use this link if the peer is a partner.
     Undecided,
     /// Writes use this link.
@@ -53,7 +53,7 @@ pub(crate) enum Role {
     Lazy,
 }
 
-impl Links {
+impl PeerLinks {
     /// Opens a connection. Returns the bit of the connection that it replaces.
     pub(in crate::node) fn open(&mut self, now: Time, peer: NodeId) -> LinkSet {
         let replaced = self.close(peer);
@@ -61,7 +61,7 @@ impl Links {
             bit: 0,
             names: Names::Full,
             sent: None,
-            role: Role::Undecided,
+            role: LinkRole::Undecided,
             table_hash: None,
             contact: Liveness { heard: now, since: now },
         };
@@ -136,11 +136,11 @@ impl Links {
     }
 
     /// The role of a link in the tree. Without a connection it is lazy.
-    pub(crate) fn role(&self, peer: NodeId) -> Role {
-        self.links.get(peer).map_or(Role::Lazy, |link| link.role)
+    pub(crate) fn role(&self, peer: NodeId) -> LinkRole {
+        self.links.get(peer).map_or(LinkRole::Lazy, |link| link.role)
     }
 
-    pub(crate) fn set_role(&mut self, peer: NodeId, role: Role) {
+    pub(crate) fn set_role(&mut self, peer: NodeId, role: LinkRole) {
         if let Some(link) = self.links.get_mut(peer) {
             link.role = role;
             self.find_eager();
@@ -153,7 +153,7 @@ impl Links {
     }
 
     fn find_eager(&mut self) {
-        let eager = self.links.iter().filter(|(_, link)| link.role == Role::Eager);
+        let eager = self.links.iter().filter(|(_, link)| link.role == LinkRole::Eager);
         self.eager = eager.fold(0, |set, (_, link)| set | link.bit);
     }
 

@@ -2,13 +2,13 @@
 
 /// While packets are blocked, each loop of the node runs until it sends one. Then it waits for the end of the stall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Stall {
+pub(crate) struct StallDetector {
     blocked: bool,
     probing: bool,
     gossiping: bool,
 }
 
-impl Stall {
+impl StallDetector {
     pub(crate) const fn block(&mut self) {
         self.blocked = true;
     }
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn each_loop_runs_until_it_sends_and_all_continue_after_the_stall() {
-        let mut stall = Stall::default();
+        let mut stall = StallDetector::default();
         stall.probes();
         assert!(stall.may_probe());
         stall.block();

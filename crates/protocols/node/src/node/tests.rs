@@ -8,10 +8,10 @@ use std::{
 use rand::RngExt;
 use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, Start, Time, WarmBoot, generator};
 
-use super::{Context, Part, Stage};
+use super::{Context, NodePart, Stage};
 use crate::{
     config::{Config, Dissemination},
-    replication::{Replication, Write, store::Boot},
+    replication::{LocalWrite, Replication, store::BootState},
     wire::Body,
 };
 
@@ -33,9 +33,9 @@ impl Node {
         let config = Arc::new(Config { dissemination, ..Config::default() });
         let start = Start { me: NodeId(number), address, generation: 0, seed: u64::from(number) };
         let mut cx = Context::new(&config, &start, Time::ZERO);
-        cx.members.load(Arc::new(Boot::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
+        cx.members.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
         cx.stage = Stage::Running;
-        cx.partners.read(cx.start.me, &cx.members, None, cx.now, &mut cx.random[Part::Membership]);
+        cx.partners.read(cx.start.me, &cx.members, None, cx.now, &mut cx.random[NodePart::Membership]);
         Self { cx, replication: Replication::default(), applied: Vec::new() }
     }
 
@@ -127,7 +127,7 @@ fn all_nodes_apply_each_write_once_whatever_connections_end() {
             if !ends && random.random_bool(0.1) {
                 let Node { cx, replication, .. } = &mut nodes[random.random_range(0..NODES as usize)];
                 let key = format!("k{}", random.random_range(0..1_000));
-                let write = Write { number: 1, key: key.into(), value: Some(Arc::from([1])) };
+                let write = LocalWrite { number: 1, key: key.into(), value: Some(Arc::from([1])) };
                 replication.write(cx, write);
             }
             for ((from, to), pipe) in &mut pipes {

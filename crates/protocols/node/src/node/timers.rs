@@ -2,7 +2,7 @@
 
 use rumormill_protocol::{Output, Time};
 
-use crate::node::{Node, Stall};
+use crate::node::{Node, StallDetector};
 
 /// The timers of a node. Timers that are due together run in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl Timer {
     ];
 
     /// Whether this timer waits while the operating system accepts no packets. Suspicions and leases run out although the node cannot send.
-    const fn is_held(self, stall: Stall) -> bool {
+    const fn is_held(self, stall: StallDetector) -> bool {
         match self {
             Self::Suspicion | Self::Election | Self::Consensus => false,
             Self::Probe | Self::Period => !stall.may_probe(),

@@ -26,7 +26,7 @@ use super::{
     receivers,
 };
 use crate::{
-    node::{Context, Part, Stage},
+    node::{Context, NodePart, Stage},
     util::earliest,
     wire::Body,
 };
@@ -42,9 +42,9 @@ const DEAD_POLLED: f64 = 8.0;
 
 /// The state of one node in the elections.
 #[derive(Debug, Default)]
-pub(super) struct Election {
+pub(super) struct ElectionState {
     lease: Duration,
-    promise: Option<Promise>,
+    promise: Option<VotePromise>,
     /// The node does not vote before this time, because it may have given a promise before its restart.
     votes_from: Time,
     /// The greatest term in which this node voted, and the greatest that it heard of.
@@ -67,7 +67,7 @@ pub(super) struct Election {
 
 /// A promise to vote for nobody else.
 #[derive(Clone, Copy, Debug)]
-struct Promise {
+struct VotePromise {
     to: NodeId,
     until: Time,
 }
@@ -86,7 +86,7 @@ struct OwnTerm {
     next_term: u64,
 }
 
-impl Election {
+impl ElectionState {
     pub(super) fn new(lease: Duration) -> Self {
         Self { lease, ..Self::default() }
     }
@@ -120,7 +120,7 @@ impl Election {
     /// Gives a promise. It never shortens one.
     fn promise(&mut self, to: NodeId, until: Time) {
         let longer = self.promise.filter(|promise| promise.to == to && promise.until > until);
-        self.promise = Some(longer.unwrap_or(Promise { to, until }));
+        self.promise = Some(longer.unwrap_or(VotePromise { to, until }));
     }
 
     /// An answer without a vote, but with the term that a candidate must exceed or a leader must reach. If most nodes have restarted, a
@@ -152,7 +152,7 @@ impl Election {
         let joins = cx.stage == Stage::Joining;
         let position = if joins { 0 } else { self.position(cx) };
         // A random phase separates the waves from all other periodic messages.
-        let phase: f64 = cx.random[Part::Quorum].random_range(0.0..1.0);
+        let phase: f64 = cx.random[NodePart::Quorum].random_range(0.0..1.0);
         if cx.start.generation > 0 {
             self.votes_from = cx.now + self.lease;
         }
@@ -216,8 +216,9 @@ impl Election {
         let mut wait = self.step() * (self.position(cx) + 1);
         if self.failures > 0 {
             let doublings = self.failures.min(DOUBLINGS_MAX);
-            wait +=
-                self.step().mul_f64(cx.random[Part::Quorum].random_range(0.0..f64::from(1u32 << doublings)));
+            wait += self
+                .step()
+                .mul_f64(cx.random[NodePart::Quorum].random_range(0.0..f64::from(1u32 << doublings)));
         }
         self.stand_at = Some(cx.now + wait);
     }
@@ -274,8 +275,8 @@ impl Election {
         if candidacy.is_poll() {
             let share = DEAD_POLLED / cx.members.count().max(1) as f64;
             let count =
-                share.floor() as usize + usize::from(cx.random[Part::Quorum].random_bool(share.fract()));
-            let dead = cx.reconnect.some(count, &mut cx.random[Part::Quorum]);
+                share.floor() as usize + usize::from(cx.random[NodePart::Quorum].random_bool(share.fract()));
+            let dead = cx.reconnect.some(count, &mut cx.random[NodePart::Quorum]);
             peers.extend(
                 dead.into_iter().filter(|member| !cx.links.is_up(*member)).map(|member| (member, false)),
             );

@@ -29,7 +29,7 @@ use super::{
     receivers,
 };
 use crate::{
-    node::{Context, Part, Stage},
+    node::{Context, NodePart, Stage},
     util::{earliest, mix_bytes, mix2},
     wire::Body,
 };
@@ -78,7 +78,7 @@ struct Slot {
     accepted: Option<(Ballot, Value)>,
     settled: Option<Settled>,
     campaign: Option<Campaign>,
-    wave: Option<(Phase, Echo<Promises>)>,
+    wave: Option<(PaxosPhase, Echo<Promises>)>,
 }
 
 /// An agreed value, and the number that it adds to the hash of all agreed values.
@@ -90,7 +90,7 @@ struct Settled {
 
 /// A message for a ballot of a slot, which each node passes on to all others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Phase {
+struct PaxosPhase {
     ballot: Ballot,
     /// Whether it asks nodes to accept a value. Otherwise it asks them for a promise.
     accept: bool,
@@ -105,7 +105,7 @@ type Generations = u32;
 struct Campaign {
     value: Value,
     /// The present wave. `None` during a rest.
-    wave: Option<Phase>,
+    wave: Option<PaxosPhase>,
     generations: Generations,
     /// The end of the wave or of the rest.
     until: Time,
@@ -224,9 +224,8 @@ impl Consensus {
         // A campaign with earlier attempts always draws a random number here, even if it is not used.
         let draw = match slot.campaign.as_ref().map_or(0, |campaign| campaign.attempts) {
             0 => 0.0,
-            attempts => {
-                cx.random[Part::Quorum].random_range(0.0..f64::from(1u32 << attempts.min(REST_DOUBLINGS_MAX)))
-            }
+            attempts => cx.random[NodePart::Quorum]
+                .random_range(0.0..f64::from(1u32 << attempts.min(REST_DOUBLINGS_MAX))),
         };
         if has_recalled {
             slot.campaign = None;
@@ -248,7 +247,7 @@ impl Consensus {
             slot.campaign = None;
             return;
         };
-        let wave = Phase { ballot: Ballot { number: next, by: cx.start.me }, accept: false };
+        let wave = PaxosPhase { ballot: Ballot { number: next, by: cx.start.me }, accept: false };
         let (electorate, generations) = (electorate(cx), cx.members.generations());
         (campaign.wave, campaign.generations) = (Some(wave), generations);
         campaign.attempts += 1;
@@ -264,7 +263,7 @@ impl Consensus {
         cx: &mut Context,
         parent: Option<NodeId>,
         number: u64,
-        wave: Phase,
+        wave: PaxosPhase,
         said: &ProposalBody,
     ) {
         let peers = receivers(cx, parent);
@@ -286,7 +285,7 @@ impl Consensus {
     pub(super) fn handle(&mut self, cx: &mut Context, from: NodeId, proposal: Proposal) {
         let Proposal { slot: number, ballot, said } = proposal;
         if let ProposalBody::Echo { accept, tally } = said {
-            return self.hear_echo(cx, from, number, Phase { ballot, accept }, tally);
+            return self.hear_echo(cx, from, number, PaxosPhase { ballot, accept }, tally);
         }
         if !is_recall(number) {
             self.recall(cx);
@@ -304,7 +303,7 @@ impl Consensus {
         if let Some(Settled { value, .. }) = &slot.settled {
             return say(cx, from, number, ballot, ProposalBody::Settled(value.clone()));
         }
-        let wave = Phase { ballot, accept: matches!(said, ProposalBody::Accept { .. }) };
+        let wave = PaxosPhase { ballot, accept: matches!(said, ProposalBody::Accept { .. }) };
         slot.heard = slot.heard.max(ballot.number);
         let has_it = match &mut slot.wave {
             Some((present, echo)) if *present == wave => Some(echo.has_it(from)),
@@ -343,12 +342,19 @@ impl Consensus {
         }
     }
 
-    fn take_part(&mut self, cx: &mut Context, from: NodeId, number: u64, wave: Phase, said: &ProposalBody) {
+    fn take_part(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        number: u64,
+        wave: PaxosPhase,
+        said: &ProposalBody,
+    ) {
         self.begin_wave(cx, Some(from), number, wave, said);
         self.report(cx, number);
     }
 
-    fn hear_echo(&mut self, cx: &mut Context, from: NodeId, number: u64, wave: Phase, tally: Promises) {
+    fn hear_echo(&mut self, cx: &mut Context, from: NodeId, number: u64, wave: PaxosPhase, tally: Promises) {
         let interval = cx.config.gossip_interval;
         let Some(slot) = self.open_slot(number) else { return };
         if tally.number <= slot.heard.saturating_add(BALLOT_STEP_MAX) {
@@ -404,7 +410,7 @@ impl Consensus {
         }
         // A value that any node accepted may be settled already.
         let value = promises.accepted.map_or_else(|| campaign.value.clone(), |(_, value)| value);
-        let wave = Phase { accept: true, ..wave };
+        let wave = PaxosPhase { accept: true, ..wave };
         campaign.wave = Some(wave);
         campaign.until = cx.now + campaign.patience(cx.config.gossip_interval);
         if is_recall(number) {
@@ -446,7 +452,7 @@ impl Consensus {
 /// accepted. `round` is the time of a wave and its echo, if it is known.
 fn give_way(cx: &mut Context, slot: &mut Slot, round: Duration) {
     let patience = (cx.config.gossip_interval * PATIENCE_INTERVALS).max(2 * round);
-    let until = cx.now + patience + patience.mul_f64(cx.random[Part::Quorum].random_range(0.0..1.0));
+    let until = cx.now + patience + patience.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));
     if let Some(campaign) = &mut slot.campaign {
         (campaign.wave, campaign.until) = (None, until);
     } else if let Some((_, value)) = &slot.accepted {

@@ -9,7 +9,7 @@ use super::Quorum;
 use crate::{
     config::{Config, ElectionMode, Peers},
     node::{Context, Stage},
-    replication::store::Boot,
+    replication::store::BootState,
     wire::Body,
 };
 
@@ -22,7 +22,7 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
     for seed in 0..20 {
         let address = ([127, 0, 0, 1], 1).into();
         let roster = (0..NODES).map(|number| Contact { id: NodeId(number), address }).collect();
-        let boot = Arc::new(Boot::new(&Arc::new(WarmBoot::new(roster, Vec::new()))));
+        let boot = Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new()))));
         let election = ElectionMode::Majority { lease: LEASE };
         let config = Arc::new(Config { election, peers: Peers::Uniform, ..Config::default() });
         let mut nodes: Vec<(Context, Quorum)> = (0..NODES)

@@ -2,14 +2,14 @@
 
 use rumormill_protocol::{Entry, NodeId};
 
-use super::store::{Store, VersionList};
+use super::store::{NodeStore, VersionList};
 use crate::{
     util::limits::{CHUNK_BYTES, DIGEST_WRITERS},
     wire::{Body, Digest},
 };
 
 /// The writes of these writers that are newer than these versions, in batches of about [`CHUNK_BYTES`].
-pub(super) fn writes_after(versions: &[(NodeId, u64)], store: &Store) -> Vec<Vec<Entry>> {
+pub(super) fn writes_after(versions: &[(NodeId, u64)], store: &NodeStore) -> Vec<Vec<Entry>> {
     let mut batches: Vec<Vec<Entry>> = Vec::new();
     let mut bytes = CHUNK_BYTES;
     for entry in versions.iter().flat_map(|&(writer, version)| store.later(writer, version)) {
@@ -26,7 +26,7 @@ pub(super) fn writes_after(versions: &[(NodeId, u64)], store: &Store) -> Vec<Vec
 }
 
 /// This node's digest, in parts that together cover all writers.
-pub(super) fn digests(store: &Store) -> Vec<Body> {
+pub(super) fn digests(store: &NodeStore) -> Vec<Body> {
     let versions: Vec<(NodeId, u64)> = store.versions().collect();
     let mut parts = Vec::new();
     let mut first = 0;
@@ -43,7 +43,7 @@ pub(super) fn digests(store: &Store) -> Vec<Body> {
 }
 
 /// This node's digest, as in [`digests`]. If one part suffices, it refers to the state in memory instead of copying it.
-pub(super) fn shared_digests(store: &Store) -> Vec<Body> {
+pub(super) fn shared_digests(store: &NodeStore) -> Vec<Body> {
     let state = store.state();
     let boot = state.boot().map_or(0, |boot| boot.writer_numbers());
     // The sum can be too high, because it includes writer numbers without writes. Then the digest is copied without need.

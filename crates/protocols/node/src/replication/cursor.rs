@@ -9,7 +9,7 @@ use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId};
 use super::{Replication, batches::weight, recent_since};
 use crate::{
     config::Dissemination,
-    node::{Context, Role},
+    node::{Context, LinkRole},
     util::limits::CHUNK_BYTES,
     wire::Body,
 };
@@ -242,8 +242,8 @@ fn form(cx: &Context, to: NodeId) -> Form {
 /// tree: if partners change, one end learns of it before the other.
 pub(super) fn is_eager(cx: &Context, peer: NodeId) -> bool {
     match cx.links.role(peer) {
-        Role::Undecided => cx.partners.contains(peer),
-        Role::Eager => true,
-        Role::Lazy => false,
+        LinkRole::Undecided => cx.partners.contains(peer),
+        LinkRole::Eager => true,
+        LinkRole::Lazy => false,
     }
 }

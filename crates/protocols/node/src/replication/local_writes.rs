@@ -25,12 +25,12 @@ const MAX_WAITING: usize = 1024;
 pub(super) struct LocalWrites {
     /// The time at which the node stops waiting for its earlier writes. `None` if it does not wait.
     recalls: Option<Time>,
-    waiting: VecDeque<Write>,
+    waiting: VecDeque<LocalWrite>,
 }
 
 /// A requested write.
 #[derive(Debug)]
-pub(crate) struct Write {
+pub(crate) struct LocalWrite {
     /// The number of the command.
     pub(crate) number: u64,
     pub(crate) key: Key,
@@ -51,7 +51,7 @@ impl Replication {
     }
 
     /// Makes a write, now or when the node knows its earlier ones.
-    pub(crate) fn write(&mut self, cx: &mut Context, write: Write) {
+    pub(crate) fn write(&mut self, cx: &mut Context, write: LocalWrite) {
         if self.local.recalls.is_none_or(|until| until <= cx.now) {
             self.end_recall(cx);
             self.write_now(cx, write);
@@ -71,12 +71,12 @@ impl Replication {
         }
     }
 
-    fn write_now(&mut self, cx: &mut Context, write: Write) {
-        let Write { number, key, value } = write;
+    fn write_now(&mut self, cx: &mut Context, write: LocalWrite) {
+        let LocalWrite { number, key, value } = write;
         let refused = |refusal| Event::Refused { number, refusal };
         let (me, generation) = (cx.start.me, cx.start.generation);
         let floor = u64::from(generation) << COUNTER_BITS;
-        if let Some(refusal) = Refusal::of(&key, value.as_deref().unwrap_or_default()) {
+        if let Some(refusal) = Refusal::check(&key, value.as_deref().unwrap_or_default()) {
             return cx.emit(refused(refusal));
         }
         if value.is_none() && !self.store.has(me, &key) {

@@ -14,7 +14,7 @@ use super::{
     tree::{ROOTS, Wave},
 };
 use crate::{
-    node::{Context, Role, Stage},
+    node::{Context, LinkRole, Stage},
     util::limits::MAX_MEMBERS,
     wire::Body,
 };
@@ -78,7 +78,7 @@ impl Replication {
             return;
         }
         for peer in cx.links.peers().collect::<Vec<_>>() {
-            cx.links.set_role(peer, if tree.contains(peer) { Role::Eager } else { Role::Lazy });
+            cx.links.set_role(peer, if tree.contains(peer) { LinkRole::Eager } else { LinkRole::Lazy });
         }
     }
 
@@ -93,7 +93,7 @@ impl Replication {
     /// Makes a link lazy and removes it from the tree. If the peer was this node's parent, the node chooses another one.
     pub(crate) fn leave_tree(&mut self, cx: &mut Context, peer: NodeId) {
         let Some(tree) = self.tree.as_mut().filter(|tree| tree.wave().is_some()) else { return };
-        cx.links.set_role(peer, Role::Lazy);
+        cx.links.set_role(peer, LinkRole::Lazy);
         tree.remove(peer);
         if !cx.links.is_up(peer) {
             tree.forget(peer);
@@ -114,7 +114,7 @@ impl Replication {
 
     /// Makes a link lazy, and asks the peer to do the same.
     fn prune(&mut self, cx: &mut Context, peer: NodeId) {
-        cx.links.set_role(peer, Role::Lazy);
+        cx.links.set_role(peer, LinkRole::Lazy);
         cx.send(peer, Channel::Stream, Cause::Announce, Body::Prune);
     }
 
@@ -149,10 +149,10 @@ impl Replication {
         let passing = (2 * crossing(cx)).max(LEAST_SETTLING);
         let since = Time(cx.now.nanos().saturating_sub(passing.as_nanos() as u64));
         let end = self.recent.begin(since, self.log.end());
-        if cx.links.role(peer) == Role::Lazy && !self.is_lost(cx, peer) {
+        if cx.links.role(peer) == LinkRole::Lazy && !self.is_lost(cx, peer) {
             self.announce_up_to(cx, peer, end);
         }
-        cx.links.set_role(peer, Role::Eager);
+        cx.links.set_role(peer, LinkRole::Eager);
     }
 
     /// Writes arrived that a peer passes on to everyone. Each is applied only if the earlier ones of its writer are known, because one
@@ -234,7 +234,7 @@ impl Replication {
     }
 
     fn add_backup(&mut self, cx: &mut Context, peer: NodeId) {
-        cx.links.set_role(peer, Role::Eager);
+        cx.links.set_role(peer, LinkRole::Eager);
         self.tree.get_or_insert_default().add_backup(peer);
     }
 

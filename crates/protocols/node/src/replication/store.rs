@@ -12,9 +12,9 @@ use std::sync::Arc;
 
 use rumormill_protocol::{Dot, Entry, Key, NodeId, Tag, Value, is_shared};
 
-pub(crate) use self::{boot::Boot, siblings::MAX_CONTEXT, snapshot::Snapshot, writer_log::WriterLog};
+pub(crate) use self::{boot::BootState, siblings::MAX_CONTEXT, snapshot::Snapshot, writer_log::WriterLog};
 use self::{
-    siblings::{Outcome, SharedKeys, StateAfter},
+    siblings::{ApplyResult, SharedKeys, StateAfter},
     writer_log::LogBuilder,
 };
 pub use self::{state_page::StatePage, version_list::VersionList};
@@ -29,7 +29,7 @@ const MAX_KEYS: usize = 1 << 16;
 /// The state of a node. All nodes of a process use one copy of the logs of a warm boot. A node has its own copy of a log only after a
 /// change. With a pool, nodes with the same changed log use one copy too.
 #[derive(Debug, Default)]
-pub(crate) struct Store {
+pub(crate) struct NodeStore {
     state: Snapshot,
     pool: Option<Arc<Pool>>,
     hash: u64,
@@ -38,15 +38,15 @@ pub(crate) struct Store {
     swept: Vec<Key>,
 }
 
-impl Store {
+impl NodeStore {
     pub(crate) fn new(pool: Option<Arc<Pool>>) -> Self {
         Self { pool, ..Self::default() }
     }
 
-    pub(crate) fn load(&mut self, base: Arc<Boot>) {
+    pub(crate) fn load(&mut self, base: Arc<BootState>) {
         self.hash = base.state_hash;
         let shares = base.shares;
-        self.state = Snapshot::of(base);
+        self.state = Snapshot::from_boot(base);
         if shares {
             self.shared.load(&self.state);
         }
@@ -150,14 +150,14 @@ impl Store {
     }
 
     /// Updates the shared keys after a write of this node. Returns `None` if the key is not shared.
-    pub(crate) fn wrote(&mut self, dot: Dot) -> Option<Outcome> {
+    pub(crate) fn wrote(&mut self, dot: Dot) -> Option<ApplyResult> {
         let entry = self.state.entry(dot)?;
         is_shared(&entry.key).then(|| self.shared.wrote(entry, &self.state))
     }
 
     /// Updates the shared keys after a new write. Returns `None` if it does not affect any. The caller passes each new write, in the order
     /// in which they were applied.
-    pub(crate) fn take_in(&mut self, dot: Dot) -> Option<Outcome> {
+    pub(crate) fn take_in(&mut self, dot: Dot) -> Option<ApplyResult> {
         let entry = self.state.entry(dot)?;
         let state = StateAfter::until(dot, &self.state);
         if is_shared(&entry.key) {
@@ -166,7 +166,7 @@ impl Store {
         if !sweep::is_sweep(entry) {
             return None;
         }
-        let mut outcome = Outcome { applied: vec![dot], conflicts: Vec::new() };
+        let mut outcome = ApplyResult { applied: vec![dot], conflicts: Vec::new() };
         outcome.add(self.shared.swept(std::mem::take(&mut self.swept), state));
         outcome.add(self.shared.look_again(state));
         Some(outcome)
@@ -244,22 +244,22 @@ mod tests {
         }
     }
 
-    fn warm() -> Arc<Boot> {
+    fn warm() -> Arc<BootState> {
         let entries = (0..4).flat_map(|writer| [entry(writer, 1, "a"), entry(writer, 2, "b")]).collect();
-        Arc::new(Boot::new(&Arc::new(WarmBoot::new(Vec::new(), entries))))
+        Arc::new(BootState::new(&Arc::new(WarmBoot::new(Vec::new(), entries))))
     }
 
-    fn all(store: &Store) -> Vec<Entry> {
+    fn all(store: &NodeStore) -> Vec<Entry> {
         store.logs().flat_map(|(_, log)| log.to_vec()).collect()
     }
 
-    fn put(store: &mut Store, writer: u32, key: &str) {
+    fn put(store: &mut NodeStore, writer: u32, key: &str) {
         store.write(NodeId(writer), 0, Arc::from(key), Arc::from([9])).expect("a new write");
     }
 
     #[test]
     fn a_state_received_write_by_write_equals_that_of_a_warm_boot() {
-        let (mut booted, mut learned) = (Store::default(), Store::default());
+        let (mut booted, mut learned) = (NodeStore::default(), NodeStore::default());
         booted.load(warm());
         for entry in &warm().warm.entries {
             let one = std::slice::from_ref(entry);
@@ -272,7 +272,7 @@ mod tests {
 
     #[test]
     fn a_later_write_of_a_key_replaces_the_earlier() {
-        let mut store = Store::default();
+        let mut store = NodeStore::default();
         store.load(warm());
         put(&mut store, 2, "a");
         assert_eq!(store.log(NodeId(2)).iter().map(|entry| entry.dot.counter).collect::<Vec<_>>(), [2, 3]);
@@ -283,7 +283,7 @@ mod tests {
     #[test]
     fn nodes_with_a_pool_share_logs_that_they_received_separately() {
         let pool = Arc::new(Pool::default());
-        let mut stores = [0, 1].map(|_| Store::new(Some(Arc::clone(&pool))));
+        let mut stores = [0, 1].map(|_| NodeStore::new(Some(Arc::clone(&pool))));
         for store in &mut stores {
             store.load(warm());
             store.apply(&[entry(1, 3, "b")]);
@@ -292,7 +292,7 @@ mod tests {
         assert!(std::ptr::eq(stores[0].log(NodeId(1)), stores[1].log(NodeId(1))));
         assert_eq!(stores[0].log(NodeId(1)).len(), 3);
         // A different write with the same counter does not change the shared log.
-        let mut odd = Store::new(Some(pool));
+        let mut odd = NodeStore::new(Some(pool));
         odd.load(warm());
         odd.apply(&[entry(1, 4, "other")]);
         assert_eq!(odd.log(NodeId(1))[2].key, Arc::from("other"));
@@ -305,7 +305,7 @@ mod tests {
             steps in proptest::collection::vec((0u32..6, 0usize..5, 0u8..4), 1..60),
         ) {
             let base = warm();
-            let mut stores = [0, 1, 2].map(|_| Store::default());
+            let mut stores = [0, 1, 2].map(|_| NodeStore::default());
             stores.iter_mut().for_each(|store| store.load(Arc::clone(&base)));
             let [source, merged, applied] = &mut stores;
             for (writer, key, then) in steps {

@@ -6,8 +6,8 @@
 use std::{sync::Arc, time::Duration};
 
 use humantime::format_duration;
-use rumormill_harness::{Backend, Failure, Registry, Variant};
-use rumormill_metrics::{Problem, Reduction, Replication, Strategy};
+use rumormill_harness::{Backend, Error, Registry, Variant};
+use rumormill_metrics::{Problem, Reduction, ReplicationResult, Strategy};
 use rumormill_node::{DisseminationMode, NodeSettings, Peers, StateMode};
 use rumormill_protocol::SettingValue;
 use rumormill_scenario::Scenario;
@@ -31,7 +31,7 @@ pub(super) fn variants(
     scenario: &Scenario,
     world: &Arc<dyn Backend>,
     registry: &Registry,
-) -> Result<Vec<Variant>, Failure> {
+) -> Result<Vec<Variant>, Error> {
     refuse_own_strategy(scenario)?;
     let factory = registry.named("protocol", &scenario.protocol)?;
     let asked_interval = own(scenario).full_interval;
@@ -81,7 +81,7 @@ fn own(scenario: &Scenario) -> NodeSettings {
     scenario.node.read()
 }
 
-fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Failure> {
+fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Error> {
     let node = own(scenario);
     let problem = if !scenario.node.is::<NodeSettings>() {
         "protocol cannot be set, because compare runs the variants of our own node: use --protocols to compare protocols"
@@ -92,7 +92,7 @@ fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Failure> {
     } else {
         return Ok(());
     };
-    Err(Failure::BadInput(problem.to_owned()))
+    Err(Error::BadInput(problem.to_owned()))
 }
 
 fn with_strategy(
@@ -100,7 +100,7 @@ fn with_strategy(
     strategy: Strategy,
     interval: Duration,
     registry: &Registry,
-) -> Result<Scenario, Failure> {
+) -> Result<Scenario, Error> {
     let mut settings = vec![match strategy {
         Strategy::Full => ("state", SettingValue::Name(StateMode::Full.name())),
         Strategy::Digest => ("state", SettingValue::Name(StateMode::Digest.name())),
@@ -113,8 +113,8 @@ fn with_strategy(
     Ok(scenario.with_node_settings(&settings, registry.protocols())?)
 }
 
-fn replication(strategy: Strategy, scenario: &Scenario) -> Replication {
-    Replication {
+fn replication(strategy: Strategy, scenario: &Scenario) -> ReplicationResult {
+    ReplicationResult {
         strategy,
         interval_us: strategy.is_periodic().then(|| own(scenario).full_interval.as_micros() as u64),
         warm_up_us: scenario.phases.warm_up.as_micros() as u64,

@@ -1,15 +1,15 @@
 //! Tries a recipe, and prints what it found.
 
-use rumormill_harness::{ClusterError, Failure};
-use rumormill_programs::{Checked, Finding, Recipe};
+use rumormill_harness::{ClusterError, Error};
+use rumormill_programs::{Checked, PatternFinding, Recipe};
 use rumormill_sweep::files::failed;
 
 use super::protocol;
 use crate::terminal::{interruption, output};
 
 /// Tests a recipe with three nodes, and prints how often each pattern matched. Stops at the first step that fails.
-pub(crate) fn check(given: &str) -> Result<(), Failure> {
-    let (name, recipe) = Recipe::load(&protocol(given)).map_err(Failure::BadInput)?;
+pub(crate) fn check(given: &str) -> Result<(), Error> {
+    let (name, recipe) = Recipe::load(&protocol(given)).map_err(Error::BadInput)?;
     let questions = recipe.open_questions();
     let logs = tempfile::Builder::new()
         .prefix(&format!("rumormill-check-{name}-"))
@@ -24,7 +24,7 @@ pub(crate) fn check(given: &str) -> Result<(), Failure> {
         Err(ClusterError::Interrupted) => return Err(ClusterError::Interrupted.into()),
         Err(error) => {
             let logs = logs.keep();
-            return Err(Failure::BadInput(format!("{error}\nThe logs are in {}", logs.display())));
+            return Err(Error::BadInput(format!("{error}\nThe logs are in {}", logs.display())));
         }
     };
     output::print(&findings.iter().map(row).collect::<String>())?;
@@ -34,15 +34,15 @@ pub(crate) fn check(given: &str) -> Result<(), Failure> {
             failure.lines().for_each(output::complain);
             "the check failed".to_owned()
         }
-        None if findings.iter().all(Finding::is_good) => return Ok(()),
+        None if findings.iter().all(PatternFinding::is_good) => return Ok(()),
         None => "some patterns do not work".to_owned(),
     };
     let logs = logs.keep();
-    Err(Failure::BadInput(format!("{problem}, and all logs are in {}", logs.display())))
+    Err(Error::BadInput(format!("{problem}, and all logs are in {}", logs.display())))
 }
 
 /// The result of one pattern, as a line.
-fn row(Finding { key, lines, about, is_known }: &Finding) -> String {
+fn row(PatternFinding { key, lines, about, is_known }: &PatternFinding) -> String {
     match (lines, about.as_str(), is_known) {
         (0, ..) => format!("{key:15} no line matched\n"),
         (_, "", _) => format!("{key:15} {lines} lines matched\n"),

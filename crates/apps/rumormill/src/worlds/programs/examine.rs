@@ -1,6 +1,6 @@
 //! Measures a few nodes of a program, and prints how many fit on this machine.
 
-use rumormill_harness::{Failure, Resources, raise_descriptor_limit};
+use rumormill_harness::{Error, Resources, raise_descriptor_limit};
 use rumormill_programs::{Recipe, Room, rooms};
 use rumormill_protocol::units;
 use rumormill_sweep::files::failed;
@@ -9,13 +9,13 @@ use serde_json::json;
 use crate::terminal::{interruption, output};
 
 /// Starts a few nodes of a program, and prints how many fit. Returns an error if `wanted` nodes do not fit.
-pub(crate) fn examine(program: &str, wanted: Option<&str>, json: bool) -> Result<(), Failure> {
+pub(crate) fn examine(program: &str, wanted: Option<&str>, json: bool) -> Result<(), Error> {
     let wanted = wanted.map(|text| match text.parse::<u64>() {
         Ok(nodes) if nodes > 0 => Ok(nodes),
-        _ => Err(Failure::BadInput(format!("--nodes {text} is not a number of nodes"))),
+        _ => Err(Error::BadInput(format!("--nodes {text} is not a number of nodes"))),
     });
     let wanted = wanted.transpose()?;
-    let (name, recipe) = Recipe::load(&super::protocol(program)).map_err(Failure::BadInput)?;
+    let (name, recipe) = Recipe::load(&super::protocol(program)).map_err(Error::BadInput)?;
     let there = Resources::here();
     raise_descriptor_limit();
     let logs = tempfile::tempdir().map_err(|error| failed("cannot make a directory for the logs", &error))?;
@@ -35,7 +35,7 @@ pub(crate) fn examine(program: &str, wanted: Option<&str>, json: bool) -> Result
     };
     output::print(&text)?;
     match wanted.filter(|&wanted| wanted > least.nodes) {
-        Some(wanted) => Err(Failure::BadInput(format!(
+        Some(wanted) => Err(Error::BadInput(format!(
             "{} nodes of {name} do not fit: {} are enough for about {}",
             units::count(wanted),
             least.resource,

@@ -149,7 +149,7 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
     // Node 1 has four writes. Node 2 has one in its first life, and one of two in its second life.
     assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (7, 6));
     assert!(near(convergence.pairs_us.max, 2_000_000), "{convergence:?}");
-    assert!(near(convergence.pairs_us.of_all().max, 3_000_000), "{convergence:?}");
+    assert!(near(convergence.pairs_us.including_missing().max, 3_000_000), "{convergence:?}");
     let stale = result(&recorder).staleness.expect("there were writes");
     // Each node reads from two writers. Node 0 and 1 count for 10 s each, node 2 for 3 s and then from 6 s
     // on.
@@ -202,7 +202,7 @@ fn each_stop_that_others_notice_is_an_absence() {
     let unnoticed = result(&recorder).turnover;
     assert_eq!((unnoticed.restarts, unnoticed.restarts_declared_dead), (1, 0));
     assert_eq!(
-        [unnoticed.restart_dead_us, unnoticed.restart_missing_us].map(|times| times.of_all().max),
+        [unnoticed.restart_dead_us, unnoticed.restart_missing_us].map(|times| times.including_missing().max),
         [0; 2]
     );
     recorder.begin(1, ms(5_000));

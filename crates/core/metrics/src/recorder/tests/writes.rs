@@ -34,8 +34,8 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
         [convergence.pairs_us, convergence.t100_us].map(|times| times.at_least.map(|all| all.missing));
     assert_eq!((convergence.awaited_pairs, missing), (4, [Some(1); 2]));
     assert!(
-        near(convergence.pairs_us.of_all().max, 8_000_000)
-            && near(convergence.t100_us.of_all().max, 8_000_000)
+        near(convergence.pairs_us.including_missing().max, 8_000_000)
+            && near(convergence.t100_us.including_missing().max, 8_000_000)
     );
     feed(&mut recorder, &[(3_900, 2, Event::Applied(dot(0, 3)))]);
     assert!(recorder.settled());

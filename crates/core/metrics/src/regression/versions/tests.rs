@@ -11,7 +11,8 @@ const DETECT_NOISE: f64 = 0.03;
 
 /// A run whose figures are those of the old version times these factors.
 fn run(wire: f64, detect: f64, chance: &mut Random) -> RunResult {
-    let mut variant = Variant { name: "one".into(), nodes: 20, measured_seconds: 10.0, ..Variant::default() };
+    let mut variant =
+        VariantResult { name: "one".into(), nodes: 20, measured_seconds: 10.0, ..VariantResult::default() };
     let bytes = 1_000.0 * wire * (1.0 + WIRE_NOISE * normal(chance));
     variant.bandwidth.wire_bytes_per_node_per_second.mean = bytes;
     let time = (8e6 * detect * (1.0 + DETECT_NOISE * normal(chance))) as u64;
@@ -39,7 +40,7 @@ fn normal(chance: &mut Random) -> f64 {
 }
 
 /// Repeats both versions until all figures are decided, at most 10 times. Returns the answers and the number of runs.
-fn decide(wire: f64, detect: f64, counted: &[Counted], seed: u64) -> (Vec<Answer>, usize) {
+fn decide(wire: f64, detect: f64, counted: &[CountedRuns], seed: u64) -> (Vec<VersionAnswer>, usize) {
     let mut chance = generator(seed);
     let (mut old, mut new) = (Vec::new(), Vec::new());
     loop {
@@ -49,15 +50,18 @@ fn decide(wire: f64, detect: f64, counted: &[Counted], seed: u64) -> (Vec<Answer
             continue;
         }
         let found = growths(counted, &old, &new, old.len() - 2);
-        let answers: Vec<Answer> = found.iter().map(|growth| growth.answer).collect();
-        if answers.contains(&Answer::Worse) || !answers.contains(&Answer::Open) || old.len() == 10 {
+        let answers: Vec<VersionAnswer> = found.iter().map(|growth| growth.answer).collect();
+        if answers.contains(&VersionAnswer::Worse)
+            || !answers.contains(&VersionAnswer::Open)
+            || old.len() == 10
+        {
             return (answers, old.len());
         }
     }
 }
 
-fn usual() -> Vec<Counted> {
-    Counted::new(&[], &[])
+fn usual() -> Vec<CountedRuns> {
+    CountedRuns::new(&[], &[])
 }
 
 fn limit(text: &str) -> Limit {
@@ -67,7 +71,7 @@ fn limit(text: &str) -> Limit {
 #[test]
 fn equal_versions_rarely_raise_an_alarm() {
     let alarms =
-        (0..1_000).filter(|&seed| decide(1.0, 1.0, &usual(), seed).0.contains(&Answer::Worse)).count();
+        (0..1_000).filter(|&seed| decide(1.0, 1.0, &usual(), seed).0.contains(&VersionAnswer::Worse)).count();
     assert!(alarms <= 50, "{alarms} of 1000");
 }
 
@@ -83,7 +87,7 @@ fn ten_percent_more_bytes_and_a_doubled_detection_are_found() {
         for (wire, detect) in [(1.1, 1.0), (1.0, 2.0)] {
             let (answers, runs) = decide(wire, detect, &usual(), seed);
             assert!(
-                answers.contains(&Answer::Worse),
+                answers.contains(&VersionAnswer::Worse),
                 "{wire}, {detect}, seed {seed}: {answers:?} after {runs}"
             );
         }
@@ -93,16 +97,19 @@ fn ten_percent_more_bytes_and_a_doubled_detection_are_found() {
 #[test]
 fn fewer_bytes_are_better() {
     let answers = decide(0.9, 1.0, &usual(), 1).0;
-    assert!(answers.contains(&Answer::Better) && !answers.contains(&Answer::Worse), "{answers:?}");
+    assert!(
+        answers.contains(&VersionAnswer::Better) && !answers.contains(&VersionAnswer::Worse),
+        "{answers:?}"
+    );
 }
 
 #[test]
 fn a_limit_excuses_only_its_own_figure() {
-    let counted = Counted::new(&[limit("bandwidth <= +30%")], &[]);
-    assert!(!decide(1.1, 1.0, &counted, 1).0.contains(&Answer::Worse));
-    assert!(decide(1.1, 2.0, &counted, 1).0.contains(&Answer::Worse));
-    let only = Counted::new(&[], &[Figure::find("bandwidth").expect("a figure")]);
-    assert_eq!(decide(1.0, 2.0, &only, 1).0, [Answer::Fine]);
+    let counted = CountedRuns::new(&[limit("bandwidth <= +30%")], &[]);
+    assert!(!decide(1.1, 1.0, &counted, 1).0.contains(&VersionAnswer::Worse));
+    assert!(decide(1.1, 2.0, &counted, 1).0.contains(&VersionAnswer::Worse));
+    let only = CountedRuns::new(&[], &[Figure::find("bandwidth").expect("a figure")]);
+    assert_eq!(decide(1.0, 2.0, &only, 1).0, [VersionAnswer::Fine]);
 }
 
 #[test]
@@ -112,7 +119,7 @@ fn runs_on_a_busy_machine_count_only_for_bytes() {
     for _ in 0..5 {
         for (side, factor) in sides.iter_mut().zip([1.0, 2.0]) {
             let mut run = run(factor, factor, &mut chance);
-            run.verdict.status = Status::Saturated;
+            run.verdict.status = VerdictStatus::Saturated;
             run.variants[0].scheduler_lag_us.p99 = 1_000_000;
             side.push(run);
         }
@@ -120,8 +127,8 @@ fn runs_on_a_busy_machine_count_only_for_bytes() {
     let found = growths(&usual(), &sides[0], &sides[1], 1);
     let answers: Vec<_> = found.iter().map(|growth| (growth.figure.name.as_str(), growth.answer)).collect();
     assert!(
-        answers.contains(&("bandwidth", Answer::Worse))
-            && answers.contains(&("detection", Answer::NotMeasured)),
+        answers.contains(&("bandwidth", VersionAnswer::Worse))
+            && answers.contains(&("detection", VersionAnswer::NotMeasured)),
         "{answers:?}"
     );
     assert!(!can_answer(&found), "no time was measured");
@@ -142,7 +149,7 @@ fn runs_with_the_same_seed_are_compared_in_pairs() {
     }
     let found = growths(&usual(), &old, &new, 1);
     let wire = found.iter().find(|growth| growth.figure.name == "bandwidth").expect("it is counted");
-    assert_eq!(wire.answer, Answer::Worse, "{wire:?}");
+    assert_eq!(wire.answer, VersionAnswer::Worse, "{wire:?}");
 }
 
 #[test]
@@ -156,8 +163,8 @@ fn a_run_counts_only_with_its_counterpart() {
             side.push(run);
         }
     }
-    old[1].verdict.status = Status::Invalid;
-    new[4].verdict.status = Status::Invalid;
+    old[1].verdict.status = VerdictStatus::Invalid;
+    new[4].verdict.status = VerdictStatus::Invalid;
     let found = growths(&usual(), &old, &new, 1);
     let wire = found.iter().find(|growth| growth.figure.name == "bandwidth").expect("it is counted");
     assert!(wire.growth.is_some_and(|growth| (growth - 0.1).abs() < 0.05), "{wire:?}");
@@ -177,7 +184,7 @@ fn a_burst_of_false_deaths_needs_more_runs() {
     }
     let found = growths(&usual(), &sides[0], &sides[1], 1);
     let deaths = found.iter().find(|growth| growth.figure.name == "false-dead").expect("it is counted");
-    assert_eq!(deaths.answer, Answer::Open, "{deaths:?}");
+    assert_eq!(deaths.answer, VersionAnswer::Open, "{deaths:?}");
 }
 
 #[test]
@@ -201,6 +208,6 @@ fn a_fault_that_never_heals_and_lost_writes_are_found() {
     let found = growths(&usual(), &old, &new, 1);
     for name in ["recovery", "missing"] {
         let growth = found.iter().find(|growth| growth.figure.name == name).expect("it is counted");
-        assert_eq!(growth.answer, Answer::Worse, "{growth:?}");
+        assert_eq!(growth.answer, VersionAnswer::Worse, "{growth:?}");
     }
 }

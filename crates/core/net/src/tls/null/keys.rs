@@ -47,17 +47,17 @@ impl Secret {
     }
 
     /// The key for packets that this side sends.
-    fn key(self, side: Side) -> Key {
-        Key(self.0 ^ u64::from(side.is_client()))
+    fn key(self, side: Side) -> NullKey {
+        NullKey(self.0 ^ u64::from(side.is_client()))
     }
 }
 
 /// Authenticates packets and tokens without encrypting them. Header protection is real, so that a header
 /// looks random under a wrong key, as with TLS.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Key(pub(super) u64);
+pub(super) struct NullKey(pub(super) u64);
 
-impl Key {
+impl NullKey {
     /// A tag that changes with the key, the packet number, and any change within one word of header or body.
     fn tag(self, number: u64, header: &[u8], body: &[u8]) -> [u8; TAG_BYTES] {
         let seen = sum(header).rotate_left(32).wrapping_add(sum(body)).wrapping_add(body.len() as u64);
@@ -82,7 +82,7 @@ impl Key {
     }
 }
 
-impl PacketKey for Key {
+impl PacketKey for NullKey {
     fn encrypt(&self, packet: u64, buf: &mut [u8], header_len: usize) {
         let (header, rest) = buf.split_at_mut(header_len);
         let (body, tag) = rest.split_at_mut(rest.len() - TAG_BYTES);
@@ -108,7 +108,7 @@ impl PacketKey for Key {
     }
 }
 
-impl AeadKey for Key {
+impl AeadKey for NullKey {
     fn seal(&self, data: &mut Vec<u8>, additional_data: &[u8]) -> Result<(), CryptoError> {
         let tag = self.tag(0, additional_data, data);
         data.extend_from_slice(&tag);
@@ -121,7 +121,7 @@ impl AeadKey for Key {
     }
 }
 
-impl HeaderKey for Key {
+impl HeaderKey for NullKey {
     fn decrypt(&self, pn_offset: usize, packet: &mut [u8]) {
         self.mask(pn_offset, packet);
     }

@@ -19,9 +19,9 @@ const UNEXPECTED_MESSAGE: u8 = 10;
 const BAD_CERTIFICATE: u8 = 42;
 
 /// Creates the handshakes of a node.
-pub(super) struct Identity(pub(super) NodeId);
+pub(super) struct NullIdentity(pub(super) NodeId);
 
-impl ClientConfig for Identity {
+impl ClientConfig for NullIdentity {
     fn start_session(
         self: Arc<Self>,
         _: u32,
@@ -34,7 +34,7 @@ impl ClientConfig for Identity {
     }
 }
 
-impl ServerConfig for Identity {
+impl ServerConfig for NullIdentity {
     fn initial_keys(&self, _: u32, dst_cid: &ConnectionId) -> Result<Keys, UnsupportedVersion> {
         Ok(Secret::initial(dst_cid).keys(Side::Server))
     }

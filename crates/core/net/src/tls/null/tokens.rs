@@ -1,6 +1,6 @@
 use quinn_proto::crypto::{AeadKey, CryptoError, HandshakeTokenKey, HmacKey};
 
-use super::keys::{Key, digest};
+use super::keys::{NullKey, digest};
 
 /// The size of HMAC-SHA-256.
 const SIGNATURE_BYTES: usize = 32;
@@ -32,7 +32,7 @@ pub(super) struct TokenKey;
 
 impl HandshakeTokenKey for TokenKey {
     fn aead_from_hkdf(&self, random_bytes: &[u8]) -> Box<dyn AeadKey> {
-        Box::new(Key(digest(0, random_bytes)))
+        Box::new(NullKey(digest(0, random_bytes)))
     }
 }
 

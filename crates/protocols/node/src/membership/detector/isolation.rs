@@ -13,7 +13,7 @@ use rumormill_protocol::{Event, NodeId, Status, Time};
 
 use crate::{
     membership::{MemberState, Membership, follow},
-    node::{Context, Part},
+    node::{Context, NodePart},
     wire::Update,
 };
 
@@ -125,7 +125,7 @@ impl Membership {
         self.suspicions.hasten(cx.now, member, suspect, cx.suspicion_timeout());
         // The member may be on this side, and all its partners on the other. Then only a node of this side can tell it.
         let share = (CALLERS / cx.members.count() as f64).min(1.0);
-        if is_news && cx.config.is_sticky() && cx.random[Part::Membership].random_bool(share) {
+        if is_news && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(share) {
             self.tell_accused(cx, member, suspect);
         }
     }

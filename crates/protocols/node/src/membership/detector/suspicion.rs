@@ -14,7 +14,7 @@ const CONFIRMATIONS: usize = 3;
 pub(crate) struct Suspicions {
     open: MemberMap<Suspicion>,
     /// The times of each suspicion. This list is separate, because most searches in `open` do not need the times.
-    clocks: MemberMap<Clock>,
+    clocks: MemberMap<SuspicionClock>,
     /// The ends of all suspicions. If an end has changed, its old value is also here. The first value is always valid.
     ends: BinaryHeap<Reverse<(Time, NodeId)>>,
     next: Option<Time>,
@@ -34,7 +34,7 @@ struct Suspicion {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Clock {
+struct SuspicionClock {
     since: Time,
     end: Time,
     /// The length with enough confirmations, and without any.
@@ -102,7 +102,7 @@ impl Suspicions {
         accuser.into_iter().for_each(|accuser| suspicion.accused(accuser));
         let end = now + suspicion.length(term.least, term.most);
         self.open.insert(member, suspicion);
-        self.clocks.insert(member, Clock { since: now, end, least: term.least, most: term.most });
+        self.clocks.insert(member, SuspicionClock { since: now, end, least: term.least, most: term.most });
         self.ends.push(Reverse((end, member)));
         self.tidy();
     }

@@ -9,7 +9,7 @@ use super::{health::helper_patience, probe::Answered, suspicion::Timeouts};
 use crate::{
     config::Peers,
     membership::Membership,
-    node::{Context, Part},
+    node::{Context, NodePart},
     wire::{Body, Update},
 };
 
@@ -73,7 +73,7 @@ impl Membership {
 
     fn next_to_probe(&mut self, cx: &mut Context) -> Option<NodeId> {
         if !cx.config.is_sticky() {
-            return self.probe_order.next(cx.start.me, &cx.members, &mut cx.random[Part::Membership]);
+            return self.probe_order.next(cx.start.me, &cx.members, &mut cx.random[NodePart::Membership]);
         }
         // A partner that others suspect comes first. This node has a connection with it and can check.
         let suspected = cx.partners.iter().find(|peer| self.suspicions.is_to_check(cx.start.me, *peer));
@@ -84,7 +84,7 @@ impl Membership {
     /// Tells a dead member now and then that it counts as dead. If it was only cut off, it refutes that and returns.
     pub(crate) fn ping_dead(&mut self, cx: &mut Context) {
         let (period, members) = (cx.config.protocol_period, cx.members.count());
-        if let Some(dead) = cx.reconnect.next(cx.now, period, members, &mut cx.random[Part::Membership]) {
+        if let Some(dead) = cx.reconnect.next(cx.now, period, members, &mut cx.random[NodePart::Membership]) {
             let updates = self.piggyback(cx, dead);
             cx.send(dead, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
             cx.stall.probes();
@@ -212,15 +212,15 @@ fn helpers(cx: &mut Context, suspect: NodeId) -> Vec<NodeId> {
         Peers::Uniform => BTreeSet::new(),
     };
     let mut helpers: Vec<NodeId> = near.into_iter().filter(|helper| may_help(cx, suspect, *helper)).collect();
-    helpers.shuffle(&mut cx.random[Part::Membership]);
+    helpers.shuffle(&mut cx.random[NodePart::Membership]);
     let others = match cx.config.peers {
         Peers::Sticky => {
             let mut partners: Vec<NodeId> = cx.partners.iter().collect();
-            partners.shuffle(&mut cx.random[Part::Membership]);
+            partners.shuffle(&mut cx.random[NodePart::Membership]);
             partners
         }
         // One more than needed, because the suspect may be among them.
-        Peers::Uniform => cx.random_members(Part::Membership, count + 1),
+        Peers::Uniform => cx.random_members(NodePart::Membership, count + 1),
     };
     for other in others {
         if may_help(cx, suspect, other) && !helpers.contains(&other) {

@@ -84,7 +84,7 @@ mod tests {
     use rumormill_protocol::{Contact, Status, WarmBoot};
 
     use super::*;
-    use crate::{membership::MemberState, replication::store::Boot};
+    use crate::{membership::MemberState, replication::store::BootState};
 
     proptest! {
         #[test]
@@ -99,7 +99,7 @@ mod tests {
             let contacts = (0..roster).map(|number| Contact { id: NodeId(number), address }).collect();
             let warm = Arc::new(WarmBoot::new(contacts, Vec::new()));
             let mut membership = Members::new(true);
-            membership.load(Arc::new(Boot::new(&warm)));
+            membership.load(Arc::new(BootState::new(&warm)));
             for (member, status) in said {
                 let status = [Status::Alive, Status::Suspect, Status::Dead, Status::Left][status as usize];
                 membership.merge(NodeId(member), MemberState::alive(2).with(status));

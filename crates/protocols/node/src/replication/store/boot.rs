@@ -13,7 +13,7 @@ use crate::{
 
 /// A warm boot, and what nodes compute from it. The result is the same at all nodes.
 #[derive(Debug)]
-pub(crate) struct Boot {
+pub(crate) struct BootState {
     pub(crate) warm: Arc<WarmBoot>,
     /// Hash of the roster and its writes. Two nodes with equal hashes may name members by index.
     pub(crate) roster_hash: u64,
@@ -31,7 +31,7 @@ pub(crate) struct Boot {
     squeezed_logs: OnceLock<Vec<OnceLock<usize>>>,
 }
 
-impl Boot {
+impl BootState {
     pub(crate) fn new(warm: &Arc<WarmBoot>) -> Self {
         let alive = MemberState::first_of_generation(0);
         let members = warm.roster.iter().map(|contact| state_hash(contact.id, alive));
@@ -67,7 +67,7 @@ impl Boot {
     }
 
     pub(crate) fn digest(&self) -> &BootVersions {
-        self.digest.get_or_init(|| BootVersions::of(&self.warm))
+        self.digest.get_or_init(|| BootVersions::from_warm_boot(&self.warm))
     }
 
     /// The compressed length of a writer's log in the warm boot.

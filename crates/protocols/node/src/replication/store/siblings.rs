@@ -55,7 +55,7 @@ impl<'a> StateAfter<'a> {
         Self { state, last: Some(last) }
     }
 
-    fn of(self, writer: NodeId, log: &'a [Entry]) -> &'a [Entry] {
+    fn select(self, writer: NodeId, log: &'a [Entry]) -> &'a [Entry] {
         match self.last {
             Some(last) if last.writer == writer => {
                 &log[..log.partition_point(|entry| entry.dot.counter <= last.counter)]
@@ -65,24 +65,24 @@ impl<'a> StateAfter<'a> {
     }
 
     fn log(self, writer: NodeId) -> &'a [Entry] {
-        self.of(writer, self.state.log(writer))
+        self.select(writer, self.state.log(writer))
     }
 
     fn entries(self) -> impl Iterator<Item = &'a Entry> {
-        self.state.logs(NodeId(0), NodeId(u32::MAX)).flat_map(move |(writer, log)| self.of(writer, log))
+        self.state.logs(NodeId(0), NodeId(u32::MAX)).flat_map(move |(writer, log)| self.select(writer, log))
     }
 }
 
 /// The effect of a write, and of those that waited for it.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Outcome {
+pub(crate) struct ApplyResult {
     /// Writes that count from now on, even if another one superseded them.
     pub(crate) applied: Vec<Dot>,
     /// Pairs of writes that had not seen each other, the lesser first.
     pub(crate) conflicts: Vec<(Dot, Dot)>,
 }
 
-impl Outcome {
+impl ApplyResult {
     pub(crate) fn add(&mut self, other: Self) {
         self.applied.extend(other.applied);
         self.conflicts.extend(other.conflicts);
@@ -96,26 +96,26 @@ impl SharedKeys {
     }
 
     /// The latest write of a writer to a key has arrived.
-    pub(crate) fn arrived(&mut self, entry: &Entry, state: StateAfter<'_>) -> Outcome {
+    pub(crate) fn arrived(&mut self, entry: &Entry, state: StateAfter<'_>) -> ApplyResult {
         let siblings = self.keys.entry(entry.key.clone()).or_default();
         siblings.wait(entry.dot);
         siblings.take_in(&entry.key, state)
     }
 
     /// This node has written a key. It knows all writes of the context, unless it has restarted.
-    pub(crate) fn wrote(&mut self, entry: &Entry, state: &Snapshot) -> Outcome {
+    pub(crate) fn wrote(&mut self, entry: &Entry, state: &Snapshot) -> ApplyResult {
         let siblings = self.keys.entry(entry.key.clone()).or_default();
         if siblings.waits(entry.dot.writer).is_some() {
             return self.arrived(entry, StateAfter::until(entry.dot, state));
         }
-        let mut outcome = Outcome::default();
+        let mut outcome = ApplyResult::default();
         siblings.supersede(&[entry], &mut outcome);
         outcome
     }
 
     /// Computes the present writes of keys again, after a sweep dropped some of their writes.
-    pub(crate) fn swept(&mut self, keys: Vec<Key>, state: StateAfter<'_>) -> Outcome {
-        let mut all = Outcome::default();
+    pub(crate) fn swept(&mut self, keys: Vec<Key>, state: StateAfter<'_>) -> ApplyResult {
+        let mut all = ApplyResult::default();
         if keys.is_empty() {
             return all;
         }
@@ -143,8 +143,8 @@ impl SharedKeys {
     }
 
     /// Takes in the writes that waited for writes that a sweep dropped.
-    pub(crate) fn look_again(&mut self, state: StateAfter<'_>) -> Outcome {
-        let mut all = Outcome::default();
+    pub(crate) fn look_again(&mut self, state: StateAfter<'_>) -> ApplyResult {
+        let mut all = ApplyResult::default();
         for (key, siblings) in self.keys.iter_mut().filter(|(_, siblings)| !siblings.waiting.is_empty()) {
             all.add(siblings.take_in(key, state));
         }
@@ -203,7 +203,7 @@ impl Siblings {
     }
 
     /// Takes in the waiting writes whose contexts contain only known writes that do not have to wait themselves.
-    fn take_in(&mut self, key: &str, state: StateAfter<'_>) -> Outcome {
+    fn take_in(&mut self, key: &str, state: StateAfter<'_>) -> ApplyResult {
         let mut ready: Vec<&Entry> =
             self.waiting.iter().filter_map(|waiting| state.state.entry(waiting.dot)).collect();
         // Two writes may name each other's earlier writes. So all start as ready, and the loop removes those that are not.
@@ -223,13 +223,13 @@ impl Siblings {
             }
         }
         self.waiting.retain(|waiting| !ready.iter().any(|entry| entry.dot == waiting.dot));
-        let mut outcome = Outcome::default();
+        let mut outcome = ApplyResult::default();
         self.supersede(&ready, &mut outcome);
         outcome
     }
 
     /// These writes count from now on. All writes that they supersede are known.
-    fn supersede(&mut self, ready: &[&Entry], outcome: &mut Outcome) {
+    fn supersede(&mut self, ready: &[&Entry], outcome: &mut ApplyResult) {
         self.standing.retain(|dot| !ready.iter().any(|entry| supersedes(entry, *dot)));
         for dot in ready.iter().map(|entry| entry.dot) {
             outcome.applied.push(dot);
@@ -273,7 +273,7 @@ mod tests {
     use rumormill_protocol::Value;
 
     use super::*;
-    use crate::replication::store::Store;
+    use crate::replication::store::NodeStore;
 
     const KEY: &str = "@k";
     const WRITERS: u32 = 5;
@@ -281,7 +281,7 @@ mod tests {
     /// Several nodes, with a naive record of what each write had seen: the set of all writes before it.
     #[derive(Default)]
     struct Model {
-        stores: Vec<Store>,
+        stores: Vec<NodeStore>,
         /// The writes that each node counts.
         applied: Vec<BTreeSet<Dot>>,
         reported: Vec<BTreeSet<(Dot, Dot)>>,
@@ -292,7 +292,7 @@ mod tests {
     impl Model {
         fn new() -> Self {
             Self {
-                stores: (0..WRITERS).map(|_| Store::default()).collect(),
+                stores: (0..WRITERS).map(|_| NodeStore::default()).collect(),
                 applied: vec![BTreeSet::new(); WRITERS as usize],
                 reported: vec![BTreeSet::new(); WRITERS as usize],
                 ..Self::default()
@@ -334,7 +334,7 @@ mod tests {
             self.note(node, outcome);
         }
 
-        fn note(&mut self, node: usize, outcome: Option<Outcome>) {
+        fn note(&mut self, node: usize, outcome: Option<ApplyResult>) {
             if let Some(outcome) = outcome {
                 self.applied[node].extend(outcome.applied);
                 self.reported[node].extend(outcome.conflicts);
@@ -447,7 +447,7 @@ mod tests {
         model.write(1, KEY, false);
         model.tell(1, 2, 1, 1);
         assert_eq!(model.stores[2].standing(KEY), []);
-        let mut again = Store::default();
+        let mut again = NodeStore::default();
         let sweep = again.sweep(NodeId(0), 1 << 32).expect("it is short");
         for node in [1, 2] {
             assert_eq!(model.stores[node].apply(std::slice::from_ref(&sweep)), [true]);
@@ -463,7 +463,7 @@ mod tests {
         let mut model = Model::new();
         model.write(0, KEY, false);
         model.tell(0, 1, 0, 1);
-        let sweep = Store::default().sweep(NodeId(0), 1 << 32).expect("it is short");
+        let sweep = NodeStore::default().sweep(NodeId(0), 1 << 32).expect("it is short");
         assert_eq!(model.stores[1].apply(std::slice::from_ref(&sweep)), [true]);
         model.take_in(1, sweep.dot);
         assert!(model.stores[1].shared.keys.is_empty());
@@ -472,7 +472,7 @@ mod tests {
     #[test]
     fn a_context_has_a_bound_and_what_it_leaves_out_stays_in_conflict() {
         let many = MAX_CONTEXT as u32 + 20;
-        let mut store = Store::default();
+        let mut store = NodeStore::default();
         for writer in 0..many {
             let entry = Entry {
                 dot: Dot { writer: NodeId(writer), counter: 1 },

@@ -2,23 +2,23 @@ use std::sync::Arc;
 
 use rumormill_protocol::{Dot, Entry, NodeId};
 
-use super::{Boot, WriterLog};
+use super::{BootState, WriterLog};
 
 /// The state of a node at one moment: the logs of the warm boot, and those that changed since. A copy shares both, so its cost does not
 /// depend on their size.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
-    boot: Option<Arc<Boot>>,
+    boot: Option<Arc<BootState>>,
     /// Ascending by writer.
     changed: Arc<Vec<(NodeId, Arc<WriterLog>)>>,
 }
 
 impl Snapshot {
-    pub(crate) fn of(boot: Arc<Boot>) -> Self {
+    pub(crate) fn from_boot(boot: Arc<BootState>) -> Self {
         Self { boot: Some(boot), changed: Arc::default() }
     }
 
-    pub(crate) fn boot(&self) -> Option<&Arc<Boot>> {
+    pub(crate) fn boot(&self) -> Option<&Arc<BootState>> {
         self.boot.as_ref()
     }
 

@@ -11,7 +11,7 @@ use std::{
 use rumormill_protocol::{Dot, Entry, NodeId, WarmBoot};
 
 use super::{
-    Boot, Snapshot, WriterLog,
+    BootState, Snapshot, WriterLog,
     writer_log::{mentioned_bytes, run_bytes, run_bytes_max},
 };
 use crate::{
@@ -182,7 +182,8 @@ impl StatePage {
             change += newcomer_bytes(old, names, log.writer()) as isize
                 - boot.squeezed_log(log.writer(), &of_log) as isize;
         }
-        let of_boot = *unchanged.squeezed.get_or_init(|| of_page(self.over(Snapshot::of(Arc::clone(boot)))));
+        let of_boot =
+            *unchanged.squeezed.get_or_init(|| of_page(self.over(Snapshot::from_boot(Arc::clone(boot)))));
         if bytes <= unchanged.bytes / 4 {
             return (of_boot + squeezed).checked_add_signed(change);
         }
@@ -191,7 +192,7 @@ impl StatePage {
         is_random.then(|| self.bytes(names).saturating_sub(saved))
     }
 
-    fn boot(&self) -> Option<&Arc<Boot>> {
+    fn boot(&self) -> Option<&Arc<BootState>> {
         match &self.0 {
             Source::Shared { state, .. } => state.boot(),
             Source::Read(_) => None,

@@ -80,7 +80,7 @@ impl VersionList {
     }
 
     /// The versions of the warm boot, and the changes since. Returns `None` if these do not determine the list on the wire.
-    fn changes(&self, names: Names) -> Option<(&BootVersions, Vec<Change>)> {
+    fn changes(&self, names: Names) -> Option<(&BootVersions, Vec<VersionChange>)> {
         let state = self.shared()?;
         let boot = state.boot()?;
         let start = boot.digest();
@@ -89,7 +89,7 @@ impl VersionList {
         }
         let mut changes = Vec::new();
         for (writer, log) in state.changed(NodeId(0), NodeId(u32::MAX)) {
-            let change = Change { before: boot.warm.version(*writer), now: log.version() };
+            let change = VersionChange { before: boot.warm.version(*writer), now: log.version() };
             if change.before == 0 || change.now < change.before {
                 return None;
             }
@@ -99,7 +99,7 @@ impl VersionList {
     }
 }
 
-struct Change {
+struct VersionChange {
     before: u64,
     now: u64,
 }
@@ -139,7 +139,7 @@ pub(crate) struct BootVersions {
 }
 
 impl BootVersions {
-    pub(crate) fn of(warm: &WarmBoot) -> Self {
+    pub(crate) fn from_warm_boot(warm: &WarmBoot) -> Self {
         let logs = warm.entries.chunk_by(|one, next| one.dot.writer == next.dot.writer);
         let versions: Vec<_> =
             logs.map(|log| log[log.len() - 1].dot).map(|dot| (dot.writer, dot.counter)).collect();
@@ -186,7 +186,7 @@ mod tests {
     use super::*;
     use crate::{
         config::Compression,
-        replication::store::{Boot, Store},
+        replication::store::{BootState, NodeStore},
         wire::{Body, Digest, Message},
     };
 
@@ -202,8 +202,8 @@ mod tests {
         };
         let entries =
             (0..2_000).flat_map(|writer| (1..=8).map(move |counter| entry(writer, counter))).collect();
-        let mut store = Store::default();
-        store.load(Arc::new(Boot::new(&Arc::new(WarmBoot::new(roster, entries)))));
+        let mut store = NodeStore::default();
+        store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
         let mut random = generator(5);
         let (mut all_said, mut all_written) = (0, 0);
         for writes in 0..6_000 {

@@ -66,10 +66,10 @@ const INDEXED_FROM: usize = 32;
 
 impl LogBuilder {
     pub(crate) fn new(log: &[Entry], takes: usize) -> Self {
-        Self::of(log.iter().cloned().map(Some).collect(), takes >= INDEXED_FROM)
+        Self::from_entries(log.iter().cloned().map(Some).collect(), takes >= INDEXED_FROM)
     }
 
-    fn of(entries: Vec<Option<Entry>>, indexed: bool) -> Self {
+    fn from_entries(entries: Vec<Option<Entry>>, indexed: bool) -> Self {
         let keys = entries.iter().enumerate();
         let keys = keys.filter_map(|(index, entry)| Some((entry.as_ref()?.key.clone(), index)));
         let places = indexed.then(|| keys.collect());
@@ -103,7 +103,7 @@ impl LogBuilder {
     pub(crate) fn change(&mut self, change: impl FnOnce(&mut Vec<Entry>)) {
         let mut log = std::mem::take(&mut self.entries).into_iter().flatten().collect();
         change(&mut log);
-        *self = Self::of(log.into_iter().map(Some).collect(), self.places.is_some());
+        *self = Self::from_entries(log.into_iter().map(Some).collect(), self.places.is_some());
     }
 
     pub(crate) fn finish(self) -> Vec<Entry> {

@@ -23,11 +23,11 @@ const REMEMBERED: usize = 256;
 
 thread_local! {
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
-    static SAVED: RefCell<Vec<Option<Saved>>> = const { RefCell::new(Vec::new()) };
+    static SAVED: RefCell<Vec<Option<SavedBytes>>> = const { RefCell::new(Vec::new()) };
 }
 
 /// The number of bytes that compression saves for a write.
-struct Saved {
+struct SavedBytes {
     entry: Entry,
     bytes: usize,
 }
@@ -104,7 +104,7 @@ fn saved(entry: &Entry) -> usize {
             Some(known) if known.entry == *entry => known.bytes,
             _ => {
                 let bytes = saved_alone(entry);
-                remembered[slot] = Some(Saved { entry: entry.clone(), bytes });
+                remembered[slot] = Some(SavedBytes { entry: entry.clone(), bytes });
                 bytes
             }
         }
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
     use crate::{
         membership::MemberState,
-        replication::store::{Boot, Snapshot, Store},
+        replication::store::{BootState, NodeStore, Snapshot},
         wire::{Check, Hello, Update},
     };
 
@@ -230,7 +230,7 @@ mod tests {
     }
 
     /// A state of `writers` with 8 keys of 128 bytes each.
-    fn state(writers: u32, fill: impl Fn(u64, &mut [u8])) -> Store {
+    fn state(writers: u32, fill: impl Fn(u64, &mut [u8])) -> NodeStore {
         let address = ([127, 0, 0, 1], 1).into();
         let roster = (0..writers).map(|number| Contact { id: NodeId(number), address }).collect();
         let entries = (0..writers).flat_map(|writer| (1..=8).map(move |counter| (writer, counter)));
@@ -246,12 +246,12 @@ mod tests {
                 }
             })
             .collect();
-        let mut store = Store::default();
-        store.load(Arc::new(Boot::new(&Arc::new(WarmBoot::new(roster, entries)))));
+        let mut store = NodeStore::default();
+        store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
         store
     }
 
-    fn put(store: &mut Store, writer: u32, key: u64, value: &[u8]) {
+    fn put(store: &mut NodeStore, writer: u32, key: u64, value: &[u8]) {
         let key = Arc::from(format!("k{key}"));
         store.write(NodeId(writer), 0, key, Arc::from(value)).expect("a new write");
     }
