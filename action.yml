@@ -19,7 +19,7 @@ inputs:
     description: The recipe or executable of the new version, if before is set
     default: ""
   require:
-    description: Limits of single figures, one on each line, such as "bandwidth <= +10%"
+    description: Limits of single metrics, one on each line, such as "bandwidth <= +10%"
     default: ""
   options:
     description: More options of "rumormill gate", such as "--nodes 50 --within 10m"
@@ -123,7 +123,7 @@ runs:
         # Finds the comment of an earlier run.
         MARK: "<!-- rumormill ${{ github.job }} ${{ inputs.run }}${{ inputs.after }} -->"
       run: |
-        printf '\n[Picture and all figures](%s)\n%s\n' "$KEPT" "$MARK" >>"$COMMENT"
+        printf '\n[Picture and all metrics](%s)\n%s\n' "$KEPT" "$MARK" >>"$COMMENT"
         comments=repos/$GITHUB_REPOSITORY/issues
         earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.body | contains(env.MARK)) | .id' | tail -n 1)
         if [[ -n $earlier ]]; then

@@ -111,8 +111,8 @@ def fingerprint(name, scenario):
     with tempfile.TemporaryDirectory() as home:
         file = pathlib.Path(home, "scenario.toml")
         file.write_text(toml(scenario))
-        world = [] if "spread" in scenario else ["--on", "sim"]
-        command = [PROGRAM, "run", file, *world, "--quiet", "--json", "--out", f"{home}/result"]
+        backend = [] if "spread" in scenario else ["--on", "sim"]
+        command = [PROGRAM, "run", file, *backend, "--quiet", "--json", "--out", f"{home}/result"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         return None if scenario.get("protocol") == "iroh" else done.stderr.strip()

@@ -3,7 +3,7 @@
 
 - No import cycle spans two folders of a crate in ACYCLIC. A folder with all its subfolders is one part.
 - In crates/protocols/node, only node/ and lib.rs name the type `Node`.
-- Only backends and their list in crates/apps/rumormill/src/worlds use names such as `WorldKind::Sim`.
+- Only backends and their list in crates/apps/rumormill/src/backends use names such as `BackendKind::Sim`.
 
     scripts/check-layers.py               checks this workspace
     scripts/check-layers.py --self-test   checks that copies with violations fail
@@ -17,9 +17,9 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
-WORLD = re.compile(r"\bWorldKind::(Sim|Local|Fleet|Programs)\b")
+BACKEND = re.compile(r"\bBackendKind::(Sim|Local|Fleet|Programs)\b")
 # The names of backends in scenarios, the backends, and their list.
-OF_WORLDS = ["core/scenario/src/world.rs", "backends/", "apps/rumormill/src/worlds"]
+OF_BACKENDS = ["core/scenario/src/backend.rs", "backends/", "apps/rumormill/src/backends"]
 ACYCLIC = ["core/report", "core/sweep", "protocols/node", "apps/rumormill", "analysis/reproduce"]
 
 
@@ -44,9 +44,9 @@ def check(root):
     for path in root.glob("crates/*/*/src/**/*.rs"):
         file = str(path.relative_to(root / "crates"))
         is_test = path.stem == "tests" or "tests" in path.parts
-        named = WORLD.search(without_comments(path.read_text()))
-        if named and not is_test and not file.startswith(tuple(OF_WORLDS)):
-            errors.append(f"crates/{file} names a world: {named[0]}")
+        named = BACKEND.search(without_comments(path.read_text()))
+        if named and not is_test and not file.startswith(tuple(OF_BACKENDS)):
+            errors.append(f"crates/{file} names a backend: {named[0]}")
     return sorted(errors)
 
 
@@ -151,7 +151,7 @@ def self_test():
         "protocols/node/src/membership/table.rs": "use crate::node::Context;\n",
         "protocols/node/src/quorum/recall.rs": "fn lead(node: &mut crate::node::Node) {}\n",
         "apps/rumormill/src/terminal/output.rs": "use crate::commands::diff::Diff;\n",
-        "core/harness/src/runner.rs": "const HERE: WorldKind = WorldKind::Sim;\n",
+        "core/harness/src/runner.rs": "const HERE: BackendKind = BackendKind::Sim;\n",
     }
     for file, addition in additions.items():
         with tempfile.TemporaryDirectory() as folder:

@@ -9,7 +9,7 @@
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
 # The script keeps result.json of each run. For compare-10000 it also keeps the data of the report, and draws the picture
-# of the README. All runs except `worlds`, `gossipsub` and `chitchat` are simulated, so the same code gives the same figures on any machine.
+# of the README. All runs except `backends`, `gossipsub` and `chitchat` are simulated, so the same code gives the same figures on any machine.
 # Only figures about the machine itself differ.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -20,7 +20,7 @@ compare-10000 2026-12-25-compare-10000-sim 2 full state, deltas and digests at 1
 state 2026-11-27-state 8 full state, deltas and digests by size, compression and kind of digest
 detection 2026-11-27-detection-against-loss 2 detection and false alarms against loss, 1,000 nodes
 epidemics 2026-11-27-epidemics 1 rounds of push and push-pull on three clocks
-worlds 2026-11-27-worlds 4 the same scenario in virtual time and on real nodes
+backends 2026-11-27-worlds 4 the same scenario in virtual time and on real nodes
 gossipsub 2026-12-23-gossipsub 17 simulated and real gossipsub nodes (needs the program of --program libp2p-gossipsub)
 chitchat 2026-12-23-chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
 library 2026-12-24-library 3 simulated and real memberlist (needs ./ml, which examples/library/go/README.md builds)
@@ -82,8 +82,8 @@ epidemics() {
     keep_cells
 }
 
-worlds() {
-    run compare "$directory/scenario.toml" --worlds sim,local --fidelity quic ${quick:+--nodes 40 --seconds 115}
+backends() {
+    run compare "$directory/scenario.toml" --backends sim,local --fidelity quic ${quick:+--nodes 40 --seconds 115}
     keep result.json
 }
 

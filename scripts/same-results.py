@@ -60,8 +60,8 @@ def presets(chosen):
     yield "compare-protocols", (["compare", "--on", "sim", "--nodes", "30", "--full", "--protocols", "rumormill,consul,chitchat,foca"], None)
     for path in sorted((ROOT / "scenarios").glob("*.toml")):
         if chosen is None or path.stem in chosen.split(","):
-            world = ["--nodes", "1000"] if "\nspread = " in path.read_text() else ["--on", "sim", "--nodes", "40"]
-            yield path.stem, (["run", "--preset", path.stem, "--repetitions", "1", *world], None)
+            backend = ["--nodes", "1000"] if "\nspread = " in path.read_text() else ["--on", "sim", "--nodes", "40"]
+            yield path.stem, (["run", "--preset", path.stem, "--repetitions", "1", *backend], None)
 
 
 def random_scenarios(count):

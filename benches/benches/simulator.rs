@@ -66,12 +66,12 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 
 /// A cluster of 500 nodes. With the preset `crash`, 5 of them crash.
 fn experiment(registry: &Registry, protocol: &str, preset: &str) -> Experiment {
-    let mut draft = registry.draft();
-    draft.lay_preset(preset).expect("the preset exists");
+    let mut builder = registry.builder();
+    builder.lay_preset(preset).expect("the preset exists");
     for setting in [&format!("protocol={protocol}"), "cluster.nodes=500"] {
-        draft.set(setting).expect("the setting exists");
+        builder.set(setting).expect("the setting exists");
     }
-    let scenario = draft.finish().expect("the scenario is valid");
+    let scenario = builder.finish().expect("the scenario is valid");
     let experiment = rumormill_sim::simulated(scenario, registry).expect("the protocol can run it");
     experiment.on_one_thread().expect("simulated nodes need no other thread")
 }

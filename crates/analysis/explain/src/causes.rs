@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rumormill_harness::Transfer;
-use rumormill_metrics::{Concern, ConcernKind};
+use rumormill_metrics::{Anomaly, AnomalyKind};
 use rumormill_protocol::NodeId;
 
 use crate::{
@@ -16,9 +16,9 @@ use crate::{
 /// Nodes that a step names.
 const NAMED_MAX: usize = 3;
 
-/// Adds the proven causes of a concern. Without a proven fault, adds those that hit nodes of the story.
-pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, concern: &Concern) {
-    let otherwise = otherwise(concern);
+/// Adds the proven causes of an anomaly. Without a proven fault, adds those that hit nodes of the story.
+pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, anomaly: &Anomaly) {
+    let otherwise = otherwise(anomaly);
     for cause in &causes.all {
         let mut proof = Proof::default();
         let (step, change) = match cause {
@@ -115,21 +115,21 @@ fn lost(messages: &[Transfer]) -> String {
     format!("{} messages from {senders} to {receivers} are lost", messages.len())
 }
 
-/// The opposite of the concern, which happens without a cause.
-fn otherwise(concern: &Concern) -> String {
-    let Concern { kind, node, first, nodes, write, .. } = concern;
+/// The opposite of the anomaly, which happens without a cause.
+fn otherwise(anomaly: &Anomaly) -> String {
+    let Anomaly { kind, node, first, nodes, write, .. } = anomaly;
     let write = write.unwrap_or_default();
     match kind {
-        ConcernKind::Silence => "the nodes go on sending".to_owned(),
-        ConcernKind::RestartUnknown => format!("all nodes know that n{node} has restarted"),
-        ConcernKind::JoinUnknown => format!("all nodes know n{node}"),
-        ConcernKind::RestartMissing => format!("all nodes know n{node} in less than half of the time"),
-        ConcernKind::CrashUnnoticed => format!("all nodes notice the crash of n{node}"),
-        ConcernKind::MissingWrite if *nodes == 1 => format!("n{first} gets write {write}"),
-        ConcernKind::MissingWrite => format!("all nodes get write {write}"),
-        ConcernKind::LostWrite => format!("no node loses write {write}"),
-        ConcernKind::SlowestWrite => format!("write {write} takes less than half as long"),
-        ConcernKind::FalseDeath | ConcernKind::DeathByFault | ConcernKind::DeathByPartition => {
+        AnomalyKind::Silence => "the nodes go on sending".to_owned(),
+        AnomalyKind::RestartUnknown => format!("all nodes know that n{node} has restarted"),
+        AnomalyKind::JoinUnknown => format!("all nodes know n{node}"),
+        AnomalyKind::RestartMissing => format!("all nodes know n{node} in less than half of the time"),
+        AnomalyKind::CrashUnnoticed => format!("all nodes notice the crash of n{node}"),
+        AnomalyKind::MissingWrite if *nodes == 1 => format!("n{first} gets write {write}"),
+        AnomalyKind::MissingWrite => format!("all nodes get write {write}"),
+        AnomalyKind::LostWrite => format!("no node loses write {write}"),
+        AnomalyKind::SlowestWrite => format!("write {write} takes less than half as long"),
+        AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
             format!("nobody declares n{node} dead")
         }
     }

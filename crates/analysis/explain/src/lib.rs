@@ -4,9 +4,9 @@
 //! small changes. If a change prevents the trouble, it shows a cause, and the story has the proof. All other steps only state what happened.
 
 mod causes;
+mod chart;
 mod faults;
 mod members;
-mod picture;
 mod proof;
 mod story;
 mod trace;
@@ -16,12 +16,12 @@ mod writes;
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_harness::{Error, Experiment, Observer, Registry, Variant};
-use rumormill_metrics::{self as measure, Concern, ConcernKind};
+use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
+use rumormill_metrics::{self as measure, Anomaly, AnomalyKind};
 use rumormill_protocol::NodeId;
 use web_time::Instant;
 
-pub use picture::picture;
+pub use chart::picture;
 use proof::Causes;
 use story::Steps;
 pub use story::{Arrow, Proof, Step, Story};
@@ -34,49 +34,49 @@ pub const TESTS_MAX: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// Something that went wrong.
-    Concern(Concern),
+    Anomaly(Anomaly),
     /// The life of a node, and the opinions of others about it.
     Node(NodeId),
     /// The way of the write with this number to the last node.
     Write(u64),
 }
 
-/// Simulates a variant again, and tells how this happened. Tests the causes of a concern for at most the time `tests`. Also returns the new
-/// figures. Another version of the program can have others.
+/// Simulates a variant again, and tells how this happened. Tests the causes of an anomaly for at most the time `tests`. Also returns the new
+/// metrics. Another version of the program can have others.
 ///
 /// # Errors
-/// If the variant cannot run, or if the concern does not happen again.
+/// If the variant cannot run, or if the anomaly does not happen again.
 pub fn explain(
     variant: &Variant,
     subject: &Subject,
     tests: Duration,
     registry: &Registry,
-    observer: &mut dyn Observer,
+    progress: &mut dyn Progress,
 ) -> Result<(Story, measure::VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
-    let (result, _) = experiment.run(registry, &mut Noted { observer, trace: &trace })?;
+    let (result, _) = experiment.run(registry, &mut Noted { progress, trace: &trace })?;
     let seen = trace.seen(&variant.scenario);
-    let figures = result.variants.into_iter().next().unwrap_or_default();
+    let metrics = result.variants.into_iter().next().unwrap_or_default();
     let (headline, nodes) = match subject {
         Subject::Node(node) => (format!("The life of {node}"), vec![node.0]),
         Subject::Write(number) => (format!("The way of write {number}"), Vec::new()),
-        Subject::Concern(concern) => (concern.to_string(), vec![concern.node, concern.first]),
+        Subject::Anomaly(anomaly) => (anomaly.to_string(), vec![anomaly.node, anomaly.first]),
     };
-    if let Subject::Concern(concern) = subject
-        && !figures.concerns.iter().any(|one| is_same(one, concern))
+    if let Subject::Anomaly(anomaly) = subject
+        && !metrics.anomalies.iter().any(|one| is_same(one, anomaly))
     {
         let problem =
             "did not happen when this run was repeated: measure it again, and explain the new result";
-        return Err(Error::BadInput(format!("\"{concern}\" {problem}")));
+        return Err(Error::BadInput(format!("\"{anomaly}\" {problem}")));
     }
     let causes = match subject {
-        Subject::Concern(_) if !tests.is_zero() && differs(variant, &figures, registry, observer)? => {
+        Subject::Anomaly(_) if !tests.is_zero() && differs(variant, &metrics, registry, progress)? => {
             Causes { differs: true, ..Causes::default() }
         }
-        Subject::Concern(concern) if !tests.is_zero() => {
-            let limit = (Instant::now() + tests, observer.interruption());
-            proof::causes((&seen, &figures), (variant, concern), limit)?
+        Subject::Anomaly(anomaly) if !tests.is_zero() => {
+            let limit = (Instant::now() + tests, progress.interruption());
+            proof::causes((&seen, &metrics), (variant, anomaly), limit)?
         }
         _ => Causes::default(),
     };
@@ -90,44 +90,44 @@ pub fn explain(
             writes::slowest(&mut steps, &seen, *number);
             faults::add(&mut steps, &seen, (&[], ""));
         }
-        Subject::Concern(concern) => {
-            match concern.kind {
-                ConcernKind::Silence => members::silence(&mut steps, &seen),
-                ConcernKind::RestartUnknown | ConcernKind::JoinUnknown | ConcernKind::RestartMissing => {
-                    members::restart(&mut steps, &seen, concern);
+        Subject::Anomaly(anomaly) => {
+            match anomaly.kind {
+                AnomalyKind::Silence => members::silence(&mut steps, &seen),
+                AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown | AnomalyKind::RestartMissing => {
+                    members::restart(&mut steps, &seen, anomaly);
                 }
-                ConcernKind::FalseDeath | ConcernKind::DeathByFault | ConcernKind::DeathByPartition => {
-                    members::false_death(&mut steps, &seen, concern);
+                AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
+                    members::false_death(&mut steps, &seen, anomaly);
                 }
-                ConcernKind::CrashUnnoticed => members::crash(&mut steps, &seen, concern),
-                ConcernKind::MissingWrite => writes::missing(&mut steps, &seen, concern),
-                ConcernKind::LostWrite => writes::lost(&mut steps, &seen, concern),
-                ConcernKind::SlowestWrite => {
-                    writes::slowest(&mut steps, &seen, concern.write.unwrap_or_default());
+                AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &seen, anomaly),
+                AnomalyKind::MissingWrite => writes::missing(&mut steps, &seen, anomaly),
+                AnomalyKind::LostWrite => writes::lost(&mut steps, &seen, anomaly),
+                AnomalyKind::SlowestWrite => {
+                    writes::slowest(&mut steps, &seen, anomaly.write.unwrap_or_default());
                 }
             }
-            causes::add(&mut steps, &seen, &causes, concern);
+            causes::add(&mut steps, &seen, &causes, anomaly);
         }
     }
-    Ok((Story::new(headline, steps.all, &nodes, causes::notes(&causes)), figures))
+    Ok((Story::new(headline, steps.all, &nodes, causes::notes(&causes)), metrics))
 }
 
 /// Whether a variant runs differently each time. Only a library can do that, and a changed run then proves nothing.
 fn differs(
     variant: &Variant,
-    figures: &measure::VariantResult,
+    metrics: &measure::VariantResult,
     registry: &Registry,
-    observer: &mut dyn Observer,
+    progress: &mut dyn Progress,
 ) -> Result<bool, Error> {
     if variant.command().is_none() {
         return Ok(false);
     }
     let experiment = Experiment::new(variant.scenario.clone(), vec![variant.clone()])?;
-    let (again, _) = experiment.run(registry, observer)?;
-    Ok(again.variants.iter().any(|again| again.event_hash != figures.event_hash))
+    let (again, _) = experiment.run(registry, progress)?;
+    Ok(again.variants.iter().any(|again| again.event_hash != metrics.event_hash))
 }
 
-/// Whether two runs have the same concern.
-fn is_same(one: &Concern, other: &Concern) -> bool {
+/// Whether two runs have the same anomaly.
+fn is_same(one: &Anomaly, other: &Anomaly) -> bool {
     (one.kind, one.node, one.first, one.write) == (other.kind, other.node, other.first, other.write)
 }

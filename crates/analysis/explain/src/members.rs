@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
-use rumormill_harness::{Stamped, Transfer};
-use rumormill_metrics::{Concern, ConcernKind};
+use rumormill_harness::{TimedEvent, Transfer};
+use rumormill_metrics::{Anomaly, AnomalyKind};
 use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
@@ -21,15 +21,15 @@ const LAST_MESSAGES: usize = 6;
 const DEAF_MAX: usize = 3;
 
 /// A live member is declared dead.
-pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, concern: &Concern) {
-    let (member, first) = (NodeId(concern.node), NodeId(concern.first));
+pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+    let (member, first) = (NodeId(anomaly.node), NodeId(anomaly.first));
     let Some(death) = seen.false_deaths(member).find(|event| event.node == first) else { return };
     let causes = causes(seen, member, death);
     for event in &causes {
         steps.add_opinion(seen, event);
     }
     // If a node repeats a suspicion in its own name, others count this as evidence.
-    let is_echo = |event: &&Stamped| {
+    let is_echo = |event: &&TimedEvent| {
         let from = event.delivery.map(|delivery| delivery.from);
         let is_between = causes[0].at < event.at && event.at < death.at && !causes.contains(event);
         is_between
@@ -41,7 +41,7 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, concern: &Concern) {
     }
     tell_gap(steps, seen, member, causes[0].at);
     tell_followers(steps, seen, member, death);
-    if concern.kind == ConcernKind::DeathByPartition {
+    if anomaly.kind == AnomalyKind::DeathByPartition {
         tell_other_side(steps, seen, member, first);
     }
     tell_return(steps, seen, member, death.at);
@@ -49,30 +49,31 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, concern: &Concern) {
 }
 
 /// Live nodes miss a restarted or a new member, until the end or for long.
-pub(crate) fn restart(steps: &mut Steps, seen: &Seen, concern: &Concern) {
-    let member = NodeId(concern.node);
+pub(crate) fn restart(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+    let member = NodeId(anomaly.node);
     let is_joined = |start: &&NodeStart| start.node == member && matches!(start.kind, StartKind::Joins(_));
     let Some(started) = seen.starts.iter().rfind(is_joined) else { return };
     let stopped = seen.starts.iter().rfind(|start| start.node == member && start.at < started.at);
     if let Some(stopped) = stopped {
         tell_start(steps, seen, stopped);
-        let is_gone = |event: &&Stamped| matches!(event.event, Event::DeclaredDead(_) | Event::Left(_));
+        let is_gone = |event: &&TimedEvent| matches!(event.event, Event::DeclaredDead(_) | Event::Left(_));
         if let Some(missed) = seen.opinions(member).filter(|event| event.at >= stopped.at).find(is_gone) {
             steps.add_opinion(seen, missed);
             tell_followers(steps, seen, member, missed);
         }
     }
     tell_start(steps, seen, started);
-    tell_deaf(steps, seen, concern, started.at);
+    tell_deaf(steps, seen, anomaly, started.at);
     tell_return(steps, seen, member, started.at);
 }
 
 /// Live nodes do not notice that a member has crashed.
-pub(crate) fn crash(steps: &mut Steps, seen: &Seen, concern: &Concern) {
-    let (member, unaware) = (NodeId(concern.node), NodeId(concern.first));
+pub(crate) fn crash(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+    let (member, unaware) = (NodeId(anomaly.node), NodeId(anomaly.first));
     let Some(crashed) = seen.starts.iter().rfind(|start| start.node == member) else { return };
     tell_start(steps, seen, crashed);
-    let is_death = |event: &&Stamped| event.at >= crashed.at && matches!(event.event, Event::DeclaredDead(_));
+    let is_death =
+        |event: &&TimedEvent| event.at >= crashed.at && matches!(event.event, Event::DeclaredDead(_));
     if let Some(noticed) = seen.opinions(member).find(is_death) {
         steps.add_opinion(seen, noticed);
         tell_followers(steps, seen, member, noticed);
@@ -129,17 +130,17 @@ pub(crate) fn life(steps: &mut Steps, seen: &Seen, node: NodeId) {
 }
 
 /// The nodes over which a false death or a missing write came about.
-pub(crate) fn involved(seen: &Seen, concern: &Concern) -> BTreeSet<NodeId> {
-    let (member, first) = (NodeId(concern.node), NodeId(concern.first));
+pub(crate) fn involved(seen: &Seen, anomaly: &Anomaly) -> BTreeSet<NodeId> {
+    let (member, first) = (NodeId(anomaly.node), NodeId(anomaly.first));
     let death =
-        seen.false_deaths(member).find(|event| event.node == first).filter(|_| concern.kind.is_death());
+        seen.false_deaths(member).find(|event| event.node == first).filter(|_| anomaly.kind.is_death());
     let causes = death.map_or(Vec::new(), |death| causes(seen, member, death));
     causes.iter().map(|event| event.node).chain([member, first]).collect()
 }
 
 /// The events that led to a bad opinion, the first cause first. A message has its sender's opinion as cause, and a death has the suspicion
 /// before it.
-pub(crate) fn causes<'a>(seen: &'a Seen, member: NodeId, last: &'a Stamped) -> Vec<&'a Stamped> {
+pub(crate) fn causes<'a>(seen: &'a Seen, member: NodeId, last: &'a TimedEvent) -> Vec<&'a TimedEvent> {
     let mut causes = vec![last];
     let mut current = last;
     while causes.len() < 2 * HOPS_MAX {
@@ -218,7 +219,7 @@ fn tell_slowdown(steps: &mut Steps, seen: &Seen, node: NodeId) {
 }
 
 /// Tells which of the other nodes then had the same opinion last.
-fn tell_followers(steps: &mut Steps, seen: &Seen, member: NodeId, first: &Stamped) {
+fn tell_followers(steps: &mut Steps, seen: &Seen, member: NodeId, first: &TimedEvent) {
     let mut nodes = BTreeSet::from([first.node]);
     let later = seen.opinions(member).filter(|event| event.at >= first.at && event.event == first.event);
     let Some(last) = later.filter(|event| nodes.insert(event.node)).last() else { return };
@@ -237,7 +238,7 @@ fn tell_other_side(steps: &mut Steps, seen: &Seen, member: NodeId, first: NodeId
 }
 
 /// Tells why a node considers a live member dead until the end: it gets no messages of the member, or ignores them.
-fn tell_lasting(steps: &mut Steps, seen: &Seen, member: NodeId, death: &Stamped) {
+fn tell_lasting(steps: &mut Steps, seen: &Seen, member: NodeId, death: &TimedEvent) {
     let first = death.node;
     if !seen.opinion(first, member, seen.end).is_some_and(|event| is_bad(event.event)) {
         return;
@@ -259,8 +260,8 @@ fn tell_lasting(steps: &mut Steps, seen: &Seen, member: NodeId, death: &Stamped)
 }
 
 /// Tells which nodes received messages of a restarted or new member, and did not consider it alive.
-fn tell_deaf(steps: &mut Steps, seen: &Seen, concern: &Concern, since: Time) {
-    let (member, first) = (NodeId(concern.node), NodeId(concern.first));
+fn tell_deaf(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly, since: Time) {
+    let (member, first) = (NodeId(anomaly.node), NodeId(anomaly.first));
     let (mut deaf, mut messages, mut all) = (BTreeSet::new(), 0, "");
     for message in seen.transfers.iter().filter(|one| one.from == member && one.sent >= since) {
         let (Some(arrives), to) = (message.arrives, message.to) else { continue };
@@ -269,7 +270,7 @@ fn tell_deaf(steps: &mut Steps, seen: &Seen, concern: &Concern, since: Time) {
             Some(last) if is_bad(last.event) => ("still considers it dead", "still consider it dead"),
             // A node reports that a member is alive again, also if it has not missed it.
             Some(last) if last.at >= since => continue,
-            _ if concern.kind == ConcernKind::JoinUnknown => ("does not know it", "do not know it"),
+            _ if anomaly.kind == AnomalyKind::JoinUnknown => ("does not know it", "do not know it"),
             _ => ("does not notice its restart", "did not notice its restart"),
         };
         if deaf.insert(to) && deaf.len() <= DEAF_MAX {
@@ -280,7 +281,7 @@ fn tell_deaf(steps: &mut Steps, seen: &Seen, concern: &Concern, since: Time) {
     }
     if messages == 0 {
         steps.add(since, member, format!("no message of {member} arrives until the end"));
-    } else if concern.kind != ConcernKind::RestartMissing && !deaf.contains(&first) {
+    } else if anomaly.kind != AnomalyKind::RestartMissing && !deaf.contains(&first) {
         steps.add(since, first, format!("{first} gets no message of {member} until the end"));
     } else if deaf.len() > DEAF_MAX {
         let nodes = deaf.len();
@@ -292,7 +293,7 @@ fn tell_deaf(steps: &mut Steps, seen: &Seen, concern: &Concern, since: Time) {
 /// Tells when nodes consider the member alive again.
 fn tell_return(steps: &mut Steps, seen: &Seen, member: NodeId, since: Time) {
     // A node that restarts itself learns of all others.
-    let is_back = |event: &&Stamped| {
+    let is_back = |event: &&TimedEvent| {
         let before = seen.opinion(event.node, member, Time(event.at.0.saturating_sub(1)));
         let was_bad = before.is_some_and(|before| {
             let mut starts = seen.starts.iter().filter(|start| start.node == event.node);

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_harness::{Change, Error, Interrupted, Stamped, Transfer, Variant};
-use rumormill_metrics::{self as measure, Concern, ConcernKind};
+use rumormill_harness::{Change, Error, Interrupted, TimedEvent, Transfer, Variant};
+use rumormill_metrics::{self as measure, Anomaly, AnomalyKind};
 use rumormill_protocol::{NodeId, Time};
 use web_time::Instant;
 
@@ -44,7 +44,7 @@ pub(crate) enum ProvenCause {
     /// In this time, two nodes lose their messages to each other.
     Apart(Range<Time>, [NodeId; 2]),
     /// A message that arrived, and changed this opinion. All messages between these nodes must be lost for this time.
-    News(Stamped, Duration),
+    News(TimedEvent, Duration),
     /// Another write, with its number in the scenario.
     Write(usize, Put),
     /// The moment of the lost write itself. It would arrive if it was made this much later.
@@ -65,27 +65,27 @@ pub(crate) struct Causes {
     pub(crate) differs: bool,
 }
 
-/// Looks for the causes of a concern until a time. `seen` and `figures` belong to the run with the concern.
+/// Looks for the causes of an anomaly until a time. `seen` and `metrics` belong to the run with the anomaly.
 ///
 /// # Errors
 /// If a changed run fails.
 pub(crate) fn causes(
-    (seen, figures): (&Seen, &measure::VariantResult),
-    (variant, concern): (&Variant, &Concern),
+    (seen, metrics): (&Seen, &measure::VariantResult),
+    (variant, anomaly): (&Variant, &Anomaly),
     limit: (Instant, Interrupted),
 ) -> Result<Causes, Error> {
-    let trouble = Trouble::new(concern, seen);
-    let is_fast = concern.kind == ConcernKind::SlowestWrite && trouble.took() < SLOW;
-    if is_fast || trouble.is_prevented(seen, figures) {
+    let trouble = Trouble::new(anomaly, seen);
+    let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && trouble.took() < SLOW;
+    if is_fast || trouble.is_prevented(seen, metrics) {
         return Ok(Causes::default());
     }
-    let death = seen.false_deaths(NodeId(concern.node)).next().filter(|_| concern.kind.is_death());
+    let death = seen.false_deaths(NodeId(anomaly.node)).next().filter(|_| anomaly.kind.is_death());
     let first = seen.faults.first().map(|fault| seen.time_of(fault.at));
-    let began = seen.measured + Duration::from_micros(concern.at_us.max(0) as u64);
+    let began = seen.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
     let begin = first.filter(|first| *first < began).unwrap_or(seen.measured);
     let span = begin..death.map_or(seen.end, |death| death.at);
-    let trials = Trials::new(with_writers(variant, seen), (concern, trouble), limit);
-    let mut search = Search { seen, concern, span, trials };
+    let trials = Trials::new(with_writers(variant, seen), (anomaly, trouble), limit);
+    let mut search = Search { seen, anomaly, span, trials };
     let others = search.others();
     let all = others.len();
     let similar = (search.trials.compare(others)?, all);
@@ -125,7 +125,7 @@ fn puts(variant: &Variant, seen: &Seen) -> Vec<Vec<Put>> {
 /// Changes one thing after the other.
 struct Search<'a> {
     seen: &'a Seen,
-    concern: &'a Concern,
+    anomaly: &'a Anomaly,
     /// From the first fault to the trouble.
     span: Range<Time>,
     trials: Trials<'a>,
@@ -226,8 +226,8 @@ impl Search<'_> {
 
     /// Messages that changed an opinion, and that prevent the trouble if they are lost.
     fn news(&mut self) -> Result<Vec<ProvenCause>, Error> {
-        let nodes = members::involved(self.seen, self.concern);
-        let mut news: Vec<Stamped> = Vec::new();
+        let nodes = members::involved(self.seen, self.anomaly);
+        let mut news: Vec<TimedEvent> = Vec::new();
         for event in self.seen.events.iter().filter(|event| self.span.contains(&event.at)) {
             let Some(delivery) = event.delivery.filter(|_| about(event.event).is_some()) else { continue };
             let is_known = news.iter().any(|known| (known.at, known.node) == (event.at, event.node));
@@ -239,7 +239,7 @@ impl Search<'_> {
         let (seen, mut found) = (self.seen, Vec::new());
         // TCP sends a lost message again.
         for lasts in [Duration::ZERO, TCP] {
-            let lose = |event: &Stamped| {
+            let lose = |event: &TimedEvent| {
                 let from = event.delivery.map_or(event.node, |delivery| delivery.from);
                 // The times of a delivery are rounded.
                 let left = Time(seen.left(event).0.saturating_sub(5_000));
@@ -262,7 +262,7 @@ impl Search<'_> {
     fn writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
         let (mut own, mut others) = (Vec::new(), Vec::new());
         for (number, made) in puts(variant, self.seen).into_iter().enumerate().take(SINGLES_MAX) {
-            match made.iter().find(|put| self.concern.write == Some(put.number)) {
+            match made.iter().find(|put| self.anomaly.write == Some(put.number)) {
                 Some(put) => own.push((number, *put)),
                 None => others.extend(made.first().map(|put| (number, *put))),
             }
@@ -272,7 +272,7 @@ impl Search<'_> {
         let mut found: Vec<ProvenCause> =
             others.into_iter().map(|(number, put)| ProvenCause::Write(number, put)).collect();
         if let [(number, put)] = own[..]
-            && self.concern.kind == ConcernKind::MissingWrite
+            && self.anomaly.kind == AnomalyKind::MissingWrite
         {
             let later = |later: &Duration| vec![Change::Write { number, later: Some(*later) }];
             let left = variant.scenario.phases.measure.saturating_sub(variant.scenario.writes[number].at);
@@ -309,7 +309,7 @@ impl Search<'_> {
         Ok(kept)
     }
 
-    /// Losses of single messages between the first fault and the trouble. If possible, nodes sent them that the concern does not name.
+    /// Losses of single messages between the first fault and the trouble. If possible, nodes sent them that the anomaly does not name.
     fn others(&self) -> Vec<Change> {
         let all =
             self.seen.transfers.iter().filter(|one| one.arrives.is_some() && self.span.contains(&one.sent));
@@ -322,7 +322,7 @@ impl Search<'_> {
     }
 
     fn is_named(&self, node: NodeId) -> bool {
-        [self.concern.node, self.concern.first].contains(&node.0)
+        [self.anomaly.node, self.anomaly.first].contains(&node.0)
     }
 
     /// Whether a fault disturbs the network of a message.

@@ -8,8 +8,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Cluster, Interrupted, LiveStatus, Observer, Phase, Progress, Stamped, Tap, Transfer,
-    TransitTimes, Variant,
+    Action, Cluster, Interrupted, LiveStatus, Observer, Phase, Progress, TimedEvent, Transfer, TransitTimes,
+    Variant,
 };
 use rumormill_protocol::{Command, Dot, Event, NodeId, NodeSet, Time};
 use rumormill_scenario::{PlannedFault, Scenario};
@@ -21,7 +21,7 @@ const SMALL_CLUSTER: usize = 8;
 
 /// Records what a story needs: opinions of and about its subjects, one writer's writes, the packets of some nodes, and lost packets.
 pub(crate) struct Trace {
-    /// The member or writer that the story is about, and the first node that is concerned.
+    /// The member or writer that the story is about, and the first node that is affected.
     subjects: Vec<NodeId>,
     followed: Arc<NodeSet>,
     is_small: bool,
@@ -34,7 +34,7 @@ struct Recorded {
     now: Time,
     /// The start of the measured phase.
     measured: Option<Time>,
-    events: Vec<Stamped>,
+    events: Vec<TimedEvent>,
     up: NodeSet,
     starts: Vec<NodeStart>,
     puts: Vec<Put>,
@@ -69,7 +69,7 @@ pub(crate) struct Put {
 impl Trace {
     pub(crate) fn new(subject: &Subject, scenario: &Scenario) -> Self {
         let subjects: Vec<NodeId> = match subject {
-            Subject::Concern(concern) => [concern.node, concern.first].map(NodeId).into(),
+            Subject::Anomaly(anomaly) => [anomaly.node, anomaly.first].map(NodeId).into(),
             Subject::Node(node) => vec![*node],
             Subject::Write(_) => Vec::new(),
         };
@@ -93,7 +93,7 @@ impl Trace {
     /// The same variant, recorded here.
     pub(crate) fn watch(self: &Arc<Self>, variant: &Variant) -> Variant {
         let mut watched = variant.clone();
-        watched.taps.push(Arc::<Self>::clone(self));
+        watched.observers.push(Arc::<Self>::clone(self));
         watched
     }
 
@@ -106,7 +106,7 @@ impl Trace {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn is_needed(&self, event: &Stamped) -> bool {
+    fn is_needed(&self, event: &TimedEvent) -> bool {
         let writes = |dot: Dot| self.subjects.first().is_none_or(|writer| *writer == dot.writer);
         match event.event {
             Event::Applied(dot)
@@ -140,7 +140,7 @@ impl Trace {
     }
 }
 
-impl Tap for Trace {
+impl Observer for Trace {
     fn launched(&self, _scenario: &Scenario, cluster: &mut dyn Cluster) {
         if self.has_packets {
             cluster.follow(Arc::new((0..cluster.nodes() as u32).map(NodeId).collect()));
@@ -173,7 +173,7 @@ impl Tap for Trace {
         recorded.starts.push(NodeStart { at, node, kind });
     }
 
-    fn happened(&self, event: &Stamped) {
+    fn happened(&self, event: &TimedEvent) {
         if !self.is_needed(event) {
             return;
         }
@@ -204,7 +204,7 @@ pub(crate) struct Seen {
     pub(crate) measured: Time,
     pub(crate) end: Time,
     /// In the order of time.
-    pub(crate) events: Vec<Stamped>,
+    pub(crate) events: Vec<TimedEvent>,
     pub(crate) starts: Vec<NodeStart>,
     pub(crate) puts: Vec<Put>,
     /// All lost packets, and the other packets of some nodes, in the order of time.
@@ -215,7 +215,7 @@ pub(crate) struct Seen {
 
 impl Seen {
     /// The last opinion that a node had of a member at this time.
-    pub(crate) fn opinion(&self, node: NodeId, member: NodeId, until: Time) -> Option<&Stamped> {
+    pub(crate) fn opinion(&self, node: NodeId, member: NodeId, until: Time) -> Option<&TimedEvent> {
         self.opinions(member).filter(|event| event.node == node && event.at <= until).last()
     }
 
@@ -225,7 +225,7 @@ impl Seen {
     }
 
     /// When the message left that caused an event.
-    pub(crate) fn left(&self, event: &Stamped) -> Time {
+    pub(crate) fn left(&self, event: &TimedEvent) -> Time {
         let Some(delivery) = &event.delivery else { return event.at };
         let TransitTimes { distance_us, links_us, windows_us, losses_us } = delivery.times;
         let took_us: u64 = [distance_us, links_us, windows_us, losses_us].map(u64::from).iter().sum();
@@ -233,12 +233,12 @@ impl Seen {
     }
 
     /// All changes of opinions about a member.
-    pub(crate) fn opinions(&self, member: NodeId) -> impl Iterator<Item = &Stamped> {
+    pub(crate) fn opinions(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
         self.events.iter().filter(move |event| about(event.event) == Some(member))
     }
 
     /// Whether other nodes had this opinion of a member before.
-    pub(crate) fn has_precedent(&self, event: &Stamped) -> bool {
+    pub(crate) fn has_precedent(&self, event: &TimedEvent) -> bool {
         let Some(member) = about(event.event) else { return false };
         let mut holders = BTreeSet::new();
         for before in self.opinions(member).take_while(|before| *before != event) {
@@ -260,7 +260,7 @@ impl Seen {
     }
 
     /// The times at which other nodes declared a member dead that was up, from the beginning of the measured phase.
-    pub(crate) fn false_deaths(&self, member: NodeId) -> impl Iterator<Item = &Stamped> {
+    pub(crate) fn false_deaths(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
         let deaths = self.opinions(member).filter(|event| matches!(event.event, Event::DeclaredDead(_)));
         deaths.filter(move |event| {
             event.at >= self.measured && event.node != member && self.is_up(member, event.at)
@@ -282,7 +282,7 @@ impl Seen {
     }
 
     /// The first arrivals of a write at each node, in the order of time.
-    pub(crate) fn arrivals(&self, write: Dot) -> Vec<&Stamped> {
+    pub(crate) fn arrivals(&self, write: Dot) -> Vec<&TimedEvent> {
         let mut nodes = BTreeSet::from([write.writer]);
         let all = self.events.iter().filter(
             |event| matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot == write),
@@ -291,7 +291,7 @@ impl Seen {
     }
 
     /// The times at which nodes lost a write again.
-    pub(crate) fn losses(&self, write: Dot) -> impl Iterator<Item = &Stamped> {
+    pub(crate) fn losses(&self, write: Dot) -> impl Iterator<Item = &TimedEvent> {
         self.events.iter().filter(move |event| event.event == Event::Lost(write))
     }
 
@@ -320,7 +320,7 @@ pub(crate) const fn is_bad(event: Event) -> bool {
 
 /// Tells the trace when the measured phase begins.
 pub(crate) struct Noted<'a> {
-    pub(crate) observer: &'a mut dyn Observer,
+    pub(crate) progress: &'a mut dyn Progress,
     pub(crate) trace: &'a Trace,
 }
 
@@ -330,24 +330,22 @@ impl Progress for Noted<'_> {
             let mut recorded = self.trace.lock();
             recorded.measured = Some(recorded.now);
         }
-        self.observer.phase(phase, lasts);
+        self.progress.phase(phase, lasts);
     }
 
     fn tick(&mut self, snapshot: &LiveStatus) {
-        self.observer.tick(snapshot);
+        self.progress.tick(snapshot);
     }
 
     fn interrupted(&self) -> bool {
-        self.observer.interrupted()
+        self.progress.interrupted()
     }
-}
 
-impl Observer for Noted<'_> {
     fn directory(&self) -> &Path {
-        self.observer.directory()
+        self.progress.directory()
     }
 
     fn interruption(&self) -> Interrupted {
-        self.observer.interruption()
+        self.progress.interruption()
     }
 }

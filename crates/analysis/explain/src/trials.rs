@@ -1,11 +1,9 @@
 //! Repeats the run with changes, and asks each time whether the trouble is still there.
 
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc};
 
-use rumormill_harness::{
-    Change, Error, Interrupted, LiveStatus, Observer, Phase, Progress, Variant, at_once, room_for,
-};
-use rumormill_metrics::{Concern, statistics::fisher};
+use rumormill_harness::{Change, Error, Interrupted, Progress, Variant, at_once, room_for};
+use rumormill_metrics::{Anomaly, statistics::fisher};
 use web_time::Instant;
 
 use crate::{
@@ -23,7 +21,7 @@ const CHANCE: f64 = 0.05;
 
 pub(crate) struct Trials<'a> {
     variant: Variant,
-    concern: &'a Concern,
+    anomaly: &'a Anomaly,
     trouble: Trouble<'a>,
     limit: TrialLimit,
     threads: usize,
@@ -38,13 +36,13 @@ pub(crate) struct Trials<'a> {
 impl<'a> Trials<'a> {
     pub(crate) fn new(
         variant: Variant,
-        (concern, trouble): (&'a Concern, Trouble<'a>),
+        (anomaly, trouble): (&'a Anomaly, Trouble<'a>),
         (until, interrupted): (Instant, Interrupted),
     ) -> Self {
         let limit = TrialLimit { until, interrupted, death: None };
         let (similar, usual) = (Vec::new(), Vec::new());
-        let threads = room_for(variant.world.memory_needed(&variant));
-        Self { variant, concern, trouble, limit, threads, similar, usual, is_short: false }
+        let threads = room_for(variant.backend.memory_needed(&variant));
+        Self { variant, anomaly, trouble, limit, threads, similar, usual, is_short: false }
     }
 
     /// Finds similar runs: each has one of these changes, which have nothing to do with the trouble. Returns how many have it too.
@@ -136,22 +134,22 @@ impl<'a> Trials<'a> {
         variant.scenario.run.seed = variant.scenario.run.seed.wrapping_add(seed);
         let variant = variant.on_one_thread();
         let trace =
-            Arc::new(Trace::without_packets(&Subject::Concern(self.concern.clone()), &variant.scenario));
+            Arc::new(Trace::without_packets(&Subject::Anomaly(self.anomaly.clone()), &variant.scenario));
         // A run with the same death has shown enough.
-        let death = (self.concern.kind.is_death() && seed == 0).then(|| Arc::clone(&trace));
+        let death = (self.anomaly.kind.is_death() && seed == 0).then(|| Arc::clone(&trace));
         let mut limit = TrialLimit { death: death.clone(), ..self.limit.clone() };
-        let mut noted = Noted { observer: &mut limit, trace: &trace };
-        let figures = trace.watch(&variant).measure(&mut noted)?.variant;
+        let mut noted = Noted { progress: &mut limit, trace: &trace };
+        let metrics = trace.watch(&variant).measure(&mut noted)?.variant;
         if death.is_some_and(|trace| trace.has_death()) {
             return Ok(Some(false));
         }
-        if figures.verdict.unfinished {
+        if metrics.verdict.unfinished {
             return Ok(None);
         }
         let (seen, trouble) = (trace.seen(&variant.scenario), self.trouble.after(changes));
         Ok(Some(match seed {
-            0 => trouble.is_prevented(&seen, &figures),
-            _ => trouble.is_similar(&seen, &figures),
+            0 => trouble.is_prevented(&seen, &metrics),
+            _ => trouble.is_similar(&seen, &metrics),
         }))
     }
 }
@@ -170,14 +168,8 @@ struct TrialLimit {
 }
 
 impl Progress for TrialLimit {
-    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-
-    fn tick(&mut self, _: &LiveStatus) {}
-
     fn interrupted(&self) -> bool {
         let has_death = self.death.as_ref().is_some_and(|trace| trace.has_death());
         has_death || Instant::now() >= self.until || (self.interrupted)()
     }
 }
-
-impl Observer for TrialLimit {}

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Change, Stamped};
-use rumormill_metrics::{Concern, ConcernKind, VariantResult};
+use rumormill_harness::{Change, TimedEvent};
+use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use crate::trace::{Seen, StartKind, is_bad};
 
-/// A concern, and what the run with it looks like.
+/// An anomaly, and what the run with it looks like.
 #[derive(Clone, Copy)]
 pub(crate) struct Trouble<'a> {
-    concern: &'a Concern,
+    anomaly: &'a Anomaly,
     seen: &'a Seen,
-    /// When the concern begins, in microseconds since the start of the measured phase.
+    /// When the anomaly begins, in microseconds since the start of the measured phase.
     at_us: i64,
     /// How many earlier writes the writer makes at the same time.
     place: usize,
@@ -22,11 +22,11 @@ pub(crate) struct Trouble<'a> {
 }
 
 impl<'a> Trouble<'a> {
-    pub(crate) fn new(concern: &'a Concern, seen: &'a Seen) -> Self {
-        let number = concern.write.unwrap_or_default();
-        let earlier = seen.puts_at(concern.node, concern.at_us).filter(|put| put.number < number);
+    pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a Seen) -> Self {
+        let number = anomaly.write.unwrap_or_default();
+        let earlier = seen.puts_at(anomaly.node, anomaly.at_us).filter(|put| put.number < number);
         let place = earlier.count();
-        let mut trouble = Self { concern, seen, at_us: concern.at_us, place, reached: (0, None) };
+        let mut trouble = Self { anomaly, seen, at_us: anomaly.at_us, place, reached: (0, None) };
         trouble.reached = trouble.reach(seen);
         trouble
     }
@@ -46,53 +46,53 @@ impl<'a> Trouble<'a> {
     }
 
     /// Whether a run shows the opposite of the trouble. That its result does not name the trouble is not enough.
-    pub(crate) fn is_prevented(&self, seen: &Seen, figures: &VariantResult) -> bool {
-        let Concern { kind, node, first, nodes, .. } = *self.concern;
+    pub(crate) fn is_prevented(&self, seen: &Seen, metrics: &VariantResult) -> bool {
+        let Anomaly { kind, node, first, nodes, .. } = *self.anomaly;
         let (node, first) = (NodeId(node), NodeId(first));
         let has = |kind, node: Option<NodeId>| {
-            figures.concerns.iter().any(|one| one.kind == kind && node.is_none_or(|node| one.node == node.0))
+            metrics.anomalies.iter().any(|one| one.kind == kind && node.is_none_or(|node| one.node == node.0))
         };
         // In a silent cluster, nothing else can go wrong.
         let is_prevented = match kind {
-            ConcernKind::Silence => true,
-            ConcernKind::RestartUnknown | ConcernKind::JoinUnknown => {
+            AnomalyKind::Silence => true,
+            AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown => {
                 let mut starts = seen.starts.iter().filter(|one| one.node == node && one.at > seen.measured);
                 starts.any(|start| matches!(start.kind, StartKind::Joins(_))) && !has(kind, Some(node))
             }
-            ConcernKind::RestartMissing => {
-                let is_known = !has(ConcernKind::RestartUnknown, Some(node));
+            AnomalyKind::RestartMissing => {
+                let is_known = !has(AnomalyKind::RestartUnknown, Some(node));
                 is_known && halves(absence(seen, node), absence(self.seen, node))
             }
-            ConcernKind::CrashUnnoticed => {
+            AnomalyKind::CrashUnnoticed => {
                 let last = seen.opinion(first, node, seen.end);
                 let is_noticed = last.is_some_and(|last| is_bad(last.event));
                 !seen.is_up(node, seen.end) && is_noticed && !has(kind, Some(node))
             }
-            ConcernKind::FalseDeath | ConcernKind::DeathByFault | ConcernKind::DeathByPartition => {
+            AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
                 seen.is_up(node, seen.end) && seen.false_deaths(node).next().is_none()
             }
-            ConcernKind::MissingWrite => {
+            AnomalyKind::MissingWrite => {
                 let arrivals = self.write(seen).map_or(Vec::new(), |(_, _, arrivals)| arrivals);
                 let has_arrived = arrivals.iter().any(|event| event.node == first);
                 has_arrived && arrivals.len() >= self.reached.0 + nodes as usize
             }
-            ConcernKind::LostWrite => {
+            AnomalyKind::LostWrite => {
                 let write = self.write(seen).filter(|(_, _, arrivals)| arrivals.len() >= self.reached.0);
                 write.is_some_and(|(_, write, _)| seen.losses(write).next().is_none())
             }
-            ConcernKind::SlowestWrite => {
+            AnomalyKind::SlowestWrite => {
                 let (nodes, took) = self.reach(seen);
                 nodes >= self.reached.0 && halves(took, self.reached.1)
             }
         };
-        is_prevented && !has(ConcernKind::Silence, None)
+        is_prevented && !has(AnomalyKind::Silence, None)
     }
 
     /// Whether a run with another seed has similar trouble. If there are several faults, the same ones must hit its nodes.
-    pub(crate) fn is_similar(&self, seen: &Seen, figures: &VariantResult) -> bool {
-        let &Concern { kind, node, first, write, .. } = self.concern;
-        if matches!(kind, ConcernKind::SlowestWrite | ConcernKind::RestartMissing) {
-            return !self.is_prevented(seen, figures);
+    pub(crate) fn is_similar(&self, seen: &Seen, metrics: &VariantResult) -> bool {
+        let &Anomaly { kind, node, first, write, .. } = self.anomaly;
+        if matches!(kind, AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing) {
+            return !self.is_prevented(seen, metrics);
         }
         // With several faults, each can have its own consequences.
         let faults = if self.seen.faults.len() > 1 { &self.seen.faults[..] } else { &[] };
@@ -100,7 +100,7 @@ impl<'a> Trouble<'a> {
             let [one, other] = [one, other].map(NodeId);
             faults.iter().all(|fault| fault.nodes.contains(&one) == fault.nodes.contains(&other))
         };
-        figures.concerns.iter().any(|other| {
+        metrics.anomalies.iter().any(|other| {
             let is_same_kind = other.kind == kind || other.kind.is_death() && kind.is_death();
             let mut pairs = [(other.node, other.first), (other.first, other.node)].into_iter();
             // In another run, a healthy node can declare the other one dead first.
@@ -116,8 +116,8 @@ impl<'a> Trouble<'a> {
     }
 
     /// When a run made the write, its ID, and its arrivals. The number of the write can differ.
-    fn write<'b>(&self, seen: &'b Seen) -> Option<(Time, Dot, Vec<&'b Stamped>)> {
-        let put = seen.puts_at(self.concern.node, self.at_us).nth(self.place)?;
+    fn write<'b>(&self, seen: &'b Seen) -> Option<(Time, Dot, Vec<&'b TimedEvent>)> {
+        let put = seen.puts_at(self.anomaly.node, self.at_us).nth(self.place)?;
         seen.made(put.number).map(|(made, write)| (made, write, seen.arrivals(write)))
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_harness::{Stamped, Transfer, TransitTimes};
-use rumormill_metrics::Concern;
+use rumormill_harness::{TimedEvent, Transfer, TransitTimes};
+use rumormill_metrics::Anomaly;
 use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 
 use crate::{
@@ -16,10 +16,10 @@ use crate::{
 const DROPPED_MAX: usize = 3;
 
 /// A write does not reach a node.
-pub(crate) fn missing(steps: &mut Steps, seen: &Seen, concern: &Concern) {
-    let number = concern.write.unwrap_or_default();
+pub(crate) fn missing(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+    let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.made(number) else { return };
-    let (writer, lacking) = (write.writer, NodeId(concern.first));
+    let (writer, lacking) = (write.writer, NodeId(anomaly.first));
     steps.add(made, writer, format!("{writer} makes write {number}"));
     let arrivals = seen.arrivals(write);
     match &arrivals[..] {
@@ -44,10 +44,10 @@ pub(crate) fn missing(steps: &mut Steps, seen: &Seen, concern: &Concern) {
 }
 
 /// A node loses a write again.
-pub(crate) fn lost(steps: &mut Steps, seen: &Seen, concern: &Concern) {
-    let number = concern.write.unwrap_or_default();
+pub(crate) fn lost(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+    let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.made(number) else { return };
-    let (writer, first) = (write.writer, NodeId(concern.first));
+    let (writer, first) = (write.writer, NodeId(anomaly.first));
     steps.add(made, writer, format!("{writer} makes write {number}"));
     if let Some(arrival) = seen.arrivals(write).into_iter().find(|event| event.node == first) {
         tell_arrival(steps, seen, arrival, number);
@@ -64,7 +64,7 @@ pub(crate) fn lost(steps: &mut Steps, seen: &Seen, concern: &Concern) {
         let nodes = losses.iter().map(|event| event.node).collect::<BTreeSet<_>>().len();
         steps.add_event(seen, last, &format!("loses it too, as the last of {nodes} nodes"));
     }
-    let has = |event: &&Stamped| {
+    let has = |event: &&TimedEvent| {
         event.node == first
             && event.at > loss.at
             && matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot == write)
@@ -125,8 +125,8 @@ fn tell_contact(steps: &mut Steps, seen: &Seen, (made, write): (Time, Dot), lack
 }
 
 /// Whether other writes of the same writer took the same way, as in a tree.
-fn has_fixed_paths(seen: &Seen, write: Dot, arrivals: &[&Stamped]) -> bool {
-    let way = |event: &Stamped| Some((event.node, event.delivery?.from));
+fn has_fixed_paths(seen: &Seen, write: Dot, arrivals: &[&TimedEvent]) -> bool {
+    let way = |event: &TimedEvent| Some((event.node, event.delivery?.from));
     let ways: BTreeSet<_> = arrivals.iter().filter_map(|event| way(event)).collect();
     let others = seen.events.iter().filter(|event| {
         matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot.writer == write.writer && dot != write)
@@ -140,7 +140,7 @@ fn has_fixed_paths(seen: &Seen, write: Dot, arrivals: &[&Stamped]) -> bool {
 }
 
 /// Names a node that passed the write on to fewer nodes than others that had it over as many hops. The first such node is the best suspect.
-fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&Stamped], number: u64) {
+fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], number: u64) {
     let mut level = vec![writer];
     while !level.is_empty() {
         let children_of = |node: NodeId| {
@@ -179,7 +179,7 @@ pub(crate) fn slowest(steps: &mut Steps, seen: &Seen, number: u64) {
 }
 
 /// Tells how a write came to a node, and how long it waited on its way.
-fn tell_arrival(steps: &mut Steps, seen: &Seen, arrival: &Stamped, number: u64) {
+fn tell_arrival(steps: &mut Steps, seen: &Seen, arrival: &TimedEvent, number: u64) {
     let node = arrival.node;
     let Some(delivery) = arrival.delivery else {
         steps.add(arrival.at, node, format!("{node} has write {number}"));

@@ -2,12 +2,12 @@
 
 use rumormill_explain::{Story, Subject, TESTS_MAX, explain};
 use rumormill_harness::{Registry, Silent};
-use rumormill_metrics::{Concern, ConcernKind};
+use rumormill_metrics::{Anomaly, AnomalyKind};
 
-/// Runs a scenario, and explains its worst concern. `None` if the protocol made no mistake, except during a partition.
-fn story(settings: &[&str]) -> Option<(Concern, Story)> {
+/// Runs a scenario, and explains its worst anomaly. `None` if the protocol made no mistake, except during a partition.
+fn story(settings: &[&str]) -> Option<(Anomaly, Story)> {
     let registry = Registry::new([rumormill_buggy::all()]);
-    let mut draft = registry.draft();
+    let mut builder = registry.builder();
     let common = [
         "protocol=heartbeats",
         "cluster.nodes=12",
@@ -16,22 +16,22 @@ fn story(settings: &[&str]) -> Option<(Concern, Story)> {
         "phases.cool_down=20s",
     ];
     for setting in common.iter().chain(settings) {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
     let experiment =
-        rumormill_sim::simulated(draft.finish().expect("a valid scenario"), &registry).expect("it can run");
+        rumormill_sim::simulated(builder.finish().expect("a valid scenario"), &registry).expect("it can run");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
-    let is_told = |concern: &&Concern| concern.is_bad() || concern.kind == ConcernKind::DeathByPartition;
-    let concern = variant.concerns.first().filter(is_told)?.clone();
-    let subject = Subject::Concern(concern.clone());
+    let is_told = |anomaly: &&Anomaly| anomaly.is_bad() || anomaly.kind == AnomalyKind::DeathByPartition;
+    let anomaly = variant.anomalies.first().filter(is_told)?.clone();
+    let subject = Subject::Anomaly(anomaly.clone());
     let (story, again) =
         explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent).expect("it runs again");
     // The test shows this if it fails.
     println!("{story}");
     assert_eq!(again.event_hash, variant.event_hash, "the trace changes nothing");
     assert!(story.steps.len() <= 18 && story.steps.is_sorted_by_key(|step| step.at_us), "{story}");
-    Some((concern, story))
+    Some((anomaly, story))
 }
 
 fn says(story: &Story, text: &str) -> bool {
@@ -41,14 +41,14 @@ fn says(story: &Story, text: &str) -> bool {
 const RESTART: &str = r#"fault=[{at = "5s", kind = "restart", for = "12s", nodes = [7]}]"#;
 
 #[test]
-fn a_correct_protocol_has_no_concern() {
+fn a_correct_protocol_has_no_anomaly() {
     assert_eq!(story(&["workload.writes_per_second=2", RESTART]).map(|(_, story)| story.to_string()), None);
 }
 
 #[test]
 fn a_restarted_node_that_stays_dead_for_others() {
-    let (concern, story) = story(&["node.bug=ignores-restarts", RESTART]).expect("a concern");
-    assert_eq!((concern.kind, concern.node, concern.nodes), (ConcernKind::RestartUnknown, 7, 11));
+    let (anomaly, story) = story(&["node.bug=ignores-restarts", RESTART]).expect("an anomaly");
+    assert_eq!((anomaly.kind, anomaly.node, anomaly.nodes), (AnomalyKind::RestartUnknown, 7, 11));
     assert!(says(&story, "n7 starts again and joins through n0"), "{story}");
     assert!(
         says(&story, "n0 receives a message of n7, and still considers it dead until the end"),
@@ -59,26 +59,26 @@ fn a_restarted_node_that_stays_dead_for_others() {
 #[test]
 fn both_sides_of_a_partition_declare_each_other_dead() {
     let fault = r#"fault=[{at = "5s", kind = "partition", for = "15s", nodes = [0, 1, 2, 3]}]"#;
-    let (concern, story) = story(&[fault]).expect("a concern");
+    let (anomaly, story) = story(&[fault]).expect("an anomaly");
     let is_cut_off = |node: u32| node < 4;
-    assert_eq!(concern.kind, ConcernKind::DeathByPartition);
-    assert_ne!(is_cut_off(concern.node), is_cut_off(concern.first));
+    assert_eq!(anomaly.kind, AnomalyKind::DeathByPartition);
+    assert_ne!(is_cut_off(anomaly.node), is_cut_off(anomaly.first));
     assert!(says(&story, "Both sides of the partition consider each other dead"), "{story}");
 }
 
 #[test]
 fn a_write_that_is_not_passed_on_to_a_neighbour() {
-    let (concern, story) =
-        story(&["node.bug=skips-child", "workload.writes_per_second=2"]).expect("a concern");
-    assert_eq!(concern.kind, ConcernKind::MissingWrite);
+    let (anomaly, story) =
+        story(&["node.bug=skips-child", "workload.writes_per_second=2"]).expect("an anomaly");
+    assert_eq!(anomaly.kind, AnomalyKind::MissingWrite);
     assert!(story.steps.iter().any(|step| step.node == 1 && step.text.contains("passes write")), "{story}");
 }
 
 #[test]
 fn a_timer_that_is_not_set_again_after_a_pause() {
     let faults = r#"fault=[{at = "5s", kind = "pause", for = "3s", nodes = [4]}, {at = "15s", kind = "crash", nodes = [9]}]"#;
-    let (concern, story) = story(&["node.bug=loses-timer", faults]).expect("a concern");
-    assert_eq!((concern.kind, concern.node, concern.first), (ConcernKind::CrashUnnoticed, 9, 4));
+    let (anomaly, story) = story(&["node.bug=loses-timer", faults]).expect("an anomaly");
+    assert_eq!((anomaly.kind, anomaly.node, anomaly.first), (AnomalyKind::CrashUnnoticed, 9, 4));
     assert!(says(&story, "n4 stands still") && says(&story, "n4 continues"), "{story}");
     assert!(says(&story, "n4 sends nothing to n9 after the crash"), "{story}");
     assert!(says(&story, "messages per second from now on"), "{story}");

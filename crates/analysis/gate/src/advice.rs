@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_metrics::{ConcernKind, Family, Growth, RunResult, VersionAnswer, detection};
+use rumormill_metrics::{AnomalyKind, Family, Growth, RunResult, VersionAnswer, detection};
 use rumormill_protocol::Unit;
 
 use crate::{
@@ -16,7 +16,7 @@ pub(crate) fn command(asked: &Gate, found: &[Growth], old: &Version, new: &Versi
     let program = asked.programs.last().filter(|program| !is_recipe(program));
     let program = program.map_or_else(|| "rumormill".to_owned(), |program| program.display().to_string());
     let mut worse = found.iter().filter(|growth| growth.answer == VersionAnswer::Worse);
-    if worse.all(|growth| growth.figure.unit == Unit::Rate) {
+    if worse.all(|growth| growth.metric.unit == Unit::Rate) {
         return format!("{program} diff {} {}", home.join(old.name).display(), home.join(new.name).display());
     }
     let library =
@@ -37,14 +37,14 @@ pub(crate) fn command(asked: &Gate, found: &[Growth], old: &Version, new: &Versi
 
 /// The worst mistake of a kind that the old version never made: the number of the run, and the option that names it.
 fn new_mistake(old: &[RunResult], new: &[RunResult]) -> Option<(usize, String)> {
-    let concerns = |run: &RunResult| {
-        run.variants.iter().flat_map(|variant| variant.concerns.clone()).collect::<Vec<_>>()
+    let anomalies = |run: &RunResult| {
+        run.variants.iter().flat_map(|variant| variant.anomalies.clone()).collect::<Vec<_>>()
     };
-    let known: Vec<ConcernKind> = old.iter().flat_map(concerns).map(|concern| concern.kind).collect();
+    let known: Vec<AnomalyKind> = old.iter().flat_map(anomalies).map(|anomaly| anomaly.kind).collect();
     let all = new
         .iter()
         .enumerate()
-        .flat_map(|(run, result)| concerns(result).into_iter().map(move |one| (run, one)));
+        .flat_map(|(run, result)| anomalies(result).into_iter().map(move |one| (run, one)));
     let (run, worst) = all.filter(|(_, one)| !known.contains(&one.kind)).min_by_key(|(_, one)| one.kind)?;
     let subject = match worst.write {
         Some(write) => format!("--write {write}"),
@@ -56,14 +56,14 @@ fn new_mistake(old: &[RunResult], new: &[RunResult]) -> Option<(usize, String)> 
 /// The crash that was noticed last, or the write that took longest.
 fn slowest(found: &[Growth], run: &RunResult) -> Option<String> {
     let variant = run.variants.first()?;
-    let mut worse = found.iter().filter(|one| one.answer == VersionAnswer::Worse).map(|one| &one.figure);
-    if worse.clone().any(|figure| figure.is_one_of(detection::ALL_DEAD)) {
+    let mut worse = found.iter().filter(|one| one.answer == VersionAnswer::Worse).map(|one| &one.metric);
+    if worse.clone().any(|metric| metric.is_one_of(detection::ALL_DEAD)) {
         let crashes = variant.detection.each.iter();
         let last = crashes.max_by_key(|crash| crash.all_dead_us.unwrap_or(u64::MAX))?;
         return Some(format!("--node {}", last.node));
     }
-    let slowest = variant.concerns.iter().find(|concern| concern.kind == ConcernKind::SlowestWrite)?;
+    let slowest = variant.anomalies.iter().find(|anomaly| anomaly.kind == AnomalyKind::SlowestWrite)?;
     worse
-        .any(|figure| figure.family == Family::Convergence)
+        .any(|metric| metric.family == Family::Convergence)
         .then(|| format!("--write {}", slowest.write.unwrap_or_default()))
 }

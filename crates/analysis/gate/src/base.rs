@@ -68,7 +68,7 @@ fn run(command: &str, directory: &Path) -> Result<bool, Error> {
     let mut shell = Command::new("sh");
     // Standard output is only for the comparison.
     shell.args(["-c", &format!("exec >&2\n{command}")]).current_dir(directory);
-    let status = shell.status().map_err(|error| Error::Undone(format!("cannot run sh: {error}")))?;
+    let status = shell.status().map_err(|error| Error::Failed(format!("cannot run sh: {error}")))?;
     Ok(status.success())
 }
 

@@ -16,7 +16,7 @@ use crate::{Gate, Programs, advice, copy::Copies, faults, version::Version};
 /// The file with the comparison for a comment on a pull request.
 const COMMENT: &str = "comment.md";
 
-/// The file with the same comparison as a picture.
+/// The file with the same comparison as a chart.
 const PICTURE: &str = "comparison.svg";
 
 /// The smallest number of runs of each version that shows how much they differ by chance.
@@ -33,11 +33,11 @@ const PART_OF_RUNS: u32 = 3;
 pub struct GateReport {
     /// The answer.
     pub verdict: GateVerdict,
-    /// The answer with its figures, as text for a terminal.
+    /// The answer with its metrics, as text for a terminal.
     pub text: String,
-    /// The page with all figures of the old version.
+    /// The page with all metrics of the old version.
     pub old_page: PathBuf,
-    /// The page with all figures of the new version.
+    /// The page with all metrics of the new version.
     pub new_page: PathBuf,
 }
 
@@ -46,7 +46,7 @@ pub struct GateReport {
 pub enum GateVerdict {
     /// The runs show no regression.
     NoRegression,
-    /// A figure grew, or a limit or a promise is broken.
+    /// A metric grew, or a limit or an invariant is broken.
     Worse,
     /// The runs cannot answer, for example because the machine is too busy.
     NotMeasured,
@@ -55,7 +55,7 @@ pub enum GateVerdict {
 /// The findings of all runs.
 struct Findings {
     growths: Vec<Growth>,
-    /// A sentence for each broken limit or promise.
+    /// A sentence for each broken limit or invariant.
     broken: Vec<String>,
     /// The reason why the runs cannot answer.
     obstacle: Option<String>,
@@ -73,7 +73,7 @@ impl Gate {
         say: &mut dyn FnMut(&str),
     ) -> Result<GateReport, Error> {
         let home = NewDirectory::claim(self.out.as_deref(), "gate")?;
-        let copies = Copies::new(home.draft.path())?;
+        let copies = Copies::new(home.builder.path())?;
         let programs = match &self.library {
             Some(library) => Programs {
                 old: copies.starter("library-0", library, &programs.old)?,
@@ -86,7 +86,7 @@ impl Gate {
         let began = Instant::now();
         let within = self.duration_max();
         let of_runs = if self.hunt { within / PART_OF_RUNS } else { within };
-        let growths = repeat(self, &home.draft, &mut old, &mut new, of_runs, say)?;
+        let growths = repeat(self, &home.builder, &mut old, &mut new, of_runs, say)?;
         let obstacle = obstacle(&growths, &old, &new);
         let mut findings = Findings { growths, broken: broken(self, &new.runs), obstacle };
         if self.hunt {
@@ -107,7 +107,7 @@ impl Gate {
     }
 }
 
-/// Runs both versions in turn until all figures are decided, or the time is over.
+/// Runs both versions in turn until all metrics are decided, or the time is over.
 fn repeat(
     asked: &Gate,
     home: &RunDirectory,
@@ -154,7 +154,7 @@ fn repeat(
         let open: Vec<&str> = found
             .iter()
             .filter(|growth| growth.answer == VersionAnswer::Open)
-            .map(|growth| growth.figure.name.as_str())
+            .map(|growth| growth.metric.name.as_str())
             .collect();
         if is_worse || open.is_empty() || is_over {
             return Ok(found);
@@ -193,14 +193,14 @@ fn finish(
     let Findings { growths, broken, obstacle } = findings;
     let obstacle = obstacle.as_deref();
     for version in [old, new] {
-        home.draft.within(version.name)?.write_all(version.index().exports())?;
+        home.builder.within(version.name)?.write_all(version.index().exports())?;
     }
     let command = advice::command(asked, growths, old, new, home.path());
     let inside = advice::command(asked, growths, old, new, Path::new(""));
     let versions = Versions { growths, broken, runs: old.runs.len(), command: &command, obstacle };
     // The comment is read where the results are an archive of their own.
-    home.draft.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
-    home.draft.write(PICTURE, versions.picture().as_bytes())?;
+    home.builder.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
+    home.builder.write(PICTURE, versions.picture().as_bytes())?;
     home.finish()?;
     let verdict = match obstacle {
         _ if versions.is_worse() => GateVerdict::Worse,

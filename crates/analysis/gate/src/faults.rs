@@ -1,4 +1,4 @@
-//! `gate --hunt`: runs both versions with the same faults, and compares how often they break a promise.
+//! `gate --hunt`: runs both versions with the same faults, and compares how often they break an invariant.
 
 use std::{
     fs,
@@ -24,7 +24,7 @@ use crate::{
 /// The number of runs with each fault and version.
 const RUNS: usize = 10;
 
-/// The promises that the new version breaks more often.
+/// The invariants that the new version breaks more often.
 pub(crate) struct ComparedFaults {
     /// An explanation of each.
     pub(crate) worse: Vec<String>,
@@ -42,7 +42,7 @@ pub(crate) fn compare(
     home: &NewDirectory,
     until: Instant,
 ) -> Result<ComparedFaults, Error> {
-    let mut conditions = asked.built_in.draft();
+    let mut conditions = asked.built_in.builder();
     conditions.set("name=fault")?;
     conditions.set("on=sim")?;
     let scratch = tempfile::tempdir().map_err(|error| failed("cannot make a temporary directory", &error))?;
@@ -83,12 +83,12 @@ pub(crate) fn compare(
     let mut worse = Vec::new();
     for (number, found) in regressions(&tried).into_iter().enumerate() {
         let name = format!("fault-{}", number + 1);
-        home.draft.write(&format!("{name}.toml"), found.trial.file.as_bytes())?;
+        home.builder.write(&format!("{name}.toml"), found.trial.file.as_bytes())?;
         // The run that shows it.
         let place = tried.iter().position(|(trial, _)| std::ptr::eq(trial, found.trial)).unwrap_or_default();
         let version = format!("{}-{}", numbers[place], new.name);
         let run = scratch.path().join(version).join(directory(found.example + 1));
-        let kept = home.draft.within(&name)?;
+        let kept = home.builder.within(&name)?;
         for file in [RESULT, SCENARIO] {
             let text = fs::read(run.join(file))
                 .map_err(|error| failed(&run.join(file).display().to_string(), &error))?;
@@ -116,7 +116,7 @@ fn start(asked: &Gate, version: &Version, file: &Path, place: &Path) -> Result<C
     started.map_err(|error| Error::BadInput(format!("cannot run the {} version: {error}", version.name)))
 }
 
-/// The figures of all runs of a version with one fault. `None` if a result is missing.
+/// The metrics of all runs of a version with one fault. `None` if a result is missing.
 fn results(place: &Path) -> Option<Vec<VariantResult>> {
     let mut variants = Vec::new();
     for number in 1..=RUNS {

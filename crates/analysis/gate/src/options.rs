@@ -3,7 +3,7 @@
 use std::{path::PathBuf, process::ExitStatus, time::Duration};
 
 use rumormill_harness::{Error, Interrupted, Registry};
-use rumormill_metrics::{Figure, Limit};
+use rumormill_metrics::{Limit, Metric};
 
 /// The default of `--within` for real programs and nodes.
 const WITHIN: Duration = Duration::from_secs(7 * 60);
@@ -37,10 +37,10 @@ pub struct Gate {
     pub on: Option<String>,
     /// Settings of the scenario, such as `network.loss=0.01`.
     pub set: Vec<String>,
-    /// Limits for the values of figures, or for their growth.
+    /// Limits for the values of metrics, or for their growth.
     pub limits: Vec<Limit>,
-    /// The figures that count. Empty means the usual ones.
-    pub only: Vec<Figure>,
+    /// The metrics that count. Empty means the usual ones.
+    pub only: Vec<Metric>,
     /// Whether to test both versions with many faults of one node as well.
     pub hunt: bool,
     /// The longest duration of all runs. `None` means 7 minutes, 50 s in virtual time, and 5 minutes with `hunt`.

@@ -19,7 +19,7 @@ pub(crate) fn wait(
     until: Option<Instant>,
     interrupted: &Interrupted,
 ) -> Result<ExitStatus, Error> {
-    let failed = |error| Error::Undone(format!("cannot wait for the {version} version: {error}"));
+    let failed = |error| Error::Failed(format!("cannot wait for the {version} version: {error}"));
     let mut is_told = false;
     loop {
         if let Some(status) = run.try_wait().map_err(failed)? {

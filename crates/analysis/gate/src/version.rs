@@ -85,7 +85,7 @@ impl Version {
     fn command(&self, asked: &Gate) -> Result<Command, Error> {
         let mut command = if copy::is_recipe(&self.program) {
             let own = env::current_exe();
-            let own = own.map_err(|error| Error::Undone(format!("cannot find this program: {error}")))?;
+            let own = own.map_err(|error| Error::Failed(format!("cannot find this program: {error}")))?;
             let mut command = Command::new(own);
             command.args(["run", "--program"]).arg(&self.program);
             command
@@ -121,7 +121,7 @@ impl Version {
         (invalid.len() >= INVALID_MAX).then_some(why)
     }
 
-    /// Lists the runs, so that `diff` can compare all their figures.
+    /// Lists the runs, so that `diff` can compare all their metrics.
     pub(crate) fn index(&self) -> Index {
         let mut index = Index {
             scenario: self.runs.first().map_or_else(String::new, |run| run.scenario.clone()),

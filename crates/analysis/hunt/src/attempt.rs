@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::ProtocolTraits;
-use rumormill_scenario::{Direction, Draft, Fault, Scenario, ScenarioError};
+use rumormill_scenario::{Direction, Fault, Scenario, ScenarioBuilder, ScenarioError};
 
 use crate::ladder::SECONDS;
 
@@ -31,7 +31,7 @@ pub(crate) struct Attempt {
     pub(crate) age: Option<Duration>,
 }
 
-/// Events without which some promises cannot break.
+/// Events without which some invariants cannot break.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Checks {
     /// A write in the middle of the longest fault.
@@ -148,24 +148,32 @@ impl Attempt {
     }
 
     /// Lays the attempt on top of the conditions in `base`.
-    pub(crate) fn draft(&self, base: &Draft, traits: &ProtocolTraits) -> Result<Draft, ScenarioError> {
-        let (mut draft, over, period) = (base.clone(), self.over(), period(traits));
+    pub(crate) fn builder(
+        &self,
+        base: &ScenarioBuilder,
+        traits: &ProtocolTraits,
+    ) -> Result<ScenarioBuilder, ScenarioError> {
+        let (mut builder, over, period) = (base.clone(), self.over(), period(traits));
         let heal = if self.age.is_some() { Duration::ZERO } else { HEAL * period };
-        draft.set(&format!("cluster.nodes={}", self.nodes))?;
-        draft.set(&format!("phases.measure={}s", (over + END * period).as_secs_f64()))?;
-        draft.set(&format!("phases.cool_down={}s", heal.as_secs_f64()))?;
-        self.writes(traits).into_iter().for_each(|at| draft.add_write(at));
+        builder.set(&format!("cluster.nodes={}", self.nodes))?;
+        builder.set(&format!("phases.measure={}s", (over + END * period).as_secs_f64()))?;
+        builder.set(&format!("phases.cool_down={}s", heal.as_secs_f64()))?;
+        self.writes(traits).into_iter().for_each(|at| builder.add_write(at));
         let mut faults = self.faults.clone();
         faults.iter_mut().for_each(|fault| fault.at += self.age.unwrap_or_default());
         if self.checks.crash {
             faults.push(Fault::crash(over + CRASH * period, 1));
         }
-        draft.set_faults(&faults)?;
-        Ok(draft)
+        builder.set_faults(&faults)?;
+        Ok(builder)
     }
 
-    pub(crate) fn scenario(&self, base: &Draft, traits: &ProtocolTraits) -> Result<Scenario, ScenarioError> {
-        self.draft(base, traits)?.finish()
+    pub(crate) fn scenario(
+        &self,
+        base: &ScenarioBuilder,
+        traits: &ProtocolTraits,
+    ) -> Result<Scenario, ScenarioError> {
+        self.builder(base, traits)?.finish()
     }
 }
 

@@ -3,19 +3,19 @@ use std::{sync::Arc, time::Instant};
 use rumormill_harness::{Error, Experiment, Interrupted, Registry, SpecialNodes};
 use rumormill_metrics::statistics::fisher;
 use rumormill_protocol::ProtocolTraits;
-use rumormill_scenario::Draft;
+use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulate_all;
 
-use crate::{Promise, attempt::Attempt};
+use crate::{Invariant, attempt::Attempt};
 
 /// The number of seeds behind each statement.
 pub(crate) const SEEDS: u64 = 20;
 
-/// If at least one of this number of runs breaks a promise without any fault, the search reports that, and does not test the promise
+/// If at least one of this number of runs breaks an invariant without any fault, the search reports that, and does not test the invariant
 /// any more.
 const OFTEN: u64 = 4;
 
-/// If so few runs would break a promise as often by chance, the attempt is the cause.
+/// If so few runs would break an invariant as often by chance, the attempt is the cause.
 const CHANCE: f64 = 0.05;
 
 /// With a larger probability, more runs are unlikely to show that the attempt is the cause.
@@ -24,22 +24,22 @@ const HOPELESS: f64 = 0.3;
 /// The first repetition that the search does not use.
 pub(crate) const NEW_SEEDS: u64 = 1_000;
 
-/// Runs attempts with many seeds, and counts the runs that break each promise.
+/// Runs attempts with many seeds, and counts the runs that break each invariant.
 pub(crate) struct Laboratory<'a> {
     pub(crate) registry: &'a Registry,
     /// The conditions without faults.
-    pub(crate) base: &'a Draft,
+    pub(crate) base: &'a ScenarioBuilder,
     /// The properties of the protocol.
     pub(crate) traits: ProtocolTraits,
     pub(crate) special: Vec<SpecialNodes>,
-    pub(crate) promises: Vec<Promise>,
+    pub(crate) invariants: Vec<Invariant>,
     /// Whether the user wants to end the search.
     pub(crate) interrupted: Interrupted,
     pub(crate) stage: Stage,
     pub(crate) tested: Vec<TestedFault>,
 }
 
-/// A part of the search. The runs that choose an attempt would break promises too often, so others must show how often it does.
+/// A part of the search. The runs that choose an attempt would break invariants too often, so others must show how often it does.
 #[derive(Clone, Copy)]
 pub(crate) struct Stage {
     /// The first repetition that counts.
@@ -53,7 +53,7 @@ pub(crate) struct TestedFault {
     pub(crate) attempt: Attempt,
     /// `None` if the protocol or the cluster does not allow these faults.
     experiment: Option<Experiment>,
-    /// The repetition and the broken promises of each run.
+    /// The repetition and the broken invariants of each run.
     pub(crate) runs: Vec<(u64, Vec<bool>)>,
 }
 
@@ -84,7 +84,7 @@ impl Laboratory<'_> {
             let (place, repetition) = places[number];
             let written = self.tested[place].attempt.written(&self.traits);
             let broken =
-                self.promises.iter().map(|promise| promise.is_broken(&run.variant, written)).collect();
+                self.invariants.iter().map(|invariant| invariant.is_broken(&run.variant, written)).collect();
             let runs = &mut self.tested[place].runs;
             runs.push((repetition, broken));
             runs.sort_unstable_by_key(|(repetition, _)| *repetition);
@@ -101,69 +101,69 @@ impl Laboratory<'_> {
         self.tested.len() - 1
     }
 
-    /// The number of runs that broke a promise, and of all runs.
-    pub(crate) fn hits(&self, attempt: &Attempt, promise: usize) -> (u64, u64) {
-        self.hits_of(attempt, promise, u64::MAX)
+    /// The number of runs that broke an invariant, and of all runs.
+    pub(crate) fn hits(&self, attempt: &Attempt, invariant: usize) -> (u64, u64) {
+        self.hits_of(attempt, invariant, u64::MAX)
     }
 
     /// Like [`hits`](Self::hits), for the first [`SEEDS`] runs. So statements about different faults are based on the same seeds.
-    pub(crate) fn first_hits(&self, attempt: &Attempt, promise: usize) -> (u64, u64) {
-        self.hits_of(attempt, promise, SEEDS)
+    pub(crate) fn first_hits(&self, attempt: &Attempt, invariant: usize) -> (u64, u64) {
+        self.hits_of(attempt, invariant, SEEDS)
     }
 
-    fn hits_of(&self, attempt: &Attempt, promise: usize, most: u64) -> (u64, u64) {
+    fn hits_of(&self, attempt: &Attempt, invariant: usize, most: u64) -> (u64, u64) {
         let tested = self.tested.iter().find(|one| one.attempt == *attempt);
         let runs = tested.into_iter().flat_map(|one| one.since(self.stage.first)).take(most as usize);
-        let broken: Vec<_> = runs.map(|(_, broken)| broken[promise]).collect();
+        let broken: Vec<_> = runs.map(|(_, broken)| broken[invariant]).collect();
         (broken.iter().filter(|broken| **broken).count() as u64, broken.len() as u64)
     }
 
-    /// The first repetition that broke a promise.
-    pub(crate) fn example(&self, attempt: &Attempt, promise: usize) -> Option<u64> {
+    /// The first repetition that broke an invariant.
+    pub(crate) fn example(&self, attempt: &Attempt, invariant: usize) -> Option<u64> {
         let tested = self.tested.iter().find(|one| one.attempt == *attempt)?;
         tested
             .since(self.stage.first)
             .iter()
-            .find(|(_, broken)| broken[promise])
+            .find(|(_, broken)| broken[invariant])
             .map(|(repetition, _)| *repetition)
     }
 
-    /// Whether an attempt breaks a promise in significantly more runs than its baseline does.
-    pub(crate) fn breaks(&self, attempt: &Attempt, promise: usize) -> bool {
-        self.chance(attempt, promise) < CHANCE
+    /// Whether an attempt breaks an invariant in significantly more runs than its baseline does.
+    pub(crate) fn breaks(&self, attempt: &Attempt, invariant: usize) -> bool {
+        self.chance(attempt, invariant) < CHANCE
     }
 
-    /// The probability that chance alone explains why an attempt breaks a promise more often than its baseline.
-    fn chance(&self, attempt: &Attempt, promise: usize) -> f64 {
-        let (hits, runs) = self.hits(attempt, promise);
+    /// The probability that chance alone explains why an attempt breaks an invariant more often than its baseline.
+    fn chance(&self, attempt: &Attempt, invariant: usize) -> f64 {
+        let (hits, runs) = self.hits(attempt, invariant);
         let Some(baseline) = attempt.baseline() else {
             return if runs >= SEEDS && hits * OFTEN >= runs { 0.0 } else { 1.0 };
         };
-        let (usual, all) = self.hits(&baseline, promise);
+        let (usual, all) = self.hits(&baseline, invariant);
         if hits * all > usual * runs { fisher((hits, runs), (usual, all)) } else { 1.0 }
     }
 
-    /// Tests an attempt until it is clear whether it breaks a promise. Most attempts that break nothing end after a few runs.
-    pub(crate) fn confirm(&mut self, attempt: &Attempt, promise: usize) -> Result<bool, Error> {
+    /// Tests an attempt until it is clear whether it breaks an invariant. Most attempts that break nothing end after a few runs.
+    pub(crate) fn confirm(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
         let both: Vec<_> = attempt.baseline().into_iter().chain([attempt.clone()]).collect();
         for seeds in [SEEDS / 4, SEEDS, 3 * SEEDS] {
             self.test(&both, seeds)?;
-            let ((hits, runs), chance) = (self.hits(attempt, promise), self.chance(attempt, promise));
+            let ((hits, runs), chance) = (self.hits(attempt, invariant), self.chance(attempt, invariant));
             if runs < seeds || hits == 0 || chance < CHANCE || seeds >= SEEDS && chance > HOPELESS {
                 break;
             }
         }
-        Ok(self.breaks(attempt, promise))
+        Ok(self.breaks(attempt, invariant))
     }
 
-    /// Whether an attempt also breaks the promise with new seeds.
-    pub(crate) fn repeats(&mut self, attempt: &Attempt, promise: usize) -> Result<bool, Error> {
+    /// Whether an attempt also breaks the invariant with new seeds.
+    pub(crate) fn repeats(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
         let both: Vec<_> = [attempt.clone()].into_iter().chain(attempt.baseline()).collect();
         self.test(&both, SEEDS)?;
         // At the end of the time, fewer seeds must be enough.
         let breaks =
-            self.confirm(attempt, promise)? || self.is_over() && self.hits(attempt, promise).1 < SEEDS;
-        Ok(breaks && self.first_hits(attempt, promise).0 > 0)
+            self.confirm(attempt, invariant)? || self.is_over() && self.hits(attempt, invariant).1 < SEEDS;
+        Ok(breaks && self.first_hits(attempt, invariant).0 > 0)
     }
 }
 

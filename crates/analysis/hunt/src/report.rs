@@ -5,7 +5,7 @@ use rumormill_protocol::{text::list, text::paragraph, units};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Promise,
+    Invariant,
     attempt::Attempt,
     laboratory::{self, Laboratory, SEEDS},
     search::Found,
@@ -15,39 +15,39 @@ use crate::{
 /// The result of a search.
 #[derive(Clone, Debug)]
 pub struct HuntReport {
-    /// For each broken promise, the smallest faults that break it. The smallest ones come first.
+    /// For each broken invariant, the smallest faults that break it. The smallest ones come first.
     pub finds: Vec<Find>,
-    /// The promises that no run broke.
-    pub kept: Vec<Promise>,
-    /// The promises that too few runs broke to blame a fault, with the number of these runs.
-    pub rarely_broken: Vec<(Promise, u64)>,
+    /// The invariants that no run broke.
+    pub kept: Vec<Invariant>,
+    /// The invariants that too few runs broke to blame a fault, with the number of these runs.
+    pub rarely_broken: Vec<(Invariant, u64)>,
     /// The extent of the search.
     pub tested: Tested,
 }
 
-/// Faults that break a promise.
+/// Faults that break an invariant.
 #[derive(Clone, Debug)]
 pub struct Find {
-    /// The promise.
-    pub promise: Promise,
+    /// The invariant.
+    pub invariant: Invariant,
     /// The fault and its consequence, as a sentence.
     pub sentence: String,
-    /// The number of runs with other durations of the fault that broke the promise. Empty if there are several faults.
+    /// The number of runs with other durations of the fault that broke the invariant. Empty if there are several faults.
     pub durations: Vec<DurationRate>,
-    /// Other faults that break the same promise, such as `one node stands still for 8 s`.
+    /// Other faults that break the same invariant, such as `one node stands still for 8 s`.
     pub others: Vec<String>,
-    /// A run that breaks the promise.
+    /// A run that breaks the invariant.
     pub scenario: Scenario,
     /// The scenario as a short file.
     pub file: String,
 }
 
-/// How often a fault with this duration broke a promise.
+/// How often a fault with this duration broke an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurationRate {
     /// The duration of the fault.
     pub lasts: Duration,
-    /// The number of runs that broke the promise.
+    /// The number of runs that broke the invariant.
     pub hits: u64,
     /// The number of all runs.
     pub runs: u64,
@@ -71,7 +71,7 @@ pub struct Tested {
 }
 
 impl HuntReport {
-    /// Describes the smallest finds. `others` break the same promise as the first one. `nodes` is the size of the cluster, if the user chose
+    /// Describes the smallest finds. `others` break the same invariant as the first one. `nodes` is the size of the cluster, if the user chose
     /// it.
     pub(crate) fn new(
         laboratory: &Laboratory<'_>,
@@ -108,13 +108,13 @@ impl HuntReport {
         }
         report.tested.faults = different.len();
         report.tested.runs = relevant.iter().map(|tested| tested.runs.len()).sum();
-        for (number, promise) in laboratory.promises.iter().enumerate() {
+        for (number, invariant) in laboratory.invariants.iter().enumerate() {
             let runs = relevant.iter().flat_map(|tested| &tested.runs);
             let broken = runs.filter(|(_, broken)| broken[number]).count() as u64;
             if broken == 0 {
-                report.kept.push(promise.clone());
-            } else if smallest.iter().all(|found| found.promise != number) {
-                report.rarely_broken.push((promise.clone(), broken));
+                report.kept.push(invariant.clone());
+            } else if smallest.iter().all(|found| found.invariant != number) {
+                report.rarely_broken.push((invariant.clone(), broken));
             }
         }
         Ok(report)
@@ -124,41 +124,41 @@ impl HuntReport {
 impl Found {
     /// The attempt and its consequence, with the number of seeds.
     pub(crate) fn sentence(&self, laboratory: &Laboratory<'_>) -> String {
-        let (hits, runs) = laboratory.first_hits(&self.attempt, self.promise);
-        let promise = &laboratory.promises[self.promise];
+        let (hits, runs) = laboratory.first_hits(&self.attempt, self.invariant);
+        let invariant = &laboratory.invariants[self.invariant];
         let hidden = match laboratory.traits.hides {
-            Some(hidden) if matches!(promise, Promise::NoFalseDeaths) => {
+            Some(hidden) if matches!(invariant, Invariant::NoFalseDeaths) => {
                 format!(", and users do not find its {hidden}")
             }
             _ => String::new(),
         };
-        let sentence = words::sentence(&self.attempt, promise, &laboratory.special);
+        let sentence = words::sentence(&self.attempt, invariant, &laboratory.special);
         format!("{sentence}{hidden}: {hits} of {runs} seeds.")
     }
 
     fn describe(&self, laboratory: &Laboratory<'_>, others: &[Attempt]) -> Result<Find, Error> {
-        let promise = &laboratory.promises[self.promise];
+        let invariant = &laboratory.invariants[self.invariant];
         let mut durations = Vec::new();
         for attempt in self.attempt.durations() {
-            let (hits, runs) = laboratory.first_hits(&attempt, self.promise);
+            let (hits, runs) = laboratory.first_hits(&attempt, self.invariant);
             if let Some(lasts) =
                 attempt.faults.first().and_then(|fault| fault.lasts).filter(|_| runs == SEEDS)
             {
                 durations.push(DurationRate { lasts, hits, runs });
             }
         }
-        let others = others.iter().map(|other| words::condition(other, promise, &laboratory.special));
-        let repetition = laboratory.example(&self.attempt, self.promise).unwrap_or_default();
-        let mut draft = self.attempt.draft(laboratory.base, &laboratory.traits)?;
-        let seed = draft.clone().finish()?.seed_of_repetition(repetition);
-        draft.set(&format!("seed={seed}"))?;
+        let others = others.iter().map(|other| words::condition(other, invariant, &laboratory.special));
+        let repetition = laboratory.example(&self.attempt, self.invariant).unwrap_or_default();
+        let mut builder = self.attempt.builder(laboratory.base, &laboratory.traits)?;
+        let seed = builder.clone().finish()?.seed_of_repetition(repetition);
+        builder.set(&format!("seed={seed}"))?;
         let sentence = self.sentence(laboratory);
         Ok(Find {
-            promise: promise.clone(),
+            invariant: invariant.clone(),
             durations,
             others: others.collect(),
-            file: format!("# {sentence}\n{}", draft.to_toml()),
-            scenario: draft.finish()?,
+            file: format!("# {sentence}\n{}", builder.to_toml()),
+            scenario: builder.finish()?,
             sentence,
         })
     }
@@ -169,7 +169,7 @@ impl fmt::Display for HuntReport {
         let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
         let Some((first, others)) = self.finds.split_first() else {
             say("", &format!("Nothing found. {}", self.tested))?;
-            return say("", &self.promises());
+            return say("", &self.invariants());
         };
         say("", &first.sentence)?;
         if first.durations.len() > 1 {
@@ -187,19 +187,19 @@ impl fmt::Display for HuntReport {
         for find in others {
             say("Also: ", &find.sentence)?;
         }
-        say("", &self.promises())?;
+        say("", &self.invariants())?;
         say("", &self.tested.to_string())
     }
 }
 
 impl HuntReport {
-    /// The promises that were kept, and those that may be broken.
-    fn promises(&self) -> String {
+    /// The invariants that were kept, and those that may be broken.
+    fn invariants(&self) -> String {
         let kept: Vec<_> = self.kept.iter().map(ToString::to_string).collect();
         let mut text =
             if kept.is_empty() { String::new() } else { format!("In all runs, {}. ", list(&kept)) };
-        for (promise, runs) in &self.rarely_broken {
-            let broken = promise.broken(&Attempt::new(0, Vec::new()));
+        for (invariant, runs) in &self.rarely_broken {
+            let broken = invariant.broken(&Attempt::new(0, Vec::new()));
             let runs = units::count(*runs);
             text += &format!("In {runs} runs, {broken}. Too few of them show which fault is the cause. ");
         }

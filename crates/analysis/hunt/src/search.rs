@@ -7,11 +7,11 @@ use std::{
 use rumormill_harness::{Error, Interrupted, Registry, cores};
 use rumormill_metrics::VariantResult;
 use rumormill_protocol::{Purpose, generator, stream};
-use rumormill_scenario::{Draft, FaultKind, Scenario};
+use rumormill_scenario::{FaultKind, Scenario, ScenarioBuilder};
 use rumormill_sim::simulate_all;
 
 use crate::{
-    HuntReport, Promise,
+    HuntReport, Invariant,
     attempt::{Attempt, Checks},
     laboratory::{Laboratory, NEW_SEEDS, SEEDS, Stage, until},
     ladder::Ladder,
@@ -45,13 +45,13 @@ pub struct Hunt<'a> {
     /// The protocols.
     pub registry: &'a Registry,
     /// The conditions. If they have faults, the search tests these first.
-    pub conditions: Draft,
+    pub conditions: ScenarioBuilder,
     /// The number of nodes. `None` lets the search choose the smallest cluster that breaks.
     pub nodes: Option<usize>,
     /// The kinds of faults to try, from [`kinds`](crate::kinds).
     pub kinds: Vec<FaultKind>,
-    /// The promises to test. Those that the protocol does not make are left out.
-    pub promises: Vec<Promise>,
+    /// The invariants to test. Those that the protocol does not make are left out.
+    pub invariants: Vec<Invariant>,
     /// The longest duration of the search.
     pub budget: Duration,
     /// Whether the search goes on after the first find.
@@ -64,14 +64,14 @@ pub struct Hunt<'a> {
 pub enum News<'a> {
     /// The share of the budget that has passed, and the time since the start.
     Progress(f64, Duration),
-    /// A fault that breaks a promise. It can still become smaller.
+    /// A fault that breaks an invariant. It can still become smaller.
     Found(&'a str),
 }
 
-/// An attempt that breaks a promise.
+/// An attempt that breaks an invariant.
 #[derive(Clone)]
 pub(crate) struct Found {
-    pub(crate) promise: usize,
+    pub(crate) invariant: usize,
     pub(crate) attempt: Attempt,
 }
 
@@ -91,19 +91,19 @@ impl Hunt<'_> {
     /// Searches, and calls `tell` with the progress.
     ///
     /// # Errors
-    /// If the cluster cannot run without a fault, or makes none of the promises.
+    /// If the cluster cannot run without a fault, or makes none of the invariants.
     pub fn run(&self, tell: &mut dyn FnMut(News<'_>)) -> Result<HuntReport, Error> {
         let scenario = self.conditions.clone().finish()?;
         let (begun, budget) = (Instant::now(), self.budget);
         let mut base = self.base(&scenario)?;
         let (sizes, run) = self.try_out(&base, begun + budget)?;
-        let mut promises = self.promises.clone();
-        promises.retain(|promise| promise.applies(&run));
-        if promises.is_empty() {
-            let problem = format!("--promises: {} makes none of these", scenario.protocol);
+        let mut invariants = self.invariants.clone();
+        invariants.retain(|invariant| invariant.applies(&run));
+        if invariants.is_empty() {
+            let problem = format!("--invariants: {} makes none of these", scenario.protocol);
             return Err(Error::BadInput(problem));
         }
-        if promises.iter().any(|promise| matches!(promise, Promise::Values)) {
+        if invariants.iter().any(|invariant| matches!(invariant, Invariant::Values)) {
             // This write exists when the faults begin.
             base.add_write(EARLY);
         }
@@ -118,7 +118,7 @@ impl Hunt<'_> {
             base: &base,
             traits: scenario.node.traits,
             special,
-            promises,
+            invariants,
             interrupted: Arc::clone(&self.interrupted),
             stage: Stage { first: 0, deadline: begun + budget.mul_f64(SHRINKING) },
             tested: Vec::new(),
@@ -141,14 +141,18 @@ impl Hunt<'_> {
             let seconds = begun.elapsed().as_secs();
             let problem =
                 format!("no fault was tested within {seconds} s: use fewer nodes, or a longer budget");
-            return Err(Error::Undone(problem));
+            return Err(Error::Failed(problem));
         }
         Ok(report)
     }
 
     /// Runs the cluster once without a fault. Returns the sizes of clusters that can run. Later attempts that cannot run are left out, so a
     /// wrong scenario must fail here.
-    fn try_out(&self, base: &Draft, deadline: Instant) -> Result<(Vec<usize>, VariantResult), Error> {
+    fn try_out(
+        &self,
+        base: &ScenarioBuilder,
+        deadline: Instant,
+    ) -> Result<(Vec<usize>, VariantResult), Error> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
         let traits = base.clone().finish()?.node.traits;
         let experiment = loop {
@@ -165,7 +169,7 @@ impl Hunt<'_> {
         simulate_all(&experiment.variants, &interrupted, |_, run| quiet = Some(run.variant))?;
         match quiet {
             Some(run) => Ok((sizes, run)),
-            None => Err(Error::Undone(format!(
+            None => Err(Error::Failed(format!(
                 "no run with {} nodes ended within {} s, so nothing was tested: use fewer nodes, or a longer budget",
                 sizes[0],
                 begun.elapsed().as_secs()
@@ -174,11 +178,11 @@ impl Hunt<'_> {
     }
 
     /// The conditions without faults.
-    fn base(&self, scenario: &Scenario) -> Result<Draft, Error> {
+    fn base(&self, scenario: &Scenario) -> Result<ScenarioBuilder, Error> {
         let mut base = self.conditions.clone();
         base.set("on=sim")?;
         base.set_faults(&[])?;
-        if self.promises.iter().any(|promise| matches!(promise, Promise::Limit(_))) {
+        if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Limit(_))) {
             // Nodes that a fault hits cannot keep a limit.
             base.set("workload.counted=healthy")?;
             if scenario.workload.writes_per_second == 0.0 && scenario.writes.is_empty() {
@@ -236,8 +240,8 @@ impl Search<'_, '_> {
         let known = mem::take(&mut self.found);
         self.test_steps(steps)?;
         let mut scouted = mem::replace(&mut self.found, known);
-        scouted.sort_by_key(|found| (found.promise, found.attempt.size()));
-        scouted.dedup_by_key(|found| found.promise);
+        scouted.sort_by_key(|found| (found.invariant, found.attempt.size()));
+        scouted.dedup_by_key(|found| found.invariant);
         for Found { attempt, .. } in scouted {
             self.test_steps(vec![vec![Attempt { nodes, ..attempt }]])?;
         }
@@ -265,7 +269,7 @@ impl Search<'_, '_> {
         self.laboratory.is_over() || is_late && !self.found.is_empty()
     }
 
-    /// Tests some attempts, and keeps those that break a promise.
+    /// Tests some attempts, and keeps those that break an invariant.
     fn examine(&mut self, attempts: &[Attempt]) -> Result<(), Error> {
         let mut screened = attempts.to_vec();
         for attempt in attempts {
@@ -279,9 +283,9 @@ impl Search<'_, '_> {
         let is_old = attempts.iter().any(|attempt| attempt.age.is_some());
         self.laboratory.test(&screened, if is_old { 1 } else { FIRST })?;
         for attempt in &screened {
-            for promise in 0..self.laboratory.promises.len() {
-                if self.laboratory.hits(attempt, promise).0 > 0 && !self.is_known(attempt, promise) {
-                    self.find(attempt, promise)?;
+            for invariant in 0..self.laboratory.invariants.len() {
+                if self.laboratory.hits(attempt, invariant).0 > 0 && !self.is_known(attempt, invariant) {
+                    self.find(attempt, invariant)?;
                 }
             }
         }
@@ -290,31 +294,32 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// Whether an earlier find makes an attempt uninteresting: the same promise breaks with the same faults for a shorter time, or the attempt
+    /// Whether an earlier find makes an attempt uninteresting: the same invariant breaks with the same faults for a shorter time, or the attempt
     /// has several faults.
-    fn is_known(&self, attempt: &Attempt, promise: usize) -> bool {
-        let is_refuted = |found: &Found| found.promise == promise && found.attempt.faults == attempt.faults;
+    fn is_known(&self, attempt: &Attempt, invariant: usize) -> bool {
+        let is_refuted =
+            |found: &Found| found.invariant == invariant && found.attempt.faults == attempt.faults;
         self.refuted.iter().any(is_refuted)
             || self.found.iter().any(|found| {
-                let needs_more = self.laboratory.promises[promise].needs_more(found.attempt.checks);
-                found.promise == promise
+                let needs_more = self.laboratory.invariants[invariant].needs_more(found.attempt.checks);
+                found.invariant == invariant
                     && found.attempt.age == attempt.age
                     && !needs_more
                     && (attempt.faults.len() > 1 || found.attempt.has_same_faults(attempt))
             })
     }
 
-    /// Keeps an attempt if it breaks a promise in enough runs, with as few checks as possible.
-    fn find(&mut self, attempt: &Attempt, promise: usize) -> Result<(), Error> {
-        let (hits, runs) = self.laboratory.hits(attempt, promise);
-        let is_clear = hits == runs && self.found.iter().all(|found| found.promise != promise);
-        for checks in self.laboratory.promises[promise].checks() {
+    /// Keeps an attempt if it breaks an invariant in enough runs, with as few checks as possible.
+    fn find(&mut self, attempt: &Attempt, invariant: usize) -> Result<(), Error> {
+        let (hits, runs) = self.laboratory.hits(attempt, invariant);
+        let is_clear = hits == runs && self.found.iter().all(|found| found.invariant != invariant);
+        for checks in self.laboratory.invariants[invariant].checks() {
             let needed = Attempt { checks, ..attempt.clone() };
-            if !is_clear && self.laboratory.promises[promise].needs_more(checks) {
+            if !is_clear && self.laboratory.invariants[invariant].needs_more(checks) {
                 return Ok(());
             }
-            if self.laboratory.confirm(&needed, promise)? {
-                let found = Found { promise, attempt: needed };
+            if self.laboratory.confirm(&needed, invariant)? {
+                let found = Found { invariant, attempt: needed };
                 (self.tell)(News::Found(&found.sentence(&self.laboratory)));
                 self.found.push(found);
                 return Ok(());
@@ -323,60 +328,60 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// For each broken promise, the smallest attempt that breaks it, also with new seeds. The smallest ones come first. Drops finds that new
+    /// For each broken invariant, the smallest attempt that breaks it, also with new seeds. The smallest ones come first. Drops finds that new
     /// seeds refute.
     fn smallest(&mut self, is_fixed: bool) -> Result<Vec<Found>, Error> {
         let mut shrunk = Vec::new();
-        for promise in 0..self.laboratory.promises.len() {
-            let own = self.found.iter().filter(|found| found.promise == promise);
+        for invariant in 0..self.laboratory.invariants.len() {
+            let own = self.found.iter().filter(|found| found.invariant == invariant);
             if let Some(found) = own.min_by_key(|found| self.size(found)) {
-                let steps = self.laboratory.shrink(found.attempt.clone(), promise, is_fixed)?;
-                shrunk.push((promise, steps));
+                let steps = self.laboratory.shrink(found.attempt.clone(), invariant, is_fixed)?;
+                shrunk.push((invariant, steps));
             }
         }
         let search = self.laboratory.stage;
         self.laboratory.stage = Stage { first: NEW_SEEDS, deadline: self.begun + self.budget };
         let mut smallest = Vec::new();
-        for (promise, steps) in shrunk {
+        for (invariant, steps) in shrunk {
             let mut repeated = None;
             for attempt in steps.iter().rev() {
-                if repeated.is_none() && self.laboratory.repeats(attempt, promise)? {
-                    repeated = Some(Found { promise, attempt: attempt.clone() });
+                if repeated.is_none() && self.laboratory.repeats(attempt, invariant)? {
+                    repeated = Some(Found { invariant, attempt: attempt.clone() });
                 }
             }
             if repeated.is_none() {
-                self.found.retain(|found| found.promise != promise || found.attempt != steps[0]);
-                self.refuted.push(Found { promise, attempt: steps[0].clone() });
+                self.found.retain(|found| found.invariant != invariant || found.attempt != steps[0]);
+                self.refuted.push(Found { invariant, attempt: steps[0].clone() });
             }
             smallest.extend(repeated);
         }
         if smallest.is_empty() {
             self.laboratory.stage = search;
         }
-        // Among finds of the same size, the most important promise comes first.
-        smallest.sort_by_key(|found| (self.size(found), found.promise));
+        // Among finds of the same size, the most important invariant comes first.
+        smallest.sort_by_key(|found| (self.size(found), found.invariant));
         Ok(smallest)
     }
 
-    /// Other single faults that clearly break the same promise as the smallest find, with new seeds. Also tests the find with other durations.
+    /// Other single faults that clearly break the same invariant as the smallest find, with new seeds. Also tests the find with other durations.
     fn others(&mut self, smallest: Option<&Found>) -> Result<Vec<Attempt>, Error> {
-        let Some(Found { promise, attempt: first }) = smallest else { return Ok(Vec::new()) };
+        let Some(Found { invariant, attempt: first }) = smallest else { return Ok(Vec::new()) };
         self.laboratory.test(&first.durations(), SEEDS)?;
         let mut others: Vec<Attempt> = Vec::new();
-        for Found { attempt, .. } in self.found.iter().filter(|found| found.promise == *promise) {
+        for Found { attempt, .. } in self.found.iter().filter(|found| found.invariant == *invariant) {
             let is_new = others.iter().chain([first]).all(|other| !other.has_same_faults(attempt));
             if is_new && attempt.faults.len() == 1 {
                 others.push(attempt.clone());
             }
         }
         self.laboratory.test(&others, SEEDS / 4)?;
-        others.retain(|other| self.laboratory.breaks(other, *promise));
+        others.retain(|other| self.laboratory.breaks(other, *invariant));
         Ok(others)
     }
 
-    /// How large a find is. A check that is not about the promise counts like a fault.
-    fn size(&self, Found { promise, attempt }: &Found) -> (usize, (usize, usize, usize, usize)) {
-        let more = self.laboratory.promises[*promise].needs_more(attempt.checks);
+    /// How large a find is. A check that is not about the invariant counts like a fault.
+    fn size(&self, Found { invariant, attempt }: &Found) -> (usize, (usize, usize, usize, usize)) {
+        let more = self.laboratory.invariants[*invariant].needs_more(attempt.checks);
         (attempt.faults.len() + usize::from(more), attempt.size())
     }
 }

@@ -13,18 +13,18 @@ use crate::{
 const NODES_MIN: usize = 3;
 
 impl Laboratory<'_> {
-    /// Makes an attempt smaller as long as the rest still breaks the promise. Returns all steps, and the smallest one is the last.
+    /// Makes an attempt smaller as long as the rest still breaks the invariant. Returns all steps, and the smallest one is the last.
     pub(crate) fn shrink(
         &mut self,
         attempt: Attempt,
-        promise: usize,
+        invariant: usize,
         is_fixed: bool,
     ) -> Result<Vec<Attempt>, Error> {
         let mut steps = vec![attempt];
         'smaller: loop {
             let smallest = &steps[steps.len() - 1];
             for simpler in simpler(smallest, &self.special) {
-                if self.confirm(&simpler, promise)? {
+                if self.confirm(&simpler, invariant)? {
                     steps.push(simpler);
                     continue 'smaller;
                 }
@@ -34,7 +34,7 @@ impl Laboratory<'_> {
         let smallest = steps[steps.len() - 1].clone();
         for nodes in NODES_MIN.max(2 * smallest.hit() + 1)..if is_fixed { 0 } else { smallest.nodes } {
             let smaller = Attempt { nodes, ..smallest.clone() };
-            if self.confirm(&smaller, promise)? {
+            if self.confirm(&smaller, invariant)? {
                 steps.push(smaller);
                 break;
             }

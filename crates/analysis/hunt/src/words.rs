@@ -8,21 +8,21 @@ use rumormill_protocol::{text::list, units};
 use rumormill_scenario::{Direction, Fault, FaultKind};
 
 use crate::{
-    Promise,
+    Invariant,
     attempt::{Attempt, Checks},
 };
 
-/// An attempt and a promise that it breaks, as a sentence without a full stop.
-pub(crate) fn sentence(attempt: &Attempt, promise: &Promise, special: &[SpecialNodes]) -> String {
-    let broken = promise.broken(attempt);
-    match condition(attempt, promise, special) {
+/// An attempt and an invariant that it breaks, as a sentence without a full stop.
+pub(crate) fn sentence(attempt: &Attempt, invariant: &Invariant, special: &[SpecialNodes]) -> String {
+    let broken = invariant.broken(attempt);
+    match condition(attempt, invariant, special) {
         condition if condition.is_empty() => format!("Without any fault, {broken}"),
         condition => format!("If {condition}, {broken}"),
     }
 }
 
-/// Everything that breaks a promise, such as `one node is offline for 30 s, and 15 s later one node joins`. Empty if there is no cause.
-pub(crate) fn condition(attempt: &Attempt, promise: &Promise, special: &[SpecialNodes]) -> String {
+/// Everything that breaks an invariant, such as `one node is offline for 30 s, and 15 s later one node joins`. Empty if there is no cause.
+pub(crate) fn condition(attempt: &Attempt, invariant: &Invariant, special: &[SpecialNodes]) -> String {
     let mut parts = Vec::new();
     let mut faults: Vec<_> = attempt.faults.iter().collect();
     faults.sort_by_key(|fault| fault.at);
@@ -31,7 +31,7 @@ pub(crate) fn condition(attempt: &Attempt, promise: &Promise, special: &[Special
         let after = if later.is_zero() { String::new() } else { format!("{} later ", time(later)) };
         parts.push(after + &clause(fault, attempt, special));
     }
-    if promise.needs_more(attempt.checks) {
+    if invariant.needs_more(attempt.checks) {
         let Checks { write_during, write_after, crash } = attempt.checks;
         let more = [
             (write_during, "a node writes"),

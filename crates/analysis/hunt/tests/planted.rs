@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_buggy::Bug;
 use rumormill_harness::Registry;
-use rumormill_hunt::{Find, Hunt, HuntReport, Promise, kinds};
+use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, kinds};
 use rumormill_scenario::{Fault, FaultKind};
 
 /// The smallest find with these settings.
@@ -16,14 +16,14 @@ fn hunt(settings: &[&str], nodes: Option<usize>) -> Find {
 
 fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> HuntReport {
     let registry = Registry::new([rumormill_buggy::all(), rumormill_models::all()]);
-    let mut conditions = registry.draft();
+    let mut conditions = registry.builder();
     settings.iter().for_each(|setting| conditions.set(setting).expect("a setting"));
     let hunt = Hunt {
         registry: &registry,
         conditions,
         nodes,
         kinds: kinds(),
-        promises: Promise::usual(),
+        invariants: Invariant::usual(),
         budget,
         goes_on: false,
         interrupted: Arc::new(|| false),

@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rumormill_harness::{Error, Registry};
-use rumormill_hunt::{Hunt, Promise, kinds};
+use rumormill_hunt::{Hunt, Invariant, kinds};
 use rumormill_protocol::{LIBRARY, text::list, units};
 use rumormill_scenario::FOUND;
 use rumormill_sweep::SweepProgress;
@@ -209,7 +209,7 @@ impl Library {
         budget: Duration,
         progress: &mut dyn SweepProgress,
     ) -> Result<(Weakness, String), Error> {
-        let mut conditions = registry.draft();
+        let mut conditions = registry.builder();
         conditions.set("on=sim")?;
         conditions.set(&format!("protocol={protocol}"))?;
         if protocol == LIBRARY {
@@ -225,7 +225,7 @@ impl Library {
                 .into_iter()
                 .filter(|kind| !self.without.iter().any(|name| name == kind.name()))
                 .collect(),
-            promises: Promise::usual(),
+            invariants: Invariant::usual(),
             budget,
             goes_on: false,
             interrupted: progress.interruption(),

@@ -22,7 +22,7 @@ pub const NAME: &str = "league";
 const NODES_QUICK: usize = 1_000;
 const REPETITIONS: u64 = 3;
 
-/// The reasons why some libraries did not run, beside the kept figures. One per line.
+/// The reasons why some libraries did not run, beside the kept metrics. One per line.
 const LEFT_OUT: &str = "left-out.txt";
 
 /// The text below the title of docs/COMPARISON.md.
@@ -195,9 +195,9 @@ fn plan(
     }
     let mut series = Vec::new();
     for (cells, repetitions) in cells.into_iter().zip([REPETITIONS, 1]) {
-        let mut draft = registry.draft();
-        draft.overlay(text)?;
-        let mut all = draft.series()?;
+        let mut builder = registry.builder();
+        builder.overlay(text)?;
+        let mut all = builder.series()?;
         (all.cells, all.repetitions) = (cells, repetitions);
         if !all.cells.is_empty() {
             series.push(all);
@@ -213,14 +213,14 @@ impl Library {
             let problem = format!("needs a program that was built with --features {}", self.protocol);
             return Err(Error::BadInput(problem));
         }
-        let mut draft = registry.draft();
-        draft.overlay(text)?;
+        let mut builder = registry.builder();
+        builder.overlay(text)?;
         let node = Table::from_iter([("node".to_owned(), toml::Value::Table(self.node.clone()))]);
-        draft.set("on=sim")?;
-        draft.set(&format!("protocol={}", self.protocol))?;
-        draft.overlay(&node.to_string())?;
-        draft.set(&format!("cluster.nodes={nodes}"))?;
-        let scenario = draft.finish()?;
+        builder.set("on=sim")?;
+        builder.set(&format!("protocol={}", self.protocol))?;
+        builder.overlay(&node.to_string())?;
+        builder.set(&format!("cluster.nodes={nodes}"))?;
+        let scenario = builder.finish()?;
         // Some limits belong to the simulation.
         rumormill_sim::simulated(scenario.clone(), registry)?;
         Ok(scenario)
@@ -232,9 +232,9 @@ fn measure(all: &[Matrix], registry: &Registry, progress: &mut dyn SweepProgress
     for series in all {
         let simulated = |scenario| rumormill_sim::simulated(scenario, registry);
         let plan = rumormill_sweep::Plan::new(series, registry, simulated)?;
-        let figures = rumormill_sweep::figures(&plan, &[], progress);
+        let metrics = rumormill_sweep::metrics(&plan, &[], progress);
         progress.clear();
-        index.runs.extend(figures?.runs);
+        index.runs.extend(metrics?.runs);
     }
     Ok(index)
 }

@@ -59,17 +59,17 @@ impl Source {
     }
 
     fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Error> {
-        let mut draft = registry.draft();
+        let mut builder = registry.builder();
         let within = |why: String| Error::BadInput(format!("{}: {why}", self.name));
-        draft.overlay(&self.text).map_err(|error| within(error.to_string()))?;
-        let series = draft.series()?;
+        builder.overlay(&self.text).map_err(|error| within(error.to_string()))?;
+        let series = builder.series()?;
         let plan = Plan::new(&series, registry, |scenario| {
             rumormill_epidemic::experiment(&scenario)
                 .unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
         })?;
-        // An unknown figure should not cost minutes.
+        // An unknown metric should not cost minutes.
         self.head.paper.compare(&plan.index()).map_err(within)?;
-        rumormill_sweep::figures(&plan, &self.head.paper.figures(), progress)
+        rumormill_sweep::metrics(&plan, &self.head.paper.metrics(), progress)
     }
 }
 
@@ -119,7 +119,7 @@ pub fn reproduce(
     let names: Vec<_> = sources.iter().map(|source| source.name.clone()).collect();
     let directories = store.directories(&names)?;
     for (source, directory) in sources.into_iter().zip(directories) {
-        let Some(index) = figures(&source, wants_all, store, registry, progress)? else { continue };
+        let Some(index) = metrics(&source, wants_all, store, registry, progress)? else { continue };
         let Source { name, head: Head { protocol, paper }, text } = source;
         let is_epidemic = index.is_epidemic();
         let protocol = protocol.filter(|_| !is_epidemic);
@@ -141,8 +141,8 @@ pub fn page(results: &[Reproduction]) -> String {
     papers_page(INTRODUCTION, results)
 }
 
-/// The figures of a result: new ones, or kept ones. `None` if this program cannot measure it, and all are wanted.
-fn figures(
+/// The metrics of a result: new ones, or kept ones. `None` if this program cannot measure it, and all are wanted.
+fn metrics(
     source: &Source,
     wants_all: bool,
     store: &Store,

@@ -1,8 +1,8 @@
-//! Compares measured figures with those of a publication.
+//! Compares measured metrics with those of a publication.
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::Figure;
+use rumormill_metrics::Metric;
 use rumormill_protocol::{
     Unit,
     text::{list, paragraph},
@@ -31,7 +31,7 @@ pub struct Paper {
     pub finding: String,
     /// Authors, title, place and year.
     pub source: String,
-    /// The table, figure or section with the values.
+    /// The table, metric or section with the values.
     pub section: String,
     /// Address of the publication.
     pub link: String,
@@ -48,12 +48,13 @@ pub struct Paper {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Published {
-    /// Short name of the figure, as in `--require`.
-    figure: String,
+    /// Short name of the metric, as in `--require`.
+    #[serde(rename = "figure")]
+    metric: String,
     /// The values of the matrix to which it belongs.
     #[serde(default)]
     cell: BTreeMap<String, Value>,
-    /// If set, the published value is a multiple of the same figure in this cell.
+    /// If set, the published value is a multiple of the same metric in this cell.
     relative_to: Option<BTreeMap<String, Value>>,
     value: Option<Value>,
     at_most: Option<Value>,
@@ -133,23 +134,23 @@ impl Published {
         unit.parse(&text(value)).map(make)
     }
 
-    /// The figure in a cell, or its multiple of the figure in another cell.
-    fn measured(&self, cells: &[Vec<VariantRuns<'_>>], figure: &Figure) -> Option<Estimate> {
-        let own = estimate(cells, &self.cell, figure)?;
+    /// The metric in a cell, or its multiple of the metric in another cell.
+    fn measured(&self, cells: &[Vec<VariantRuns<'_>>], metric: &Metric) -> Option<Estimate> {
+        let own = estimate(cells, &self.cell, metric)?;
         match &self.relative_to {
-            Some(base) => own.relative_to(&estimate(cells, base, figure)?),
+            Some(base) => own.relative_to(&estimate(cells, base, metric)?),
             None => Some(own),
         }
     }
 
     fn compare(&self, index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Result<Comparison, String> {
-        let figure = Figure::find(&self.figure).ok_or("there is no such figure")?;
+        let metric = Metric::find(&self.metric).ok_or("there is no such metric")?;
         for wanted in [Some(&self.cell), self.relative_to.as_ref()].into_iter().flatten() {
             if !index.runs.iter().any(|run| fits(run.cell_settings(), wanted)) {
                 return Err(format!("the matrix has no cell {}", named(wanted)));
             }
         }
-        let unit = if self.relative_to.is_some() { Unit::Share } else { figure.unit };
+        let unit = if self.relative_to.is_some() { Unit::Share } else { metric.unit };
         let target = self.target(unit)?;
         let tolerance = self.tolerance.unwrap_or(TOLERANCE);
         let here = self.here.as_ref().map(|here| unit.parse(&text(here))).transpose()?;
@@ -159,7 +160,7 @@ impl Published {
         if here.is_some() && self.because.is_none() {
             return Err("another value `here` needs a reason in `because`".to_owned());
         }
-        let measured = self.measured(cells, &figure);
+        let measured = self.measured(cells, &metric);
         let meets = |target: Target| measured.is_some_and(|measured| target.is_met_by(&measured, tolerance));
         let agreement = if meets(target) {
             Agreement::Within
@@ -185,7 +186,7 @@ impl Published {
         };
         Ok(Comparison {
             cell,
-            label: figure.label.clone(),
+            label: metric.label.clone(),
             published,
             measured: measured.map_or_else(|| NOTHING.to_owned(), |measured| measured.shown(unit)),
             interval: measured.and_then(|measured| measured.ends(unit)).unwrap_or_default(),
@@ -196,15 +197,15 @@ impl Published {
     }
 }
 
-/// The mean of a figure over all cells with these values. `None` if one of them has no valid run with the figure.
+/// The mean of a metric over all cells with these values. `None` if one of them has no valid run with the metric.
 fn estimate(
     cells: &[Vec<VariantRuns<'_>>],
     wanted: &BTreeMap<String, Value>,
-    figure: &Figure,
+    metric: &Metric,
 ) -> Option<Estimate> {
     let mut estimates = Vec::new();
     for row in cells.iter().flatten().filter(|row| fits(row.cell_settings(), wanted)) {
-        estimates.push(row.estimate(&figure.path).filter(|_| row.is_valid())?);
+        estimates.push(row.estimate(&metric.path).filter(|_| row.is_valid())?);
     }
     Estimate::mean(&estimates)
 }
@@ -228,22 +229,22 @@ fn text(value: &Value) -> String {
 }
 
 impl Paper {
-    /// The figures of the published values. Unknown names are left out.
-    pub fn figures(&self) -> Vec<Figure> {
-        self.published.iter().filter_map(|published| Figure::find(&published.figure)).collect()
+    /// The metrics of the published values. Unknown names are left out.
+    pub fn metrics(&self) -> Vec<Metric> {
+        self.published.iter().filter_map(|published| Metric::find(&published.metric)).collect()
     }
 
-    /// Compares all published values with the figures of finished runs.
+    /// Compares all published values with the metrics of finished runs.
     ///
     /// # Errors
-    /// If a published value does not belong to a figure and a cell of these runs. This does not depend on whether the runs have
+    /// If a published value does not belong to a metric and a cell of these runs. This does not depend on whether the runs have
     /// finished.
     pub fn compare(&self, index: &Index) -> Result<Vec<Comparison>, String> {
         let cells = cells(index);
         let mut comparisons = Vec::new();
         for published in &self.published {
             let compared = published.compare(index, &cells);
-            let compared = compared.map_err(|why| format!("paper.published, {}: {why}", published.figure))?;
+            let compared = compared.map_err(|why| format!("paper.published, {}: {why}", published.metric))?;
             comparisons.push(compared);
         }
         Ok(comparisons)
@@ -355,7 +356,7 @@ impl Comparison {
         [&self.published, &self.measured, &self.interval, &self.verdict].map(Clone::clone).into()
     }
 
-    /// The cell and the figure.
+    /// The cell and the metric.
     fn name(&self) -> String {
         if self.cell.is_empty() { self.label.clone() } else { format!("{}: {}", self.cell, self.label) }
     }

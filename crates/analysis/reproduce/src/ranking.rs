@@ -2,7 +2,7 @@
 
 use std::cmp::{Ordering, Reverse};
 
-use rumormill_metrics::{Better, Figure, detection::FALSE_POSITIVES};
+use rumormill_metrics::{Better, Metric, detection::FALSE_POSITIVES};
 use rumormill_protocol::text::paragraph;
 use rumormill_report::{
     Index, MARK, Table,
@@ -17,7 +17,7 @@ pub(crate) const LIBRARY: &str = "library";
 /// The key of a cell that names the number of nodes.
 pub(crate) const NODES: &str = "nodes";
 
-/// Shown if a library has no such figure.
+/// Shown if a library has no such metric.
 const NOTHING: &str = "–";
 
 /// The table `[question]` of a scenario file.
@@ -26,14 +26,14 @@ const NOTHING: &str = "–";
 pub(crate) struct Question {
     /// The question of a reader who looks for a library.
     pub(crate) title: String,
-    /// Short names of the figures that answer it. The first one decides the order, and the next one if it is equal.
-    pub(crate) figures: Vec<String>,
+    /// Short names of the metrics that answer it. The first one decides the order, and the next one if it is equal.
+    pub(crate) metrics: Vec<String>,
     /// Whether libraries that do not notice dead nodes come last.
     #[serde(default)]
     pub(crate) needs_detection: bool,
     /// The numbers of nodes.
     pub(crate) sizes: Vec<usize>,
-    /// A sentence that explains the figures.
+    /// A sentence that explains the metrics.
     pub(crate) meaning: String,
 }
 
@@ -41,10 +41,10 @@ pub(crate) struct Question {
 #[derive(Clone, Debug)]
 pub struct Ranking {
     question: Question,
-    figures: Vec<Figure>,
+    metrics: Vec<Metric>,
     /// The numbers of nodes, in ascending order.
     sizes: Vec<String>,
-    /// The libraries, the best one first, with a cell for each size and figure.
+    /// The libraries, the best one first, with a cell for each size and metric.
     lines: Vec<(String, Vec<String>)>,
     /// The reasons for missing cells.
     left_out: Vec<String>,
@@ -54,33 +54,33 @@ impl Ranking {
     /// Ranks the libraries of an index. Its cells have the keys [`LIBRARY`] and [`NODES`].
     ///
     /// # Errors
-    /// If the question names an unknown figure.
+    /// If the question names an unknown metric.
     pub(crate) fn new(question: Question, index: &Index, left_out: Vec<String>) -> Result<Self, String> {
-        let find = |name: &String| Figure::find(name).ok_or_else(|| format!("there is no figure {name}"));
-        let figures = question.figures.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+        let find = |name: &String| Metric::find(name).ok_or_else(|| format!("there is no metric {name}"));
+        let metrics = question.metrics.iter().map(find).collect::<Result<Vec<_>, _>>()?;
         let cells = cells(index);
         let rows: Vec<&VariantRuns<'_>> = cells.iter().flatten().collect();
         let mut sizes = values(&rows, NODES);
         sizes.sort_by_key(|size| size.parse::<u64>().unwrap_or(u64::MAX));
         let mut entrants = Vec::new();
         for library in values(&rows, LIBRARY) {
-            entrants.push(Entrant::new(library, &rows, &figures, &sizes));
+            entrants.push(Entrant::new(library, &rows, &metrics, &sizes));
         }
-        let order = by_weight(&entrants, figures.len(), sizes.len());
+        let order = by_weight(&entrants, metrics.len(), sizes.len());
         entrants.sort_by(|one, other| {
             let by_detection = one.is_blind.cmp(&other.is_blind);
-            let by_figures = one.compare(other, &order);
-            if question.needs_detection { by_detection.then(by_figures) } else { by_figures }
+            let by_metrics = one.compare(other, &order);
+            if question.needs_detection { by_detection.then(by_metrics) } else { by_metrics }
         });
         let lines = entrants.into_iter().map(|entrant| (entrant.library, shown(entrant.places))).collect();
-        Ok(Self { question, figures, sizes, lines, left_out })
+        Ok(Self { question, metrics, sizes, lines, left_out })
     }
 
     fn table(&self) -> Table {
         let mut columns = Vec::new();
-        for figure in &self.figures {
+        for metric in &self.metrics {
             for size in &self.sizes {
-                columns.push(format!("{}, {size} nodes", figure.name));
+                columns.push(format!("{}, {size} nodes", metric.name));
             }
         }
         let mut table = Table::new(columns);
@@ -119,24 +119,24 @@ impl Ranking {
     }
 }
 
-/// A library with its figures.
+/// A library with its metrics.
 #[derive(Debug)]
 struct Entrant {
     library: String,
     /// Whether it does not notice dead nodes.
     is_blind: bool,
-    /// All sizes of the first figure, then all sizes of the next one.
+    /// All sizes of the first metric, then all sizes of the next one.
     places: Vec<Option<Place>>,
 }
 
 impl Entrant {
-    fn new(library: String, rows: &[&VariantRuns<'_>], figures: &[Figure], sizes: &[String]) -> Self {
+    fn new(library: String, rows: &[&VariantRuns<'_>], metrics: &[Metric], sizes: &[String]) -> Self {
         let own: Vec<_> = rows.iter().filter(|row| value(row, LIBRARY) == library).collect();
         let mut places = Vec::new();
-        for figure in figures {
+        for metric in metrics {
             for size in sizes {
                 let row = own.iter().find(|row| value(row, NODES) == *size);
-                places.push(row.and_then(|row| Place::new(row, figure)));
+                places.push(row.and_then(|row| Place::new(row, metric)));
             }
         }
         let is_blind = own.iter().all(|row| row.estimate(&FALSE_POSITIVES.path()).is_none());
@@ -151,21 +151,21 @@ impl Entrant {
     }
 }
 
-/// The order in which places decide. The largest size that most libraries can run comes first for each figure.
-fn by_weight(entrants: &[Entrant], figures: usize, sizes: usize) -> Vec<usize> {
+/// The order in which places decide. The largest size that most libraries can run comes first for each metric.
+fn by_weight(entrants: &[Entrant], metrics: usize, sizes: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..sizes).collect();
     order.sort_by_key(|&size| {
         let runs = entrants.iter().filter(|entrant| entrant.places[size].is_some()).count();
         Reverse((runs, size))
     });
-    (0..figures).flat_map(|figure| order.iter().map(move |size| figure * sizes + size)).collect()
+    (0..metrics).flat_map(|metric| order.iter().map(move |size| metric * sizes + size)).collect()
 }
 
 fn shown(places: Vec<Option<Place>>) -> Vec<String> {
     places.into_iter().map(|place| place.map_or_else(|| NOTHING.to_owned(), |place| place.shown)).collect()
 }
 
-/// The figure of a library at one size.
+/// The metric of a library at one size.
 #[derive(Debug)]
 struct Place {
     shown: String,
@@ -176,19 +176,19 @@ struct Place {
 }
 
 impl Place {
-    fn new(row: &VariantRuns<'_>, figure: &Figure) -> Option<Self> {
-        let estimate = row.estimate(&figure.path)?;
+    fn new(row: &VariantRuns<'_>, metric: &Metric) -> Option<Self> {
+        let estimate = row.estimate(&metric.path)?;
         let margin = estimate.margin().map(|share| format!(" ±{:.0} %", (share * 100.0).ceil()));
         let mark = if row.is_valid() { "" } else { MARK };
         let mean = estimate.interval.mean;
         Some(Self {
-            shown: estimate.shown(figure.unit) + mark + &margin.unwrap_or_default(),
+            shown: estimate.shown(metric.unit) + mark + &margin.unwrap_or_default(),
             is_uncertain: estimate.is_bound || !row.is_valid(),
-            rank: if figure.better == Better::Higher { -mean } else { mean },
+            rank: if metric.better == Better::Higher { -mean } else { mean },
         })
     }
 
-    /// Missing figures come last.
+    /// Missing metrics come last.
     fn compare(one: Option<&Self>, other: Option<&Self>) -> Ordering {
         match (one, other) {
             (Some(one), Some(other)) => {

@@ -8,7 +8,7 @@ use rumormill_sweep::files::read_text;
 
 /// A built-in scenario file, or one of the user.
 pub(crate) struct ScenarioFile {
-    /// The name of the file without its extension. The directory with the figures has the same name.
+    /// The name of the file without its extension. The directory with the metrics has the same name.
     pub(crate) name: String,
     pub(crate) text: String,
 }

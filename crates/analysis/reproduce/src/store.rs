@@ -1,4 +1,4 @@
-//! Measured figures in directories, from which the pages can be made again.
+//! Measured metrics in directories, from which the pages can be made again.
 
 use std::path::PathBuf;
 
@@ -6,14 +6,14 @@ use rumormill_harness::Error;
 use rumormill_report::Index;
 use rumormill_sweep::files::{Existing, RunDirectory, index, read_text, result::SCENARIO};
 
-/// The directories for figures. Each result has its own directory below them.
+/// The directories for metrics. Each result has its own directory below them.
 #[derive(Clone, Debug, Default)]
 pub struct Store {
-    /// The directory for new figures. `None` means that they are not written.
+    /// The directory for new metrics. `None` means that they are not written.
     pub out: Option<PathBuf>,
-    /// Whether new figures replace earlier ones in `out`.
+    /// Whether new metrics replace earlier ones in `out`.
     pub overwrite: bool,
-    /// A directory that was `out` earlier. If it is set, its figures are used and nothing is measured.
+    /// A directory that was `out` earlier. If it is set, its metrics are used and nothing is measured.
     pub kept: Option<PathBuf>,
 }
 
@@ -30,7 +30,7 @@ impl Store {
         Ok(directories)
     }
 
-    /// The figures of --kept for a result with this scenario file. `None` without --kept.
+    /// The metrics of --kept for a result with this scenario file. `None` without --kept.
     pub(crate) fn kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
         let place = home.join(name);
@@ -38,9 +38,9 @@ impl Store {
         let index = index::read(&place).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
         let measured = read_text(&place.join(SCENARIO)).unwrap_or_default();
         let problem = match index {
-            None => "no figures",
+            None => "no metrics",
             Some(_) if settings(&measured) != settings(scenario) => {
-                "the figures of another scenario: measure it again"
+                "the metrics of another scenario: measure it again"
             }
             index => return Ok(index),
         };
@@ -56,7 +56,7 @@ impl Store {
     }
 }
 
-/// Writes the figures of a result, with its scenario file. [`Store::kept`] reads them.
+/// Writes the metrics of a result, with its scenario file. [`Store::kept`] reads them.
 pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> Result<(), Error> {
     directory.write(Index::NAME, index.json().as_bytes())?;
     directory.write(SCENARIO, scenario.as_bytes())

@@ -95,15 +95,15 @@ impl Answer<'_, '_> {
         if expected.detection_max > self.search.limits.detection {
             options += &format!(" --detect-within {}s", (expected.detection_max * 1.02 * 2.0).ceil() / 2.0);
         }
-        let deaths = self.figures(self.found.choice).false_deaths.max(expected.false_deaths * 2.0);
+        let deaths = self.metrics(self.found.choice).false_deaths.max(expected.false_deaths * 2.0);
         if deaths > self.search.limits.false_deaths {
             options += &format!(" --false-deaths-per-hour {}", (deaths * 10.0).ceil() / 10.0);
         }
         options
     }
 
-    /// The figures of settings: simulated, or expected if they were not simulated.
-    fn figures(&self, choice: Choice) -> Expected {
+    /// The metrics of settings: simulated, or expected if they were not simulated.
+    fn metrics(&self, choice: Choice) -> Expected {
         let expected = self.search.formula.expect(choice);
         let Some(measured) = self.search.formula.measured(choice) else { return expected };
         Expected {
@@ -134,10 +134,10 @@ impl Answer<'_, '_> {
         effects.join(", ").replace('-', "−")
     }
 
-    /// A table with the figures of the current and the best settings, and the limits.
+    /// A table with the metrics of the current and the best settings, and the limits.
     fn table(&self) -> String {
-        let now = self.figures(self.search.current);
-        let then = self.figures(self.found.choice);
+        let now = self.metrics(self.search.current);
+        let then = self.metrics(self.found.choice);
         let Limits { detection, false_deaths } = self.search.limits;
         let mut text = format!("\n{:<36}{:>13}{:>13}{:>10}\n", "", "now", "then", "limit");
         let [before, after] = [now.wire, then.wire].map(units::bytes_per_second);
@@ -154,14 +154,14 @@ impl Answer<'_, '_> {
     fn deaths(&self, choice: Choice) -> String {
         match self.search.formula.measured(choice) {
             Some(one) if one.false_deaths == 1 => format!("1 in {} h", units::significant(one.hours())),
-            _ => units::significant(self.figures(choice).false_deaths),
+            _ => units::significant(self.metrics(choice).false_deaths),
         }
     }
 
     /// The runs behind the answer, and what happens in worse conditions.
     fn evidence(&self) -> String {
         let Some(measured) = self.search.formula.measured(self.found.choice) else {
-            return "These settings were not simulated yet. Their figures are estimates.".to_owned();
+            return "These settings were not simulated yet. Their metrics are estimates.".to_owned();
         };
         let mut text = format!(
             "Simulated: {} crashes and {} hours. The effects of single changes are estimates.",
@@ -207,9 +207,9 @@ impl Answer<'_, '_> {
     /// All of them keep the limit for false deaths, except perhaps the current ones.
     pub(crate) fn tradeoff(&self) -> Vec<Candidate> {
         let Search { formula, limits, current, alternatives, .. } = self.search;
-        let mut all = vec![(self.figures(*current), *current)];
+        let mut all = vec![(self.metrics(*current), *current)];
         for &choice in alternatives {
-            all.push((self.figures(choice), choice));
+            all.push((self.metrics(choice), choice));
         }
         all.sort_by(|one, other| one.0.detection.total_cmp(&other.0.detection));
         let mut cheapest = f64::INFINITY;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_models::MemberlistSettings;
 use rumormill_protocol::{Declared, Product, SettingValue, Settings};
-use rumormill_scenario::{Draft, ProtocolSettings, ScenarioError, import::shown};
+use rumormill_scenario::{ProtocolSettings, ScenarioBuilder, ScenarioError, import::shown};
 
 /// The values to try, besides the current ones. `gossip_interval` and `gossip_nodes` are missing, because they change the bytes by less than 3 %.
 const PROBE_INTERVALS_MS: [u64; 17] = [
@@ -130,13 +130,13 @@ impl Choice {
     }
 
     /// Gives the nodes of a scenario these settings.
-    pub(crate) fn apply(self, draft: &mut Draft) -> Result<(), ScenarioError> {
+    pub(crate) fn apply(self, builder: &mut ScenarioBuilder) -> Result<(), ScenarioError> {
         let of_preset = self.preset.map_or_else(Vec::new, preset_values);
         if let Some(preset) = self.preset {
-            draft.set(&format!("node.{PRESET}={preset}"))?;
+            builder.set(&format!("node.{PRESET}={preset}"))?;
         }
         for (name, value) in of_preset.into_iter().chain(self.values()) {
-            draft.set(&format!("node.{name}={}", shown(value)))?;
+            builder.set(&format!("node.{name}={}", shown(value)))?;
         }
         Ok(())
     }
@@ -230,9 +230,9 @@ mod tests {
     /// The settings that `tune` can propose for a product.
     fn proposed(protocol: &str) -> BTreeSet<&'static str> {
         let registry = Registry::new([rumormill_node::all(), rumormill_models::all()]);
-        let mut draft = registry.draft();
-        draft.set(&format!("protocol={protocol}")).expect("a protocol");
-        let scenario = draft.finish().expect("a valid scenario");
+        let mut builder = registry.builder();
+        builder.set(&format!("protocol={protocol}")).expect("a protocol");
+        let scenario = builder.finish().expect("a valid scenario");
         let product = product(&scenario, registry.protocols()).expect("valid defaults");
         let current = Choice::from_settings(&scenario.node, product);
         let all = current.alternatives(product).into_iter().chain(current.suspicions(product));

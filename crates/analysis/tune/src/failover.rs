@@ -37,7 +37,7 @@ struct Outage {
 /// Compares the values, and proposes the longest one that keeps the limit.
 pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Result<Recommendation, Error> {
     let registry = tune.registry;
-    let scenario = tune.draft.clone().finish()?;
+    let scenario = tune.builder.clone().finish()?;
     if scenario.faults.is_empty() {
         let problem =
             "the scenario has no fault: give it one that ends primaries, such as a crash of \"zone:a\"";
@@ -50,14 +50,14 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
     for factor in if now < SHORT { LONGER } else { SHORTER } {
         // Ten values per second are enough.
         let timeout = ((now.as_secs_f64() * factor * 10.0).round() as u64).max(1) * 100;
-        let mut own = tune.draft.clone();
+        let mut own = tune.builder.clone();
         own.set(&format!("node.node_timeout={timeout}ms"))?;
         let mut series = own.series()?;
         series.repetitions = RUNS;
         let node = series.cells[0].scenario.node.clone();
         let mut plan = Plan::new(&series, registry, |scenario| rumormill_sim::simulated(scenario, registry))?;
         plan.commit = tune.commit;
-        let directory = home.draft.within(&format!("{timeout}ms"))?;
+        let directory = home.builder.within(&format!("{timeout}ms"))?;
         let results =
             rumormill_sweep::results(&plan, Some(&directory), &mut Quiet::new(progress.interruption()))?;
         let mut change = import::change(&scenario.node, &node, product);
@@ -114,7 +114,7 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
 }
 
 impl Outage {
-    /// The figures of these runs. `None` if no shard lost its primary.
+    /// The metrics of these runs. `None` if no shard lost its primary.
     fn from_results(results: &[RunResult], change: SettingsChange, line: String) -> Option<Self> {
         let mut usual = Vec::new();
         let mut longest = 0.0_f64;

@@ -20,7 +20,7 @@ const CRASHES: usize = 10_000;
 /// The time in which a refutation reaches the other nodes, in seconds.
 const REFUTED_AFTER: f64 = 1.5;
 
-/// The expected figures of some settings.
+/// The expected metrics of some settings.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Expected {
     /// Bytes per node and second.
@@ -45,7 +45,7 @@ pub(crate) struct Formula {
     first: Option<Choice>,
 }
 
-/// Simulated settings, and how much their figures differ from the formulas.
+/// Simulated settings, and how much their metrics differ from the formulas.
 struct Simulated {
     choice: Choice,
     measured: TrialResult,
@@ -82,7 +82,7 @@ impl Formula {
         }
     }
 
-    /// Corrects the formulas with simulated figures of these settings.
+    /// Corrects the formulas with simulated metrics of these settings.
     pub(crate) fn correct(&mut self, choice: Choice, measured: TrialResult) {
         self.simulated.retain(|one| one.choice != choice);
         let all = &self.crashes[choice.suspicion_mult];
@@ -97,7 +97,7 @@ impl Formula {
         self.first.get_or_insert(choice);
     }
 
-    /// The simulated figures of these settings.
+    /// The simulated metrics of these settings.
     pub(crate) fn measured(&self, choice: Choice) -> Option<&TrialResult> {
         self.simulated.iter().find(|one| one.choice == choice).map(|one| &one.measured)
     }
@@ -113,7 +113,7 @@ impl Formula {
         all[(all.len() as f64 * SAFE_QUANTILE) as usize] * choice.probe_interval.as_secs_f64()
     }
 
-    /// The expected figures of settings. The settings that were simulated last correct those that were not simulated.
+    /// The expected metrics of settings. The settings that were simulated last correct those that were not simulated.
     pub(crate) fn expect(&self, choice: Choice) -> Expected {
         let of_this = self.simulated.iter().find(|one| one.choice == choice);
         let correction = of_this.or(self.simulated.last()).expect("the current settings were simulated");
@@ -128,7 +128,7 @@ impl Formula {
         expected
     }
 
-    /// The figures of the formulas alone. Only differences between settings are right.
+    /// The metrics of the formulas alone. Only differences between settings are right.
     pub(crate) fn uncorrected(&self, choice: Choice) -> Expected {
         let all = &self.crashes[choice.suspicion_mult];
         let interval = choice.probe_interval.as_secs_f64();

@@ -49,7 +49,7 @@ pub(crate) fn recommend(
     limits: Limits,
     progress: &mut dyn SweepProgress,
 ) -> Result<Recommendation, Error> {
-    let mut series = tune.draft.clone().series()?;
+    let mut series = tune.builder.clone().series()?;
     let scenario = &mut series.cells[0].scenario;
     scenario.phases.cool_down = scenario.phases.cool_down.max(COOL_DOWN);
     let before = scenario.node.clone();
@@ -64,7 +64,7 @@ pub(crate) fn recommend(
     let mut search = Search {
         tune,
         limits,
-        home: &home.draft,
+        home: &home.builder,
         progress,
         incident: shortened(series.clone())?,
         whole: with_crashes(series)?,
@@ -186,7 +186,7 @@ impl Search<'_> {
     fn more_gossip(&self, product: &Product) -> Result<String, Error> {
         let now = self.node(self.current)?;
         let settings = now.read::<MemberlistSettings>();
-        let mut draft = self.tune.draft.clone();
+        let mut builder = self.tune.builder.clone();
         let mut words = Vec::new();
         for (setting, value) in [
             ("gossip_nodes", SettingValue::Whole(settings.gossip_nodes as u64 * 2)),
@@ -194,13 +194,13 @@ impl Search<'_> {
         ] {
             // The options come last.
             let Some(key) = product.keys.iter().rfind(|key| key.setting == setting) else { continue };
-            draft.set(&format!("node.{setting}={}", import::shown(value)))?;
+            builder.set(&format!("node.{setting}={}", import::shown(value)))?;
             words.push(format!("{}={}", key.path, import::shown(value)));
         }
         if words.is_empty() {
             return Ok(String::new());
         }
-        let more = draft.series()?.cells.remove(0).scenario.node;
+        let more = builder.series()?.cells.remove(0).scenario.node;
         let runs = INCIDENTS_MIN * 3;
         let [now, more] = [self.measure(now, 3, runs, None)?, self.measure(more, 3, runs, None)?]
             .map(|results| IncidentOutcome::from_results(&results).runs_with_deaths);
@@ -239,11 +239,11 @@ impl Search<'_> {
 
     /// The settings of a node.
     fn node(&self, number: usize) -> Result<ProtocolSettings, Error> {
-        let mut draft = self.tune.draft.clone();
+        let mut builder = self.tune.builder.clone();
         if number != self.current {
-            self.suspicions[number - 1].apply(&mut draft)?;
+            self.suspicions[number - 1].apply(&mut builder)?;
         }
-        Ok(draft.series()?.cells.remove(0).scenario.node)
+        Ok(builder.series()?.cells.remove(0).scenario.node)
     }
 
     /// The longest suspicion with which all nodes are expected to know of a crash in this time.

@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rumormill_harness::{Error, Registry};
-use rumormill_scenario::Draft;
+use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::files::NewDirectory;
 
 /// The longest time for `--detect-within`.
@@ -14,7 +14,7 @@ pub struct Tune<'a> {
     /// The protocols.
     pub registry: &'a Registry,
     /// The scenario with the current settings, in virtual time.
-    pub draft: Draft,
+    pub builder: ScenarioBuilder,
     /// Each node stops for this time once an hour, besides the faults of the scenario.
     pub pause: Option<Duration>,
     /// The limit for the time until all nodes know of a dead node, at most 600 s. Only a search for Redis or Valkey can do without it.

@@ -8,7 +8,7 @@ use rumormill_sweep::files::NewDirectory;
 
 /// The answer of a search. Its files are removed unless [`save`](Self::save) is called.
 pub struct Recommendation {
-    /// The proposed settings with their figures, as text for a terminal.
+    /// The proposed settings with their metrics, as text for a terminal.
     pub text: String,
     /// Whether users of the product can choose settings that keep the limits.
     pub keeps_limits: bool,
@@ -22,7 +22,7 @@ impl Recommendation {
     /// # Errors
     /// If a file cannot be written or moved.
     pub fn save(&self) -> Result<PathBuf, Error> {
-        self.home.draft.write(PAGE, tradeoff_page(&self.page).as_bytes())?;
+        self.home.builder.write(PAGE, tradeoff_page(&self.page).as_bytes())?;
         self.home.finish()?;
         Ok(self.home.path().join(PAGE))
     }

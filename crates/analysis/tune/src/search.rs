@@ -36,9 +36,9 @@ pub(crate) struct Found {
     pub(crate) choice: Choice,
     /// If they do not keep the limits, no others do. These are the nearest.
     pub(crate) keeps_limits: bool,
-    /// The figures if stops last twice as long and twice as many packets are lost.
+    /// The metrics if stops last twice as long and twice as many packets are lost.
     pub(crate) harder: Option<TrialResult>,
-    /// If they break the limits then: the figures of the current settings in the same conditions.
+    /// If they break the limits then: the metrics of the current settings in the same conditions.
     pub(crate) harder_now: Option<TrialResult>,
     /// If they break the limits then: settings that kept them in a simulation.
     pub(crate) safer: Option<Choice>,
@@ -121,7 +121,7 @@ impl Search<'_> {
         best
     }
 
-    /// Whether simulated figures keep both limits.
+    /// Whether simulated metrics keep both limits.
     pub(crate) fn keeps_limits(&self, measured: &TrialResult) -> bool {
         self.limits.are_kept(measured.detection(0.99), measured.certain_deaths_per_hour())
     }
@@ -157,7 +157,7 @@ impl Search<'_> {
         (detection_max / detection_limit).max(1.0).ln() + (deaths / deaths_limit).max(1.0).ln()
     }
 
-    /// Shows the figures of settings, and the limits that they break.
+    /// Shows the metrics of settings, and the limits that they break.
     fn say(&mut self, what: &str, choice: Choice) {
         let Some(measured) = self.formula.measured(choice) else { return };
         let detection = measured.detection(0.99);

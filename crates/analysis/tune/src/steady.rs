@@ -32,7 +32,7 @@ pub(crate) fn recommend(
     progress: &mut dyn SweepProgress,
 ) -> Result<Recommendation, Error> {
     let laboratory = Laboratory {
-        draft: tune.draft.clone(),
+        builder: tune.builder.clone(),
         pause: tune.pause,
         seed: seed.wrapping_sub(1) % SEARCHES * SEEDS + 1,
         cool_down: Duration::from_secs_f64(limits.detection * 2.0 + 60.0),

@@ -8,7 +8,7 @@ use std::{
 use rumormill_harness as harness;
 use rumormill_harness::{Error, Registry, Variant};
 use rumormill_metrics::{Histogram, detection};
-use rumormill_scenario::{Draft, Fault, FaultKind, FaultSettings, Scenario, Victims};
+use rumormill_scenario::{Fault, FaultKind, FaultSettings, Scenario, ScenarioBuilder, Victims};
 use rumormill_sim::{Sim, simulate_all};
 use rumormill_sweep::SweepProgress;
 
@@ -40,7 +40,7 @@ pub(crate) struct Effort {
     pub(crate) hours: f64,
 }
 
-/// The figures of all runs with the same settings.
+/// The metrics of all runs with the same settings.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TrialResult {
     /// The times until all nodes knew of a crash. If some node never learned of it, this is the time until the end of the run.
@@ -119,7 +119,7 @@ impl TrialResult {
 
 /// Runs the scenario with different settings.
 pub(crate) struct Laboratory<'a> {
-    pub(crate) draft: Draft,
+    pub(crate) builder: ScenarioBuilder,
     /// Each node stops for this time once an hour, besides the faults of the scenario.
     pub(crate) pause: Option<Duration>,
     pub(crate) seed: u64,
@@ -146,11 +146,11 @@ struct Run {
 impl Laboratory<'_> {
     /// The scenario with these settings. Stops last `harder` times as long, and `harder` times as many packets are lost.
     pub(crate) fn scenario(&self, choice: Option<Choice>, harder: u32) -> Result<Scenario, Error> {
-        let mut draft = self.draft.clone();
+        let mut builder = self.builder.clone();
         if let Some(choice) = choice {
-            choice.apply(&mut draft)?;
+            choice.apply(&mut builder)?;
         }
-        let mut scenario = draft.finish()?;
+        let mut scenario = builder.finish()?;
         if let Some(pause) = self.pause {
             scenario.faults.push(Fault {
                 lasts: Some(pause),
@@ -233,8 +233,8 @@ impl Laboratory<'_> {
         self.seed += 1;
         scenario.update_plan()?;
         let protocol = self.registry.named("protocol", &scenario.protocol)?;
-        let world = Arc::new(Sim::from_settings(&scenario.run));
-        Ok(Run { variant: Variant::new(scenario, protocol, world), has_added_crashes: crashes > 0 })
+        let backend = Arc::new(Sim::from_settings(&scenario.run));
+        Ok(Run { variant: Variant::new(scenario, protocol, backend), has_added_crashes: crashes > 0 })
     }
 }
 

@@ -40,11 +40,11 @@ pub(crate) fn scenario(
         );
         return Err(Error::BadInput(problem));
     }
-    let mut draft = registry.draft();
-    draft.overlay(&read_text(&directory.join(SCENARIO)).map_err(Error::BadInput)?)?;
+    let mut builder = registry.builder();
+    builder.overlay(&read_text(&directory.join(SCENARIO)).map_err(Error::BadInput)?)?;
     if let Some(own) = own_setting(result, variant) {
-        draft.set(&own)?;
+        builder.set(&own)?;
     }
-    draft.set("on=sim")?;
-    Ok(draft.finish()?)
+    builder.set("on=sim")?;
+    Ok(builder.finish()?)
 }

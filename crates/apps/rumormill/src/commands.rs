@@ -183,39 +183,39 @@ impl CliCommand {
             option.clone().or_else(|| library::command_in_file(file.as_deref()?)).into_iter().collect()
         };
         match self {
-            Self::Run(asked) => of(&asked.library, &asked.source.file),
-            Self::Hunt(asked) => of(&asked.library, &asked.source.file),
-            Self::Explain(asked) => of(&asked.library, &None),
-            Self::View(asked) => of(&asked.library, &None),
-            Self::Compare(asked) => asked.libraries.clone(),
-            Self::Library(LibraryCommand::Check(asked)) => vec![asked.command.clone()],
+            Self::Run(args) => of(&args.library, &args.source.file),
+            Self::Hunt(args) => of(&args.library, &args.source.file),
+            Self::Explain(args) => of(&args.library, &None),
+            Self::View(args) => of(&args.library, &None),
+            Self::Compare(args) => args.libraries.clone(),
+            Self::Library(LibraryCommand::Check(args)) => vec![args.command.clone()],
             _ => Vec::new(),
         }
     }
 
     /// Carries out the command and returns its exit code.
-    pub(crate) fn carry_out(self, registry: &Registry) -> Result<u8, Error> {
+    pub(crate) fn run(self, registry: &Registry) -> Result<u8, Error> {
         let mut registry = registry.clone();
         registry.extend(rumormill_external::all(&self.libraries(), &interruption::flag()));
         let registry = &registry;
         let text = match self {
-            Self::Compare(asked) => return compare::carry_out(asked, registry),
-            Self::Run(asked) => return run::carry_out(asked, registry),
-            Self::Diff(asked) => return diff::carry_out(&asked, registry),
-            Self::Gate(asked) => return gate::carry_out(asked),
-            Self::Tune(asked) => return tune::carry_out(&asked, registry),
-            Self::Hunt(asked) => return hunt::carry_out(&asked, registry),
-            Self::Doctor(asked) => return doctor::carry_out(asked, registry),
-            Self::View(asked) => return view::carry_out(&asked, registry),
-            Self::Explain(asked) => return explain::carry_out(&asked, registry),
-            Self::Report(asked) => return report::carry_out(&asked, registry),
-            Self::Reproduce(asked) => return reproduce::carry_out(&asked, registry),
-            Self::Recipe(asked) => return recipe::carry_out(&asked),
-            Self::Library(LibraryCommand::Check(asked)) => return library::check(&asked, registry),
-            Self::Agent(asked) => return agent::carry_out(&asked, registry),
-            Self::Keys(asked) => keys::text(&asked, registry.protocols())?,
+            Self::Compare(args) => return compare::run(args, registry),
+            Self::Run(args) => return run::run(args, registry),
+            Self::Diff(args) => return diff::run(&args, registry),
+            Self::Gate(args) => return gate::run(args),
+            Self::Tune(args) => return tune::run(&args, registry),
+            Self::Hunt(args) => return hunt::run(&args, registry),
+            Self::Doctor(args) => return doctor::run(args, registry),
+            Self::View(args) => return view::run(&args, registry),
+            Self::Explain(args) => return explain::run(&args, registry),
+            Self::Report(args) => return report::run(&args, registry),
+            Self::Reproduce(args) => return reproduce::run(&args, registry),
+            Self::Recipe(args) => return recipe::run(&args),
+            Self::Library(LibraryCommand::Check(args)) => return library::check(&args, registry),
+            Self::Agent(args) => return agent::run(&args, registry),
+            Self::Keys(args) => keys::text(&args, registry.protocols())?,
             Self::Schema => RESULT_SCHEMA.to_owned(),
-            Self::Completions(asked) => completions(asked.shell, registry),
+            Self::Completions(args) => completions(args.shell, registry),
         };
         output::print(&text).map(|()| DONE)
     }

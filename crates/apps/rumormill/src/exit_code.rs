@@ -19,6 +19,6 @@ pub(crate) const fn after(failure: &Error) -> u8 {
     match failure {
         Error::BadInput(_) => 2,
         Error::Interrupted => NOT_VALID,
-        Error::Undone(_) => FAILED,
+        Error::Failed(_) => FAILED,
     }
 }

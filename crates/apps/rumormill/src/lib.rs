@@ -1,12 +1,13 @@
 //! The command line of rumormill, for a registry of protocols.
 //!
 //! To measure your own protocol, fill a [`Registry`] and call [`run`]. `commands` has a file for each command. They
-//! create experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome. `worlds` lists where nodes
+//! create experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome. `backends` lists where nodes
 //! can run. All input is checked before anything starts or is written.
 
 use std::process::ExitCode;
 
 mod again;
+mod backends;
 mod commands;
 mod exit_code;
 mod monitor;
@@ -18,7 +19,6 @@ mod terminal;
 #[cfg(test)]
 mod testing;
 mod watch;
-mod worlds;
 
 use commands::{Arguments, Request};
 use rumormill_protocol::LIBRARY;
@@ -36,7 +36,7 @@ pub fn standard_registry() -> Registry {
         registry.explain("iroh", "use a program that was built with --features iroh".to_owned());
     }
     registry.explain(LIBRARY, "start your library with --library COMMAND".to_owned());
-    for program in worlds::programs::built_in() {
+    for program in backends::programs::built_in() {
         registry.explain(program, format!("use --program {program}"));
     }
     registry
@@ -44,11 +44,11 @@ pub fn standard_registry() -> Registry {
 
 /// Runs the command line of this process and returns its exit code.
 pub fn run(registry: &Registry) -> ExitCode {
-    if worlds::programs::serve_as_init() {
+    if backends::programs::serve_as_init() {
         return ExitCode::SUCCESS;
     }
     let code = match Arguments::read(std::env::args_os(), registry) {
-        Ok(Request::Work(command)) => command.carry_out(registry),
+        Ok(Request::Work(command)) => command.run(registry),
         Ok(Request::Text(text)) => {
             output::print(&(text.trim_end().to_owned() + "\n")).map(|()| exit_code::DONE)
         }

@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Error, Experiment, Interrupted, LiveStatus, Observer, Phase, Progress};
+use rumormill_harness::{Error, Experiment, Interrupted, LiveStatus, Phase, Progress};
 use rumormill_sweep::SweepProgress;
 
 use crate::{
@@ -74,9 +74,7 @@ impl Progress for Monitor {
     fn interrupted(&self) -> bool {
         interruption::is_asked()
     }
-}
 
-impl Observer for Monitor {
     fn say(&mut self, sentence: &str) {
         self.display.say(sentence);
     }

@@ -8,9 +8,9 @@ use std::{
 use clap::{ArgAction, Args, value_parser};
 use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
-use rumormill_metrics::{Figure, Limit};
+use rumormill_metrics::{Limit, Metric};
 use rumormill_report::Detail;
-use rumormill_scenario::{Draft, Matrix, Scenario, import, presets};
+use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder, import, presets};
 use rumormill_sweep::files::{Existing, read_text};
 
 use crate::{terminal::output, watch::WatchOption};
@@ -33,8 +33,8 @@ pub(crate) struct Common {
     /// Number of nodes (cluster.nodes)
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) nodes: Option<String>,
-    /// World of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts) [default: local]
-    #[arg(long, value_name = "WORLD")]
+    /// Backend of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts) [default: local]
+    #[arg(long, value_name = "BACKEND")]
     pub(crate) on: Option<String>,
     /// With --on local, number of processes among which the nodes are divided [default: 1]
     #[arg(long, hide_short_help = true, value_name = "P", value_parser = value_parser!(u16).range(1..=PROCESSES_MAX))]
@@ -78,7 +78,7 @@ pub(crate) struct Common {
     /// Directory for the result [default: runs/TIME-SCENARIO]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Shows all figures instead of the main ones
+    /// Shows all metrics instead of the main ones
     #[arg(long)]
     pub(crate) full: bool,
     /// Replaces an existing result in the directory of --out. Your own files stay, but not your changes to its files
@@ -100,7 +100,7 @@ pub(crate) struct Common {
     pub(crate) watch: WatchOption,
 }
 
-const OF_SIM: &str = "Options of the world sim";
+const OF_SIM: &str = "Options of the backend sim";
 
 /// The largest value of --processes.
 pub(crate) const PROCESSES_MAX: i64 = 256;
@@ -118,7 +118,7 @@ impl Common {
         }
     }
 
-    /// The figures that the terminal shows.
+    /// The metrics that the terminal shows.
     pub(crate) const fn detail(&self) -> Detail {
         if self.full { Detail::Full } else { Detail::Main }
     }
@@ -145,16 +145,16 @@ pub(crate) fn limits(asked: &[String], compares: bool) -> Result<Vec<Limit>, Err
     Ok(limits)
 }
 
-/// The figures that an option names.
-pub(crate) fn figures(option: &str, names: &[String]) -> Result<Vec<Figure>, Error> {
-    let mut figures = Vec::new();
+/// The metrics that an option names.
+pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Error> {
+    let mut metrics = Vec::new();
     for name in names {
         let unknown = || {
-            Error::BadInput(format!("{option} {name}: give names of figures, such as bandwidth,detection"))
+            Error::BadInput(format!("{option} {name}: give names of metrics, such as bandwidth,detection"))
         };
-        figures.push(Figure::find(name).ok_or_else(unknown)?);
+        metrics.push(Metric::find(name).ok_or_else(unknown)?);
     }
-    Ok(figures)
+    Ok(metrics)
 }
 
 /// Returns the scenarios of a source with all options applied. `compared` names the protocols if several are
@@ -165,37 +165,37 @@ pub(crate) fn series(
     compared: &[String],
     registry: &Registry,
 ) -> Result<Matrix, Error> {
-    let mut draft = registry.draft();
-    draft.read_files(Path::new(""), read_text);
+    let mut builder = registry.builder();
+    builder.read_files(Path::new(""), read_text);
     match (&source.file, &source.preset) {
-        (Some(path), _) => overlay(&mut draft, path)
+        (Some(path), _) => overlay(&mut builder, path)
             .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?,
-        (None, Some(name)) => draft.lay_preset(name)?,
+        (None, Some(name)) => builder.lay_preset(name)?,
         (None, None) => {
             return Err(Error::BadInput("either SCENARIO.toml, --preset or --list is missing".into()));
         }
     }
-    draft.compare(compared)?;
-    lay_options(&mut draft, common)?;
-    Ok(draft.series()?)
+    builder.compare(compared)?;
+    lay_options(&mut builder, common)?;
+    Ok(builder.series()?)
 }
 
 /// Applies a scenario file.
-pub(crate) fn overlay(draft: &mut Draft, path: &Path) -> Result<(), String> {
+pub(crate) fn overlay(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), String> {
     let text = read_text(path).map_err(|problem| {
         let preset = presets().find(|name| path.as_os_str() == *name);
         let meant = preset.map(|name| format!("; did you mean --preset {name}?")).unwrap_or_default();
         problem + &meant
     })?;
-    draft.read_files(path.parent().unwrap_or(Path::new("")), read_text);
-    let laid = draft.overlay(&text).map_err(|error| error.to_string());
+    builder.read_files(path.parent().unwrap_or(Path::new("")), read_text);
+    let laid = builder.overlay(&text).map_err(|error| error.to_string());
     // Options name files in the current directory.
-    draft.read_files(Path::new(""), read_text);
+    builder.read_files(Path::new(""), read_text);
     laid
 }
 
 /// Applies the options to a scenario: first the named ones, then the configuration file, then `--set` in the given order.
-fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Error> {
+fn lay_options(builder: &mut ScenarioBuilder, common: &Common) -> Result<(), Error> {
     for (option, key, value) in [
         ("--on", "on", &common.on),
         ("--fidelity", "fidelity", &common.fidelity),
@@ -207,7 +207,7 @@ fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Error> {
         ("--repetitions", "repetitions", &common.repetitions),
     ] {
         if let Some(value) = value {
-            set(draft, &format!("{option} {value}"), &format!("{key}={value}"))?;
+            set(builder, &format!("{option} {value}"), &format!("{key}={value}"))?;
         }
     }
     if let Some(text) = &common.seconds {
@@ -216,27 +216,27 @@ fn lay_options(draft: &mut Draft, common: &Common) -> Result<(), Error> {
         else {
             return Err(Error::BadInput(format!("{option}: give a number of seconds, such as 30")));
         };
-        set(draft, &option, &format!("phases.measure={}", format_duration(measure)))?;
+        set(builder, &option, &format!("phases.measure={}", format_duration(measure)))?;
     }
     if let Some(path) = &common.config {
         // Consul has different settings for each preset.
         for setting in common.set.iter().filter(|setting| setting.trim_start().starts_with("node.preset")) {
-            set(draft, &format!("--set {setting}"), setting)?;
+            set(builder, &format!("--set {setting}"), setting)?;
         }
-        apply_config(draft, path)?;
+        apply_config(builder, path)?;
     }
     for setting in &common.set {
-        set(draft, &format!("--set {setting}"), setting)?;
+        set(builder, &format!("--set {setting}"), setting)?;
     }
     Ok(())
 }
 
 /// Applies the gossip settings of the file of --config.
-pub(crate) fn apply_config(draft: &mut Draft, path: &Path) -> Result<(), Error> {
+pub(crate) fn apply_config(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let path_text = path.display();
     let of_file = |problem: String| Error::BadInput(format!("--config {path_text}: {problem}"));
     let text = read_text(path).map_err(of_file)?;
-    let imported = import::apply(draft, &text).map_err(|error| of_file(error.to_string()))?;
+    let imported = import::apply(builder, &text).map_err(|error| of_file(error.to_string()))?;
     if !imported.has_settings {
         let title = imported.product.title;
         output::complain(&format!("{path_text} has no gossip settings, so {title}'s defaults apply"));
@@ -244,8 +244,8 @@ pub(crate) fn apply_config(draft: &mut Draft, path: &Path) -> Result<(), Error> 
     Ok(())
 }
 
-pub(crate) fn set(draft: &mut Draft, option: &str, setting: &str) -> Result<(), Error> {
-    draft.set(setting).map_err(|error| Error::BadInput(format!("{option}: {error}")))
+pub(crate) fn set(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
+    builder.set(setting).map_err(|error| Error::BadInput(format!("{option}: {error}")))
 }
 
 /// Returns an error if the scenario is an epidemic and the command needs a cluster.

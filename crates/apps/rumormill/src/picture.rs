@@ -1,4 +1,4 @@
-//! Pictures in the format that the name of their file asks for.
+//! Charts in the format that the name of their file asks for.
 
 use std::{
     io::Write,
@@ -9,11 +9,11 @@ use std::{
 use rumormill_harness::Error;
 use rumormill_sweep::files::{unusable, write};
 
-/// The program of librsvg that converts an SVG picture.
+/// The program of librsvg that converts an SVG chart.
 const CONVERTER: &str = "rsvg-convert";
 
-/// Writes an SVG picture to a file whose name ends in `.svg`, `.pdf` or `.png`.
-pub(crate) fn save_picture(file: &Path, picture: &str) -> Result<(), Error> {
+/// Writes an SVG chart to a file whose name ends in `.svg`, `.pdf` or `.png`.
+pub(crate) fn save_chart(file: &Path, picture: &str) -> Result<(), Error> {
     let ending = file.extension().and_then(|ending| ending.to_str()).unwrap_or_default().to_lowercase();
     if !["svg", "pdf", "png"].contains(&ending.as_str()) {
         let problem = format!("--picture {}: the name must end in .svg, .pdf or .png", file.display());
@@ -23,7 +23,7 @@ pub(crate) fn save_picture(file: &Path, picture: &str) -> Result<(), Error> {
     write(file, &content).map_err(|error| unusable(&format!("cannot write {}", file.display()), &error))
 }
 
-/// Converts an SVG picture to `pdf` or `png`. A PNG has twice the size, so that it is sharp on slides.
+/// Converts an SVG chart to `pdf` or `png`. A PNG has twice the size, so that it is sharp on slides.
 fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Error> {
     let zoom = if format == "png" { "--zoom=2" } else { "--zoom=1" };
     let started = Command::new(CONVERTER)
@@ -38,11 +38,11 @@ fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Error> {
              choose a file name that ends in .svg"
         ))
     })?;
-    // The converter reads the whole picture before it writes.
+    // The converter reads the whole chart before it writes.
     let sent = converter.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(picture.as_bytes()));
     let output = sent.and_then(|()| converter.wait_with_output());
     match output {
         Ok(output) if output.status.success() => Ok(output.stdout),
-        _ => Err(Error::Undone(format!("{CONVERTER} could not make a {format} file"))),
+        _ => Err(Error::Failed(format!("{CONVERTER} could not make a {format} file"))),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Error, Observer, Registry, Variant};
+use rumormill_harness::{Error, Progress, Registry, Variant};
 use rumormill_metrics::VerdictStatus;
 use rumormill_report::{Index, PAGE, comparison, matrix, worst};
 use rumormill_sweep::{
@@ -11,12 +11,12 @@ use rumormill_sweep::{
 };
 
 use crate::{
+    backends::programs,
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
     monitor::Monitor,
     options::{Common, limits},
     terminal::output,
     watch::Live,
-    worlds::programs,
 };
 
 /// The commit of this program.
@@ -49,19 +49,19 @@ fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Er
     let live = Live::open(port, &plan.first().scenario.name, registry)?;
     output::complain(&format!("the page of this run is {}", live.server().url));
     // A new browser would end with the sandbox of the programs. A simulation can end before the browser shows it.
-    let is_real = |variant: &Variant| !variant.world.name().has_virtual_time();
+    let is_real = |variant: &Variant| !variant.backend.name().has_virtual_time();
     if !plan.has_programs() && plan.first().variants.iter().any(is_real) {
         live.server().show();
     }
     Ok(live)
 }
 
-/// Prints the figures of a run, even if its result could not be saved. Returns the exit code.
+/// Prints the metrics of a run, even if its result could not be saved. Returns the exit code.
 fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -> Result<u8, Error> {
     let OneRun { result, records, saved, broken_limits } = run;
     let place = match &saved {
         Ok(saved) if saved.files.is_ok() => {
-            place("Report with charts and all figures", saved.directory.path(), PAGE, home)
+            place("Report with charts and all metrics", saved.directory.path(), PAGE, home)
         }
         Ok(saved) => place("Result", saved.directory.path(), RESULT, home),
         Err(_) => "The result could not be saved.".to_owned(),

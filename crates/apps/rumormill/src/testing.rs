@@ -1,10 +1,10 @@
 //! Help for unit tests.
 
-use rumormill_scenario::Draft;
+use rumormill_scenario::ScenarioBuilder;
 
-/// A draft with the keys of a preset.
-pub(crate) fn draft(preset: &str) -> Draft {
-    let mut draft = crate::standard_registry().draft();
-    draft.lay_preset(preset).expect("a preset");
-    draft
+/// A builder with the keys of a preset.
+pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
+    let mut builder = crate::standard_registry().builder();
+    builder.lay_preset(preset).expect("a preset");
+    builder
 }

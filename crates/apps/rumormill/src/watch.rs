@@ -1,4 +1,4 @@
-//! `--watch`: a page that shows a run as it happens, and live figures for Prometheus. The result keeps the changes that the page shows.
+//! `--watch`: a page that shows a run as it happens, and live metrics for Prometheus. The result keeps the changes that the page shows.
 
 use std::{
     fs::{self, File},
@@ -31,11 +31,11 @@ const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// Interval between two looks for new changes.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// Options for live figures.
+/// Options for live metrics.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct WatchOption {
     /// Shows the run in a web page as it happens, and keeps this for rumormill view. Only this machine reaches the page. PORT/metrics
-    /// has live figures for Prometheus [default: any free port]
+    /// has live metrics for Prometheus [default: any free port]
     #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, default_missing_value = "0")]
     pub(crate) watch: Option<u16>,
 }
@@ -63,7 +63,7 @@ struct WatchedVariant {
     is_over: bool,
     /// The file with its changes.
     changes: PathBuf,
-    /// Live figures in the format of Prometheus.
+    /// Live metrics in the format of Prometheus.
     metrics: String,
 }
 

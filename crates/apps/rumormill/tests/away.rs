@@ -220,7 +220,7 @@ phases = { measure = "100s", cool_down = "30s" }
     let of = |lifeguard: &str| {
         let setting = format!("node.lifeguard={lifeguard}");
         let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["detection"].clone();
-        ["false_positives", "false_deaths_of_healthy"].map(|figure| count(&detection[figure]))
+        ["false_positives", "false_deaths_of_healthy"].map(|metric| count(&detection[metric]))
     };
     let ([swim, swim_healthy], [guarded, guarded_healthy]) = (of("off"), of("all"));
     assert!(swim_healthy > 10 * guarded_healthy, "{swim_healthy}, {guarded_healthy}");

@@ -116,7 +116,7 @@ fn invalid_numbers() {
 }
 
 #[test]
-fn unknown_worlds() {
+fn unknown_backends() {
     refused(&["compare", "--on", "mars"], &["mars", "--on", "local"]);
     refused(&["run", "--preset", "idle", "--on", "fleet"], &["--hosts is missing"]);
 }

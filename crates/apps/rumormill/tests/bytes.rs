@@ -35,7 +35,7 @@ fn clusters_send_the_committed_number_of_bytes() {
     if env::var_os("RUMORMILL_REMAKE_BYTES").is_some() {
         fs::write(FILE, &sent).expect("the file can be written");
     }
-    let committed = fs::read_to_string(FILE).expect("the figures are committed");
+    let committed = fs::read_to_string(FILE).expect("the metrics are committed");
     let (was, is): (Vec<_>, Vec<_>) = (committed.lines().collect(), sent.lines().collect());
     let gone = was.iter().filter(|line| !is.contains(line)).map(|line| format!("- {line}\n"));
     let come = is.iter().filter(|line| !was.contains(line)).map(|line| format!("+ {line}\n"));
@@ -67,7 +67,7 @@ fn measured(arguments: &str) -> String {
             ("cause", &bandwidth["by_cause_bytes_per_node_per_second"]),
         ] {
             for (key, bytes) in table.as_object().expect("a table") {
-                let bytes = bytes.as_f64().expect("a figure");
+                let bytes = bytes.as_f64().expect("a metric");
                 // Leave out causes that the protocol does not use.
                 if bytes != 0.0 {
                     lines += &format!("    {heading} {key} {bytes:.4}\n");

@@ -197,7 +197,7 @@ fn limits_apply_to_measured_values(home: &Path) {
     }
 }
 
-/// Only one of the two variants has the figure.
+/// Only one of the two variants has the metric.
 fn a_limit_applies_to_each_variant(home: &Path) {
     let result = fs::read(home.join("seed-1/result.json")).expect("it is there");
     let mut result: Value = serde_json::from_slice(&result).expect("JSON");
@@ -223,7 +223,7 @@ fn larger_deltas_are_a_bandwidth_regression(home: &Path) {
         assert_eq!(code, 1, "{text}");
         let verdict = text.split("REGRESSION").nth(1).expect("it says so");
         let named =
-            |figure: &str| verdict.lines().any(|line| line.contains("bandwidth: ") && line.contains(figure));
+            |metric: &str| verdict.lines().any(|line| line.contains("bandwidth: ") && line.contains(metric));
         assert!(
             named("rumormill: Bandwidth (sent per node), mean: +") && named("rumormill: Sent for delta: +"),
             "{text}"
@@ -238,10 +238,10 @@ fn larger_deltas_are_a_bandwidth_regression(home: &Path) {
 
 fn repeatable_runs_are_compared_exactly(home: &Path) {
     let (code, text) = diff(home, "seed-1 seed-1/result.json");
-    assert!(code == 0 && text.contains("The same: no figure differs"), "{text}");
+    assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
     run(home, &plain(), "--seed 1 --shards 2", "again");
     let (code, text) = diff(home, "seed-1 again");
-    assert!(code == 0 && text.contains("The same: no figure differs"), "{text}");
+    assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
     run(home, &heavier(), "--seed 1", "heavier-1");
     let (code, text) = diff(home, "seed-1 heavier-1 --json");
     let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
@@ -255,9 +255,9 @@ fn repeatable_runs_are_compared_exactly(home: &Path) {
         .filter(|row| row["finding"] == "worse")
         .filter_map(|row| row["figure"].as_str())
         .collect();
-    assert!(worse.iter().all(|figure| figure.starts_with("bandwidth.")), "{worse:?}");
+    assert!(worse.iter().all(|metric| metric.starts_with("bandwidth.")), "{worse:?}");
     let delta =
-        rows.iter().find(|row| row["figure"].as_str().is_some_and(|figure| figure.ends_with(".delta")));
+        rows.iter().find(|row| row["figure"].as_str().is_some_and(|metric| metric.ends_with(".delta")));
     let change = delta.expect("deltas are sent")["change"].as_f64().expect("a share");
     assert!((change - 0.2).abs() < 0.01, "{change}");
 }
@@ -303,7 +303,7 @@ fn two_settings_of_one_result_are_compared(home: &Path) {
     let matrix = r#"--set matrix.node.fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
     run(home, &plain(), &format!("--seed 1 --set node.state=digest {matrix}"), "cells");
     let (code, text) = diff(home, "cells --across node.compression=zstd,none");
-    assert!(code == 0 && text.contains("figures are compared exactly"), "{text}");
+    assert!(code == 0 && text.contains("metrics are compared exactly"), "{text}");
     for fanout in [2, 3] {
         let cell = format!(
             "node.compression=zstd,none, node.fanout={fanout}, rumormill: Bandwidth (sent per node), mean: "
@@ -312,7 +312,7 @@ fn two_settings_of_one_result_are_compared(home: &Path) {
     }
     let (code, text) = diff(home, "cells --across node.compression=zstd,none --require bandwidth<=+0%");
     assert_eq!(code, 1, "the user judges: {text}");
-    // This figure has no row in the comparison. A limit for it compares each cell with the same cell.
+    // This metric has no row in the comparison. A limit for it compares each cell with the same cell.
     let (code, text) = diff(home, "cells cells --require bandwidth-node-p50<=+0%");
     assert_eq!(code, 0, "{text}");
     let (code, text) = diff(home, "cells --across compression=none,zstd");
@@ -340,7 +340,7 @@ fn ranks_decide_if_there_are_enough_repetitions(home: &Path) {
     assert_eq!((code, &found["diff"]["repetitions"]), (1, &vec![9, 9].into()), "{text}");
     let rows = found["diff"]["rows"].as_array().expect("a list");
     let delta =
-        rows.iter().find(|row| row["figure"].as_str().is_some_and(|figure| figure.ends_with(".delta")));
+        rows.iter().find(|row| row["figure"].as_str().is_some_and(|metric| metric.ends_with(".delta")));
     let delta = delta.expect("deltas are sent");
     assert_eq!((&delta["finding"], &delta["probability"]), (&"worse".into(), &delta["rank_probability"]));
     // All nine new values exceed all nine old ones: 2 of 48,620 arrangements. The normal approximation, which

@@ -1,4 +1,4 @@
-//! Epidemic scenarios on the command line: figures, files and error messages.
+//! Epidemic scenarios on the command line: metrics, files and error messages.
 
 use std::{
     fs,

@@ -273,12 +273,12 @@ fn the_description_of_a_pod_is_valid() {
 fn invalid_fleet_options_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for (arguments, said) in [
-        ("run --preset idle --engine ssh", "--engine is an option of the world fleet"),
+        ("run --preset idle --engine ssh", "--engine is an option of the backend fleet"),
         ("run --preset idle --on fleet", "--hosts is missing"),
         ("run --preset idle --on fleet --engine ssh", "--hosts is missing"),
         ("run --preset idle --on fleet --engine kubernetes", "--agents is missing"),
         ("run --preset idle --on fleet --hosts a,b --agents 3", "one on each of 2 hosts"),
-        ("run --preset idle --on sim --processes 2", "--processes is an option of the world local"),
+        ("run --preset idle --on sim --processes 2", "--processes is an option of the backend local"),
         ("run --preset idle --nodes 2 --processes 3", "each needs at least one node"),
         ("run --preset epidemic --on fleet --hosts a,b", "epidemic"),
         ("compare --on fleet", "use run for a fleet"),

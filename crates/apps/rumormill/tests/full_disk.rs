@@ -32,7 +32,7 @@ fn check(home: &Path, script: &str, kept: &str) {
 }
 
 #[test]
-fn no_part_of_a_picture_is_left() {
+fn no_part_of_a_chart_is_left() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let run = "run --preset idle --on sim --nodes 5 --seconds 5 --quiet --out result";
     let ran = Command::new(BINARY).current_dir(home.path()).args(run.split(' ')).output();

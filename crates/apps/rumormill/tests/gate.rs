@@ -18,7 +18,7 @@ const PROGRAM: &str = "RUMORMILL_TEST_PROGRAM";
 /// If this is set as well, results say that the machine was busy.
 const BUSY: &str = "RUMORMILL_TEST_BUSY";
 
-/// Planted bugs, and a figure that each makes worse.
+/// Planted bugs, and a metric that each makes worse.
 const BUGS: [(&str, &str); 10] = [
     ("skips-child", "Writes that some node lacked"),
     ("asks-for-ever", "Dead nodes that some node missed"),
@@ -99,10 +99,10 @@ fn a_busy_machine_measures_no_times() {
 
 fn nine_of_ten_planted_bugs_are_found() {
     let mut missed = Vec::new();
-    for (bug, figure) in BUGS {
+    for (bug, metric) in BUGS {
         let (code, text) = compare(&format!("node.bug={bug}"), "");
         let verdict = verdict(&text);
-        if code != 1 || !verdict.contains(figure) || !verdict.contains("See why: ./new ") {
+        if code != 1 || !verdict.contains(metric) || !verdict.contains("See why: ./new ") {
             println!("{bug}: exit code {code}\n{text}");
             missed.push(bug);
         }

@@ -250,7 +250,7 @@ fn gate_finds_a_restart_that_is_ignored_and_lost_writes() {
     let text = String::from_utf8_lossy(&output.stdout).replace('\n', " ");
     let (_, verdict) = text.split_once("REGRESSION").unwrap_or_default();
     assert_eq!(output.status.code(), Some(1), "{text}");
-    for figure in ["Recovery after the end of a fault", "Writes that some node lacked"] {
-        assert!(verdict.contains(figure), "{figure}: {text}");
+    for metric in ["Recovery after the end of a fault", "Writes that some node lacked"] {
+        assert!(verdict.contains(metric), "{metric}: {text}");
     }
 }

@@ -80,7 +80,7 @@ fn all_to_all_checks_all_pairs_and_gossip_one_peer_per_node() {
 }
 
 #[test]
-fn protocols_without_election_have_no_election_figures() {
+fn protocols_without_election_have_no_election_metrics() {
     let run = ["compare", "--protocols", "rumormill,all-to-all", "--nodes", "10", "--seconds", "10"];
     let variants = variants(&[&run[..], &["--set", "node.election=majority"]].concat());
     let [gossip, mesh] = &variants[..] else { panic!("{} variants", variants.len()) };

@@ -25,10 +25,10 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-/// If the picture differs, update it with `rumormill report bench-results/2026-12-25-compare-10000-sim
+/// If the chart differs, update it with `rumormill report bench-results/2026-12-25-compare-10000-sim
 /// --picture docs/compare-10000.svg --chart bandwidth`.
 #[test]
-fn the_picture_in_the_readme_matches_the_kept_result() {
+fn the_chart_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     let kept = root.join("bench-results/2026-12-25-compare-10000-sim");
@@ -48,7 +48,7 @@ fn the_picture_in_the_readme_matches_the_kept_result() {
 }
 
 #[test]
-fn a_run_without_writes_has_a_picture() {
+fn a_run_without_writes_has_a_chart() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let run = [
         "run",

@@ -21,7 +21,7 @@ finding = "Some nodes never learn the rumor."
 source = "Demers and others"
 section = "table 2"
 link = "https://doi.org/10.1145/41840.41841"
-published = [{ figure = "residue", VALUE }]
+published = [{ metric = "residue", VALUE }]
 "#;
 
 fn reproduce(home: &Path, arguments: &str) -> Output {
@@ -31,7 +31,7 @@ fn reproduce(home: &Path, arguments: &str) -> Output {
 }
 
 #[test]
-fn every_file_is_listed_and_names_existing_figures_and_cells() {
+fn every_file_is_listed_and_names_existing_metrics_and_cells() {
     let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scenarios/papers"));
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).expect("it is there") {
@@ -43,7 +43,7 @@ fn every_file_is_listed_and_names_existing_figures_and_cells() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let list = String::from_utf8(reproduce(home.path(), "").stdout).expect("text");
     assert!(files.iter().all(|name| list.contains(name)), "{list}");
-    // The figures and cells are checked before the first run.
+    // The metrics and cells are checked before the first run.
     let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results/papers");
     let page = reproduce(home.path(), &format!("--all --markdown --kept {kept}"));
     let error = String::from_utf8_lossy(&page.stderr);
@@ -54,7 +54,7 @@ fn every_file_is_listed_and_names_existing_figures_and_cells() {
 }
 
 #[test]
-fn the_league_page_shows_the_kept_figures() {
+fn the_league_page_shows_the_kept_metrics() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results");
     let page = reproduce(home.path(), &format!("league --markdown --kept {kept}"));
@@ -76,11 +76,11 @@ phases = { warm_up = "1s", measure = "5s" }
 [question]
 title = "Which one sends least?"
 sizes = [10]
-figures = ["bandwidth"]
+metrics = ["bandwidth"]
 meaning = "Bytes of a node per second."
 "#;
     fs::write(home.path().join("least.toml"), question).expect("writable");
-    let [measured, kept] = ["--quiet --out figures", "--kept figures"].map(|how| {
+    let [measured, kept] = ["--quiet --out metrics", "--kept metrics"].map(|how| {
         let output = reproduce(home.path(), &format!("league least.toml {how}"));
         assert_eq!(String::from_utf8_lossy(&output.stderr), "");
         String::from_utf8(output.stdout).expect("text")

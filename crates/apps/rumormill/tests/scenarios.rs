@@ -1,4 +1,4 @@
-//! Runs the presets and the files in `tests/scenarios/` in every world that they name, with few nodes and short phases.
+//! Runs the presets and the files in `tests/scenarios/` in every backend that they name, with few nodes and short phases.
 
 use std::{fs, path::Path, process::Command, thread};
 
@@ -27,9 +27,10 @@ fn files() -> Vec<(String, String)> {
     files
 }
 
-/// The worlds in a file's comment `# Worlds: sim, local.`
-fn worlds(text: &str) -> Vec<String> {
-    let line = text.lines().find_map(|line| line.strip_prefix("# Worlds: ")).expect("it says where it runs");
+/// The backends in a file's comment `# Backends: sim, local.`
+fn backends(text: &str) -> Vec<String> {
+    let line =
+        text.lines().find_map(|line| line.strip_prefix("# Backends: ")).expect("it says where it runs");
     line.trim_end_matches('.').split(", ").map(str::to_owned).collect()
 }
 
@@ -100,33 +101,33 @@ fn shrunk(text: &str, pace: f64) -> String {
 }
 
 #[test]
-fn each_scenario_file_runs_in_its_worlds() {
+fn each_scenario_file_runs_in_its_backends() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     let mut runs = Vec::new();
     for (name, text) in files() {
-        for world in worlds(&text) {
+        for backend in backends(&text) {
             let measure = toml::from_str::<Table>(&text)
                 .expect("TOML")
                 .get("phases")
                 .and_then(|phases| phases.get("measure").map(seconds))
                 .unwrap_or(30.0);
-            let pace = if world == "local" { SECONDS_LOCAL / measure } else { 1.0 };
-            let file = format!("{name}-{world}.toml");
+            let pace = if backend == "local" { SECONDS_LOCAL / measure } else { 1.0 };
+            let file = format!("{name}-{backend}.toml");
             fs::write(home.join(&file), shrunk(&text, pace)).expect("writable");
-            runs.push((file, world));
+            runs.push((file, backend));
         }
     }
     assert!(runs.len() >= 20, "{runs:?}");
     // Real nodes are mostly idle, so their runs can overlap.
     thread::scope(|scope| {
-        let (real, simulated): (Vec<_>, Vec<_>) = runs.iter().partition(|(_, world)| world == "local");
+        let (real, simulated): (Vec<_>, Vec<_>) = runs.iter().partition(|(_, backend)| backend == "local");
         real.chunks(1).map(<[_]>::to_vec).chain([simulated]).for_each(|lane| {
             scope.spawn(move || {
-                for (file, world) in lane {
+                for (file, backend) in lane {
                     let out = file.replace(".toml", "");
                     let arguments =
-                        ["run", file.as_str(), "--on", world.as_str(), "--quiet", "--out", out.as_str()];
+                        ["run", file.as_str(), "--on", backend.as_str(), "--quiet", "--out", out.as_str()];
                     let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
                         .current_dir(home)
                         .args(arguments)
@@ -135,7 +136,7 @@ fn each_scenario_file_runs_in_its_worlds() {
                     let said = String::from_utf8_lossy(&run.stderr);
                     // A busy machine may saturate, but there must be a result.
                     let done =
-                        run.status.code().is_some_and(|code| code == 0 || (code == 3 && world == "local"));
+                        run.status.code().is_some_and(|code| code == 0 || (code == 3 && backend == "local"));
                     assert!(done, "{file}: {:?} {said}", run.status);
                 }
             });

@@ -6,7 +6,7 @@ import { Panel } from "./panel.js";
 import { valueOf, withEntry, withoutList, withValue } from "./scenario.js";
 import * as story from "./story.js";
 import { count, digits, duration } from "./units.js";
-import { comparison } from "./figures.js";
+import { comparison } from "./metrics.js";
 import { outline as outlineOf, start } from "./simulator.js";
 
 /** A simulation from an address starts without a question if it needs less memory. */

@@ -1,5 +1,5 @@
 // The menu of a node. A click on a dot opens it, and so does the field with the number of the node.
-import * as figures from "./figures.js";
+import * as figures from "./metrics.js";
 
 const [menu, state, stop, field] = ["menu", "state", "stop", "node"].map((id) => document.getElementById(id));
 

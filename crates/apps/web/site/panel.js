@@ -2,7 +2,7 @@
 import { Cluster } from "./cluster.js";
 import { Picture } from "./picture.js";
 import * as menu from "./menu.js";
-import * as figures from "./figures.js";
+import * as figures from "./metrics.js";
 
 const isDark = matchMedia("(prefers-color-scheme: dark)");
 

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_harness::{Action, Stamped};
+use rumormill_harness::{Action, TimedEvent};
 use rumormill_protocol::{Command, Dot, Event, NodeId, Time};
 use serde::Serialize;
 
@@ -98,7 +98,7 @@ impl PageUpdates {
     }
 
     /// Notes an event of a node.
-    pub(crate) fn event(&mut self, &Stamped { at, node, event, .. }: &Stamped) {
+    pub(crate) fn event(&mut self, &TimedEvent { at, node, event, .. }: &TimedEvent) {
         self.happened.push((at, node, Happening::Event(event)));
     }
 

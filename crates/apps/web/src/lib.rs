@@ -1,7 +1,7 @@
 //! A web page that shows a cluster, and the runs behind it.
 //!
 //! The page gets [`Part`]s of a run. They come from the simulator in the browser (`wasm`), or from the program: [`simulate`] runs a
-//! scenario, and [`Watch`] follows a run in any world. [`story`] tells what happened to a node. A run has the same result with and without a page.
+//! scenario, and [`Watch`] follows a run in any backend. [`story`] tells what happened to a node. A run has the same result with and without a page.
 
 mod changes;
 mod opinions;

@@ -40,15 +40,15 @@ struct Cut {
 
 /// Reads a scenario.
 pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, String> {
-    let mut draft = registry.draft();
-    draft.overlay(text).map_err(|error| error.to_string())?;
-    let series = draft.clone().series().map_err(|error| error.to_string())?;
+    let mut builder = registry.builder();
+    builder.overlay(text).map_err(|error| error.to_string())?;
+    let series = builder.clone().series().map_err(|error| error.to_string())?;
     if series.cells.len() > 1 || series.repetitions > 1 {
         return Err(
             "a page simulates one run: leave out [matrix] and repetitions, or use rumormill run".to_owned()
         );
     }
-    let scenario = draft.finish().map_err(|error| error.to_string())?;
+    let scenario = builder.finish().map_err(|error| error.to_string())?;
     if scenario.epidemic.is_some() {
         return Err("spread makes this an epidemic, which needs threads: use rumormill run".to_owned());
     }

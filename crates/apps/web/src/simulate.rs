@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_harness::{LiveStatus, Observer, Phase, Progress, Registry};
+use rumormill_harness::{LiveStatus, Phase, Progress, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_report::{PAGE, exports};
 use serde::Serialize;
@@ -69,8 +69,6 @@ impl Progress for Viewer<'_> {
         self.page.is_gone()
     }
 }
-
-impl Observer for Viewer<'_> {}
 
 #[cfg(test)]
 mod tests {

@@ -3,7 +3,7 @@ pub static SITE: [(&str, &str); 15] = [
     ("address.js", include_str!("../site/address.js")),
     ("clock.js", include_str!("../site/clock.js")),
     ("cluster.js", include_str!("../site/cluster.js")),
-    ("figures.js", include_str!("../site/figures.js")),
+    ("metrics.js", include_str!("../site/metrics.js")),
     ("index.html", include_str!("../site/index.html")),
     ("main.js", include_str!("../site/main.js")),
     ("menu.js", include_str!("../site/menu.js")),

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
-use rumormill_harness::{Error, Observer, Registry};
+use rumormill_harness::{Error, Progress, Registry};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::Scenario;
 use serde::Serialize;
@@ -29,13 +29,13 @@ pub fn story(
     node: u32,
     tests: bool,
     registry: &Registry,
-    observer: &mut dyn Observer,
+    progress: &mut dyn Progress,
 ) -> Result<Told, String> {
     let scenario = outline::scenario(text, registry)?;
     if node as usize >= scenario.nodes_ever() {
         return Err(format!("the run has no node {node}, only {} nodes", scenario.nodes_ever()));
     }
-    tell(scenario, node, tests, registry, observer).map_err(|failure| failure.to_string())
+    tell(scenario, node, tests, registry, progress).map_err(|failure| failure.to_string())
 }
 
 fn tell(
@@ -43,19 +43,19 @@ fn tell(
     node: u32,
     tests: bool,
     registry: &Registry,
-    observer: &mut dyn Observer,
+    progress: &mut dyn Progress,
 ) -> Result<Told, Error> {
     let experiment = rumormill_sim::simulated(scenario, registry)?;
     let variant = &experiment.variants[0];
-    let (mut story, figures) =
-        explain(variant, &Subject::Node(NodeId(node)), Duration::ZERO, registry, observer)?;
-    // The concerns of a result begin with the worst.
-    let mut concerns = figures.concerns.into_iter();
-    let worst = concerns.find(|one| one.is_bad() && [one.node, one.first].contains(&node));
+    let (mut story, metrics) =
+        explain(variant, &Subject::Node(NodeId(node)), Duration::ZERO, registry, progress)?;
+    // The anomalies of a result begin with the worst.
+    let mut anomalies = metrics.anomalies.into_iter();
+    let worst = anomalies.find(|one| one.is_bad() && [one.node, one.first].contains(&node));
     let is_tested = tests || worst.is_none();
     if let Some(worst) = worst {
         let tests = if tests { TESTS_MAX } else { Duration::ZERO };
-        (story, _) = explain(variant, &Subject::Concern(worst), tests, registry, observer)?;
+        (story, _) = explain(variant, &Subject::Anomaly(worst), tests, registry, progress)?;
     }
     Ok(Told { text: story.to_string(), picture: picture(&story), is_tested })
 }

@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Cluster, LiveStatus, Phase, Registry, Stamped, Tap, Variant};
+use rumormill_harness::{Action, Cluster, LiveStatus, Observer, Phase, Registry, TimedEvent, Variant};
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 use serde::Serialize;
@@ -55,7 +55,7 @@ impl Watch {
 
     /// Watches the clusters of this variant.
     pub fn follow(&self, variant: &mut Variant) {
-        variant.taps.push(Arc::new(self.clone()));
+        variant.observers.push(Arc::new(self.clone()));
     }
 
     fn lock(&self) -> MutexGuard<'_, Watched> {
@@ -99,9 +99,9 @@ fn earlier(time: Time, by: Duration) -> Time {
     Time::ZERO + (time - Time::ZERO).saturating_sub(by)
 }
 
-impl Tap for Watch {
+impl Observer for Watch {
     fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
-        let lateness = if cluster.equipment().real_time { LATENESS } else { Duration::ZERO };
+        let lateness = if cluster.capabilities().real_time { LATENESS } else { Duration::ZERO };
         let outline = Some(PageControls::from_scenario(scenario, &self.registry));
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
     }
@@ -110,7 +110,7 @@ impl Tap for Watch {
         self.lock().changes.action(at, node, action);
     }
 
-    fn happened(&self, event: &Stamped) {
+    fn happened(&self, event: &TimedEvent) {
         self.lock().changes.event(event);
     }
 

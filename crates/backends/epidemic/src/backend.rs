@@ -2,9 +2,11 @@
 
 use std::{fmt, sync::Arc};
 
-use rumormill_harness::{Backend, Equipment, Error, Experiment, MeasuredVariant, Observer, Variant, repeat};
+use rumormill_harness::{
+    Backend, Capabilities, Error, Experiment, MeasuredVariant, Progress, Variant, repeat,
+};
 use rumormill_metrics::{self as measure, EpidemicTheory, Problem, Record, Rounds, StandardErrors, mean};
-use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop, WorldKind};
+use rumormill_scenario::{BackendKind, EpidemicSettings, Scenario, Spread, Stop};
 
 use crate::{Course, Epidemic};
 
@@ -28,16 +30,16 @@ impl fmt::Display for EpidemicBackend {
 }
 
 impl Backend for EpidemicBackend {
-    fn name(&self) -> WorldKind {
-        WorldKind::Sim
+    fn name(&self) -> BackendKind {
+        BackendKind::Sim
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         let settings = &self.0;
         let nodes = variant.scenario.cluster.nodes as u32;
         let seed = variant.scenario.run.seed;
         let epidemic = Epidemic::new(settings, nodes);
-        let courses = repeat(settings.repetitions, observer, |number, interrupted| {
+        let courses = repeat(settings.repetitions, progress, |number, interrupted| {
             epidemic.repetition_unless(seed, number, interrupted)
         });
         let is_interrupted = (courses.len() as u64) < settings.repetitions;
@@ -45,8 +47,8 @@ impl Backend for EpidemicBackend {
         let report = report(settings, nodes, &courses);
         let mut variant =
             measure::VariantResult::from_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
-        variant.world = Some(self.name());
-        Ok(MeasuredVariant { variant, record: Record::default(), equipment: Equipment::default() })
+        variant.backend = Some(self.name());
+        Ok(MeasuredVariant { variant, record: Record::default(), capabilities: Capabilities::default() })
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::{env, fmt, time::Duration};
 
-use rumormill_harness::{Backend, Error, MeasuredVariant, Observer, Variant, cores, raise_descriptor_limit};
+use rumormill_harness::{Backend, Error, MeasuredVariant, Progress, Variant, cores, raise_descriptor_limit};
 use rumormill_local::{Capacity, check_processes, threads};
 use rumormill_metrics::Reduction;
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
 use crate::{FleetCluster, FleetSpec, Launcher, OnLoss};
 
@@ -63,8 +63,8 @@ impl fmt::Display for Fleet {
 }
 
 impl Backend for Fleet {
-    fn name(&self) -> WorldKind {
-        WorldKind::Fleet
+    fn name(&self) -> BackendKind {
+        BackendKind::Fleet
     }
 
     fn has_own_options(&self) -> bool {
@@ -77,7 +77,7 @@ impl Backend for Fleet {
     }
 
     /// Starts the agents, waits until they answer, and measures their cluster.
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let nodes = variant.scenario.nodes_ever();
         let spec = FleetSpec {
@@ -89,16 +89,16 @@ impl Backend for Fleet {
             loopback: self.is_local(),
             on_loss: self.on_loss,
             wait: self.wait,
-            interrupted: observer.interruption(),
+            interrupted: progress.interruption(),
             log: self.log,
         };
         let mut agents = Vec::new();
         for command in self.launcher.commands(&self.program) {
-            agents.push(command.start(spec.log).map_err(Error::Undone)?);
+            agents.push(command.start(spec.log).map_err(Error::Failed)?);
         }
-        let say = &mut |sentence: &str| observer.say(&format!("{}: {sentence}", variant.name));
+        let say = &mut |sentence: &str| progress.say(&format!("{}: {sentence}", variant.name));
         let cluster = FleetCluster::launch(agents, &spec, say)?;
-        variant.drive(Box::new(cluster), observer)
+        variant.drive(Box::new(cluster), progress)
     }
 }
 
@@ -130,8 +130,8 @@ impl fmt::Display for Processes {
 }
 
 impl Backend for Processes {
-    fn name(&self) -> WorldKind {
-        WorldKind::Local
+    fn name(&self) -> BackendKind {
+        BackendKind::Local
     }
 
     fn has_own_options(&self) -> bool {
@@ -146,8 +146,8 @@ impl Backend for Processes {
         self.capacity.reduction(variant)
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
-        self.capacity.announce(variant, observer)?;
-        self.fleet.run(variant, observer)
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+        self.capacity.announce(variant, progress)?;
+        self.fleet.run(variant, progress)
     }
 }

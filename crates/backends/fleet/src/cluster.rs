@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Census, Cluster, ClusterError, Equipment, Inspection, Interrupted, Pulse, Stamped,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, Pulse, TimedEvent,
 };
 use rumormill_metrics::{ClockOffset, FleetResult, LoadReport};
 use rumormill_protocol::{IpVersion, NodeId, Time};
@@ -101,7 +101,7 @@ pub struct FleetCluster {
     addresses: Vec<SocketAddr>,
     agents: Vec<AgentLink>,
     on_loss: OnLoss,
-    equipment: Equipment,
+    capabilities: Capabilities,
     lead: Duration,
     /// Detects periods in which this process did not run.
     pulse: Arc<Mutex<Pulse>>,
@@ -157,8 +157,8 @@ impl Cluster for FleetCluster {
         self.addresses.clone()
     }
 
-    fn equipment(&self) -> Equipment {
-        self.equipment.clone()
+    fn capabilities(&self) -> Capabilities {
+        self.capabilities.clone()
     }
 
     fn now(&self) -> Time {
@@ -208,7 +208,7 @@ impl Cluster for FleetCluster {
         merge(&reports)
     }
 
-    fn drain_events(&mut self, into: &mut dyn FnMut(Stamped)) {
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         // This function cannot fail. The next call that can fail reports lost agents.
         let Ok(replies) = self.ask(|_| AgentRequest::Events) else { return };
         let now = self.now_ns();
@@ -229,42 +229,42 @@ impl Cluster for FleetCluster {
             };
             for event in events {
                 let at = Time(event.at.nanos().saturating_add_signed(offset_ns.saturating_neg()));
-                into(Stamped { at, ..event });
+                into(TimedEvent { at, ..event });
             }
         }
     }
 
-    fn census(&mut self) -> Result<Census, ClusterError> {
-        for (number, reply) in self.ask(|_| AgentRequest::Census)? {
-            let Reply::Census { census, late_us_max } = reply else {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+        for (number, reply) in self.ask(|_| AgentRequest::CounterSnapshot)? {
+            let Reply::CounterSnapshot { snapshot, late_us_max } = reply else {
                 return Err(self.nonsense(number));
             };
             let link = &mut self.agents[number];
             link.late_us_max = late_us_max;
-            if !link.census.read(census) {
+            if !link.snapshot.read(snapshot) {
                 return Err(self.nonsense(number));
             }
         }
         let now = self.now_ns();
-        let mut census = Census::default();
+        let mut snapshot = CounterSnapshot::default();
         // This process may have been stopped until now.
         let mut pulse = lock(&self.pulse);
         pulse.beat(Time(now));
-        census.stalls.extend(pulse.stalls());
+        snapshot.stalls.extend(pulse.stalls());
         drop(pulse);
         for link in &mut self.agents {
-            census.stalls.extend(link.stalls(now));
-            census.nodes.extend(link.census.last.nodes.iter().cloned());
-            census.lag.add(&link.census.last.lag);
+            snapshot.stalls.extend(link.stalls(now));
+            snapshot.nodes.extend(link.snapshot.last.nodes.iter().cloned());
+            snapshot.lag.add(&link.snapshot.last.lag);
         }
-        self.sum_up(&mut census);
-        Ok(census)
+        self.sum_up(&mut snapshot);
+        Ok(snapshot)
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
-        // A lost agent keeps the bytes of its last census.
+        // A lost agent keeps the bytes of its last snapshot.
         let mut of_agents: Vec<_> =
-            self.agents.iter().map(|link| link.census.last.sent_wire_bytes(ip)).collect();
+            self.agents.iter().map(|link| link.snapshot.last.sent_wire_bytes(ip)).collect();
         for (number, reply) in self.ask(|_| AgentRequest::SentBytes(ip))? {
             match reply {
                 Reply::SentBytes(sent) if sent.len() == of_agents[number].len() => of_agents[number] = sent,

@@ -2,11 +2,11 @@
 //! take about 30.
 
 mod actions;
-mod census;
 mod events;
 mod inspections;
+mod snapshot;
 
 pub(crate) use actions::{Actions, ActionsForm};
-pub(crate) use census::{CensusForm, CensusReader, CensusWriter};
 pub(crate) use events::{EVENTS_MAX, EventsForm};
 pub(crate) use inspections::InspectionsForm;
+pub(crate) use snapshot::{SnapshotForm, SnapshotReader, SnapshotWriter};

@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::Equipment;
+use rumormill_harness::Capabilities;
 use rumormill_metrics::LoadReport;
 use rumormill_net::tls::real::Seal;
 use rumormill_protocol::{IpVersion, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    form::{ActionsForm, CensusForm, InspectionsForm},
+    form::{ActionsForm, InspectionsForm, SnapshotForm},
     location::Location,
 };
 
@@ -50,7 +50,7 @@ pub(crate) enum AgentRequest {
     /// Has an answer, which can have several parts.
     Events,
     /// Has an answer.
-    Census,
+    CounterSnapshot,
     /// Has an answer.
     Inspect {
         members: Vec<NodeId>,
@@ -72,15 +72,15 @@ pub(crate) enum Reply {
         location: Location,
         addresses: Vec<SocketAddr>,
     },
-    Launched(Equipment),
+    Launched(Capabilities),
     Load(LoadReport),
     Events {
         /// An encoded [`EventsForm`](crate::form::EventsForm). The decoded form takes much more memory.
         events: Vec<u8>,
         more: bool,
     },
-    Census {
-        census: CensusForm,
+    CounterSnapshot {
+        snapshot: SnapshotForm,
         late_us_max: u64,
     },
     Inspections(InspectionsForm),

@@ -11,10 +11,12 @@ use std::{
 use rumormill_fleet::{
     AgentError, AgentOptions, AgentPipe, FleetCluster, FleetSpec, Hosting, Launch, OnLoss, Setup, serve,
 };
-use rumormill_harness::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
+use rumormill_harness::{
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, TimedEvent,
+};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Command, Dot, Event, NodeId, Status, Time};
-use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario};
+use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
 /// Longer than any step takes, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -28,9 +30,9 @@ fn protocols() -> Protocols {
 }
 
 fn scenario() -> String {
-    let mut draft = Draft::new(protocols());
-    draft.set("cluster.nodes=5").expect("a setting");
-    draft.finish().expect("a scenario").to_toml()
+    let mut builder = ScenarioBuilder::new(protocols());
+    builder.set("cluster.nodes=5").expect("a setting");
+    builder.finish().expect("a scenario").to_toml()
 }
 
 /// A cluster whose nodes only report the actions that they get, such as writes.
@@ -38,7 +40,7 @@ struct Still {
     epoch: Instant,
     first: u32,
     nodes: u32,
-    events: Vec<Stamped>,
+    events: Vec<TimedEvent>,
     crashed: Vec<bool>,
     /// Receives the node and the time of each write. All agents of the test use the same clock.
     truth: mpsc::Sender<(NodeId, Instant)>,
@@ -49,8 +51,8 @@ impl Cluster for Still {
         Vec::new()
     }
 
-    fn equipment(&self) -> Equipment {
-        Equipment { real_time: true, crypto_provider: Some("none".into()), ..Equipment::default() }
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { real_time: true, crypto_provider: Some("none".into()), ..Capabilities::default() }
     }
 
     fn now(&self) -> Time {
@@ -69,7 +71,12 @@ impl Cluster for Still {
             Action::Restart { .. } => return Err(ClusterError::Lost("this".into())),
             Action::Crash => self.crashed[(node.0 - self.first) as usize] = true,
             Action::Command(Command::Put { number, .. }) => {
-                self.events.push(Stamped { at, node, event: Event::Wrote { number, dot }, delivery: None });
+                self.events.push(TimedEvent {
+                    at,
+                    node,
+                    event: Event::Wrote { number, dot },
+                    delivery: None,
+                });
                 // Most tests do not receive writes.
                 let _ = self.truth.send((node, now));
             }
@@ -78,17 +85,17 @@ impl Cluster for Still {
         Ok(())
     }
 
-    fn drain_events(&mut self, into: &mut dyn FnMut(Stamped)) {
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         self.events.drain(..).for_each(into);
     }
 
-    fn census(&mut self) -> Result<Census, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let node = |&crashed: &bool| {
-            let mut node = NodeCensus { crashed, alive: 5, ..NodeCensus::default() };
-            node.ledger.packets = 7;
+            let mut node = NodeSnapshot { crashed, alive: 5, ..NodeSnapshot::default() };
+            node.traffic_counters.packets = 7;
             node
         };
-        Ok(Census { nodes: self.crashed.iter().map(node).collect(), ..Census::default() })
+        Ok(CounterSnapshot { nodes: self.crashed.iter().map(node).collect(), ..CounterSnapshot::default() })
     }
 
     fn inspect(&mut self, members: &[NodeId], _: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
@@ -190,7 +197,7 @@ fn launch(agents: Vec<AgentPipe>, on_loss: OnLoss) -> Result<FleetCluster, Clust
 }
 
 /// Waits for this number of events.
-fn events(fleet: &mut FleetCluster, number: usize) -> Vec<Stamped> {
+fn events(fleet: &mut FleetCluster, number: usize) -> Vec<TimedEvent> {
     let (begun, mut events) = (Instant::now(), Vec::new());
     while events.len() < number {
         assert!(begun.elapsed() < PATIENCE, "only {} of {number} events come", events.len());
@@ -225,7 +232,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
         .unzip();
     let mut fleet = launch(pipes, OnLoss::End).expect("both agents connect");
     assert_eq!(fleet.nodes(), 5);
-    assert_eq!(fleet.equipment().crypto_provider.as_deref(), Some("none"));
+    assert_eq!(fleet.capabilities().crypto_provider.as_deref(), Some("none"));
 
     let due = fleet.now() + Duration::from_millis(300);
     for node in 0..5 {
@@ -235,7 +242,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
     let mut events = events(&mut fleet, 5);
     events.sort_by_key(|event| event.node);
     assert_eq!(events.iter().map(|event| event.node.0).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
-    let census = fleet.census().expect("the run continues");
+    let snapshot = fleet.snapshot().expect("the run continues");
     let report = fleet.fleet().expect("a fleet");
     let uncertainty = Duration::from_micros(report.time_uncertainty_us + 1);
     let late = Duration::from_micros(report.actions_late_us_max);
@@ -245,9 +252,9 @@ fn actions_on_a_fleet_take_effect_on_time() {
         assert!(event.at + uncertainty >= due, "{event:?} was due at {due:?}, {report:?}");
         assert!(event.at <= due + Duration::from_secs(2) + late, "{event:?} was due at {due:?}");
     }
-    let crashed: Vec<_> = census.nodes.iter().map(|node| node.crashed).collect();
+    let crashed: Vec<_> = snapshot.nodes.iter().map(|node| node.crashed).collect();
     assert_eq!(crashed, [false, false, false, false, true]);
-    assert!(census.nodes.iter().all(|node| node.ledger.packets == 7));
+    assert!(snapshot.nodes.iter().all(|node| node.traffic_counters.packets == 7));
     let inspections = fleet.inspect(&[NodeId(0), NodeId(3)], &[]).expect("the run continues");
     assert_eq!(inspections.iter().map(|one| one.node.0).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
 
@@ -340,12 +347,14 @@ fn a_lost_agent_ends_the_run_or_only_its_nodes() {
         let mut fleet = launch(pipes, on_loss).expect("both agents connect");
         // The first agent's cluster fails at its next action.
         fleet.act(NodeId(0), Action::Restart { moves: 0 }).expect("the failure is not known yet");
-        let census = fleet.census();
+        let snapshot = fleet.snapshot();
         match on_loss {
-            OnLoss::End => assert!(census.is_err_and(|error| error.to_string().starts_with("lost agent 1"))),
+            OnLoss::End => {
+                assert!(snapshot.is_err_and(|error| error.to_string().starts_with("lost agent 1")))
+            }
             OnLoss::GoOn => {
                 let crashed: Vec<_> =
-                    census.expect("the run continues").nodes.iter().map(|node| node.crashed).collect();
+                    snapshot.expect("the run continues").nodes.iter().map(|node| node.crashed).collect();
                 assert_eq!(crashed, [true, true, false, false, false]);
                 assert_eq!(fleet.inspect(&[], &[]).expect("the run continues").len(), 3);
                 assert!(fleet.fleet().is_some_and(|report| report.agents[0].lost && !report.agents[1].lost));

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use rumormill_harness::{Backend, Error, MeasuredVariant, Observer, Variant, raise_descriptor_limit};
+use rumormill_harness::{Backend, Error, MeasuredVariant, Progress, Variant, raise_descriptor_limit};
 use rumormill_metrics::Reduction;
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
 use crate::{Capacity, LocalCluster, LocalSpec};
 
@@ -28,8 +28,8 @@ impl fmt::Display for Local {
 }
 
 impl Backend for Local {
-    fn name(&self) -> WorldKind {
-        WorldKind::Local
+    fn name(&self) -> BackendKind {
+        BackendKind::Local
     }
 
     fn check(&self, variant: &Variant) -> Result<(), Error> {
@@ -40,11 +40,11 @@ impl Backend for Local {
         self.capacity().reduction(variant)
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
-        self.capacity().announce(variant, observer)?;
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+        self.capacity().announce(variant, progress)?;
         raise_descriptor_limit();
         let scenario = &variant.scenario;
         let spec = LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.nodes_ever())?;
-        variant.drive(Box::new(LocalCluster::launch(spec)?), observer)
+        variant.drive(Box::new(LocalCluster::launch(spec)?), progress)
     }
 }

@@ -2,7 +2,7 @@
 
 use humantime::format_duration;
 use rumormill_harness::{
-    self as harness, Error, MEMORY_SHARE, Observer, Resources, SPARE_DESCRIPTORS, Variant, how_many,
+    self as harness, Error, MEMORY_SHARE, Progress, Resources, SPARE_DESCRIPTORS, Variant, how_many,
 };
 use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Reduction};
 use rumormill_protocol::{Footprint, IpVersion, units};
@@ -102,14 +102,14 @@ impl Capacity {
         full_state::reduction(scenario, &variant.factory.as_ref()?.footprint(scenario), harness::cores())
     }
 
-    /// Tells the observer the estimated resources and duration of a variant.
+    /// Tells the progress the estimated resources and duration of a variant.
     ///
     /// # Errors
     /// If the nodes of the variant are no protocol.
-    pub fn announce(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<(), Error> {
+    pub fn announce(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<(), Error> {
         let scenario = &variant.scenario;
         let needs = Needs::new(scenario, &variant.require_factory()?.footprint(scenario), self.processes);
-        observer.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(harness::cores())));
+        progress.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(harness::cores())));
         Ok(())
     }
 
@@ -359,12 +359,12 @@ fn fewer(nodes: usize, share: f64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{draft, footprint};
+    use crate::testing::{builder, footprint};
 
     fn scenario(settings: &[&str]) -> Scenario {
-        let mut draft = draft("idle");
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        draft.finish().expect("a valid scenario")
+        let mut builder = builder("idle");
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        builder.finish().expect("a valid scenario")
     }
 
     fn machine() -> Resources {

@@ -10,7 +10,9 @@ use std::{
 };
 
 use quinn_proto::EndpointConfig;
-use rumormill_harness::{Action, Census, Cluster, ClusterError, Equipment, Inspection, NodeCensus, Stamped};
+use rumormill_harness::{
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, TimedEvent,
+};
 use rumormill_net::{
     Credentials, QuicTemplate,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
@@ -173,13 +175,13 @@ impl Cluster for LocalCluster {
         self.addresses.clone()
     }
 
-    fn equipment(&self) -> Equipment {
-        Equipment {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities {
             real_time: true,
             socket_receive_buffer_bytes: Some(self.buffers.receive as u64),
             socket_send_buffer_bytes: Some(self.buffers.send as u64),
             crypto_provider: Some(CRYPTO_PROVIDER.into()),
-            ..Equipment::default()
+            ..Capabilities::default()
         }
     }
 
@@ -204,30 +206,30 @@ impl Cluster for LocalCluster {
         self.shards[index % shards].send(ShardRequest::Act { index: index / shards, action })
     }
 
-    fn drain_events(&mut self, into: &mut dyn FnMut(Stamped)) {
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         // This function cannot fail. The next call that can fail reports a shard that has ended.
         let Ok(events) = self.ask(Question::Events) else { return };
         events.into_iter().flatten().for_each(into);
     }
 
-    fn census(&mut self) -> Result<Census, ClusterError> {
-        let answers = self.ask(Question::Census)?;
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+        let answers = self.ask(Question::CounterSnapshot)?;
         let seen = self.watch.look();
-        let mut census = Census {
-            nodes: vec![NodeCensus::default(); self.addresses.len()],
+        let mut snapshot = CounterSnapshot {
+            nodes: vec![NodeSnapshot::default(); self.addresses.len()],
             kernel_drops: seen.drops,
             interface: seen.interface,
-            ..Census::default()
+            ..CounterSnapshot::default()
         };
         let shards = answers.len();
         for (number, shard) in answers.into_iter().enumerate() {
-            census.lag.add(&shard.lag);
-            census.stalls.extend(shard.stalls);
+            snapshot.lag.add(&shard.lag);
+            snapshot.stalls.extend(shard.stalls);
             for (index, node) in shard.nodes.into_iter().enumerate() {
-                census.nodes[index * shards + number] = node;
+                snapshot.nodes[index * shards + number] = node;
             }
         }
-        Ok(census)
+        Ok(snapshot)
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {

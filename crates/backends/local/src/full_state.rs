@@ -75,7 +75,7 @@ mod tests {
     use rumormill_node::{NodeSettings, StateMode};
 
     use super::*;
-    use crate::testing::{draft, footprint};
+    use crate::testing::{builder, footprint};
 
     fn reduced(scenario: &Scenario, cores: usize) -> Option<Reduction> {
         reduction(scenario, &footprint(scenario), cores)
@@ -93,13 +93,13 @@ mod tests {
     }
 
     fn full(nodes: usize, interval: &str) -> Scenario {
-        let mut draft = draft("compare");
+        let mut builder = builder("compare");
         for setting in ["node.state=full", "fault.nodes=1", &format!("node.full_interval={interval}")] {
-            draft.set(setting).expect("a valid setting");
+            builder.set(setting).expect("a valid setting");
         }
-        draft.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
-        draft.set("phases.measure=30s").expect("a valid duration");
-        draft.finish().expect("a valid scenario")
+        builder.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
+        builder.set("phases.measure=30s").expect("a valid duration");
+        builder.finish().expect("a valid scenario")
     }
 
     #[test]

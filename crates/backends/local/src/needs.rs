@@ -128,12 +128,12 @@ pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{draft, footprint};
+    use crate::testing::{builder, footprint};
 
     fn needs(preset: &str, settings: &[&str]) -> Needs {
-        let mut draft = draft(preset);
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        let scenario = draft.finish().expect("a valid scenario");
+        let mut builder = builder(preset);
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        let scenario = builder.finish().expect("a valid scenario");
         Needs::new(&scenario, &footprint(&scenario), 1)
     }
 

@@ -1,7 +1,7 @@
 use std::rc::Rc;
 
 use bytes::BytesMut;
-use rumormill_harness::{Action, NodeCensus, Stamped};
+use rumormill_harness::{Action, NodeSnapshot, TimedEvent};
 use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
 use tokio::net::UdpSocket;
@@ -112,10 +112,10 @@ impl LocalNode {
         }
     }
 
-    pub(crate) fn census(&self, now: Time) -> NodeCensus {
-        let mut census = self.life.census(now);
-        self.port.egress.count_in(now, &mut census.ledger);
-        census
+    pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
+        let mut snapshot = self.life.snapshot(now);
+        self.port.egress.count_in(now, &mut snapshot.traffic_counters);
+        snapshot
     }
 
     fn allow_dials(&mut self, now: Time, shard: &ShardState) {
@@ -189,7 +189,7 @@ impl LocalNode {
         }
         while let Some(event) = host.poll_event() {
             assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
-            shard.events.push(Stamped { at: now, node, event, delivery: None });
+            shard.events.push(TimedEvent { at: now, node, event, delivery: None });
         }
     }
 

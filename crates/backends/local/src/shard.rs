@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Inspection, NodeCensus, Pulse, Stall, Stamped};
+use rumormill_harness::{Action, Inspection, NodeSnapshot, Pulse, Stall, TimedEvent};
 use rumormill_metrics::Histogram;
 use rumormill_net::{NetworkConfig, QuicTemplate};
 use rumormill_protocol::{IpVersion, NodeId, Purpose, Time, stream};
@@ -32,16 +32,16 @@ pub(crate) enum ShardRequest {
 
 /// Requests that have an answer.
 pub(crate) enum Question {
-    Events(SyncSender<Vec<Stamped>>),
-    Census(SyncSender<ShardCensus>),
+    Events(SyncSender<Vec<TimedEvent>>),
+    CounterSnapshot(SyncSender<ShardSnapshot>),
     SentBytes { ip: IpVersion, reply: SyncSender<Vec<u64>> },
     Inspect { members: Arc<[NodeId]>, writers: Arc<[NodeId]>, reply: SyncSender<Vec<Inspection>> },
 }
 
 /// The counters of a shard.
-pub(crate) struct ShardCensus {
+pub(crate) struct ShardSnapshot {
     /// In the order of the nodes' positions.
-    pub(crate) nodes: Vec<NodeCensus>,
+    pub(crate) nodes: Vec<NodeSnapshot>,
     pub(crate) lag: Histogram,
     pub(crate) stalls: Vec<Stall>,
 }
@@ -175,18 +175,21 @@ impl Shard {
             Question::Events(reply) => {
                 let _ = reply.send(std::mem::take(&mut self.state.borrow_mut().events));
             }
-            Question::Census(reply) => {
+            Question::CounterSnapshot(reply) => {
                 let now = self.now();
-                let nodes = self.nodes.iter().map(|index| index.node.borrow().census(now)).collect();
+                let nodes = self.nodes.iter().map(|index| index.node.borrow().snapshot(now)).collect();
                 let mut state = self.state.borrow_mut();
                 // This includes a stall that has just ended.
                 state.pulse.beat(now);
                 let (lag, stalls) = (state.lag.clone(), state.pulse.stalls().to_vec());
-                let _ = reply.send(ShardCensus { nodes, lag, stalls });
+                let _ = reply.send(ShardSnapshot { nodes, lag, stalls });
             }
             Question::SentBytes { ip, reply } => {
                 let now = self.now();
-                let sent = self.nodes.iter().map(|task| task.node.borrow().census(now).ledger.wire_bytes(ip));
+                let sent = self
+                    .nodes
+                    .iter()
+                    .map(|task| task.node.borrow().snapshot(now).traffic_counters.wire_bytes(ip));
                 let _ = reply.send(sent.collect());
             }
             Question::Inspect { members, writers, reply } => {

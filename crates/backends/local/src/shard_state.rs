@@ -1,6 +1,6 @@
 use std::{collections::VecDeque, rc::Rc, time::Duration};
 
-use rumormill_harness::{Pulse, Stamped};
+use rumormill_harness::{Pulse, TimedEvent};
 use rumormill_metrics::Histogram;
 use tokio::sync::Notify;
 
@@ -26,7 +26,7 @@ pub(crate) const DIALERS_AT_ONCE: usize = 8;
 /// State that the nodes of a shard share. The node that currently acts can change it.
 pub(crate) struct ShardState {
     /// Events in order, until they are drained.
-    pub(crate) events: Vec<Stamped>,
+    pub(crate) events: Vec<TimedEvent>,
     /// How late nodes were for their timeouts.
     pub(crate) lag: Histogram,
     /// Detects periods in which the shard's thread did not run.

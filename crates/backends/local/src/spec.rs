@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_harness::{Error, NodeFactory, cores, idle_timeout, network};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{LinkConfig, MakeNode};
-use rumormill_scenario::{Scenario, WorldKind};
+use rumormill_scenario::{BackendKind, Scenario};
 
 /// Up to this number of nodes per core, there are two threads per core.
 const FEW_NODES: usize = 500;
@@ -56,8 +56,8 @@ impl LocalSpec {
     /// # Errors
     /// If the protocol refuses the scenario.
     pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Error> {
-        let links = factory.limits(scenario, WorldKind::Local)?;
-        let usual = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, WorldKind::Local));
+        let links = factory.limits(scenario, BackendKind::Local)?;
+        let usual = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, BackendKind::Local));
         Ok(Self { network: network(scenario), idle_timeout: idle_timeout(&links), links, ..usual })
     }
 }

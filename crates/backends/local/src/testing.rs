@@ -2,13 +2,13 @@
 
 use rumormill_harness::Registry;
 use rumormill_protocol::Footprint;
-use rumormill_scenario::{Draft, Scenario};
+use rumormill_scenario::{Scenario, ScenarioBuilder};
 
-/// A draft with the keys of a preset.
-pub(crate) fn draft(preset: &str) -> Draft {
-    let mut draft = Registry::new([rumormill_node::all()]).draft();
-    draft.lay_preset(preset).expect("a preset");
-    draft
+/// A builder with the keys of a preset.
+pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
+    let mut builder = Registry::new([rumormill_node::all()]).builder();
+    builder.lay_preset(preset).expect("a preset");
+    builder
 }
 
 pub(crate) fn footprint(scenario: &Scenario) -> Footprint {

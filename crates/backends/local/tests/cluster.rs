@@ -11,44 +11,46 @@ use std::{
 };
 
 use chatter::{BUSY, Diary, FRIENDS, Greeting, Heard};
-use rumormill_harness::{Action, Census, Cluster, ClusterError};
+use rumormill_harness::{Action, Cluster, ClusterError, CounterSnapshot};
 use rumormill_local::LocalCluster;
 use rumormill_net::{frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
-use stage::{census, command_all, is_greeting, launch, run_until, warm};
+use stage::{command_all, is_greeting, launch, run_until, snapshot, warm};
 
 #[test]
 fn ten_nodes_boot_and_exchange_messages() {
     let diary = Diary::default();
     let mut cluster = launch(10, &diary);
     assert!(diary.entries().is_empty(), "nodes send nothing before they are started");
-    let equipment = cluster.equipment();
-    assert!(equipment.real_time && equipment.crypto_provider.is_some());
-    assert!(equipment.socket_receive_buffer_bytes > Some(0) && equipment.socket_send_buffer_bytes > Some(0));
+    let capabilities = cluster.capabilities();
+    assert!(capabilities.real_time && capabilities.crypto_provider.is_some());
+    assert!(
+        capabilities.socket_receive_buffer_bytes > Some(0) && capabilities.socket_send_buffer_bytes > Some(0)
+    );
     warm(&mut cluster);
-    run_until(&mut cluster, |cluster| census(cluster).nodes.iter().all(|node| node.links_pending == 0));
-    // On a slow machine, nodes drop greetings until they are connected. This census has their number.
-    let connected = census(&mut cluster);
+    run_until(&mut cluster, |cluster| snapshot(cluster).nodes.iter().all(|node| node.links_pending == 0));
+    // On a slow machine, nodes drop greetings until they are connected. This snapshot has their number.
+    let connected = snapshot(&mut cluster);
     run_until(&mut cluster, |_| {
         (0..10).all(|node| (1..=FRIENDS).all(|step| diary.count((node + step) % 10, node, is_greeting) >= 5))
     });
-    let now = census(&mut cluster);
+    let now = snapshot(&mut cluster);
     for (node, before) in now.nodes.iter().zip(&connected.nodes) {
         assert_eq!((node.links_up, node.links_pending, node.alive), (2 * FRIENDS as usize, 0, 4));
         assert!(!node.crashed);
-        assert!(node.ledger.messages[Cause::Probe.index()] >= 15);
+        assert!(node.traffic_counters.messages[Cause::Probe.index()] >= 15);
         assert_eq!(
-            node.ledger.compressed[Cause::Probe.index()],
-            100 * node.ledger.messages[Cause::Probe.index()]
+            node.traffic_counters.compressed[Cause::Probe.index()],
+            100 * node.traffic_counters.messages[Cause::Probe.index()]
         );
-        assert_eq!(node.ledger.garbage_packets, 0);
+        assert_eq!(node.traffic_counters.garbage_packets, 0);
         assert_eq!(node.messages_dropped, before.messages_dropped);
-        assert_eq!((node.ledger.lost_packets, node.ledger.copied_packets), (0, 0));
+        assert_eq!((node.traffic_counters.lost_packets, node.traffic_counters.copied_packets), (0, 0));
     }
     assert!(now.lag.count() >= 50);
     let mut events = vec![Vec::new(); 10];
-    cluster.drain_events(&mut |stamped| match stamped.event {
-        Event::Wrote { dot, .. } => events[stamped.node.index()].push((stamped.at, dot)),
+    cluster.drain_events(&mut |timed| match timed.event {
+        Event::Wrote { dot, .. } => events[timed.node.index()].push((timed.at, dot)),
         other => panic!("unexpected message {other:?}"),
     });
     for (node, events) in events.iter().enumerate() {
@@ -75,18 +77,24 @@ fn nodes_receive_all_sent_packets() {
     warm(&mut cluster);
     run_until(&mut cluster, |_| diary.entries().len() > 500);
     command_all(&mut cluster, &Command::Leave);
-    let totals = |census: &Census| {
-        let sum =
-            |count: fn(&rumormill_harness::NodeCensus) -> u64| census.nodes.iter().map(count).sum::<u64>();
-        let sent = (sum(|node| node.ledger.packets), sum(|node| node.ledger.wire_bytes(IpVersion::V4)));
-        let received =
-            (sum(|node| node.ledger.packets_received), sum(|node| node.ledger.wire_bytes_received));
-        let lost = sum(|node| node.ledger.send_refused) + census.kernel_drops;
+    let totals = |snapshot: &CounterSnapshot| {
+        let sum = |count: fn(&rumormill_harness::NodeSnapshot) -> u64| {
+            snapshot.nodes.iter().map(count).sum::<u64>()
+        };
+        let sent = (
+            sum(|node| node.traffic_counters.packets),
+            sum(|node| node.traffic_counters.wire_bytes(IpVersion::V4)),
+        );
+        let received = (
+            sum(|node| node.traffic_counters.packets_received),
+            sum(|node| node.traffic_counters.wire_bytes_received),
+        );
+        let lost = sum(|node| node.traffic_counters.send_refused) + snapshot.kernel_drops;
         (sent, received, lost)
     };
     // Wait until all acknowledgements have arrived, which takes about 25 ms. The idle timeout is later.
     run_until(&mut cluster, |cluster| {
-        let (sent, received, lost) = totals(&census(cluster));
+        let (sent, received, lost) = totals(&snapshot(cluster));
         assert_eq!(lost, 0, "a few packets fit into every buffer");
         sent == received
     });
@@ -99,7 +107,7 @@ fn a_crashed_node_sends_nothing() {
     warm(&mut cluster);
     run_until(&mut cluster, |_| (1..=FRIENDS).all(|step| diary.count(step, 0, is_greeting) > 0));
     cluster.act(NodeId(0), Action::Crash).expect("the cluster runs");
-    let crashed = census(&mut cluster).nodes[0].clone();
+    let crashed = snapshot(&mut cluster).nodes[0].clone();
     assert!(crashed.crashed);
     let ended = |peer| {
         let entries = diary.entries();
@@ -109,8 +117,8 @@ fn a_crashed_node_sends_nothing() {
             .is_some_and(|entry| entry.heard != Heard::Link(LinkEvent::Up))
     };
     run_until(&mut cluster, |_| (1..5).all(ended));
-    let now = census(&mut cluster);
-    assert_eq!(now.nodes[0].ledger, crashed.ledger);
+    let now = snapshot(&mut cluster);
+    assert_eq!(now.nodes[0].traffic_counters, crashed.traffic_counters);
     assert_eq!(now.nodes[0].links_up, 0);
     assert_eq!(cluster.inspect(&[], &[]).expect("the cluster runs").len(), 4);
     let greetings = || (1..5).map(|peer| diary.count(peer, 0, is_greeting)).sum::<usize>();
@@ -126,7 +134,7 @@ fn a_panic_in_a_node_is_reported() {
     cluster.act(NodeId(2), Action::Command(put)).expect("the cluster runs");
     let lost = cluster.advance_to(cluster.now() + Duration::from_secs(60)).expect_err("the shard has ended");
     assert!(matches!(lost, ClusterError::Lost(_)), "{lost}");
-    assert!(cluster.census().is_err());
+    assert!(cluster.snapshot().is_err());
 }
 
 #[test]
@@ -138,9 +146,9 @@ fn invalid_packets_are_counted_and_ignored() {
     for bytes in garbage {
         socket.send_to(bytes, cluster.contacts()[0].address).expect("loopback is available");
     }
-    run_until(&mut cluster, |cluster| census(cluster).nodes[0].ledger.garbage_packets == 4);
-    let node = &census(&mut cluster).nodes[0];
-    assert_eq!((node.links_up, node.ledger.handshakes_failed), (0, 0));
+    run_until(&mut cluster, |cluster| snapshot(cluster).nodes[0].traffic_counters.garbage_packets == 4);
+    let node = &snapshot(&mut cluster).nodes[0];
+    assert_eq!((node.links_up, node.traffic_counters.handshakes_failed), (0, 0));
     assert!(diary.entries().is_empty());
 }
 
@@ -163,8 +171,10 @@ fn a_client_without_a_valid_certificate_is_refused() {
             }
         }
     });
-    run_until(&mut cluster, |cluster| census(cluster).nodes[0].ledger.handshakes_failed == failures);
-    assert_eq!(census(&mut cluster).nodes[0].links_up, 0);
+    run_until(&mut cluster, |cluster| {
+        snapshot(cluster).nodes[0].traffic_counters.handshakes_failed == failures
+    });
+    assert_eq!(snapshot(&mut cluster).nodes[0].links_up, 0);
     assert!(diary.entries().is_empty());
 }
 
@@ -220,7 +230,7 @@ fn started(diary: &Diary) -> LocalCluster {
     let mut cluster = launch(1, diary);
     cluster.act(NodeId(0), Action::Command(Command::Join { seeds: Vec::new() })).expect("the cluster runs");
     // The answer comes after the command was executed.
-    census(&mut cluster);
+    snapshot(&mut cluster);
     cluster
 }
 
@@ -236,7 +246,7 @@ fn a_busy_thread_is_reported_as_a_stall() {
     cluster
         .act(NodeId(0), Action::Command(Command::Delete { number: 1, key: "key".into() }))
         .expect("the cluster runs");
-    let stalls = census(&mut cluster).stalls;
+    let stalls = snapshot(&mut cluster).stalls;
     assert!(
         stalls.iter().any(|stall| stall.lasted >= BUSY && stall.began + stall.lasted >= begun + BUSY),
         "{stalls:?}"

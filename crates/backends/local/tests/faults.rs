@@ -8,9 +8,9 @@ use std::{net::UdpSocket, sync::Arc, time::Duration};
 use chatter::{Diary, FRIENDS, Greeting, Heard};
 use rumormill_harness::{Action, Cluster, Impairment, Pace};
 use rumormill_local::LocalCluster;
-use rumormill_net::{Ledger, NetworkConfig};
+use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, IpVersion, LinkEvent, NodeId, WarmBoot};
-use stage::{census, command_all, is_greeting, launch, launch_on, run_until, warm};
+use stage::{command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
 
 const ZERO: NodeId = NodeId(0);
 
@@ -27,8 +27,8 @@ fn rest(cluster: &mut LocalCluster, duration: Duration) {
     cluster.advance_to(cluster.now() + duration).expect("the cluster runs");
 }
 
-fn ledger(cluster: &mut LocalCluster, node: NodeId) -> Ledger {
-    census(cluster).nodes[node.index()].ledger.clone()
+fn traffic_counters(cluster: &mut LocalCluster, node: NodeId) -> TrafficCounters {
+    snapshot(cluster).nodes[node.index()].traffic_counters.clone()
 }
 
 /// Number of greetings at one node from this generation of another.
@@ -45,23 +45,23 @@ fn acquainted(nodes: usize, diary: &Diary) -> LocalCluster {
 }
 
 #[test]
-fn a_restarted_node_has_no_state_but_keeps_its_ledger() {
+fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
     let diary = Diary::default();
     let mut cluster = acquainted(5, &diary);
-    let mut before = ledger(&mut cluster, ZERO);
+    let mut before = traffic_counters(&mut cluster, ZERO);
     for (life, crash_first) in [(1, false), (2, true)] {
         if crash_first {
             act(&mut cluster, ZERO, Action::Crash);
-            assert!(census(&mut cluster).nodes[0].crashed);
+            assert!(snapshot(&mut cluster).nodes[0].crashed);
         }
         act(&mut cluster, ZERO, Action::Restart { moves: 0 });
-        let restarted = census(&mut cluster).nodes[0].clone();
+        let restarted = snapshot(&mut cluster).nodes[0].clone();
         assert!(!restarted.crashed);
         assert_eq!(restarted.alive, 1, "a restarted node knows only itself");
         assert!((1..5).all(|peer| greetings(&diary, peer, 0, life) == 0), "a restarted node is idle");
         warm_again(&mut cluster, ZERO);
         run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| greetings(&diary, friend, 0, life) > 2));
-        let after = ledger(&mut cluster, ZERO);
+        let after = traffic_counters(&mut cluster, ZERO);
         assert!(after.packets > before.packets && after.quic_bytes > before.quic_bytes);
         assert!(after.dials >= before.dials + u64::from(FRIENDS));
         assert!(after.packets_received > before.packets_received);
@@ -100,18 +100,21 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
     run_until(&mut cluster, |_| diary.count(0, 2, is_greeting) > 2);
     act(&mut cluster, ZERO, Action::Pause);
     act(&mut cluster, ZERO, Action::Command(Command::Leave));
-    let (still, heard) = (census(&mut cluster).nodes[0].clone(), diary.count(0, 2, is_greeting));
+    let (still, heard) = (snapshot(&mut cluster).nodes[0].clone(), diary.count(0, 2, is_greeting));
     rest(&mut cluster, Duration::from_millis(300));
     for peer in 1..5 {
         act(&mut cluster, NodeId(peer), Action::Command(Command::Leave));
     }
-    let now = census(&mut cluster).nodes[0].clone();
-    assert_eq!((&now.ledger, now.alive, now.crashed), (&still.ledger, 1 + FRIENDS as usize, false));
+    let now = snapshot(&mut cluster).nodes[0].clone();
+    assert_eq!(
+        (&now.traffic_counters, now.alive, now.crashed),
+        (&still.traffic_counters, 1 + FRIENDS as usize, false)
+    );
     assert_eq!(diary.count(0, 2, is_greeting), heard);
     // No node sends greetings any more. So later messages were sent during the pause.
     act(&mut cluster, ZERO, Action::Resume);
     run_until(&mut cluster, |_| diary.count(0, 2, is_greeting) > heard);
-    assert_eq!(census(&mut cluster).nodes[0].alive, 1, "the leave command was executed");
+    assert_eq!(snapshot(&mut cluster).nodes[0].alive, 1, "the leave command was executed");
 }
 
 #[test]
@@ -119,10 +122,10 @@ fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     let diary = Diary::default();
     let mut cluster = acquainted(5, &diary);
     act(&mut cluster, ZERO, Action::Pace(Pace::from_share(0.1)));
-    let before = ledger(&mut cluster, ZERO);
+    let before = traffic_counters(&mut cluster, ZERO);
     let begun = cluster.now();
     rest(&mut cluster, Duration::from_millis(500));
-    let sent = ledger(&mut cluster, ZERO).since(&before).messages.iter().sum::<u64>();
+    let sent = traffic_counters(&mut cluster, ZERO).since(&before).messages.iter().sum::<u64>();
     // One round per 20 ms of its own clock, and one round that was already due.
     let rounds = ((cluster.now() - begun).as_millis() / 10).div_ceil(20) as u64 + 1;
     assert!(sent <= rounds * u64::from(FRIENDS), "{sent} messages in {rounds} rounds");
@@ -154,7 +157,7 @@ fn a_node_may_crash_or_restart_while_it_is_paused() {
     act(&mut cluster, ZERO, Action::Pause);
     act(&mut cluster, ZERO, Action::Crash);
     act(&mut cluster, ZERO, Action::Resume);
-    let crashed = census(&mut cluster).nodes[0].clone();
+    let crashed = snapshot(&mut cluster).nodes[0].clone();
     assert!(crashed.crashed);
     act(&mut cluster, ZERO, Action::Restart { moves: 0 });
     act(&mut cluster, ZERO, Action::Pause);
@@ -181,9 +184,9 @@ fn a_one_way_partition_blocks_one_direction() {
     let (forth, aside) = (count(1, 0), count(2, 0));
     run_until(&mut cluster, |_| count(2, 0) >= aside + 10);
     assert_eq!(count(1, 0), forth);
-    let nodes = census(&mut cluster).nodes;
-    assert!(nodes[0].ledger.lost_packets >= 10);
-    assert!(nodes[1..].iter().all(|node| node.ledger.lost_packets == 0));
+    let nodes = snapshot(&mut cluster).nodes;
+    assert!(nodes[0].traffic_counters.lost_packets >= 10);
+    assert!(nodes[1..].iter().all(|node| node.traffic_counters.lost_packets == 0));
     act(&mut cluster, ZERO, Action::Repair { fault: 7 });
     run_until(&mut cluster, |_| count(1, 0) > forth);
 }
@@ -216,10 +219,10 @@ fn packets_that_were_not_lost_are_received() {
     run_until(&mut cluster, |_| diary.entries().len() > 500);
     command_all(&mut cluster, &Command::Leave);
     run_until(&mut cluster, |cluster| {
-        let census = census(cluster);
-        let mut sum = Ledger::default();
-        census.nodes.iter().for_each(|node| sum.add(&node.ledger));
-        assert_eq!((sum.send_refused, census.kernel_drops), (0, 0), "a few packets fit into every buffer");
+        let snapshot = snapshot(cluster);
+        let mut sum = TrafficCounters::default();
+        snapshot.nodes.iter().for_each(|node| sum.add(&node.traffic_counters));
+        assert_eq!((sum.send_refused, snapshot.kernel_drops), (0, 0), "a few packets fit into every buffer");
         assert!(sum.lost_packets > 0 && sum.copied_packets > 0);
         sum.packets + sum.copied_packets == sum.packets_received + sum.lost_packets
             && sum.kernel_bytes(IpVersion::V4) == sum.wire_bytes_received
@@ -237,13 +240,16 @@ fn the_interface_carries_at_least_what_the_nodes_sent() {
         let mut cluster = launch_on(NetworkConfig { ip, ..NetworkConfig::default() }, 5, &diary);
         assert!(cluster.contacts().iter().all(|contact| contact.address.ip() == ip.loopback()));
         // Without the kernel's counters there is nothing to compare.
-        let Some(before) = census(&mut cluster).interface else { return };
+        let Some(before) = snapshot(&mut cluster).interface else { return };
         warm(&mut cluster);
         run_until(&mut cluster, |_| diary.entries().len() > 200);
-        let now = census(&mut cluster);
+        let now = snapshot(&mut cluster);
         let after = now.interface.expect("the counters were readable before");
-        let sent: u64 = now.nodes.iter().map(|node| node.ledger.kernel_bytes(ip)).sum();
+        let sent: u64 = now.nodes.iter().map(|node| node.traffic_counters.kernel_bytes(ip)).sum();
         assert!(after.wire_bytes - before.wire_bytes >= sent, "{sent} bytes on {ip}");
-        assert!(after.packets - before.packets >= now.nodes.iter().map(|node| node.ledger.packets).sum());
+        assert!(
+            after.packets - before.packets
+                >= now.nodes.iter().map(|node| node.traffic_counters.packets).sum()
+        );
     }
 }

@@ -3,11 +3,11 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, MeasuredVariant, NEW_LOGS, Observer, Resources, Variant, network, raise_descriptor_limit,
+    Backend, Error, MeasuredVariant, NEW_LOGS, Progress, Resources, Variant, network, raise_descriptor_limit,
 };
-use rumormill_metrics::{self as measure, Family, Gap, Problem, VerdictStatus, turnover};
+use rumormill_metrics::{self as measure, Family, Gap, Problem, VerdictStatus, churn};
 use rumormill_protocol::{IpVersion, Unreported};
-use rumormill_scenario::{Boot, Fault, FaultKind, Scenario, WorldKind};
+use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario};
 
 use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch};
 
@@ -38,8 +38,8 @@ impl fmt::Display for ProgramsBackend {
 }
 
 impl Backend for ProgramsBackend {
-    fn name(&self) -> WorldKind {
-        WorldKind::Programs
+    fn name(&self) -> BackendKind {
+        BackendKind::Programs
     }
 
     fn check(&self, variant: &Variant) -> Result<(), Error> {
@@ -48,7 +48,7 @@ impl Backend for ProgramsBackend {
     }
 
     /// The logs of the nodes go to a directory with the name of the variant.
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let Variant { scenario, name, .. } = variant;
         let phases = &scenario.phases;
@@ -60,11 +60,11 @@ impl Backend for ProgramsBackend {
             seed: scenario.run.seed,
             network: network(scenario),
             congestion_control,
-            logs: observer.directory().join(NEW_LOGS).join(name),
+            logs: progress.directory().join(NEW_LOGS).join(name),
             time_limit: BOOT_MAX + phases.warm_up + phases.measure + phases.cool_down + MARGIN,
-            interrupted: observer.interruption(),
+            interrupted: progress.interruption(),
         })?;
-        let mut measured = variant.drive(cluster, observer)?;
+        let mut measured = variant.drive(cluster, progress)?;
         let result = &mut measured.variant;
         self.complete(result);
         result.program_version = version;
@@ -115,20 +115,20 @@ impl UnsupportedSetting {
             Self::Writes => Gap::for_unreported(Unreported::Writes),
             Self::SharedKeys => vec![Gap::Family(Family::Conflicts)],
             Self::Consensus => vec![Gap::Family(Family::Consensus)],
-            Self::Joins | Self::Leaves => vec![Gap::Family(Family::Turnover)],
+            Self::Joins | Self::Leaves => vec![Gap::Family(Family::Churn)],
             Self::Clocks | Self::Blocks => Vec::new(),
             Self::Suspicions => Gap::for_unreported(Unreported::Suspicions),
             Self::Deaths => vec![
                 Gap::Family(Family::Detection),
-                turnover::RESTARTS_DECLARED_DEAD.gap(),
-                turnover::RESTART_DEAD.gap(),
+                churn::RESTARTS_DECLARED_DEAD.gap(),
+                churn::RESTART_DEAD.gap(),
             ],
         }
     }
 }
 
 impl ProgramsBackend {
-    /// Adds the list of missing figures to a result.
+    /// Adds the list of missing metrics to a result.
     fn complete(&self, measured: &mut measure::VariantResult) {
         measured.unsupported.extend(self.unsupported.iter().flat_map(|what| what.gaps()));
         // Programs do not report their messages, and the switch sees only UDP and TCP packets.
@@ -168,7 +168,7 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     let (name, recipe) = Recipe::load(&scenario.protocol).map_err(Error::BadInput)?;
     refuse(&name, &recipe, scenario)?;
     let mut scenario = scenario.clone();
-    scenario.run.on = WorldKind::Programs;
+    scenario.run.on = BackendKind::Programs;
     let unsupported = fit(&mut scenario, &recipe);
     // The warm-up lasts until the traffic is steady.
     if let Some(steady_after) = &recipe.steady_after {
@@ -183,8 +183,8 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     traits.sends_single_writes = recipe.events.copy.is_some();
     // Protocol names have static lifetime. A command line names only a few programs.
     let name: &'static str = name.leak();
-    let world = ProgramsBackend { recipe: Arc::new(recipe), unsupported };
-    Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(world)) })
+    let backend = ProgramsBackend { recipe: Arc::new(recipe), unsupported };
+    Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(backend)) })
 }
 
 /// Removes the parts of a scenario that a program does not support, and returns them.
@@ -291,11 +291,11 @@ mod tests {
     #[test]
     fn the_warm_up_lasts_until_traffic_is_steady() {
         let warm_up = |warm_up: &str| {
-            let mut draft = crate::testing::draft("idle");
+            let mut builder = crate::testing::builder("idle");
             for setting in ["protocol=nomad.toml", "cluster.boot=join", "cluster.nodes=20", warm_up] {
-                draft.set(setting).expect("a valid setting");
+                builder.set(setting).expect("a valid setting");
             }
-            let nomad = variant(&draft.finish().expect("a valid scenario")).expect("a built-in recipe");
+            let nomad = variant(&builder.finish().expect("a valid scenario")).expect("a built-in recipe");
             nomad.scenario.phases.warm_up.as_secs()
         };
         assert_eq!(["phases.warm_up=5s", "phases.warm_up=3m"].map(warm_up), [120, 180]);
@@ -303,9 +303,9 @@ mod tests {
 
     #[test]
     fn a_program_that_logs_no_deaths_gets_no_crashes() {
-        let mut draft = crate::testing::draft("idle");
-        draft.set(r#"fault=[{at = "1s", kind = "crash", nodes = 1}]"#).expect("a valid fault");
-        let scenario = draft.finish().expect("a valid scenario");
+        let mut builder = crate::testing::builder("idle");
+        builder.set(r#"fault=[{at = "1s", kind = "crash", nodes = 1}]"#).expect("a valid fault");
+        let scenario = builder.finish().expect("a valid scenario");
         let faults = |events: &str| {
             let recipe = Recipe::parse(&format!("start = 'a'\nready = 'up'\n{events}"));
             let mut scenario = scenario.clone();
@@ -317,11 +317,11 @@ mod tests {
 
     #[test]
     fn fixed_writes_of_a_program_have_its_limits_too() {
-        let mut draft = crate::testing::draft("idle");
+        let mut builder = crate::testing::builder("idle");
         for setting in ["write=[{at=\"1s\",bytes=300}]", "cluster.boot=join"] {
-            draft.set(setting).expect("a valid setting");
+            builder.set(setting).expect("a valid setting");
         }
-        let mut scenario = draft.finish().expect("a valid scenario");
+        let mut scenario = builder.finish().expect("a valid scenario");
         let recipe =
             |text: &str| Recipe::parse(&format!("start = 'a'\nready = 'up'\n{text}")).expect("valid");
         let short = recipe("write = 'put {value}'\nwrite_bytes_max = 200\n");

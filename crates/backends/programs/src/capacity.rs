@@ -84,7 +84,7 @@ fn rounded(nodes: f64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::draft;
+    use crate::testing::builder;
 
     fn machine() -> Resources {
         Resources {
@@ -98,9 +98,9 @@ mod tests {
     #[test]
     fn too_many_programs_are_refused_with_the_number_that_fits() {
         let refusal = |nodes: usize| {
-            let mut draft = draft("idle");
-            draft.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
-            let failure = check(&draft.finish().expect("a valid scenario"), &machine()).err()?;
+            let mut builder = builder("idle");
+            builder.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
+            let failure = check(&builder.finish().expect("a valid scenario"), &machine()).err()?;
             assert!(matches!(failure, Error::BadInput(_)));
             Some(failure.to_string())
         };

@@ -11,8 +11,8 @@ use std::{
 
 use nix::sys::signal::Signal;
 use rumormill_harness::{
-    Action, Census, Cluster, ClusterError, Equipment, Inspection, Interface, NodeCensus, Pulse, Stall,
-    Stamped,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, NodeSnapshot, Pulse,
+    Stall, TimedEvent,
 };
 use rumormill_metrics::{Histogram, LoadReport};
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time, Value};
@@ -66,7 +66,7 @@ pub(crate) struct ProgramCluster {
     next_start: Instant,
     switch: PacketSwitch,
     lines: Receiver<LogLine>,
-    events: Vec<Stamped>,
+    events: Vec<TimedEvent>,
     suspicions: Suspicions,
     matches: Matches,
     /// The delays of this thread and of packets.
@@ -215,7 +215,7 @@ impl ProgramCluster {
                 None
             }
         };
-        self.events.extend(event.map(|event| Stamped { at, node: id, event, delivery: None }));
+        self.events.extend(event.map(|event| TimedEvent { at, node: id, event, delivery: None }));
         Ok(())
     }
 
@@ -238,7 +238,7 @@ impl ProgramCluster {
         if says == Says::Dead {
             self.events.extend(self.suspicions.fatal(id, member));
         }
-        self.events.push(Stamped { at, node: id, event, delivery: None });
+        self.events.push(TimedEvent { at, node: id, event, delivery: None });
     }
 
     /// The member that a program names: by its name, address or identity, with or without a port.
@@ -251,7 +251,7 @@ impl ProgramCluster {
         self.nodes[id.index()].back_at = Some(at);
         for node in self.nodes.iter().filter(|node| node.process.is_some()) {
             let event = node.view.back(id);
-            self.events.extend(event.map(|event| Stamped { at, node: node.id, event, delivery: None }));
+            self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, delivery: None }));
         }
     }
 
@@ -265,7 +265,7 @@ impl ProgramCluster {
         for other in ready {
             for (node, member) in [(id, other), (other, id)] {
                 let event = self.nodes[node.index()].view.learn(Says::Alive, member);
-                self.events.extend(event.map(|event| Stamped { at, node, event, delivery: None }));
+                self.events.extend(event.map(|event| TimedEvent { at, node, event, delivery: None }));
             }
         }
     }
@@ -278,7 +278,7 @@ impl ProgramCluster {
         self.events.extend(refuted.into_iter().flatten());
         for node in self.nodes.iter_mut().filter(|node| node.view.status(suspect) == Status::Suspect) {
             let event = node.view.learn(Says::Alive, suspect);
-            self.events.extend(event.map(|event| Stamped { at, node: node.id, event, delivery: None }));
+            self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, delivery: None }));
         }
     }
 
@@ -366,8 +366,8 @@ impl Cluster for ProgramCluster {
         self.common.hosts.iter().map(|host| SocketAddr::new(IpAddr::V4(host.address), 0)).collect()
     }
 
-    fn equipment(&self) -> Equipment {
-        Equipment { real_time: true, writes_count_from_origin: true, ..Equipment::default() }
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { real_time: true, writes_count_from_origin: true, ..Capabilities::default() }
     }
 
     fn now(&self) -> Time {
@@ -432,19 +432,20 @@ impl Cluster for ProgramCluster {
         self.suspicions.suspects(self.now()).any(|suspect| !self.nodes[suspect.index()].has_ended)
     }
 
-    fn drain_events(&mut self, into: &mut dyn FnMut(Stamped)) {
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         // An error is reported by a later call.
         let _ = self.attend();
         self.events.drain(..).for_each(into);
     }
 
-    fn census(&mut self) -> Result<Census, ClusterError> {
-        let ledgers = self.switch.ledgers().ok_or_else(|| ClusterError::Lost("the switch".to_owned()))?;
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+        let counters_by_node =
+            self.switch.counters_by_node().ok_or_else(|| ClusterError::Lost("the switch".to_owned()))?;
         let mut nodes = Vec::new();
-        for (node, mut ledger) in self.nodes.iter().zip(ledgers) {
-            ledger.messages[Cause::Delta.index()] = node.copies;
+        for (node, mut traffic_counters) in self.nodes.iter().zip(counters_by_node) {
+            traffic_counters.messages[Cause::Delta.index()] = node.copies;
             let (alive, crashed) = (node.view.alive(), node.has_ended);
-            nodes.push(NodeCensus { ledger, alive, crashed, ..NodeCensus::default() });
+            nodes.push(NodeSnapshot { traffic_counters, alive, crashed, ..NodeSnapshot::default() });
         }
         let mut interface = Interface { wire_bytes: 0, packets: 0, others: None };
         let mut kernel_drops = 0;
@@ -456,13 +457,13 @@ impl Cluster for ProgramCluster {
             interface.packets += counters.received_packets;
             kernel_drops += counters.dropped;
         }
-        Ok(Census {
+        Ok(CounterSnapshot {
             nodes,
             lag: self.lag.clone(),
             stalls: self.pulse.stalls().to_vec(),
             kernel_drops,
             interface: Some(interface),
-            ..Census::default()
+            ..CounterSnapshot::default()
         })
     }
 

@@ -61,7 +61,7 @@ impl LogReader {
 
     /// Appends a text of rumormill to the log of a node.
     pub(crate) fn note(&self, name: &str, text: &str) {
-        let text = stamped(Time::ZERO + self.epoch.elapsed(), text);
+        let text = timed(Time::ZERO + self.epoch.elapsed(), text);
         // If the disk is full, the log is incomplete, but the run continues.
         let _ = self.open(name).and_then(|mut log| log.write_all(text.as_bytes()));
     }
@@ -101,10 +101,10 @@ impl LogReader {
                 self.look(&LineOrigin { at, node, life }, line);
             }
             if kept < LOG_BYTES_MAX {
-                let stamped = stamped(at, &text);
-                kept += stamped.len() as u64;
+                let timed = timed(at, &text);
+                kept += timed.len() as u64;
                 // If the disk is full, the log is incomplete, but the run continues.
-                let _ = log.write_all(stamped.as_bytes());
+                let _ = log.write_all(timed.as_bytes());
             }
             if is_last {
                 return;
@@ -130,7 +130,7 @@ struct LineOrigin {
 }
 
 /// A text for the log. Each line begins with the time of the run in seconds.
-fn stamped(at: Time, text: &str) -> String {
+fn timed(at: Time, text: &str) -> String {
     text.lines().map(|line| format!("{:.6} {line}\n", at.seconds())).collect()
 }
 

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_harness::Stamped;
+use rumormill_harness::TimedEvent;
 use rumormill_protocol::{Event, NodeId, Time};
 
 /// A suspicion without a consequence after this time was ignored.
@@ -12,31 +12,31 @@ const OPEN_MAX: Duration = Duration::from_secs(60);
 /// suspicion, and logs nothing more. A real suspicion of a running node always has a consequence: the suspect refutes it, or another
 /// node declares the suspect dead. So a suspicion counts from its own time, but only if one of these lines follows.
 #[derive(Debug, Default)]
-pub(crate) struct Suspicions(BTreeMap<NodeId, Stamped>);
+pub(crate) struct Suspicions(BTreeMap<NodeId, TimedEvent>);
 
 impl Suspicions {
     pub(crate) fn begin(&mut self, at: Time, observer: NodeId, suspect: NodeId) {
         self.0.insert(
             suspect,
-            Stamped { at, node: observer, event: Event::Suspected(suspect), delivery: None },
+            TimedEvent { at, node: observer, event: Event::Suspected(suspect), delivery: None },
         );
     }
 
     /// The suspect refutes. Returns the beginning and the end of the suspicion.
-    pub(crate) fn refuted(&mut self, at: Time, suspect: NodeId) -> Option<[Stamped; 2]> {
+    pub(crate) fn refuted(&mut self, at: Time, suspect: NodeId) -> Option<[TimedEvent; 2]> {
         let began = self.0.remove(&suspect)?;
-        Some([began, Stamped { at, event: Event::Alive(suspect), ..began }])
+        Some([began, TimedEvent { at, event: Event::Alive(suspect), ..began }])
     }
 
     /// A node declares the suspect dead. Returns the beginning of its suspicion.
-    pub(crate) fn fatal(&mut self, observer: NodeId, suspect: NodeId) -> Option<Stamped> {
-        self.0.remove(&suspect).map(|began| Stamped { node: observer, ..began })
+    pub(crate) fn fatal(&mut self, observer: NodeId, suspect: NodeId) -> Option<TimedEvent> {
+        self.0.remove(&suspect).map(|began| TimedEvent { node: observer, ..began })
     }
 
     /// The suspect goes down. Returns the suspicion, which is right from now on.
-    pub(crate) fn came_true(&mut self, at: Time, suspect: NodeId) -> Option<Stamped> {
+    pub(crate) fn came_true(&mut self, at: Time, suspect: NodeId) -> Option<TimedEvent> {
         let began = self.0.remove(&suspect).filter(|began| at < began.at + OPEN_MAX)?;
-        Some(Stamped { at, ..began })
+        Some(TimedEvent { at, ..began })
     }
 
     /// The suspects whose suspicion can still have a consequence.
@@ -59,7 +59,7 @@ mod tests {
         suspicions.begin(Time(10), A, SUSPECT);
         // The suspect refutes a later one.
         suspicions.begin(Time(90), B, SUSPECT);
-        let event = |at, event| Stamped { at: Time(at), node: B, event, delivery: None };
+        let event = |at, event| TimedEvent { at: Time(at), node: B, event, delivery: None };
         let both = [event(90, Event::Suspected(SUSPECT)), event(95, Event::Alive(SUSPECT))];
         assert_eq!(suspicions.refuted(Time(95), SUSPECT), Some(both));
         assert_eq!(suspicions.refuted(Time(96), SUSPECT), None);
@@ -69,7 +69,7 @@ mod tests {
     fn a_suspicion_that_ends_with_a_death_counts_from_its_beginning() {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(10), A, SUSPECT);
-        let began = Stamped { at: Time(10), node: B, event: Event::Suspected(SUSPECT), delivery: None };
+        let began = TimedEvent { at: Time(10), node: B, event: Event::Suspected(SUSPECT), delivery: None };
         assert_eq!(suspicions.fatal(B, SUSPECT), Some(began));
         suspicions.begin(Time(20), A, SUSPECT);
         assert_eq!(suspicions.came_true(Time(30), SUSPECT).map(|found| found.at), Some(Time(30)));

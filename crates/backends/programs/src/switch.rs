@@ -21,7 +21,7 @@ use nix::sys::{
     timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags},
 };
 use rumormill_harness::Impairment;
-use rumormill_net::{Carrier, Ledger, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
+use rumormill_net::{Carrier, NetworkConfig, PACKETS_UNDER_WAY_MAX, TrafficCounters, Uplink};
 use rumormill_protocol::{NodeId, Purpose, Time, stream};
 use tun_rs::SyncDevice;
 
@@ -66,7 +66,7 @@ enum SwitchRequest {
         node: usize,
         fault: u32,
     },
-    Ledgers(SyncSender<Vec<Ledger>>),
+    TrafficCounters(SyncSender<Vec<TrafficCounters>>),
 }
 
 impl PacketSwitch {
@@ -92,7 +92,7 @@ impl PacketSwitch {
             ports.push(SwitchPort {
                 device,
                 uplink: Uplink::new(network.clone(), node, seed),
-                ledger: Ledger { is_of_program: true, ..Ledger::default() },
+                traffic_counters: TrafficCounters { is_of_program: true, ..TrafficCounters::default() },
                 is_plugged: false,
                 under_way: 0,
             });
@@ -137,10 +137,10 @@ impl PacketSwitch {
         self.ask(SwitchRequest::Repair { node, fault });
     }
 
-    /// The ledger of each node. `None` if the switch has ended.
-    pub(crate) fn ledgers(&self) -> Option<Vec<Ledger>> {
+    /// The traffic counters of each node. `None` if the switch has ended.
+    pub(crate) fn counters_by_node(&self) -> Option<Vec<TrafficCounters>> {
         let (reply, answer) = sync_channel(1);
-        self.ask(SwitchRequest::Ledgers(reply));
+        self.ask(SwitchRequest::TrafficCounters(reply));
         answer.recv().ok()
     }
 
@@ -172,7 +172,7 @@ impl Drop for PacketSwitch {
 struct SwitchPort {
     device: SyncDevice,
     uplink: Uplink,
-    ledger: Ledger,
+    traffic_counters: TrafficCounters,
     is_plugged: bool,
     /// The number of packets from this node that are on their way.
     under_way: usize,
@@ -273,12 +273,13 @@ impl Fabric {
                     self.ports[node].uplink.impair(fault, impairment);
                 }
                 Ok(SwitchRequest::Repair { node, fault }) => self.ports[node].uplink.repair(fault),
-                Ok(SwitchRequest::Ledgers(reply)) => {
-                    let mut ledgers: Vec<_> = self.ports.iter().map(|port| port.ledger.clone()).collect();
-                    for (port, ledger) in self.ports.iter().zip(&mut ledgers) {
-                        port.uplink.count_in(self.now(), ledger);
+                Ok(SwitchRequest::TrafficCounters(reply)) => {
+                    let mut counters_by_node: Vec<_> =
+                        self.ports.iter().map(|port| port.traffic_counters.clone()).collect();
+                    for (port, traffic_counters) in self.ports.iter().zip(&mut counters_by_node) {
+                        port.uplink.count_in(self.now(), traffic_counters);
                     }
-                    let _ = reply.send(ledgers);
+                    let _ = reply.send(counters_by_node);
                 }
                 Err(TryRecvError::Empty) => return true,
                 Err(TryRecvError::Disconnected) => return false,
@@ -295,16 +296,16 @@ impl Fabric {
             let port = &mut self.ports[from];
             let Some(header) = Header::read(packet).filter(|_| port.is_plugged) else { continue };
             let bytes = payload_bytes(length);
-            port.ledger.packets += 1;
-            port.ledger.quic_bytes += bytes as u64;
+            port.traffic_counters.packets += 1;
+            port.traffic_counters.quic_bytes += bytes as u64;
             let to = address::number(header.to, nodes);
             let carrier = if header.protocol == UDP { Carrier::Udp } else { Carrier::Tcp };
             let fate = port.uplink.send(now, to.map(|to| NodeId(to as u32)), carrier, bytes);
             match header.protocol {
-                UDP => port.ledger.udp_wire_bytes += length as u64,
+                UDP => port.traffic_counters.udp_wire_bytes += length as u64,
                 TCP => {
-                    port.ledger.tcp_packets += 1;
-                    port.ledger.tcp_bytes += bytes as u64;
+                    port.traffic_counters.tcp_packets += 1;
+                    port.traffic_counters.tcp_bytes += bytes as u64;
                 }
                 _ => {}
             }
@@ -334,8 +335,8 @@ impl Fabric {
             self.ports[from].under_way -= 1;
             let receiver = &mut self.ports[to];
             if receiver.is_plugged && receiver.device.send(&packet).is_ok() {
-                receiver.ledger.packets_received += 1;
-                receiver.ledger.wire_bytes_received += packet.len() as u64;
+                receiver.traffic_counters.packets_received += 1;
+                receiver.traffic_counters.wire_bytes_received += packet.len() as u64;
             } else {
                 self.ports[from].uplink.lose(bytes);
             }
@@ -343,7 +344,7 @@ impl Fabric {
     }
 }
 
-/// The length of a packet for the ledger, which adds 28 bytes of headers to each packet. The sum is the
+/// The length of a packet for the traffic counters, which adds 28 bytes of headers to each packet. The sum is the
 /// length of the IP packet, also for TCP.
 const fn payload_bytes(packet_bytes: usize) -> usize {
     packet_bytes.saturating_sub(28)

@@ -1,11 +1,11 @@
 //! Help for unit tests.
 
 use rumormill_harness::Registry;
-use rumormill_scenario::Draft;
+use rumormill_scenario::ScenarioBuilder;
 
-/// A draft with the keys of a preset.
-pub(crate) fn draft(preset: &str) -> Draft {
-    let mut draft = Registry::new([rumormill_node::all()]).draft();
-    draft.lay_preset(preset).expect("a preset");
-    draft
+/// A builder with the keys of a preset.
+pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
+    let mut builder = Registry::new([rumormill_node::all()]).builder();
+    builder.lay_preset(preset).expect("a preset");
+    builder
 }

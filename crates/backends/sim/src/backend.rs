@@ -3,14 +3,14 @@
 use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Cluster, ClusterError, Error, MEMORY_SHARE, MeasuredVariant, Observer, Resources, Variant,
+    Backend, Cluster, ClusterError, Error, MEMORY_SHARE, MeasuredVariant, Progress, Resources, Variant,
     cores, idle_timeout, network,
 };
 #[cfg(not(target_family = "wasm"))]
 use rumormill_net::tls::real::{self, Authority};
 use rumormill_net::{Credentials, Identify, NetworkConfig, QuicTemplate, tls::null, transport};
 use rumormill_protocol::{IpVersion, LinkConfig, MakeNode, NodeId, Transport};
-use rumormill_scenario::{Crypto, Fidelity, RunSettings, Scenario, WorldKind};
+use rumormill_scenario::{BackendKind, Crypto, Fidelity, RunSettings, Scenario};
 use web_time::Instant;
 
 use crate::{Template, Threads, address, cluster, quic_cluster};
@@ -40,8 +40,8 @@ impl fmt::Display for Sim {
 }
 
 impl Backend for Sim {
-    fn name(&self) -> WorldKind {
-        WorldKind::Sim
+    fn name(&self) -> BackendKind {
+        BackendKind::Sim
     }
 
     fn fidelity(&self) -> Option<Fidelity> {
@@ -75,12 +75,12 @@ impl Backend for Sim {
         threads(scenario.nodes_ever())
     }
 
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
         let links = factory.limits(scenario, self.name())?;
         let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()))?;
-        variant.drive(cluster, observer)
+        variant.drive(cluster, progress)
     }
 }
 

@@ -6,10 +6,10 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Census, Cluster, ClusterError, Equipment, Inspection, Look, Stamped, Transfer,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Look, TimedEvent, Transfer,
 };
-use rumormill_net::{Ledger, NetworkConfig, QuicNode, QuicTemplate};
-use rumormill_protocol::{Conductor, IpVersion, NodeId, NodeSet, Time, Transport};
+use rumormill_net::{NetworkConfig, QuicNode, QuicTemplate, TrafficCounters};
+use rumormill_protocol::{ExternalDriver, IpVersion, NodeId, NodeSet, Time, Transport};
 use web_time::Instant;
 
 use crate::{
@@ -75,7 +75,7 @@ pub(crate) struct SimCluster<M: Simulated> {
     ip: IpVersion,
     now: Time,
     /// The driver of nodes that keep their own time.
-    conductor: Option<Arc<dyn Conductor>>,
+    driver: Option<Arc<dyn ExternalDriver>>,
 }
 
 impl<M: Simulated> SimCluster<M> {
@@ -91,9 +91,9 @@ impl<M: Simulated> SimCluster<M> {
             Threads::Exactly(shards) => (shards, None),
             Threads::AtMost(shards) => (shards, Some(Contention::default())),
         };
-        let conductor = M::conductor(&template);
-        // A conductor drives all nodes together.
-        let is_single = lookahead < LOOKAHEAD_MIN || conductor.is_some();
+        let driver = M::driver(&template);
+        // A driver drives all nodes together.
+        let is_single = lookahead < LOOKAHEAD_MIN || driver.is_some();
         let shards = if is_single { 1 } else { shards.clamp(1, nodes.max(1)) };
         let uplink = Arc::new(network.clone());
         let mut all = Vec::new();
@@ -101,11 +101,11 @@ impl<M: Simulated> SimCluster<M> {
             let ids = (number..nodes).step_by(shards).map(|id| NodeId(id as u32));
             let nodes = ids.map(|id| SimNode::new(&template, id, Arc::clone(&uplink), seed));
             let mut shard = Shard::new(number, shards, nodes.collect());
-            shard.conductor.clone_from(&conductor);
+            shard.driver.clone_from(&driver);
             all.push(shard);
         }
         let (ip, now) = (network.ip, Time::ZERO);
-        Self { nodes, shards: all, lookahead, contention, ip, now, template, conductor }
+        Self { nodes, shards: all, lookahead, contention, ip, now, template, driver }
     }
 
     /// Runs a function on all shards in parallel, and returns the results in order.
@@ -167,13 +167,13 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         (0..self.nodes as u32).map(|node| address(self.ip, NodeId(node))).collect()
     }
 
-    fn equipment(&self) -> Equipment {
-        let unreported = self.conductor.iter().flat_map(|conductor| conductor.unreported());
-        Equipment {
+    fn capabilities(&self) -> Capabilities {
+        let unreported = self.driver.iter().flat_map(|driver| driver.unreported());
+        Capabilities {
             uses_one_thread: self.shards.len() == 1,
             unreported: unreported.collect(),
-            reports_losses: self.conductor.as_ref().is_some_and(|conductor| conductor.reports_losses()),
-            ..Equipment::default()
+            reports_losses: self.driver.as_ref().is_some_and(|driver| driver.reports_losses()),
+            ..Capabilities::default()
         }
     }
 
@@ -191,7 +191,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let begun = Instant::now();
         let waited = windows::run_until(&mut self.shards, self.now, until, self.lookahead);
         self.now = self.now.max(until);
-        if let Some(why) = self.conductor.as_ref().and_then(|conductor| conductor.failure()) {
+        if let Some(why) = self.driver.as_ref().and_then(|driver| driver.failure()) {
             return Err(ClusterError::Programs(why));
         }
         let threads = self.shards.len();
@@ -209,7 +209,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         Ok(())
     }
 
-    fn drain_events(&mut self, into: &mut dyn FnMut(Stamped)) {
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         self.shards.iter_mut().flat_map(|shard| shard.events.drain(..)).for_each(into);
     }
 
@@ -224,8 +224,8 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         followed.flat_map(|followed| followed.transfers.drain(..)).for_each(into);
     }
 
-    fn census(&mut self) -> Result<Census, ClusterError> {
-        let mut census = Census {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+        let mut snapshot = CounterSnapshot {
             event_hash: Some(
                 self.fingerprint(|shard| {
                     let mut sum = shard.packets;
@@ -235,33 +235,33 @@ impl<M: Simulated> Cluster for SimCluster<M> {
                 .to_string(),
             ),
             packet_hash: M::EVERY_PACKET.then(|| self.fingerprint(|shard| shard.packets).to_string()),
-            ..Census::default()
+            ..CounterSnapshot::default()
         };
         let now = self.now;
-        let nodes = self.ask(|shard| shard.nodes().iter().map(|node| node.census(now)).collect::<Vec<_>>());
-        census.nodes = by_number(nodes);
+        let nodes = self.ask(|shard| shard.nodes().iter().map(|node| node.snapshot(now)).collect::<Vec<_>>());
+        snapshot.nodes = by_number(nodes);
         if let Some(shortcut) = M::shortcut(&self.template) {
-            for (id, node) in (0..).map(NodeId).zip(&mut census.nodes) {
-                node.ledger.wire_bytes_received += shortcut.received_wire_bytes(id);
+            for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
+                node.traffic_counters.wire_bytes_received += shortcut.received_wire_bytes(id);
             }
         }
-        Ok(census)
+        Ok(snapshot)
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         let now = self.now;
-        let sent = |node: &SimNode<M>| node.census(now).ledger.wire_bytes(ip);
+        let sent = |node: &SimNode<M>| node.snapshot(now).traffic_counters.wire_bytes(ip);
         Ok(by_number(self.ask(|shard| shard.nodes().iter().map(sent).collect())))
     }
 
     fn look(&mut self) -> Result<Look, ClusterError> {
         let now = self.now;
         let of_shards = self.ask(|shard| {
-            let mut sent = Ledger::default();
+            let mut sent = TrafficCounters::default();
             shard.nodes().iter().for_each(|node| node.count_in(now, &mut sent));
             (sent, shard.nodes().iter().map(|node| node.life.look()).collect::<Vec<_>>())
         });
-        let (mut sent, mut nodes) = (Ledger::default(), Vec::new());
+        let (mut sent, mut nodes) = (TrafficCounters::default(), Vec::new());
         for (of_shard, looks) in of_shards {
             sent.add(&of_shard);
             nodes.push(looks);
@@ -317,7 +317,7 @@ mod tests {
             assert_eq!(cluster.shards.len(), 1);
         }
         cluster.advance_to(Time::ZERO + Duration::from_secs(20)).expect("a simulation cannot fail");
-        cluster.census().expect("a simulation cannot fail").event_hash
+        cluster.snapshot().expect("a simulation cannot fail").event_hash
     }
 
     #[test]

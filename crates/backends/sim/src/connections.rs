@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_net::{CloseReason, Directory, Generation, Ledger, LinkAction, Links, NodeGeneration};
+use rumormill_net::{CloseReason, Directory, Generation, LinkAction, Links, NodeGeneration, TrafficCounters};
 use rumormill_protocol::{
     AnyNode, BoxedMessage, Cause, Channel, Command, Event, LinkEvent, NodeId, Output, Sizes, Time, View,
 };
@@ -47,8 +47,8 @@ pub(crate) trait ConnectionModel: Sized + Send {
     /// Handles the expired timeouts of all connections.
     fn expire(node: &mut ConnectedNode<Self>, now: Time);
 
-    /// Adds traffic that is not in the ledger yet.
-    fn count_in(_node: &ConnectedNode<Self>, _now: Time, _sent: &mut Ledger) {}
+    /// Adds traffic that is not in the traffic counters yet.
+    fn count_in(_node: &ConnectedNode<Self>, _now: Time, _sent: &mut TrafficCounters) {}
 }
 
 /// The part of an end that its owner needs.
@@ -110,7 +110,7 @@ pub(crate) struct ConnectedNode<T: ConnectionModel> {
     events: VecDeque<(Event, Option<TransitTimes>)>,
     /// The delays of the message that the protocol handles, if the transport knows them.
     pub(crate) times: Option<TransitTimes>,
-    pub(crate) ledger: Ledger,
+    pub(crate) traffic_counters: TrafficCounters,
     dials: u64,
     /// Messages that found no room in the queue for their connection.
     pub(crate) dropped: u64,
@@ -136,7 +136,7 @@ impl<T: ConnectionModel> NodeGeneration for ConnectedNode<T> {
             requests: VecDeque::new(),
             events: VecDeque::new(),
             times: None,
-            ledger: Ledger::default(),
+            traffic_counters: TrafficCounters::default(),
             dials: 0,
             dropped: 0,
             wake: None,
@@ -176,8 +176,8 @@ impl<T: ConnectionModel> NodeGeneration for ConnectedNode<T> {
         timeouts.into_iter().flatten().min()
     }
 
-    fn count_in(&self, now: Time, sent: &mut Ledger) {
-        sent.add(&self.ledger);
+    fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
+        sent.add(&self.traffic_counters);
         T::count_in(self, now, sent);
     }
 
@@ -224,7 +224,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
                 Output::Introduce { id, address } => self.directory.introduce(id, address),
                 Output::Send { to, channel, cause, message } => {
                     assert!(to != self.me, "a protocol must not send to itself");
-                    self.ledger.checks += u64::from(cause == Cause::Probe);
+                    self.traffic_counters.checks += u64::from(cause == Cause::Probe);
                     let sizes = message.sizes();
                     let queued = T::queue(self, now, OutgoingMessage { channel, cause, sizes, message });
                     match self.links.route(now, to) {
@@ -272,7 +272,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
             return;
         }
         self.dials += 1;
-        self.ledger.dials += 1;
+        self.traffic_counters.dials += 1;
         let name = ConnectionId::new(self.me, self.generation, self.dials);
         self.ends.insert(name, T::End::new(peer, Stage::Dialling, now));
         self.links.dialling(peer, name);
@@ -335,18 +335,18 @@ impl<T: ConnectionModel> ConnectedNode<T> {
         match end.stage() {
             Stage::Up => self.links.lost(now, end.peer(), name),
             Stage::Dialling => {
-                self.ledger.handshakes_failed += 1;
+                self.traffic_counters.handshakes_failed += 1;
                 self.links.dial_failed(now, end.peer());
             }
-            Stage::Accepted(_) => self.ledger.handshakes_failed += 1,
+            Stage::Accepted(_) => self.traffic_counters.handshakes_failed += 1,
         }
     }
 
     /// Closes a connection. The connection policy has removed it or will do so next.
     fn close(&mut self, now: Time, name: ConnectionId, reason: CloseReason) {
         let Some(mut end) = self.forget(now, name) else { return };
-        self.ledger.handshakes_failed += u64::from(*end.stage() != Stage::Up);
-        self.ledger.overflows += u64::from(reason == CloseReason::Overflow);
+        self.traffic_counters.handshakes_failed += u64::from(*end.stage() != Stage::Up);
+        self.traffic_counters.overflows += u64::from(reason == CloseReason::Overflow);
         T::control(self, now, end.peer(), name, Control::Close);
     }
 

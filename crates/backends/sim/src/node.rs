@@ -1,7 +1,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_harness::{Delivery, TransitTimes};
-use rumormill_net::{Action, Downlink, Ledger, Lifecycle, NetworkConfig, NodeCensus, Uplink};
+use rumormill_net::{Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, TrafficCounters, Uplink};
 use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
 
 use crate::{
@@ -208,17 +208,18 @@ impl<M: Simulated> SimNode<M> {
         }
     }
 
-    pub(crate) fn census(&self, now: Time) -> NodeCensus {
-        let mut census = self.life.census(now);
-        self.uplink.count_in(now, &mut census.ledger);
-        census.ledger.wire_bytes_received = self.received_wire_bytes;
-        census.ledger.downlink_drops += self.downlink.as_ref().map_or(0, |downlink| downlink.dropped());
-        census
+    pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
+        let mut snapshot = self.life.snapshot(now);
+        self.uplink.count_in(now, &mut snapshot.traffic_counters);
+        snapshot.traffic_counters.wire_bytes_received = self.received_wire_bytes;
+        snapshot.traffic_counters.downlink_drops +=
+            self.downlink.as_ref().map_or(0, |downlink| downlink.dropped());
+        snapshot
     }
 
     /// Adds the traffic of all generations.
-    pub(crate) fn count_in(&self, now: Time, sent: &mut Ledger) {
-        sent.add(&self.census(now).ledger);
+    pub(crate) fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
+        sent.add(&self.snapshot(now).traffic_counters);
     }
 
     fn crash(&mut self, now: Time) {

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
-use rumormill_harness::{Action, Stamped, Transfer};
-use rumormill_protocol::{Conductor, NodeId, NodeSet, Time};
+use rumormill_harness::{Action, TimedEvent, Transfer};
+use rumormill_protocol::{ExternalDriver, NodeId, NodeSet, Time};
 
 use crate::{
     fingerprint::Fingerprint,
@@ -27,7 +27,7 @@ pub(crate) struct Shard<M: Simulated> {
     /// Packets for nodes of other shards that were not transferred yet.
     pub(crate) departures: Vec<Vec<QueuedEvent<M::Packet>>>,
     /// Events in order, until they are drained.
-    pub(crate) events: Vec<Stamped>,
+    pub(crate) events: Vec<TimedEvent>,
     /// The nodes whose packets are recorded, and these packets. `None` in a normal run.
     pub(crate) followed: Option<Followed>,
     /// Hash of the sent packets.
@@ -41,7 +41,7 @@ pub(crate) struct Shard<M: Simulated> {
     /// Reused buffer to build a packet.
     packet: Vec<u8>,
     /// The driver of nodes that keep their own time.
-    pub(crate) conductor: Option<Arc<dyn Conductor>>,
+    pub(crate) driver: Option<Arc<dyn ExternalDriver>>,
 }
 
 /// Recorded packets.
@@ -75,7 +75,7 @@ impl<M: Simulated> Shard<M> {
             sent: Vec::new(),
             lost: Vec::new(),
             packet: Vec::new(),
-            conductor: None,
+            driver: None,
         }
     }
 
@@ -123,12 +123,12 @@ impl<M: Simulated> Shard<M> {
 
     /// The next event before `end`. Nodes that keep their own time first run until then.
     fn next_before(&mut self, end: Time) -> Option<QueuedEvent<M::Packet>> {
-        let Some(conductor) = self.conductor.clone() else { return self.wheel.pop_before(end) };
+        let Some(driver) = self.driver.clone() else { return self.wheel.pop_before(end) };
         let mut woken = Vec::new();
         loop {
             let next = self.wheel.pop_before(end);
             let until = next.as_ref().map_or(Time(end.nanos() - 1), |entry| entry.at);
-            let now = conductor.run_until(until, &mut woken);
+            let now = driver.run_until(until, &mut woken);
             if woken.is_empty() {
                 return next;
             }
@@ -202,7 +202,7 @@ impl<M: Simulated> Shard<M> {
         node.transmit(now, (&mut self.sent, &mut self.lost), &mut self.packet);
         while let Some((event, delivery)) = node.poll_event(now) {
             self.happened.event(now, id, &event);
-            self.events.push(Stamped { at: now, node: id, event, delivery });
+            self.events.push(TimedEvent { at: now, node: id, event, delivery });
         }
         if let Some(followed) = &mut self.followed {
             let lost = self.lost.iter().map(|&to| (to, None));

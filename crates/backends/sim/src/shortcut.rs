@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use rumormill_net::{Ledger, NetworkConfig};
+use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::NodeId;
 
 /// Counts packets as received when they are sent. All nodes share it. Sums do not depend on the order of the threads.
@@ -21,7 +21,7 @@ impl Shortcut {
     }
 
     /// Counts packets for their sender and their receiver. `bytes` is their total UDP payload.
-    pub(crate) fn send(&self, sender: &mut Ledger, to: NodeId, packets: u64, bytes: u64) {
+    pub(crate) fn send(&self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         self.network.count(sender, to, packets, bytes);
         self.receive(to, packets, bytes);
     }

@@ -1,10 +1,9 @@
 //! Short ways from a scenario to a simulated result.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use rumormill_harness::{
-    Error, Experiment, Interrupted, LiveStatus, MeasuredVariant, Observer, Phase, Progress, Registry, Silent,
-    Variant, pool, room_for,
+    Error, Experiment, Interrupted, MeasuredVariant, Progress, Registry, Silent, Variant, pool, room_for,
 };
 use rumormill_metrics::RunResult;
 use rumormill_scenario::Scenario;
@@ -31,12 +30,12 @@ pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, 
 /// # Errors
 /// If there is no such preset or setting, or the protocol refuses the scenario.
 pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<RunResult, Error> {
-    let mut draft = registry.draft();
-    draft.lay_preset(preset)?;
+    let mut builder = registry.builder();
+    builder.lay_preset(preset)?;
     for setting in settings {
-        draft.set(setting)?;
+        builder.set(setting)?;
     }
-    let experiment = simulated(draft.finish()?, registry)?;
+    let experiment = simulated(builder.finish()?, registry)?;
     Ok(experiment.run(registry, &mut Silent)?.0)
 }
 
@@ -52,7 +51,7 @@ pub fn simulate_all(
 ) -> Result<(), Error> {
     let mut memory_bytes = 1.0f64;
     for variant in variants {
-        memory_bytes = memory_bytes.max(variant.world.memory_needed(variant));
+        memory_bytes = memory_bytes.max(variant.backend.memory_needed(variant));
     }
     let mut failure = None;
     let simulate = |number: usize, tell: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {
@@ -72,16 +71,10 @@ pub fn simulate_all(
 struct NoProgress<'a>(&'a Interrupted);
 
 impl Progress for NoProgress<'_> {
-    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-
-    fn tick(&mut self, _: &LiveStatus) {}
-
     fn interrupted(&self) -> bool {
         (self.0)()
     }
-}
 
-impl Observer for NoProgress<'_> {
     fn interruption(&self) -> Interrupted {
         self.0.clone()
     }

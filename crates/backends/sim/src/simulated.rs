@@ -2,7 +2,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_harness::TransitTimes;
 use rumormill_net::{Carrier, NodeGeneration, Uplink};
-use rumormill_protocol::{Conductor, Event, NodeId, Time};
+use rumormill_protocol::{Event, ExternalDriver, NodeId, Time};
 
 use crate::{blocked::Outgoing, shortcut::Shortcut};
 
@@ -43,7 +43,7 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     }
 
     /// The driver of nodes that keep their own time. `None` if nodes act only when they are called.
-    fn conductor(_template: &Self::Template) -> Option<Arc<dyn Conductor>> {
+    fn driver(_template: &Self::Template) -> Option<Arc<dyn ExternalDriver>> {
         None
     }
 

@@ -8,9 +8,9 @@ use std::{
 };
 
 use rumormill_harness::TransitTimes;
-use rumormill_net::{Carrier, Generation, Ledger, NetworkConfig, NodeGeneration};
+use rumormill_net::{Carrier, Generation, NetworkConfig, NodeGeneration, TrafficCounters};
 use rumormill_protocol::{
-    AnyNode, BoxedMessage, Cause, Channel, Command, Conductor, Event, Later, LinkEvent, NodeId, Output,
+    AnyNode, BoxedMessage, Cause, Channel, Command, Event, ExternalDriver, Later, LinkEvent, NodeId, Output,
     Sizes, Status, Time, Transport, View,
 };
 
@@ -66,7 +66,7 @@ pub(crate) struct SocketNode {
     /// Requests of the protocol that `transmit` carries out.
     requests: VecDeque<Output<BoxedMessage>>,
     events: VecDeque<Event>,
-    ledger: Ledger,
+    traffic_counters: TrafficCounters,
     dials: u64,
     network: Arc<NetworkConfig>,
     shortcut: Arc<Shortcut>,
@@ -152,7 +152,7 @@ impl NodeGeneration for SocketNode {
             later: Later::new(),
             requests: VecDeque::new(),
             events: VecDeque::new(),
-            ledger: Ledger::default(),
+            traffic_counters: TrafficCounters::default(),
             dials: 0,
             network: Arc::clone(&template.model.network),
             shortcut: Arc::clone(&template.model.shortcut),
@@ -192,8 +192,8 @@ impl NodeGeneration for SocketNode {
         [self.protocol.poll_timeout(), self.later.next_at(), gives_up].into_iter().flatten().min()
     }
 
-    fn count_in(&self, _now: Time, sent: &mut Ledger) {
-        sent.add(&self.ledger);
+    fn count_in(&self, _now: Time, sent: &mut TrafficCounters) {
+        sent.add(&self.traffic_counters);
     }
 
     fn links_up(&self) -> usize {
@@ -236,8 +236,8 @@ impl Simulated for SocketNode {
             .then(|| SocketFlight { content: FlightContent::Lost(Box::new(flight.content), load), ..flight })
     }
 
-    fn conductor(template: &Self::Template) -> Option<Arc<dyn Conductor>> {
-        template.make.conductor()
+    fn driver(template: &Self::Template) -> Option<Arc<dyn ExternalDriver>> {
+        template.make.driver()
     }
 
     fn is_for_kernel(flight: &Self::Packet) -> bool {
@@ -255,7 +255,7 @@ impl Simulated for SocketNode {
             return;
         }
         // A duplicate is a single packet, even if its message has several.
-        self.ledger.packets_received += 1;
+        self.traffic_counters.packets_received += 1;
         let is_news = match &flight.content {
             FlightContent::Datagram(_) | FlightContent::Welcome(..) | FlightContent::Lost(..) => true,
             FlightContent::Hello(name) => return self.accept(now, from, *name),
@@ -277,7 +277,7 @@ impl Simulated for SocketNode {
         if !is_news {
             return;
         }
-        self.ledger.packets_received += u64::from(flight.packets) - 1;
+        self.traffic_counters.packets_received += u64::from(flight.packets) - 1;
         if let FlightContent::Note(name, _) = flight.content {
             self.answer(now, from, name, None);
         }
@@ -384,11 +384,11 @@ impl SocketNode {
 
     fn send(&mut self, now: Time, to: NodeId, channel: Channel, cause: Cause, message: BoxedMessage) {
         assert!(to != self.generation.node, "a protocol must not send to itself");
-        self.ledger.checks += u64::from(cause == Cause::Probe);
+        self.traffic_counters.checks += u64::from(cause == Cause::Probe);
         if channel == Channel::Datagram {
             let sizes = message.sizes();
             if sizes.compressed > DATAGRAM_BYTES_MAX {
-                self.ledger.send_refused += 1;
+                self.traffic_counters.send_refused += 1;
                 return;
             }
             let (packets, missing_header_bytes) = fragments(self.network.ip, sizes.compressed);
@@ -418,7 +418,7 @@ impl SocketNode {
             return;
         }
         self.dials += 1;
-        self.ledger.dials += 1;
+        self.traffic_counters.dials += 1;
         let name = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
         let gives_up = now + if has_answer { EXCHANGE_TIMEOUT } else { CONNECTION_TIMEOUT };
         let exchange = TcpExchange { peer: to, gives_up, request: Some((cause, message)), has_answer };
@@ -454,7 +454,7 @@ impl SocketNode {
         let Some((cause, message)) = exchange.request.take() else { return };
         let (peer, has_answer) = (exchange.peer, exchange.has_answer);
         let sizes = message.sizes();
-        tcp::count_segments(&self.shortcut, &mut self.ledger, peer, tcp::CONFIRM);
+        tcp::count_segments(&self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
         let content = match has_answer {
             true => FlightContent::Request(name, message),
             false => FlightContent::Note(name, message),
@@ -469,7 +469,7 @@ impl SocketNode {
         name: ConnectionId,
         message: Option<(Cause, BoxedMessage)>,
     ) {
-        tcp::count_segments(&self.shortcut, &mut self.ledger, peer, tcp::CLOSE_ACCEPTOR);
+        tcp::count_segments(&self.shortcut, &mut self.traffic_counters, peer, tcp::CLOSE_ACCEPTOR);
         let sizes = message.as_ref().map(|(cause, message)| (*cause, message.sizes()));
         let content = FlightContent::Answer(name, message.map(|(_, message)| message));
         self.push_message(now, peer, content, sizes);
@@ -478,7 +478,7 @@ impl SocketNode {
     /// Ends an exchange that will get no answer.
     fn fail(&mut self, now: Time, name: ConnectionId) {
         let Some(exchange) = self.dialled.remove(&name) else { return };
-        self.ledger.handshakes_failed += u64::from(exchange.request.is_some());
+        self.traffic_counters.handshakes_failed += u64::from(exchange.request.is_some());
         if !exchange.has_answer {
             return;
         }
@@ -543,17 +543,17 @@ impl SocketNode {
             return;
         }
         if let Some((cause, sizes)) = message {
-            self.ledger.message(cause, sizes);
+            self.traffic_counters.message(cause, sizes);
         }
         let message_bytes = message.map_or(0, |(_, sizes)| sizes.compressed);
-        self.ledger.packets += packets as u64;
-        self.ledger.quic_bytes += bytes as u64;
+        self.traffic_counters.packets += packets as u64;
+        self.traffic_counters.quic_bytes += bytes as u64;
         if is_datagram {
-            self.ledger.missing_header_bytes += (message_bytes - bytes) as u64;
+            self.traffic_counters.missing_header_bytes += (message_bytes - bytes) as u64;
         } else {
-            self.ledger.tcp_packets += packets as u64;
-            self.ledger.tcp_bytes += bytes as u64;
-            self.ledger.tcp_overhead_bytes += (bytes - message_bytes) as u64;
+            self.traffic_counters.tcp_packets += packets as u64;
+            self.traffic_counters.tcp_bytes += bytes as u64;
+            self.traffic_counters.tcp_overhead_bytes += (bytes - message_bytes) as u64;
         }
         let flight = SocketFlight { packets: packets_of_all as u32, moves, tries, delayed, content };
         // A host that is down does not answer. The kernel repeats the first segment until it is up.
@@ -600,7 +600,7 @@ impl SocketNode {
 
     /// Sends acknowledgements.
     fn acknowledge(&mut self, to: NodeId, segments: u32) {
-        tcp::count_segments(&self.shortcut, &mut self.ledger, to, segments);
+        tcp::count_segments(&self.shortcut, &mut self.traffic_counters, to, segments);
     }
 
     /// TCP's timeouts between this node and another.
@@ -633,11 +633,14 @@ mod tests {
         let mut scratch = Vec::new();
         let mut outbox = Outbox::new(Time::ZERO, &mut uplink, (&mut sent, &mut lost), None, &mut scratch);
         node.transmit(Time::ZERO, &mut outbox);
-        let mut ledger = Ledger::default();
-        node.count_in(Time::ZERO, &mut ledger);
-        uplink.count_in(Time(u64::MAX), &mut ledger);
-        assert!(ledger.crowded_out > 0 && ledger.packets < 1_000);
-        let departed = ledger.departed();
-        assert_eq!((departed.tcp_packets, departed.tcp_bytes), (ledger.packets, ledger.quic_bytes));
+        let mut traffic_counters = TrafficCounters::default();
+        node.count_in(Time::ZERO, &mut traffic_counters);
+        uplink.count_in(Time(u64::MAX), &mut traffic_counters);
+        assert!(traffic_counters.crowded_out > 0 && traffic_counters.packets < 1_000);
+        let departed = traffic_counters.departed();
+        assert_eq!(
+            (departed.tcp_packets, departed.tcp_bytes),
+            (traffic_counters.packets, traffic_counters.quic_bytes)
+        );
     }
 }

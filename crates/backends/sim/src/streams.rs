@@ -150,7 +150,7 @@ impl Simulated for StreamNode {
             return self.repeat(now, from, *segments, load, load.0, 0);
         }
         // A duplicate is a single packet, even if its message has several.
-        self.ledger.packets_received += 1;
+        self.traffic_counters.packets_received += 1;
         let name = segments.name;
         match segments.content {
             // A duplicate.
@@ -158,12 +158,12 @@ impl Simulated for StreamNode {
             Content::Hello => self.accept(now, from, name),
             Content::Welcome => {
                 if self.welcomed(now, name) {
-                    self.ledger.packets_received += u64::from(segments.packets) - 1;
+                    self.traffic_counters.packets_received += u64::from(segments.packets) - 1;
                 }
             }
             Content::Close => self.end_lost(now, name),
             Content::Confirm => {
-                self.ledger.packets_received += u64::from(segments.packets) - 1;
+                self.traffic_counters.packets_received += u64::from(segments.packets) - 1;
                 self.establish(now, from, name);
             }
             Content::Acknowledgement(segments, _) => self.acknowledged(now, name, segments),
@@ -206,7 +206,7 @@ impl StreamNode {
     /// Acknowledges every second segment. Only the last acknowledgement is simulated as an event.
     fn acknowledge(&mut self, now: Time, to: NodeId, name: ConnectionId, segments: u32, total: u64) {
         let others = segments.div_ceil(2) - 1;
-        tcp::count_segments(&self.model.shortcut, &mut self.ledger, to, others);
+        tcp::count_segments(&self.model.shortcut, &mut self.traffic_counters, to, others);
         self.send_segments(now, to, name, Content::Acknowledgement(total, others), (1, 0));
     }
 
@@ -222,7 +222,7 @@ impl StreamNode {
         if !is_new {
             return;
         }
-        self.ledger.packets_received += u64::from(packets) - 1;
+        self.traffic_counters.packets_received += u64::from(packets) - 1;
         end.segments_received += u64::from(packets);
         let total = end.segments_received;
         let Some(messages) = end.sort(number, message) else {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use rumormill_net::{Ledger, Path};
+use rumormill_net::{Path, TrafficCounters};
 use rumormill_protocol::NodeId;
 
 use crate::shortcut::Shortcut;
@@ -31,14 +31,19 @@ const RETRANSMISSION_MAX: Duration = Duration::from_secs(120);
 pub(crate) const TRIES_MAX: u32 = 5;
 
 /// Counts segments without payload, such as acknowledgements. They are not simulated as events, so they count as received immediately.
-pub(crate) fn count_segments(shortcut: &Shortcut, ledger: &mut Ledger, to: NodeId, segments: u32) {
+pub(crate) fn count_segments(
+    shortcut: &Shortcut,
+    traffic_counters: &mut TrafficCounters,
+    to: NodeId,
+    segments: u32,
+) {
     let bytes = u64::from(segments) * SEGMENT_OVERHEAD_BYTES as u64;
     let segments = u64::from(segments);
-    shortcut.send(ledger, to, segments, bytes);
-    ledger.packets_received += segments;
-    ledger.tcp_packets += segments;
-    ledger.tcp_bytes += bytes;
-    ledger.tcp_overhead_bytes += bytes;
+    shortcut.send(traffic_counters, to, segments, bytes);
+    traffic_counters.packets_received += segments;
+    traffic_counters.tcp_packets += segments;
+    traffic_counters.tcp_bytes += bytes;
+    traffic_counters.tcp_overhead_bytes += bytes;
 }
 
 /// TCP's timeouts between two nodes.

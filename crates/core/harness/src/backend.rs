@@ -3,21 +3,21 @@
 use std::{fmt, sync::Arc};
 
 use rumormill_metrics::Reduction;
-use rumormill_scenario::{Fidelity, Scenario, WorldKind};
+use rumormill_scenario::{BackendKind, Fidelity, Scenario};
 
-use crate::{Error, MeasuredVariant, Observer, Variant};
+use crate::{Error, MeasuredVariant, Progress, Variant};
 
 /// A place where the nodes of a variant run, with its options. `Display` shows the command-line options that
 /// select the backend, without options that do not affect results.
 pub trait Backend: fmt::Display + Send + Sync {
     /// The name of the backend in a result.
-    fn name(&self) -> WorldKind;
+    fn name(&self) -> BackendKind;
 
     /// Measures a variant. A backend with nodes starts a [`Cluster`](crate::Cluster), and passes it to [`Variant::drive`].
     ///
     /// # Errors
     /// If the cluster cannot start or continue.
-    fn run(&self, variant: &Variant, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error>;
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error>;
 
     /// Checks that a variant can run here, before anything starts.
     ///

@@ -8,11 +8,11 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    Action, Look, Stamped,
+    Action, Look, TimedEvent,
     load::{key, value},
+    observer::ObservedCluster,
     progress::Ticker,
     stop::Abort,
-    tap::Tapped,
 };
 use rumormill_scenario::{Boot, Scenario};
 
@@ -43,10 +43,10 @@ const HISTORY: Duration = Duration::from_secs(3_600);
 /// after the other.
 pub(crate) fn boot(
     scenario: &Scenario,
-    cluster: &mut Tapped<'_>,
+    cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
     report: &mut BootReport,
-    record: &mut dyn FnMut(Stamped),
+    record: &mut dyn FnMut(TimedEvent),
 ) -> Result<(), Abort> {
     let mut contacts = cluster.contacts();
     // The remaining nodes join later.
@@ -132,7 +132,12 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
         .collect()
 }
 
-fn join(scenario: &Scenario, cluster: &mut Tapped<'_>, node: NodeId, seeds: &[Contact]) -> Result<(), Abort> {
+fn join(
+    scenario: &Scenario,
+    cluster: &mut ObservedCluster<'_>,
+    node: NodeId,
+    seeds: &[Contact],
+) -> Result<(), Abort> {
     cluster.act(node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
     for Entry { key, value, .. } in entries(scenario, node) {
         cluster.act(node, Action::Command(Command::Put { number: INITIAL_WRITE, key, value }))?;
@@ -192,9 +197,9 @@ impl<'a> Looks<'a> {
 
     fn wait(
         &mut self,
-        cluster: &mut Tapped<'_>,
+        cluster: &mut ObservedCluster<'_>,
         ticker: &mut Ticker<'_>,
-        record: &mut dyn FnMut(Stamped),
+        record: &mut dyn FnMut(TimedEvent),
     ) -> Result<(), Abort> {
         let nodes = self.knew_all.len();
         let give_up = self.began + cluster.boot_max(nodes);
@@ -203,7 +208,7 @@ impl<'a> Looks<'a> {
             ticker.check()?;
             let until = cluster.now() + ticker.pause(POLL);
             ticker.go_on(&mut **cluster, until)?;
-            // Events of the boot count in no figure. Drain them so that they do not use memory.
+            // Events of the boot count in no metric. Drain them so that they do not use memory.
             cluster.drain_events(record);
             let (now, look) = (cluster.now(), ticker.look(&mut **cluster)?);
             if ticker.is_due(now) {

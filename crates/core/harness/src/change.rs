@@ -5,7 +5,7 @@ use std::{ops::Range, sync::Arc, time::Duration};
 use rumormill_protocol::{NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
-use crate::{Action, Cluster, Impairment, Tap, Variant};
+use crate::{Action, Cluster, Impairment, Observer, Variant};
 
 /// One thing that is different when a run is repeated with the same seed. Until it happens, both runs are the same. Later random choices
 /// can differ.
@@ -64,7 +64,7 @@ impl Variant {
         writes.retain(|_| numbers.next().is_some_and(|number| !never.contains(&number)));
         writes.sort_by_key(|write| write.at);
         if !decided.is_empty() {
-            changed.taps.push(Arc::new(Decided(decided)));
+            changed.observers.push(Arc::new(Decided(decided)));
         }
         changed
     }
@@ -73,7 +73,7 @@ impl Variant {
 /// Decides which packets of these senders arrive.
 struct Decided(Vec<(NodeId, Impairment)>);
 
-impl Tap for Decided {
+impl Observer for Decided {
     fn launched(&self, _: &Scenario, cluster: &mut dyn Cluster) {
         // The faults of the scenario have the lowest numbers.
         for ((node, impairment), number) in self.0.iter().zip((0..u32::MAX).rev()) {

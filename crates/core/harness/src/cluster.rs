@@ -1,12 +1,12 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_metrics::{Census, Equipment, FleetResult, LoadReport, Look, Stamped};
+use rumormill_metrics::{Capabilities, CounterSnapshot, FleetResult, LoadReport, Look, TimedEvent};
 use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
 
 use crate::{Action, Inspection};
 
-/// A cluster of nodes in one of the worlds. The runner drives every world through this trait alone.
+/// A cluster of nodes in one of the backends. The runner drives every backend through this trait alone.
 ///
 /// Nodes are numbered from 0. They exist from the start, but send nothing until they get a command.
 pub trait Cluster {
@@ -24,7 +24,7 @@ pub trait Cluster {
     }
 
     /// Properties of the cluster that the result reports.
-    fn equipment(&self) -> Equipment;
+    fn capabilities(&self) -> Capabilities;
 
     /// The time since the run began.
     fn now(&self) -> Time;
@@ -79,7 +79,7 @@ pub trait Cluster {
     }
 
     /// Passes on all events since the last call. The events of one node come in order.
-    fn drain_events(&mut self, into: &mut dyn FnMut(Stamped));
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent));
 
     /// Records all packets from and to these nodes, until [`drain_transfers`](Self::drain_transfers). Only simulated clusters can do this.
     fn follow(&mut self, _nodes: Arc<NodeSet>) {}
@@ -91,14 +91,14 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn census(&mut self) -> Result<Census, ClusterError>;
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError>;
 
-    /// Reads the part of a census that progress reports need: total traffic and the state of each node.
+    /// Reads the part of a snapshot that progress reports need: total traffic and the state of each node.
     ///
     /// # Errors
     /// If the cluster cannot continue.
     fn look(&mut self) -> Result<Look, ClusterError> {
-        self.census().map(Look::from)
+        self.snapshot().map(Look::from)
     }
 
     /// Reads the bytes that each node has sent since the run began, with the headers of this IP version. The runner calls it once per
@@ -107,7 +107,7 @@ pub trait Cluster {
     /// # Errors
     /// If the cluster cannot continue.
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
-        Ok(self.census()?.sent_wire_bytes(ip))
+        Ok(self.snapshot()?.sent_wire_bytes(ip))
     }
 
     /// Asks every live node for its view of these members, and for its latest version of these writers' data.

@@ -26,9 +26,9 @@ impl Experiment {
     /// If a variant cannot run.
     pub fn new(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Error> {
         for variant in &variants {
-            variant.world.check(variant)?;
+            variant.backend.check(variant)?;
             if let Some(factory) = &variant.factory {
-                factory.check(&variant.scenario, variant.world.name())?;
+                factory.check(&variant.scenario, variant.backend.name())?;
             }
         }
         let proposals = scenario.workload.proposals_per_second;
@@ -60,7 +60,7 @@ impl Experiment {
     pub fn on_one_thread(&self) -> Option<Self> {
         let mut single = self.clone();
         for variant in &mut single.variants {
-            variant.world = variant.world.on_one_thread()?;
+            variant.backend = variant.backend.on_one_thread()?;
         }
         Some(single)
     }
@@ -77,9 +77,9 @@ impl Experiment {
         })
     }
 
-    /// Whether the variants run in different worlds.
-    pub fn crosses_worlds(&self) -> bool {
-        self.variants.iter().any(|variant| !variant.shares_world(&self.variants[0]))
+    /// Whether the variants run in different backends.
+    pub fn crosses_backends(&self) -> bool {
+        self.variants.iter().any(|variant| !variant.shares_backend(&self.variants[0]))
     }
 
     /// The longest total duration of all phases, without boot and settling.
@@ -123,12 +123,12 @@ impl Experiment {
             return head;
         }
         let first = &self.variants[0];
-        if self.crosses_worlds() {
+        if self.crosses_backends() {
             for variant in &self.variants {
-                head += &format!("# \"{}\" was measured with {}.\n", variant.name, variant.world);
+                head += &format!("# \"{}\" was measured with {}.\n", variant.name, variant.backend);
             }
-        } else if first.world.has_own_options() {
-            head += &format!("# Measured with {}.\n", first.world);
+        } else if first.backend.has_own_options() {
+            head += &format!("# Measured with {}.\n", first.backend);
         }
         if !self.has_one_protocol() {
             head += &format!(

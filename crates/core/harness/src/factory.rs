@@ -6,7 +6,7 @@ use rumormill_protocol::{
     AnySpec, ClusterShape, Configs, Footprint, LinkConfig, MakeNode, NodeSetup, Transport, Unsupported,
 };
 use rumormill_scenario::{
-    Boot, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario, WorldKind, without_effect,
+    BackendKind, Boot, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario, without_effect,
 };
 
 use crate::Error;
@@ -32,7 +32,7 @@ impl NodeFactory {
     ///
     /// # Errors
     /// If it cannot, with the reason.
-    pub fn check(&self, scenario: &Scenario, backend: WorldKind) -> Result<(), Error> {
+    pub fn check(&self, scenario: &Scenario, backend: BackendKind) -> Result<(), Error> {
         let protocol = self.name();
         let transport = self.spec.transport();
         let moves = scenario.plan.faults.iter().any(PlannedFault::moves);
@@ -56,7 +56,7 @@ impl NodeFactory {
     ///
     /// # Errors
     /// If the protocol refuses the scenario.
-    pub fn limits(&self, scenario: &Scenario, backend: WorldKind) -> Result<LinkConfig, Error> {
+    pub fn limits(&self, scenario: &Scenario, backend: BackendKind) -> Result<LinkConfig, Error> {
         self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Error::BadInput(reason))
     }
 
@@ -74,7 +74,7 @@ impl NodeFactory {
     }
 
     /// Returns the function that creates the nodes of one cluster.
-    pub fn nodes(&self, scenario: &Scenario, backend: WorldKind) -> MakeNode {
+    pub fn nodes(&self, scenario: &Scenario, backend: BackendKind) -> MakeNode {
         let groups = scenario.groups().map(|(members, own)| (members, setup(&own, backend))).collect();
         self.spec.nodes(&Configs::new(setup(scenario, backend), groups))
     }
@@ -103,12 +103,12 @@ pub fn how_many(scenario: &Scenario) -> String {
     shape(scenario, scenario.run.on).how_many()
 }
 
-fn setup(scenario: &Scenario, backend: WorldKind) -> NodeSetup {
+fn setup(scenario: &Scenario, backend: BackendKind) -> NodeSetup {
     let node = &scenario.node;
     NodeSetup { values: node.values().to_vec(), texts: node.texts(), cluster: shape(scenario, backend) }
 }
 
-fn shape(scenario: &Scenario, backend: WorldKind) -> ClusterShape {
+fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
     let cluster = &scenario.cluster;
     ClusterShape {
         nodes: cluster.nodes,

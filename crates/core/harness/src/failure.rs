@@ -10,7 +10,7 @@ pub enum Error {
     /// The input is invalid. Nothing was started or written.
     BadInput(String),
     /// The run started but could not finish.
-    Undone(String),
+    Failed(String),
     /// The user interrupted the run before there was a result.
     Interrupted,
 }
@@ -18,7 +18,7 @@ pub enum Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::BadInput(sentence) | Self::Undone(sentence) => f.write_str(sentence),
+            Self::BadInput(sentence) | Self::Failed(sentence) => f.write_str(sentence),
             Self::Interrupted => f.write_str("interrupted, so there is no result"),
         }
     }
@@ -30,7 +30,7 @@ impl From<ClusterError> for Error {
     fn from(error: ClusterError) -> Self {
         match error {
             ClusterError::Interrupted => Self::Interrupted,
-            error => Self::Undone(error.to_string()),
+            error => Self::Failed(error.to_string()),
         }
     }
 }

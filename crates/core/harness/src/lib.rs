@@ -2,7 +2,7 @@
 //!
 //! Read [`Experiment`] first. It has one [`Variant`] for each cluster of a run. A variant has a [`NodeFactory`] from the [`Registry`] of
 //! protocols, and a [`Backend`]. The backend starts the nodes as a [`Cluster`]. [`run_variant`] then drives the cluster through the phases,
-//! writes and faults of the scenario. An [`Observer`] receives the progress.
+//! writes and faults of the scenario. An [`Progress`] receives the progress.
 
 mod backend;
 mod boot;
@@ -23,7 +23,6 @@ mod runner;
 mod schedule;
 mod steady;
 mod stop;
-mod tap;
 #[cfg(test)]
 mod testing;
 mod variant;
@@ -42,15 +41,14 @@ pub use machine::{
 #[cfg(unix)]
 pub use machine::{Lock, raise_descriptor_limit};
 pub use network::{idle_timeout, network};
-pub use observer::{NEW_LOGS, Observer, Silent};
+pub use observer::Observer;
 pub use pool::{at_once, pool, repeat};
-pub use progress::{Light, LiveStatus, Progress, Strain};
+pub use progress::{Light, LiveStatus, NEW_LOGS, Progress, Silent, Strain};
 pub use registry::{Registry, SpecialNodes};
 pub use runner::run_variant;
-pub use tap::Tap;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
-    Census, Delivery, Equipment, Interface, Look, Phase, Stall, Stamped, TransitTimes,
+    Capabilities, CounterSnapshot, Delivery, Interface, Look, Phase, Stall, TimedEvent, TransitTimes,
 };
-pub use rumormill_net::{Action, Impairment, Inspection, NodeCensus, NodeLook, Pace, moved};
+pub use rumormill_net::{Action, Impairment, Inspection, NodeLook, NodeSnapshot, Pace, moved};

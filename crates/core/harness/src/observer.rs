@@ -1,43 +1,79 @@
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    ops::{Deref, DerefMut},
+    sync::Arc,
+};
 
-use crate::{Interrupted, LiveStatus, Phase, Progress};
+use rumormill_protocol::{NodeId, Time};
+use rumormill_scenario::Scenario;
 
-/// The directory for logs that are written during a run, below [`Observer::directory`]. Each variant has a directory in it.
-pub const NEW_LOGS: &str = "logs.new";
+use crate::{Action, Cluster, ClusterError, TimedEvent};
 
-/// Receives the progress of a run. Each method has a default that does nothing.
-pub trait Observer: Progress {
-    /// A sentence about the run, such as an estimate of its duration.
-    fn say(&mut self, _sentence: &str) {}
+/// Sees everything that happens in a cluster. The run does not notice it.
+pub trait Observer: Send + Sync {
+    /// A cluster has started. It can be told to record packets.
+    fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster);
 
-    /// A variant begins. `place` is its number among `of` variants, from 1.
-    fn begin(&mut self, _variant: &str, _place: usize, _of: usize) {}
+    /// An action on a node takes effect at this time.
+    fn acted(&self, _at: Time, _node: NodeId, _action: &Action) {}
 
-    /// A variant failed. The result keeps the variants that finished before.
-    fn failed(&mut self, _variant: &str, _why: &str) {}
+    /// A node reported an event. The events of one node come in order.
+    fn happened(&self, _event: &TimedEvent) {}
 
-    /// The number of finished repetitions of an epidemic.
-    fn repetitions(&mut self, _done: u64, _of: u64, _elapsed: Duration) {}
+    /// The cluster has run until this time, and all events until then were reported.
+    fn advanced(&self, _now: Time, _cluster: &mut dyn Cluster) {}
+}
 
-    /// The directory for files that a backend writes during the run, such as the logs of programs.
-    fn directory(&self) -> &Path {
-        Path::new(".")
+/// The cluster of a run, with the observers that see its actions and events.
+pub(crate) struct ObservedCluster<'a> {
+    cluster: &'a mut dyn Cluster,
+    observers: &'a [Arc<dyn Observer>],
+}
+
+impl<'a> ObservedCluster<'a> {
+    pub(crate) fn new(
+        scenario: &Scenario,
+        cluster: &'a mut dyn Cluster,
+        observers: &'a [Arc<dyn Observer>],
+    ) -> Self {
+        observers.iter().for_each(|observer| observer.launched(scenario, cluster));
+        Self { cluster, observers }
     }
 
-    /// Tells threads of a backend whether the run has to end early.
-    fn interruption(&self) -> Interrupted {
-        Arc::new(|| false)
+    /// See [`Cluster::act`].
+    pub(crate) fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+        let now = self.cluster.now();
+        self.observers.iter().for_each(|observer| observer.acted(now, node, &action));
+        self.cluster.act(node, action)
+    }
+
+    /// See [`Cluster::act_at`].
+    pub(crate) fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+        self.observers.iter().for_each(|observer| observer.acted(at, node, &action));
+        self.cluster.act_at(at, node, action)
+    }
+
+    /// See [`Cluster::drain_events`].
+    pub(crate) fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
+        self.cluster.drain_events(&mut |event| {
+            self.observers.iter().for_each(|observer| observer.happened(&event));
+            into(event);
+        });
+        for observer in self.observers {
+            observer.advanced(self.cluster.now(), self.cluster);
+        }
     }
 }
 
-/// An observer that ignores everything.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Silent;
+impl<'a> Deref for ObservedCluster<'a> {
+    type Target = dyn Cluster + 'a;
 
-impl Progress for Silent {
-    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-
-    fn tick(&mut self, _: &LiveStatus) {}
+    fn deref(&self) -> &Self::Target {
+        self.cluster
+    }
 }
 
-impl Observer for Silent {}
+impl DerefMut for ObservedCluster<'_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        self.cluster
+    }
+}

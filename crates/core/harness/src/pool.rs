@@ -12,7 +12,7 @@ use std::{
 
 use web_time::Instant;
 
-use crate::{Observer, cores};
+use crate::{Progress, cores};
 
 /// The longest time between two calls of `listen`.
 const LISTEN_EVERY: Duration = Duration::from_millis(250);
@@ -70,10 +70,10 @@ pub fn at_once<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -> T +
 /// `job` gets the number of a repetition, and a function that tells whether the user has interrupted the run. It can then return `None`.
 pub fn repeat<T: Send>(
     count: u64,
-    observer: &mut dyn Observer,
+    progress: &mut dyn Progress,
     job: impl Fn(u64, &dyn Fn() -> bool) -> Option<T> + Sync,
 ) -> Vec<T> {
-    let interrupted = observer.interruption();
+    let interrupted = progress.interruption();
     let begun = Instant::now();
     let mut reported = begun;
     let mut done = Vec::new();
@@ -88,7 +88,7 @@ pub fn repeat<T: Send>(
         done.extend(result);
         if reported.elapsed() >= LISTEN_EVERY {
             reported = Instant::now();
-            observer.repetitions(done.len() as u64, count, begun.elapsed());
+            progress.repetitions(done.len() as u64, count, begun.elapsed());
         }
     });
     done.sort_unstable_by_key(|(number, _)| *number);

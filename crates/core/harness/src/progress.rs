@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::{path::Path, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US,
@@ -7,7 +7,7 @@ use rumormill_metrics::{
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 use web_time::Instant;
 
-use crate::{Cluster, ClusterError, Look, NodeLook, machine::Gauge, stop::Abort};
+use crate::{Cluster, ClusterError, Interrupted, Look, NodeLook, machine::Gauge, stop::Abort};
 use rumormill_scenario::Scenario;
 
 /// Interval between two progress snapshots.
@@ -22,13 +22,16 @@ const CHECK_EVERY: Duration = Duration::from_millis(200);
 /// The first and shortest step of cluster time between two checks for interruption.
 const STEP_LEAST: Duration = Duration::from_micros(100);
 
-/// Receives the progress of a run.
+/// The directory for logs that are written during a run, below [`Progress::directory`]. Each variant has a directory in it.
+pub const NEW_LOGS: &str = "logs.new";
+
+/// Receives the progress of a run. Each method has a default that does nothing.
 pub trait Progress {
     /// A phase begins. `lasts` is its duration or maximum duration, if known.
-    fn phase(&mut self, phase: Phase, lasts: Option<Duration>);
+    fn phase(&mut self, _phase: Phase, _lasts: Option<Duration>) {}
 
     /// Called about once per second.
-    fn tick(&mut self, snapshot: &LiveStatus);
+    fn tick(&mut self, _status: &LiveStatus) {}
 
     /// The time since the phase began. Called several times per second, even if snapshots are rare because the cluster is large.
     fn clock(&mut self, _elapsed: Duration) {}
@@ -37,7 +40,35 @@ pub trait Progress {
     fn interrupted(&self) -> bool {
         false
     }
+
+    /// A sentence about the run, such as an estimate of its duration.
+    fn say(&mut self, _sentence: &str) {}
+
+    /// A variant begins. `place` is its number among `of` variants, from 1.
+    fn begin(&mut self, _variant: &str, _place: usize, _of: usize) {}
+
+    /// A variant failed. The result keeps the variants that finished before.
+    fn failed(&mut self, _variant: &str, _why: &str) {}
+
+    /// The number of finished repetitions of an epidemic.
+    fn repetitions(&mut self, _done: u64, _of: u64, _elapsed: Duration) {}
+
+    /// The directory for files that a backend writes during the run, such as the logs of programs.
+    fn directory(&self) -> &Path {
+        Path::new(".")
+    }
+
+    /// Tells threads of a backend whether the run has to end early.
+    fn interruption(&self) -> Interrupted {
+        Arc::new(|| false)
+    }
 }
+
+/// Ignores all progress.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Silent;
+
+impl Progress for Silent {}
 
 /// The state of a run at one moment.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -325,31 +356,29 @@ impl<'a> Ticker<'a> {
 #[cfg(test)]
 mod tests {
 
-    use rumormill_net::Ledger;
+    use rumormill_net::TrafficCounters;
 
     use super::*;
-    use crate::{Census, NodeCensus};
+    use crate::{CounterSnapshot, NodeSnapshot};
 
     fn scenario() -> Scenario {
-        crate::testing::draft().finish().expect("the defaults are valid")
+        crate::testing::builder().finish().expect("the defaults are valid")
     }
 
     #[derive(Default)]
     struct Seen(Vec<LiveStatus>);
 
     impl Progress for Seen {
-        fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-
         fn tick(&mut self, snapshot: &LiveStatus) {
             self.0.push(*snapshot);
         }
     }
 
     fn look(packets: u64) -> Look {
-        let ledger = Ledger { packets, ..Ledger::default() };
-        let live = NodeCensus { ledger, links_up: 1, alive: 2, ..NodeCensus::default() };
-        let crashed = NodeCensus { crashed: true, ..NodeCensus::default() };
-        Look::from(Census { nodes: vec![live.clone(), live, crashed], ..Census::default() })
+        let traffic_counters = TrafficCounters { packets, ..TrafficCounters::default() };
+        let live = NodeSnapshot { traffic_counters, links_up: 1, alive: 2, ..NodeSnapshot::default() };
+        let crashed = NodeSnapshot { crashed: true, ..NodeSnapshot::default() };
+        Look::from(CounterSnapshot { nodes: vec![live.clone(), live, crashed], ..CounterSnapshot::default() })
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rumormill_protocol::{AnySpec, NodeId, ProtocolSpec, spec};
-use rumormill_scenario::{Draft, Protocols, Scenario};
+use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder};
 
 use crate::{Error, NodeFactory};
 
@@ -59,9 +59,9 @@ impl Registry {
         &self.protocols
     }
 
-    /// A draft of a scenario that can use these protocols.
-    pub fn draft(&self) -> Draft {
-        Draft::new(self.protocols.clone())
+    /// A builder of a scenario that can use these protocols.
+    pub fn builder(&self) -> ScenarioBuilder {
+        ScenarioBuilder::new(self.protocols.clone())
     }
 
     /// The names of all protocols, in the order in which they were added.

@@ -1,21 +1,21 @@
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BootResult, Ending, InitialState, LoadReport, Recorder, Recording, TimedCensus, VariantResult,
+    BootResult, Ending, InitialState, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult,
     statistics::BATCHES,
 };
 use rumormill_protocol::{Command, Event, NodeId, Time};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    Action, Cluster, ClusterError, LoadMeter, Phase, Progress, Stamped, Tap,
+    Action, Cluster, ClusterError, LoadMeter, Observer, Phase, Progress, TimedEvent,
     boot::{boot, initial_writes, replaced_writes},
     faults::FaultInjector,
+    observer::ObservedCluster,
     progress::Ticker,
     schedule::{Schedule, ScheduledStep},
     steady::settle,
     stop::Abort,
-    tap::Tapped,
 };
 
 /// Interval at which events are collected.
@@ -28,7 +28,7 @@ const INSPECTED_AT_ONCE: usize = 256;
 /// members that failed or were ever suspected.
 const ALL_PAIRS_NODES: usize = 2_000;
 
-/// Runs a scenario on a cluster, and returns the result with the recorded data behind it. The taps see everything that happens. Shuts the
+/// Runs a scenario on a cluster, and returns the result with the recorded data behind it. The observers see everything that happens. Shuts the
 /// cluster down, also after an error.
 ///
 /// # Errors
@@ -38,10 +38,16 @@ pub fn run_variant(
     variant: &str,
     protocol: &str,
     mut cluster: Box<dyn Cluster>,
-    taps: &[Arc<dyn Tap>],
+    observers: &[Arc<dyn Observer>],
     progress: &mut dyn Progress,
 ) -> Result<(VariantResult, Recording), ClusterError> {
-    let result = run(scenario, variant, protocol, Tapped::new(scenario, cluster.as_mut(), taps), progress);
+    let result = run(
+        scenario,
+        variant,
+        protocol,
+        ObservedCluster::new(scenario, cluster.as_mut(), observers),
+        progress,
+    );
     cluster.shut_down();
     result
 }
@@ -50,10 +56,10 @@ fn run<'a>(
     scenario: &'a Scenario,
     variant: &str,
     protocol: &str,
-    mut cluster: Tapped<'a>,
+    mut cluster: ObservedCluster<'a>,
     progress: &'a mut dyn Progress,
 ) -> Result<(VariantResult, Recording), ClusterError> {
-    let mut ticker = Ticker::new(progress, cluster.now(), scenario, cluster.equipment().real_time);
+    let mut ticker = Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().real_time);
     let mut formed = Formed::default();
     let mut ended = formed.form(scenario, &mut cluster, &mut ticker);
     let mut run = Run::new(scenario, cluster, ticker, &formed);
@@ -73,7 +79,7 @@ struct Formed {
     /// Whether traffic was steady at the end.
     is_steady: bool,
     /// The last event of each node about its leader, its shard and its initial writes.
-    events: Vec<Stamped>,
+    events: Vec<TimedEvent>,
 }
 
 impl Default for Formed {
@@ -87,20 +93,20 @@ impl Formed {
     fn form(
         &mut self,
         scenario: &Scenario,
-        cluster: &mut Tapped<'_>,
+        cluster: &mut ObservedCluster<'_>,
         ticker: &mut Ticker<'_>,
     ) -> Result<(), Abort> {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
         ticker.note(newcomers.map(|number| NodeId(number as u32)), false);
         ticker.begin(Phase::Boot, cluster.now(), None);
         let (mut roles, mut initial) = (BTreeMap::new(), BTreeMap::new());
-        let mut record = |stamped: Stamped| {
-            match stamped.event {
+        let mut record = |timed: TimedEvent| {
+            match timed.event {
                 Event::LeaderChosen { .. } | Event::LeaderLost | Event::Serves(_) | Event::Yields(_) => {
-                    roles.insert((stamped.node, false), stamped)
+                    roles.insert((timed.node, false), timed)
                 }
-                Event::Refuses(_) => roles.insert((stamped.node, true), stamped),
-                Event::Wrote { .. } => initial.insert(stamped.node, stamped),
+                Event::Refuses(_) => roles.insert((timed.node, true), timed),
+                Event::Wrote { .. } => initial.insert(timed.node, timed),
                 _ => None,
             };
         };
@@ -115,7 +121,7 @@ impl Formed {
 /// A run from the warm-up on.
 struct Run<'a> {
     scenario: &'a Scenario,
-    cluster: Tapped<'a>,
+    cluster: ObservedCluster<'a>,
     ticker: Ticker<'a>,
     faults: FaultInjector<'a>,
     schedule: Schedule,
@@ -124,17 +130,22 @@ struct Run<'a> {
     load: Option<LoadMeter>,
     load_report: LoadReport,
     /// Events with a time in the future, because the clocks of several hosts differ.
-    early: Vec<Stamped>,
+    early: Vec<TimedEvent>,
 }
 
 impl<'a> Run<'a> {
-    fn new(scenario: &'a Scenario, cluster: Tapped<'a>, ticker: Ticker<'a>, formed: &Formed) -> Self {
+    fn new(
+        scenario: &'a Scenario,
+        cluster: ObservedCluster<'a>,
+        ticker: Ticker<'a>,
+        formed: &Formed,
+    ) -> Self {
         let start = cluster.now();
         let residents = (0..scenario.cluster.nodes as u32).map(NodeId);
         let state = InitialState {
             at: start,
             nodes: cluster.nodes(),
-            equipment: cluster.equipment(),
+            capabilities: cluster.capabilities(),
             initial_writes: initial_writes(scenario) as u64,
             replaced_writes: residents.map(|writer| replaced_writes(scenario, writer)).collect(),
         };
@@ -168,12 +179,12 @@ impl<'a> Run<'a> {
         self.inspect()
     }
 
-    /// Runs the measured phase, with a census after each part.
+    /// Runs the measured phase, with a snapshot after each part.
     fn measure(&mut self, time: &Range<Time>) -> Result<(), Abort> {
-        let census = self.census()?;
-        self.recorder.begin_measured(census);
+        let snapshot = self.snapshot()?;
+        self.recorder.begin_measured(snapshot);
         self.cluster.begin_load();
-        let is_alone = self.cluster.equipment().uses_one_thread;
+        let is_alone = self.cluster.capabilities().uses_one_thread;
         self.load = Some(if is_alone { LoadMeter::for_thread() } else { LoadMeter::start() });
         let length = time.end - time.start;
         for part in 1..=BATCHES {
@@ -184,8 +195,8 @@ impl<'a> Run<'a> {
                 self.recorder.end_second(&self.cluster.sent_wire_bytes(self.scenario.network.ip)?);
             }
             self.advance(part_end)?;
-            let census = self.census()?;
-            self.recorder.end_part(&(began..self.cluster.now()), census);
+            let snapshot = self.snapshot()?;
+            self.recorder.end_part(&(began..self.cluster.now()), snapshot);
         }
         self.stop_load();
         Ok(())
@@ -207,9 +218,9 @@ impl<'a> Run<'a> {
             boot: formed.boot,
             is_steady: formed.is_steady,
             is_interrupted,
-            census: self.census()?,
+            snapshot: self.snapshot()?,
             fleet: self.cluster.fleet(),
-            equipment: self.cluster.equipment(),
+            capabilities: self.cluster.capabilities(),
             load: self.load_report,
             timeline: self.ticker.timeline().to_vec(),
         };
@@ -366,7 +377,7 @@ impl<'a> Run<'a> {
     /// Whether all live nodes have the same number of members, and know the latest generation of restarted
     /// nodes. Events do not tell this about nodes that joined or restarted.
     fn all_agree(&mut self) -> Result<bool, ClusterError> {
-        if self.cluster.equipment().has_partial_views(self.scenario) {
+        if self.cluster.capabilities().has_partial_views(self.scenario) {
             return Ok(true);
         }
         let look = self.ticker.look(&mut *self.cluster)?;
@@ -411,8 +422,8 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn census(&mut self) -> Result<TimedCensus, ClusterError> {
-        Ok(TimedCensus { at: self.cluster.now(), census: self.cluster.census()? })
+    fn snapshot(&mut self) -> Result<TimedSnapshot, ClusterError> {
+        Ok(TimedSnapshot { at: self.cluster.now(), snapshot: self.cluster.snapshot()? })
     }
 
     fn stop_load(&mut self) {
@@ -424,7 +435,7 @@ impl<'a> Run<'a> {
     /// Asks all live nodes for their final view of members and data.
     fn inspect(&mut self) -> Result<(), Abort> {
         let (nodes, now) = (self.cluster.nodes(), self.cluster.now());
-        let members = if self.cluster.equipment().has_partial_views(self.scenario) {
+        let members = if self.cluster.capabilities().has_partial_views(self.scenario) {
             Vec::new()
         } else if nodes <= ALL_PAIRS_NODES {
             (0..nodes as u32).map(NodeId).collect()

@@ -135,7 +135,7 @@ mod tests {
     use rumormill_scenario::{FaultSettings, FixedWrites};
 
     fn scenario() -> Scenario {
-        let mut draft = crate::testing::draft();
+        let mut builder = crate::testing::builder();
         for setting in [
             "cluster.nodes=4",
             "workload.writes_per_second=100",
@@ -143,9 +143,9 @@ mod tests {
             "phases.measure=95s",
             r#"fault=[{at = "10s", kind = "restart", for = "90s", nodes = [0, 2]}]"#,
         ] {
-            draft.set(setting).expect("a valid setting");
+            builder.set(setting).expect("a valid setting");
         }
-        draft.finish().expect("a valid scenario")
+        builder.finish().expect("a valid scenario")
     }
 
     fn steps(start: Time) -> Vec<(Time, ScheduledStep)> {

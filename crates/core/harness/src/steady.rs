@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use rumormill_metrics::BootResult;
 
-use crate::{Stamped, progress::Ticker, stop::Abort, tap::Tapped};
+use crate::{TimedEvent, observer::ObservedCluster, progress::Ticker, stop::Abort};
 use rumormill_scenario::Scenario;
 
 /// The shortest window for comparing traffic.
@@ -24,10 +24,10 @@ const SLICE: Duration = Duration::from_millis(200);
 /// happened. A window covers two protocol periods, so that each contains the same number of probes.
 pub(crate) fn settle(
     scenario: &Scenario,
-    cluster: &mut Tapped<'_>,
+    cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
     report: &mut BootResult,
-    record: &mut dyn FnMut(Stamped),
+    record: &mut dyn FnMut(TimedEvent),
 ) -> Result<bool, Abort> {
     let window = WINDOW_LEAST.max(2 * scenario.node.traits.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
@@ -53,10 +53,10 @@ pub(crate) fn settle(
 
 /// Runs the cluster for `time` without actions, and passes its events to `record`.
 fn pass(
-    cluster: &mut Tapped<'_>,
+    cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
     time: Duration,
-    record: &mut dyn FnMut(Stamped),
+    record: &mut dyn FnMut(TimedEvent),
 ) -> Result<(), Abort> {
     let end = cluster.now() + time;
     while cluster.now() < end {

@@ -1,10 +1,10 @@
 //! A scenario with the settings of rumormill's own node, for tests.
 
 use rumormill_node::NodeSettings;
-use rumormill_scenario::{Draft, Protocols, RUMORMILL};
+use rumormill_scenario::{Protocols, RUMORMILL, ScenarioBuilder};
 
-pub(crate) fn draft() -> Draft {
+pub(crate) fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    Draft::new(protocols)
+    ScenarioBuilder::new(protocols)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rumormill_metrics::{self as measure, Problem, Record, Reduction, ReplicationResult};
 use rumormill_scenario::{Scenario, without_effect};
 
-use crate::{Backend, Cluster, Equipment, Error, NodeFactory, Observer, Registry, Tap, run_variant};
+use crate::{Backend, Capabilities, Cluster, Error, NodeFactory, Observer, Progress, Registry, run_variant};
 
 /// One variant of the result.
 #[derive(Clone)]
@@ -19,7 +19,7 @@ pub struct Variant {
     /// The scenario with the settings of this variant.
     pub scenario: Scenario,
     /// The backend that runs the nodes.
-    pub world: Arc<dyn Backend>,
+    pub backend: Arc<dyn Backend>,
     /// How the nodes share their state, if the variants differ in that.
     pub replication: Option<ReplicationResult>,
     /// If set, nodes exchange state at a longer interval than requested.
@@ -27,41 +27,41 @@ pub struct Variant {
     /// Problems that are known before the run. They become a part of the verdict.
     pub warnings: Vec<Problem>,
     /// They see everything that happens in the cluster.
-    pub taps: Vec<Arc<dyn Tap>>,
+    pub observers: Vec<Arc<dyn Observer>>,
 }
 
 impl Variant {
     /// Creates a variant whose nodes come from a factory. It has the name of the product or the protocol that the scenario asks for.
-    pub fn new(scenario: Scenario, factory: &NodeFactory, world: Arc<dyn Backend>) -> Self {
-        Self { factory: Some(factory.clone()), ..Self::without_factory(scenario, factory.name(), world) }
+    pub fn new(scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
+        Self { factory: Some(factory.clone()), ..Self::without_factory(scenario, factory.name(), backend) }
     }
 
     /// Creates a variant whose backend has nodes of its own, such as programs.
-    pub fn without_factory(scenario: Scenario, protocol: &'static str, world: Arc<dyn Backend>) -> Self {
+    pub fn without_factory(scenario: Scenario, protocol: &'static str, backend: Arc<dyn Backend>) -> Self {
         let name = scenario.node.product.map_or(protocol, |product| product.name);
         Self {
             name,
             protocol,
             factory: None,
             scenario,
-            world,
+            backend,
             replication: None,
             reduction: None,
             warnings: Vec::new(),
-            taps: Vec::new(),
+            observers: Vec::new(),
         }
     }
 
     /// Whether another variant runs on the same kind of backend.
-    pub(crate) fn shares_world(&self, other: &Self) -> bool {
-        (self.world.name(), self.world.fidelity()) == (other.world.name(), other.world.fidelity())
+    pub(crate) fn shares_backend(&self, other: &Self) -> bool {
+        (self.backend.name(), self.backend.fidelity()) == (other.backend.name(), other.backend.fidelity())
     }
 
     /// The same variant with one thread. A variant that needs the machine for itself stays the same.
     #[must_use]
     pub fn on_one_thread(&self) -> Self {
-        let world = self.world.on_one_thread().unwrap_or_else(|| Arc::clone(&self.world));
-        Self { world, ..self.clone() }
+        let backend = self.backend.on_one_thread().unwrap_or_else(|| Arc::clone(&self.backend));
+        Self { backend, ..self.clone() }
     }
 
     /// Whether the nodes are programs, which a scenario names by their recipe.
@@ -74,8 +74,9 @@ impl Variant {
     /// # Errors
     /// If the variant has none.
     pub fn require_factory(&self) -> Result<&NodeFactory, Error> {
-        let missing =
-            || Error::BadInput(format!("{} is no protocol, so it cannot run with {}", self.name, self.world));
+        let missing = || {
+            Error::BadInput(format!("{} is no protocol, so it cannot run with {}", self.name, self.backend))
+        };
         self.factory.as_ref().ok_or_else(missing)
     }
 
@@ -96,11 +97,11 @@ impl Variant {
     ///
     /// # Errors
     /// If its cluster cannot start or continue.
-    pub fn measure(&self, observer: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
+    pub fn measure(&self, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         for Problem { text, .. } in &self.warnings {
-            observer.say(&format!("{}: {text}", self.name));
+            progress.say(&format!("{}: {text}", self.name));
         }
-        self.world.run(self, observer)
+        self.backend.run(self, progress)
     }
 
     /// Drives a cluster through the phases of the scenario, and ends it. A backend calls this with the cluster that it has started.
@@ -110,14 +111,14 @@ impl Variant {
     pub fn drive(
         &self,
         cluster: Box<dyn Cluster>,
-        observer: &mut dyn Observer,
+        progress: &mut dyn Progress,
     ) -> Result<MeasuredVariant, Error> {
-        let equipment = cluster.equipment();
+        let capabilities = cluster.capabilities();
         let (mut variant, recording) =
-            run_variant(&self.scenario, self.name, self.protocol, cluster, &self.taps, observer)?;
-        variant.world = Some(self.world.name());
+            run_variant(&self.scenario, self.name, self.protocol, cluster, &self.observers, progress)?;
+        variant.backend = Some(self.backend.name());
         variant.follows = self.command().map(str::to_owned).or(variant.follows.take());
-        variant.fidelity = self.world.fidelity().map(|fidelity| fidelity.name().to_owned());
+        variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
         variant.bandwidth.reduction = self.reduction;
         variant.replication = self.replication;
         self.warnings.iter().cloned().for_each(|problem| variant.verdict.add(problem));
@@ -127,7 +128,7 @@ impl Variant {
             opinions: Some(recording.opinions),
             nodes: recording.nodes,
         };
-        Ok(MeasuredVariant { variant, record, equipment })
+        Ok(MeasuredVariant { variant, record, capabilities })
     }
 }
 
@@ -138,5 +139,5 @@ pub struct MeasuredVariant {
     /// The recorded data behind them.
     pub record: Record,
     /// The properties of the cluster.
-    pub equipment: Equipment,
+    pub capabilities: Capabilities,
 }

@@ -9,7 +9,7 @@ use rumormill_harness::{LiveStatus, Phase, Progress, Stall, run_variant};
 use rumormill_metrics::{Family, Gap, Histograms, Recording, VariantResult, VerdictStatus};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
-use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario};
+use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
 #[derive(Default)]
 struct Seen {
@@ -49,21 +49,21 @@ impl Progress for Seen {
 
 const CRASH: &str = r#"{at = "10s", kind = "crash", nodes = [3]}"#;
 
-fn draft() -> Draft {
+fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    Draft::new(protocols)
+    ScenarioBuilder::new(protocols)
 }
 
 /// A scenario with ten nodes, measured for 40 s.
 fn scenario(boot: &str, faults: &str) -> Scenario {
-    let mut draft = draft();
+    let mut builder = builder();
     let (boot, faults) = (format!("cluster.boot={boot}"), format!("fault=[{faults}]"));
     for setting in ["cluster.nodes=10", "workload.writes_per_second=5", "phases.measure=40s", &boot, &faults]
     {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    draft.finish().expect("a valid scenario")
+    builder.finish().expect("a valid scenario")
 }
 
 fn run_with(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> VariantResult {
@@ -105,7 +105,7 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
 }
 
 #[test]
-fn figures_match_the_delays_of_the_cluster() {
+fn metrics_match_the_delays_of_the_cluster() {
     for boot in ["warm", "join"] {
         let mut seen = Seen::default();
         let variant = run_with(&scenario(boot, CRASH), Clockwork::new(10), &mut seen);
@@ -145,7 +145,7 @@ fn figures_match_the_delays_of_the_cluster() {
 }
 
 #[test]
-fn the_recorded_data_match_the_figures() {
+fn the_recorded_data_match_the_metrics() {
     let (variant, recording) = record(&scenario("warm", CRASH), Clockwork::new(10), &mut Seen::default());
     for metric in Histograms::rows() {
         let kept = recording.histograms.get(metric).map(rumormill_metrics::Histogram::summary);
@@ -186,9 +186,9 @@ fn constant_partner_changes_do_not_prevent_the_boot() {
 fn traffic_that_never_settles_causes_a_warning() {
     let mut cluster = Clockwork::new(10);
     cluster.grows = true;
-    let mut draft = draft();
-    draft.set("cluster.nodes=10").expect("a valid setting");
-    let variant = run_with(&draft.finish().expect("a valid scenario"), cluster, &mut Seen::default());
+    let mut builder = builder();
+    builder.set("cluster.nodes=10").expect("a valid setting");
+    let variant = run_with(&builder.finish().expect("a valid scenario"), cluster, &mut Seen::default());
     assert_eq!(variant.boot.settle_seconds, 30.0);
     // After two seconds, traffic is 1.2² times as high.
     assert!(variant.boot.last_change.is_some_and(|change| (change - (1.0 - 1.0 / 1.44)).abs() < 0.02));
@@ -342,9 +342,6 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
 struct Until(Rc<Cell<Time>>, Time);
 
 impl Progress for Until {
-    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-    fn tick(&mut self, _: &LiveStatus) {}
-
     fn interrupted(&self) -> bool {
         self.0.get() >= self.1
     }
@@ -410,8 +407,8 @@ fn nodes_can_join_during_a_rolling_restart_of_all_nodes() {
     let faults = r#"{at = "5s", kind = "restart", nodes = "100%", over = "30s"}, {at = "19s", kind = "join_storm", nodes = 2}"#;
     // The cluster checks that each node joins through live seeds.
     let cluster = Clockwork::with_newcomers(10, 2);
-    let turnover = run_with(&scenario("warm", faults), cluster, &mut Seen::default()).turnover;
-    assert_eq!((turnover.joined, turnover.known_us.count), (2, 2));
+    let churn = run_with(&scenario("warm", faults), cluster, &mut Seen::default()).turnover;
+    assert_eq!((churn.joined, churn.known_us.count), (2, 2));
 }
 
 #[test]
@@ -423,12 +420,9 @@ fn nodes_of_a_join_storm_become_known_and_catch_up() {
     assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     let report = &variant.faults[0];
     assert_eq!((report.nodes, report.until_us, report.healed_us), (5, None, micros(HEARD)));
-    let turnover = variant.turnover;
-    assert_eq!(
-        (turnover.joined, turnover.left, turnover.known_us.count, turnover.knows_us.count),
-        (5, 0, 5, 5)
-    );
-    assert!(near(turnover.known_us.max, HEARD) && near(turnover.knows_us.max, HEARD));
+    let churn = variant.turnover;
+    assert_eq!((churn.joined, churn.left, churn.known_us.count, churn.knows_us.count), (5, 0, 5, 5));
+    assert!(near(churn.known_us.max, HEARD) && near(churn.knows_us.max, HEARD));
     assert_eq!((variant.detection.false_suspicions, variant.convergence.unconverged_writes), (0, 0));
     assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (15, 225));
     // Only nodes of the boot write. The new nodes get the writes of the last 30 of 40 s.
@@ -450,15 +444,15 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     let (newcomers, left) = (scenario.plan.joins.len() as u32, scenario.plan.leaves.len() as u64);
     assert!(newcomers > 10 && left > 2, "{:?}", scenario.plan);
     let variant = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
-    let turnover = variant.turnover;
-    assert_eq!((turnover.joined, turnover.left), (u64::from(newcomers), left));
-    assert_eq!(turnover.missed_us.count, left);
-    assert!(near(turnover.missed_us.max, HEARD));
+    let churn = variant.turnover;
+    assert_eq!((churn.joined, churn.left), (u64::from(newcomers), left));
+    assert_eq!(churn.missed_us.count, left);
+    assert!(near(churn.missed_us.max, HEARD));
     // A node that leaves early may never become known.
-    assert!(turnover.known_us.count + left >= turnover.joined && near(turnover.known_us.max, HEARD));
+    assert!(churn.known_us.count + left >= churn.joined && near(churn.known_us.max, HEARD));
     assert_eq!((variant.detection.failures, variant.detection.false_positives), (0, 0));
-    assert_eq!(variant.membership.observers, 10 + turnover.joined - left);
+    assert_eq!(variant.membership.observers, 10 + churn.joined - left);
     assert_eq!((variant.membership.phantom_pairs, variant.membership.unknown_pairs), (0, 0));
     let repeated = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
-    assert_eq!(repeated.turnover, turnover);
+    assert_eq!(repeated.turnover, churn);
 }

@@ -4,27 +4,27 @@ use std::{fs, path::Path};
 
 use rumormill_models::{GossipsubSettings, MemberlistSettings};
 use rumormill_node::NodeSettings;
-use rumormill_scenario::{Draft, Protocols, RUMORMILL, Scenario, presets};
+use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder, presets};
 
 fn directory() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scenarios"))
 }
 
-fn draft() -> Draft {
+fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
     protocols.add::<GossipsubSettings>("gossipsub");
     protocols.add::<MemberlistSettings>("memberlist");
-    Draft::new(protocols)
+    ScenarioBuilder::new(protocols)
 }
 
 fn scenario(name: &str) -> Scenario {
     let text = fs::read_to_string(directory().join(name).with_extension("toml")).expect("it is there");
     assert!(text.starts_with("# "), "{name} says what it shows");
-    assert!(text.contains("\n# Worlds: "), "{name} says where it runs");
-    let mut draft = draft();
-    draft.overlay(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
-    draft.finish().unwrap_or_else(|error| panic!("{name}: {error}"))
+    assert!(text.contains("\n# Backends: "), "{name} says where it runs");
+    let mut builder = builder();
+    builder.overlay(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
+    builder.finish().unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn each_file_is_a_valid_preset() {
     for name in names {
         let scenario = scenario(name);
         assert_eq!(scenario.name, name);
-        let mut again = draft();
+        let mut again = builder();
         again.overlay(&scenario.to_toml()).expect("what is printed can be read");
         assert_eq!(again.finish(), Ok(scenario));
     }
@@ -76,12 +76,12 @@ fn a_rolling_restart_hits_each_node_once() {
 /// As a pod in a crash loop.
 #[test]
 fn a_recurring_restart_repeats_the_same_node() {
-    let mut draft = draft();
+    let mut builder = builder();
     let fault = r#"{at = "5s", kind = "restart", nodes = 1, for = "2s", every = "20s", during = "120s"}"#;
     for setting in [&format!("fault=[{fault}]"), "phases.measure=130s"] {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    let faults = draft.finish().expect("a valid scenario").plan.faults;
+    let faults = builder.finish().expect("a valid scenario").plan.faults;
     assert_eq!(faults.len(), 6, "every 20 s for 120 s");
     assert!(faults.iter().all(|fault| fault.nodes == faults[0].nodes));
     assert!(faults.windows(2).all(|pair| (pair[1].at - pair[0].at).as_secs() == 20));

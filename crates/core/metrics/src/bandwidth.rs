@@ -9,20 +9,20 @@ use rumormill_protocol::{
     Unit::{Bytes, Count, Plain, Precise, Rate, Share},
 };
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
-    Family, Figure, FigureSpec, Item,
+    Family, Item,
     Level::{Compared, Exported, Full, Listed, Main, Matrix, Subject},
-    Percentiles, Reduction, Section, SpreadResult,
+    Metric, MetricSpec, Percentiles, Reduction, Section, SpreadResult,
     Statistic::{Max, Mean, P50, P99},
     Summary, VariantResult,
     field::{Readable, field},
-    figure::Cases,
-    figure_spec::{ItemSpec, MetricGroup},
+    metric::Cases,
+    metric_spec::{ItemSpec, MetricGroup},
 };
 
 pub(crate) use collector::{finish, seed_differences, wire_parts};
@@ -136,19 +136,19 @@ const HANDSHAKE: &str = "quic-handshake";
 const SHORTEST_SHARE: f64 = 0.1;
 
 impl Bandwidth {
-    /// Computes the bandwidth from the ledger of each node and the seconds that it was up. Percentiles leave
+    /// Computes the bandwidth from the traffic counters of each node and the seconds that it was up. Percentiles leave
     /// out nodes that were up for less than a tenth of the longest time. The caller fills in the fields with
     /// the kernel's count and the number of writes.
     ///
     /// # Panics
     /// If `seconds` and `per_node` have different lengths.
-    pub fn from_ledgers(per_node: &[Ledger], seconds: &[f64], ip: IpVersion) -> Self {
-        assert_eq!(per_node.len(), seconds.len(), "each node has a ledger and a lifetime");
+    pub fn from_counters_by_node(per_node: &[TrafficCounters], seconds: &[f64], ip: IpVersion) -> Self {
+        assert_eq!(per_node.len(), seconds.len(), "each node has a traffic_counters and a lifetime");
         let lived = || per_node.iter().zip(seconds.iter().copied()).filter(|&(_, seconds)| seconds > 0.0);
 
-        let mut total = Ledger::default();
+        let mut total = TrafficCounters::default();
         // Includes nodes that left at the beginning of the phase, because their leave messages count.
-        per_node.iter().for_each(|ledger| total.add(ledger));
+        per_node.iter().for_each(|traffic_counters| total.add(traffic_counters));
         let node_seconds: f64 = lived().map(|(_, seconds)| seconds).sum();
         let rate = |count: f64| if node_seconds > 0.0 { count / node_seconds } else { 0.0 };
         let departed = total.departed();
@@ -164,7 +164,9 @@ impl Bandwidth {
         let longest = lived().map(|(_, seconds)| seconds).fold(0.0, f64::max);
         let stayed = lived().filter(|&(_, seconds)| seconds >= longest * SHORTEST_SHARE);
         let over_nodes = SpreadResult::over(
-            stayed.map(|(ledger, seconds)| ledger.wire_bytes(ip) as f64 / seconds).collect(),
+            stayed
+                .map(|(traffic_counters, seconds)| traffic_counters.wire_bytes(ip) as f64 / seconds)
+                .collect(),
         );
         Self {
             wire_bytes_per_node_per_second: SpreadResult { mean: layers.wire, ..over_nodes },
@@ -191,15 +193,19 @@ impl Bandwidth {
         if wire > 0.0 { handshakes / wire } else { 0.0 }
     }
 
-    /// Fills in the traffic between zones. `nodes` has the zone and the ledger of each node. `zones` has all names, in
-    /// the order of the ledgers' counters.
-    pub fn add_zones<'a>(&mut self, zones: &[String], nodes: impl Iterator<Item = (&'a str, &'a Ledger)>) {
+    /// Fills in the traffic between zones. `nodes` has the zone and the traffic counters of each node. `zones` has all names, in
+    /// the order of the traffic counters' counters.
+    pub fn add_zones<'a>(
+        &mut self,
+        zones: &[String],
+        nodes: impl Iterator<Item = (&'a str, &'a TrafficCounters)>,
+    ) {
         let row = || zones.iter().map(|to| (to.clone(), 0)).collect::<BTreeMap<_, _>>();
         self.between_zones = zones.iter().map(|from| (from.clone(), row())).collect();
         let mut across = 0;
-        for (from, ledger) in nodes {
+        for (from, traffic_counters) in nodes {
             let Some(row) = self.between_zones.get_mut(from) else { continue };
-            for (to, bytes) in zones.iter().zip(&ledger.wire_bytes_to_zones) {
+            for (to, bytes) in zones.iter().zip(&traffic_counters.wire_bytes_to_zones) {
                 *row.entry(to.clone()).or_default() += bytes;
                 across += if to == from { 0 } else { *bytes };
             }
@@ -220,8 +226,8 @@ impl Bandwidth {
 }
 
 /// The bytes on the wire by cause, without causes that sent nothing.
-pub fn bytes_by_cause(ledger: &Ledger, ip: IpVersion) -> BTreeMap<String, u64> {
-    let all = wire_bytes_by_cause(ledger, ip)
+pub fn bytes_by_cause(traffic_counters: &TrafficCounters, ip: IpVersion) -> BTreeMap<String, u64> {
+    let all = wire_bytes_by_cause(traffic_counters, ip)
         .filter_map(|(cause, bytes)| Some((cause.to_owned(), u64::try_from(bytes).ok()?)));
     all.filter(|(_, bytes)| *bytes > 0).collect()
 }
@@ -232,33 +238,38 @@ const OF_PROGRAMS: [&str; 3] = ["udp", "tcp", "other-ip"];
 
 /// Whether bytes can have a cause of this name.
 pub(crate) fn is_cause(name: &str) -> bool {
-    let of_protocols = wire_bytes_by_cause(&Ledger::default(), IpVersion::V4).any(|(cause, _)| cause == name);
+    let of_protocols =
+        wire_bytes_by_cause(&TrafficCounters::default(), IpVersion::V4).any(|(cause, _)| cause == name);
     of_protocols || OF_PROGRAMS.contains(&name)
 }
 
 /// The bytes on the wire for each cause, or for each transport protocol if external programs sent them. The
-/// sum is exactly [`Ledger::wire_bytes`].
-pub fn wire_bytes_by_cause(ledger: &Ledger, ip: IpVersion) -> impl Iterator<Item = (&'static str, i128)> {
-    let (header, ledger) = (i128::from(ip.header_bytes()), ledger.departed());
-    if ledger.is_of_program {
-        let tcp = i128::from(ledger.tcp_bytes) + i128::from(ledger.tcp_packets) * header;
-        let rest = i128::from(ledger.wire_bytes(ip)) - tcp;
-        let udp = i128::from(ledger.udp_wire_bytes).min(rest);
+/// sum is exactly [`TrafficCounters::wire_bytes`].
+pub fn wire_bytes_by_cause(
+    traffic_counters: &TrafficCounters,
+    ip: IpVersion,
+) -> impl Iterator<Item = (&'static str, i128)> {
+    let (header, traffic_counters) = (i128::from(ip.header_bytes()), traffic_counters.departed());
+    if traffic_counters.is_of_program {
+        let tcp = i128::from(traffic_counters.tcp_bytes) + i128::from(traffic_counters.tcp_packets) * header;
+        let rest = i128::from(traffic_counters.wire_bytes(ip)) - tcp;
+        let udp = i128::from(traffic_counters.udp_wire_bytes).min(rest);
         let other = rest - udp;
         return OF_PROGRAMS.into_iter().zip([udp, tcp, other]).collect::<Vec<_>>().into_iter();
     }
-    let messages = Cause::ALL.map(|cause| (cause.name(), i128::from(ledger.compressed[cause.index()])));
+    let messages =
+        Cause::ALL.map(|cause| (cause.name(), i128::from(traffic_counters.compressed[cause.index()])));
     let of_transport = [
-        (HANDSHAKE, i128::from(ledger.handshake_bytes)),
-        ("quic-ack", i128::from(ledger.ack_bytes)),
-        ("quic-close", i128::from(ledger.close_bytes)),
+        (HANDSHAKE, i128::from(traffic_counters.handshake_bytes)),
+        ("quic-ack", i128::from(traffic_counters.ack_bytes)),
+        ("quic-close", i128::from(traffic_counters.close_bytes)),
     ];
-    let of_tcp = i128::from(ledger.tcp_overhead_bytes);
+    let of_tcp = i128::from(traffic_counters.tcp_overhead_bytes);
     let known: i128 = messages.iter().chain(&of_transport).map(|&(_, bytes)| bytes).sum::<i128>() + of_tcp;
-    let [packets, segments] = [ledger.packets, ledger.tcp_packets].map(i128::from);
-    let missing_headers = i128::from(ledger.missing_header_bytes);
+    let [packets, segments] = [traffic_counters.packets, traffic_counters.tcp_packets].map(i128::from);
+    let missing_headers = i128::from(traffic_counters.missing_header_bytes);
     let remainder = [
-        ("quic-overhead", i128::from(ledger.quic_bytes) + missing_headers - known),
+        ("quic-overhead", i128::from(traffic_counters.quic_bytes) + missing_headers - known),
         ("tcp-overhead", of_tcp + segments * header),
         ("ip-udp-headers", (packets - segments) * header - missing_headers),
     ];
@@ -269,40 +280,40 @@ const ROW: MetricGroup = MetricGroup::new(Family::Bandwidth, Basis::Bytes, Cases
 
 /// The row of `bandwidth.wire_bytes_per_node_per_second.mean`.
 #[rustfmt::skip]
-pub const WIRE: FigureSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Mean), "bandwidth", "Bandwidth (sent per node), mean", Rate, Lower, Matrix);
+pub const WIRE: MetricSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Mean), "bandwidth", "Bandwidth (sent per node), mean", Rate, Lower, Matrix);
 /// The row of `bandwidth.tcp_bytes_per_node_per_second`.
 #[rustfmt::skip]
-pub const TCP: FigureSpec = ROW.one(field!(bandwidth.tcp_bytes_per_node_per_second), "tcp", "Sent over TCP, the rest over UDP", Rate, Lower, Main);
+pub const TCP: MetricSpec = ROW.one(field!(bandwidth.tcp_bytes_per_node_per_second), "tcp", "Sent over TCP, the rest over UDP", Rate, Lower, Main);
 /// The row of `bandwidth.wire_bytes_per_node_per_second.max`.
 #[rustfmt::skip]
-pub const BUSIEST_NODE: FigureSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full);
+pub const BUSIEST_NODE: MetricSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full);
 /// The row of `bandwidth.sent_bytes_per_second`.
 #[rustfmt::skip]
 pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).measuring_rates().with_histogram();
 /// The row of `bandwidth.cluster_wire_bytes_per_second`.
 #[rustfmt::skip]
-pub const CLUSTER: FigureSpec = ROW.one(field!(bandwidth.cluster_wire_bytes_per_second), "bandwidth-cluster", "Bandwidth of the whole cluster", Rate, Lower, Full);
+pub const CLUSTER: MetricSpec = ROW.one(field!(bandwidth.cluster_wire_bytes_per_second), "bandwidth-cluster", "Bandwidth of the whole cluster", Rate, Lower, Full);
 /// The row of `bandwidth.zstd_saved_share`.
 #[rustfmt::skip]
-pub const ZSTD_SAVED: FigureSpec = ROW.one(field!(bandwidth.zstd_saved_share), "zstd-saved", "Bandwidth that zstd saves", Share, Higher, Full);
+pub const ZSTD_SAVED: MetricSpec = ROW.one(field!(bandwidth.zstd_saved_share), "zstd-saved", "Bandwidth that zstd saves", Share, Higher, Full);
 /// The row of `bandwidth.packets_per_node_per_second`.
 #[rustfmt::skip]
-pub const PACKETS: FigureSpec = ROW.one(field!(bandwidth.packets_per_node_per_second), "packets", "IP packets per node and second", Plain, Lower, Matrix);
+pub const PACKETS: MetricSpec = ROW.one(field!(bandwidth.packets_per_node_per_second), "packets", "IP packets per node and second", Plain, Lower, Matrix);
 /// The row of `bandwidth.messages_per_node_per_second`.
 #[rustfmt::skip]
-pub const MESSAGES: FigureSpec = ROW.one(field!(bandwidth.messages_per_node_per_second), "messages", "Messages per node and second", Plain, Lower, Listed);
+pub const MESSAGES: MetricSpec = ROW.one(field!(bandwidth.messages_per_node_per_second), "messages", "Messages per node and second", Plain, Lower, Listed);
 /// The row of `bandwidth.control_messages_per_write`.
 #[rustfmt::skip]
-pub const CONTROL_MESSAGES: FigureSpec = ROW.one(field!(bandwidth.control_messages_per_write), "control", "Messages per write that carry no write", Plain, Lower, Listed);
+pub const CONTROL_MESSAGES: MetricSpec = ROW.one(field!(bandwidth.control_messages_per_write), "control", "Messages per write that carry no write", Plain, Lower, Listed);
 /// The row of `transport.messages_dropped`.
 #[rustfmt::skip]
-pub const DROPPED: FigureSpec = MetricGroup { family: Family::Transport, ..ROW }.one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full);
+pub const DROPPED: MetricSpec = MetricGroup { family: Family::Transport, ..ROW }.one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full);
 /// The row of `checks_per_period`.
 #[rustfmt::skip]
-pub const CHECKS: FigureSpec = MetricGroup { family: Family::Machine, ..ROW }.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
+pub const CHECKS: MetricSpec = MetricGroup { family: Family::Machine, ..ROW }.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
 /// The row of `bandwidth.layers_bytes_per_node_per_second.payload`.
 #[rustfmt::skip]
-pub const PAYLOAD: FigureSpec = ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.payload), "payload", "Messages", Rate, Lower, Full);
+pub const PAYLOAD: MetricSpec = ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.payload), "payload", "Messages", Rate, Lower, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -388,12 +399,12 @@ fn shares(variants: &[VariantResult]) -> Vec<(&str, f64)> {
     shares
 }
 
-fn each_cause(variants: &[VariantResult]) -> Vec<Figure> {
+fn each_cause(variants: &[VariantResult]) -> Vec<Metric> {
     shares(variants).into_iter().map(|(cause, share)| for_cause(cause, share)).collect()
 }
 
 /// The bytes for a cause. Tables leave out a cause with a small share.
-pub(crate) fn for_cause(cause: &str, share: f64) -> Figure {
+pub(crate) fn for_cause(cause: &str, share: f64) -> Metric {
     let row = ItemSpec {
         item: Item::Cause(cause.to_owned()),
         field: BY_CAUSE,
@@ -405,7 +416,7 @@ pub(crate) fn for_cause(cause: &str, share: f64) -> Figure {
         level: if share < SMALL_SHARE { Exported } else { Compared },
     };
     let cause = cause.to_owned();
-    row.figure(ROW, move |of| of.bandwidth.by_cause_bytes_per_node_per_second.get(&cause)?.read(None))
+    row.metric(ROW, move |of| of.bandwidth.by_cause_bytes_per_node_per_second.get(&cause)?.read(None))
 }
 
 #[cfg(test)]
@@ -414,38 +425,38 @@ mod tests {
 
     use super::*;
 
-    /// A ledger with messages of two causes, each 100 B before compression and 80 B after it.
-    fn sent(probes: usize, deltas: usize) -> Ledger {
-        let mut ledger = Ledger::default();
+    /// A traffic counters with messages of two causes, each 100 B before compression and 80 B after it.
+    fn sent(probes: usize, deltas: usize) -> TrafficCounters {
+        let mut traffic_counters = TrafficCounters::default();
         for _ in 0..probes {
-            ledger.message(Cause::Probe, Sizes { payload: 100, compressed: 80 });
+            traffic_counters.message(Cause::Probe, Sizes { payload: 100, compressed: 80 });
         }
         for _ in 0..deltas {
-            ledger.message(Cause::Delta, Sizes { payload: 100, compressed: 80 });
+            traffic_counters.message(Cause::Delta, Sizes { payload: 100, compressed: 80 });
         }
-        ledger.packets = (probes + deltas) as u64 + 3;
-        ledger.handshake_bytes = 1_200;
-        ledger.ack_bytes = 33;
-        ledger.close_bytes = 41;
-        ledger.quic_bytes = (probes + deltas) as u64 * 110 + 1_200 + 33 + 41;
-        ledger
+        traffic_counters.packets = (probes + deltas) as u64 + 3;
+        traffic_counters.handshake_bytes = 1_200;
+        traffic_counters.ack_bytes = 33;
+        traffic_counters.close_bytes = 41;
+        traffic_counters.quic_bytes = (probes + deltas) as u64 * 110 + 1_200 + 33 + 41;
+        traffic_counters
     }
 
     #[test]
     fn bytes_of_programs_are_split_by_protocol() {
-        let ledger = Ledger {
+        let traffic_counters = TrafficCounters {
             quic_bytes: 1_000,
             packets: 10,
             udp_wire_bytes: 800,
             tcp_packets: 4,
             tcp_bytes: 284,
             is_of_program: true,
-            ..Ledger::default()
+            ..TrafficCounters::default()
         };
-        let split: Vec<_> = wire_bytes_by_cause(&ledger, IpVersion::V4).collect();
+        let split: Vec<_> = wire_bytes_by_cause(&traffic_counters, IpVersion::V4).collect();
         assert_eq!(split, [("udp", 800), ("tcp", 396), ("other-ip", 84)]);
-        let only_tcp = Ledger { quic_bytes: 284, packets: 4, udp_wire_bytes: 0, ..ledger };
-        let bandwidth = Bandwidth::from_ledgers(&[only_tcp], &[1.0], IpVersion::V4);
+        let only_tcp = TrafficCounters { quic_bytes: 284, packets: 4, udp_wire_bytes: 0, ..traffic_counters };
+        let bandwidth = Bandwidth::from_counters_by_node(&[only_tcp], &[1.0], IpVersion::V4);
         let causes = bandwidth.by_cause_bytes_per_node_per_second;
         assert_eq!(OF_PROGRAMS.map(|cause| causes[cause]), [0.0, 396.0, 0.0]);
     }
@@ -453,7 +464,8 @@ mod tests {
     #[test]
     fn rates_are_totals_over_node_seconds() {
         // The first node crashed after 2 of 10 seconds.
-        let bandwidth = Bandwidth::from_ledgers(&[sent(2, 0), sent(10, 5)], &[2.0, 10.0], IpVersion::V4);
+        let bandwidth =
+            Bandwidth::from_counters_by_node(&[sent(2, 0), sent(10, 5)], &[2.0, 10.0], IpVersion::V4);
         let wire = [2.0 * 110.0 + 1_274.0 + 5.0 * 28.0, 15.0 * 110.0 + 1_274.0 + 18.0 * 28.0];
         assert_eq!(bandwidth.reported_wire_bytes as f64, wire[0] + wire[1]);
         assert_eq!(bandwidth.messages_per_node_per_second, 17.0 / 12.0);
@@ -468,10 +480,10 @@ mod tests {
 
     #[test]
     fn causes_sum_to_the_wire() {
-        let ledger = sent(7, 13);
-        let sum: i128 = wire_bytes_by_cause(&ledger, IpVersion::V4).map(|(_, bytes)| bytes).sum();
-        assert_eq!(sum, i128::from(ledger.wire_bytes(IpVersion::V4)));
-        let bandwidth = Bandwidth::from_ledgers(&[ledger], &[1.0], IpVersion::V4);
+        let traffic_counters = sent(7, 13);
+        let sum: i128 = wire_bytes_by_cause(&traffic_counters, IpVersion::V4).map(|(_, bytes)| bytes).sum();
+        assert_eq!(sum, i128::from(traffic_counters.wire_bytes(IpVersion::V4)));
+        let bandwidth = Bandwidth::from_counters_by_node(&[traffic_counters], &[1.0], IpVersion::V4);
         let causes = &bandwidth.by_cause_bytes_per_node_per_second;
         assert_eq!(causes.values().sum::<f64>(), bandwidth.layers_bytes_per_node_per_second.wire);
         assert_eq!(causes["probe"], 7.0 * 80.0);
@@ -482,11 +494,12 @@ mod tests {
 
     #[test]
     fn packets_that_wait_for_the_uplink_count_in_no_part() {
-        let ledger = sent(7, 13);
+        let traffic_counters = sent(7, 13);
         // Three quarters of the packets still wait.
-        let (packets, quic_bytes) = (ledger.packets / 4, ledger.quic_bytes / 4);
-        let (offered_packets, offered_quic_bytes) = (ledger.packets, ledger.quic_bytes);
-        let waiting = Ledger { packets, quic_bytes, offered_packets, offered_quic_bytes, ..ledger };
+        let (packets, quic_bytes) = (traffic_counters.packets / 4, traffic_counters.quic_bytes / 4);
+        let (offered_packets, offered_quic_bytes) = (traffic_counters.packets, traffic_counters.quic_bytes);
+        let waiting =
+            TrafficCounters { packets, quic_bytes, offered_packets, offered_quic_bytes, ..traffic_counters };
         let parts: BTreeMap<_, _> = wire_bytes_by_cause(&waiting, IpVersion::V4).collect();
         assert!(parts.values().all(|bytes| *bytes >= 0), "{parts:?}");
         assert_eq!(parts.values().sum::<i128>(), i128::from(waiting.wire_bytes(IpVersion::V4)));
@@ -496,12 +509,15 @@ mod tests {
 
     #[test]
     fn a_node_that_was_down_in_the_whole_phase_does_not_count() {
-        let alone = Bandwidth::from_ledgers(&[sent(4, 4)], &[5.0], IpVersion::V6);
-        let beside_a_dead_node =
-            Bandwidth::from_ledgers(&[sent(4, 4), Ledger::default()], &[5.0, 0.0], IpVersion::V6);
+        let alone = Bandwidth::from_counters_by_node(&[sent(4, 4)], &[5.0], IpVersion::V6);
+        let beside_a_dead_node = Bandwidth::from_counters_by_node(
+            &[sent(4, 4), TrafficCounters::default()],
+            &[5.0, 0.0],
+            IpVersion::V6,
+        );
         assert_eq!(alone, beside_a_dead_node);
         assert_eq!(
-            Bandwidth::from_ledgers(&[], &[], IpVersion::V6).wire_bytes_per_node_per_second,
+            Bandwidth::from_counters_by_node(&[], &[], IpVersion::V6).wire_bytes_per_node_per_second,
             SpreadResult::default()
         );
     }

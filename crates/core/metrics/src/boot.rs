@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Higher, Lower},
-    Family, FigureSpec,
+    Family,
     Level::{Full, Subject},
-    Percentiles, Section, Summary, VariantResult,
+    MetricSpec, Percentiles, Section, Summary, VariantResult,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 /// The start of the cluster, before the measured phase.
@@ -57,13 +57,13 @@ const ROW: MetricGroup = MetricGroup {
 
 /// The row of `boot.seconds`.
 #[rustfmt::skip]
-pub const ALL_UP: FigureSpec = ROW.one(field!(boot.seconds), "boot", "All nodes are up after their start", Seconds, Lower, Full);
+pub const ALL_UP: MetricSpec = ROW.one(field!(boot.seconds), "boot", "All nodes are up after their start", Seconds, Lower, Full);
 /// The row of `boot.know_all_us`.
 #[rustfmt::skip]
 pub const KNOW_ALL: Percentiles = ROW.times(field!(boot.know_all_us), "boot-known", "A node knows all nodes after its start", Full, Full);
 /// The row of `boot.wire_bytes_per_node`.
 #[rustfmt::skip]
-pub const WIRE_BYTES: FigureSpec = ROW.one(field!(boot.wire_bytes_per_node), "boot-bytes", "Sent per node until all are up", Bytes, Lower, Full);
+pub const WIRE_BYTES: MetricSpec = ROW.one(field!(boot.wire_bytes_per_node), "boot-bytes", "Sent per node until all are up", Bytes, Lower, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

@@ -1,17 +1,17 @@
-//! The catalogue of figures. Each number that people compare has one row, and all tables and files read it from there.
+//! The catalogue of metrics. Each number that people compare has one row, and all tables and files read it from there.
 //!
-//! The rows are in the module of their family, such as [`detection`]. This module lists the families, and finds figures by their texts.
+//! The rows are in the module of their family, such as [`detection`]. This module lists the families, and finds metrics by their texts.
 
 use std::sync::LazyLock;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
-    Figure, Item, Section, Statistic, VariantResult, bandwidth, boot, conflicts, consensus, convergence,
-    detection, election, epidemic, fault, load, membership, queues, shards, turnover,
+    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus,
+    convergence, detection, election, epidemic, fault, load, membership, queues, shards,
 };
 
-/// All figures, with those of the causes, failures and faults of these variants.
+/// All metrics, with those of the causes, failures and faults of these variants.
 fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
     vec![
         bandwidth::section(),
@@ -21,7 +21,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         queues::section(),
         detection::section(variants),
         fault::section(variants),
-        turnover::section(),
+        churn::section(),
         membership::section(),
         election::section(),
         shards::section(),
@@ -33,35 +33,35 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
     ]
 }
 
-/// The figures that do not depend on a result: all but those of causes, single failures and faults.
-pub fn figures() -> &'static [Figure] {
-    static FIGURES: LazyLock<Vec<Figure>> =
-        LazyLock::new(|| catalogue(&[]).into_iter().flat_map(|section| section.figures).collect());
-    &FIGURES
+/// The metrics that do not depend on a result: all but those of causes, single failures and faults.
+pub fn metrics() -> &'static [Metric] {
+    static METRICS: LazyLock<Vec<Metric>> =
+        LazyLock::new(|| catalogue(&[]).into_iter().flat_map(|section| section.metrics).collect());
+    &METRICS
 }
 
-/// The same figures as [`figures`], by section.
+/// The same metrics as [`metrics`], by section.
 pub fn all_sections() -> Vec<Section> {
     let mut sections = catalogue(&[]);
-    sections.retain(|section| !section.figures.is_empty());
+    sections.retain(|section| !section.metrics.is_empty());
     sections
 }
 
-/// The figures that at least one of these variants has. Faults are always included, because charts refer to
+/// The metrics that at least one of these variants has. Faults are always included, because charts refer to
 /// them by number.
 pub fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let mut sections = catalogue(variants);
     for section in &mut sections {
-        section.figures.retain(|figure| {
-            figure.item == Some(Item::Fault) || variants.iter().any(|variant| figure.get(variant).is_some())
+        section.metrics.retain(|metric| {
+            metric.item == Some(Item::Fault) || variants.iter().any(|variant| metric.get(variant).is_some())
         });
     }
-    sections.retain(|section| !section.figures.is_empty());
+    sections.retain(|section| !section.metrics.is_empty());
     sections
 }
 
-impl Figure {
-    /// The figure with this short name or path, for texts from users and files. The name of a median can end in `-p50`. The path of a cause
+impl Metric {
+    /// The metric with this short name or path, for texts from users and files. The name of a median can end in `-p50`. The path of a cause
     /// is also valid if only another version has the cause.
     pub fn find(name_or_path: &str) -> Option<Self> {
         let is_meant = |one: &&Self| {
@@ -69,7 +69,7 @@ impl Figure {
                 one.statistic == Some(Statistic::P50) && name_or_path.strip_suffix("-p50") == Some(&one.name);
             one.path == name_or_path || one.name == name_or_path || is_median
         };
-        if let Some(known) = figures().iter().find(is_meant) {
+        if let Some(known) = metrics().iter().find(is_meant) {
             return Some(known.clone());
         }
         let of_name =
@@ -78,23 +78,23 @@ impl Figure {
         Some(bandwidth::for_cause(of_path.or(of_name)?, 1.0))
     }
 
-    /// The maximum of the samples whose median this figure is. `None` for other figures.
+    /// The maximum of the samples whose median this metric is. `None` for other metrics.
     pub fn maximum(&self) -> Option<&'static Self> {
-        let mut all = figures().iter().filter(|_| self.statistic == Some(Statistic::P50));
+        let mut all = metrics().iter().filter(|_| self.statistic == Some(Statistic::P50));
         all.find(|other| other.field == self.field && other.statistic == Some(Statistic::Max))
     }
 }
 
-/// Files contain the path of a figure.
-impl Serialize for Figure {
+/// Files contain the path of a metric.
+impl Serialize for Metric {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.path)
     }
 }
 
-impl<'de> Deserialize<'de> for Figure {
+impl<'de> Deserialize<'de> for Metric {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let path = String::deserialize(deserializer)?;
-        Self::find(&path).ok_or_else(|| D::Error::custom(format!("there is no figure {path}")))
+        Self::find(&path).ok_or_else(|| D::Error::custom(format!("there is no metric {path}")))
     }
 }

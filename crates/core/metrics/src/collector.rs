@@ -7,7 +7,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Concern, Equipment, Histograms, Look,
+    Anomaly, Capabilities, Histograms, Look,
     traffic::Traffic,
     truth::{Asked, GroundTruth, Pair},
 };
@@ -27,7 +27,7 @@ pub(crate) trait Collector {
         true
     }
 
-    /// Computes the block, and adds its histograms, standard errors and concerns to `details`.
+    /// Computes the block, and adds its histograms, standard errors and anomalies to `details`.
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Self::Block;
 }
 
@@ -106,7 +106,7 @@ pub(crate) struct End<'a> {
     /// The end of the cool-down, or the time of the interruption.
     pub(crate) at: Time,
     pub(crate) scenario: &'a Scenario,
-    pub(crate) equipment: &'a Equipment,
+    pub(crate) capabilities: &'a Capabilities,
     pub(crate) truth: &'a GroundTruth,
     /// The counters of the measured phase.
     pub(crate) traffic: &'a Traffic<'a>,
@@ -119,5 +119,5 @@ pub(crate) struct Details {
     /// By the path of the metric in a variant.
     pub(crate) standard_errors: BTreeMap<String, f64>,
     /// In any order.
-    pub(crate) concerns: Vec<Concern>,
+    pub(crate) anomalies: Vec<Anomaly>,
 }

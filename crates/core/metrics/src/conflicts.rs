@@ -12,8 +12,8 @@ use crate::{
     Level::{Full, Subject},
     Section,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::ConflictsCollector;

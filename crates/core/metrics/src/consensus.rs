@@ -12,8 +12,8 @@ use crate::{
     Level::{Full, Main, Subject},
     Percentiles, Section, Summary,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::ConsensusCollector;

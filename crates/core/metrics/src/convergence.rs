@@ -14,14 +14,14 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
-    Family, FigureSpec,
+    Family,
     Level::{Compared, Full, Listed, Main, Matrix, Subject},
-    Percentiles, Section,
+    MetricSpec, Percentiles, Section,
     Statistic::Mean,
     Summary, VariantResult, ZoneConvergence,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::ConvergenceCollector;
@@ -56,7 +56,7 @@ pub struct Convergence {
     /// Mean number of hops of the last delivery, over the writes that reached all nodes. Only simulations know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_hops: Option<f64>,
-    /// Where the time went until the last node had a write. Missing if the world does not know it.
+    /// Where the time went until the last node had a write. Missing if the backend does not know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_times: Option<LastTimes>,
     /// The mean share of live nodes that a write reached. Missing without writes.
@@ -144,13 +144,13 @@ const ROW: MetricGroup = MetricGroup::new(Family::Convergence, Basis::Times, Cas
 
 /// The row of `convergence.writes`.
 #[rustfmt::skip]
-pub const WRITES: FigureSpec = ROW.one(field!(convergence.writes), "writes", "Writes", Count, Neither, Main).basis(Basis::Facts);
+pub const WRITES: MetricSpec = ROW.one(field!(convergence.writes), "writes", "Writes", Count, Neither, Main).basis(Basis::Facts);
 /// The row of `convergence.pairs_us`.
 #[rustfmt::skip]
 pub const DELIVERY: Percentiles = ROW.times(field!(convergence.pairs_us), "delivery", "Delivery (one node has a write)", Main, Main).with_histogram();
 /// The row of `convergence.lowest_reliability`.
 #[rustfmt::skip]
-pub const LOWEST_RELIABILITY: FigureSpec = ROW.one(field!(convergence.lowest_reliability), "reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth", Share, Higher, Subject);
+pub const LOWEST_RELIABILITY: MetricSpec = ROW.one(field!(convergence.lowest_reliability), "reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth", Share, Higher, Subject);
 /// The row of `convergence.t50_us`.
 #[rustfmt::skip]
 pub const T50: Percentiles = ROW.times(field!(convergence.t50_us), "convergence-50", "A write reaches 50 % of the nodes", Compared, Full).with_histogram();
@@ -168,13 +168,13 @@ pub const T99: Percentiles = ROW.times(field!(convergence.t99_us), "convergence-
 pub const T100: Percentiles = ROW.times(field!(convergence.t100_us), "convergence", "Convergence (all nodes have a write)", Matrix, Compared).with_histogram();
 /// The row of `convergence.unconverged_writes`.
 #[rustfmt::skip]
-pub const UNCONVERGED: FigureSpec = ROW.one(field!(convergence.unconverged_writes), "missing", "Writes that some node lacked at the end", Count, Lower, Matrix);
+pub const UNCONVERGED: MetricSpec = ROW.one(field!(convergence.unconverged_writes), "missing", "Writes that some node lacked at the end", Count, Lower, Matrix);
 /// The row of `convergence.unmade_writes`.
 #[rustfmt::skip]
-pub const UNMADE: FigureSpec = ROW.one(field!(convergence.unmade_writes), "unmade", "Writes that were never made", Count, Lower, Compared).cases(Cases::Counted(planned_writes));
+pub const UNMADE: MetricSpec = ROW.one(field!(convergence.unmade_writes), "unmade", "Writes that were never made", Count, Lower, Compared).cases(Cases::Counted(planned_writes));
 /// The row of `staleness.share`.
 #[rustfmt::skip]
-pub const STALE_READS: FigureSpec = MetricGroup { family: Family::Staleness, ..ROW }.one(field!(staleness?.share), "stale", "Stale reads", Share, Lower, Main);
+pub const STALE_READS: MetricSpec = MetricGroup { family: Family::Staleness, ..ROW }.one(field!(staleness?.share), "stale", "Stale reads", Share, Lower, Main);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -207,10 +207,10 @@ pub(crate) fn section() -> Section {
 
 /// The number of writes that nodes made. `None` if they do not report writes.
 fn made_writes(of: &VariantResult) -> Option<f64> {
-    (!WRITES.figure().is_unreported(of)).then_some(of.convergence.writes as f64)
+    (!WRITES.metric().is_unreported(of)).then_some(of.convergence.writes as f64)
 }
 
 /// The number of writes, including those that were never made.
 fn planned_writes(of: &VariantResult) -> Option<f64> {
-    Some(made_writes(of)? + UNMADE.figure().value(of)?)
+    Some(made_writes(of)? + UNMADE.metric().value(of)?)
 }

@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Lower, Neither},
-    Family, Figure, FigureSpec, Item, Level,
+    Family, Item, Level,
     Level::{Compared, Full, Listed, Main, Matrix, Subject},
-    MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
+    Metric, MetricSpec, MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
     field::{Readable, field},
-    figure::Cases,
-    figure_spec::{ItemSpec, MetricGroup},
+    metric::Cases,
+    metric_spec::{ItemSpec, MetricGroup},
 };
 
 pub(crate) use collector::DetectionCollector;
@@ -210,7 +210,7 @@ const OF_PAIRS: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, 
 
 /// The row of `detection.failures`.
 #[rustfmt::skip]
-pub const FAILURES: FigureSpec = OF_FAILURES.one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main).basis(Basis::Facts);
+pub const FAILURES: MetricSpec = OF_FAILURES.one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main).basis(Basis::Facts);
 /// The row of `detection.first_suspect_us`.
 #[rustfmt::skip]
 pub const FIRST_SUSPECT: Percentiles = OF_FAILURES.times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", Compared, Full).with_histogram();
@@ -231,40 +231,40 @@ pub const ALL_DEAD: Percentiles = OF_FAILURES.times(field!(detection.all_dead_us
 pub const PAIRS: Percentiles = OF_FAILURES.times(field!(detection.pairs_us), "detection-one", "Detection by one node", Compared, Compared).with_histogram();
 /// The row of `detection.undetected`.
 #[rustfmt::skip]
-pub const UNDETECTED: FigureSpec = OF_FAILURES.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);
+pub const UNDETECTED: MetricSpec = OF_FAILURES.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);
 /// The row of `detection.partition_50_us`.
 #[rustfmt::skip]
-pub const PARTITION_50: FigureSpec = OF_CLUSTER.one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject);
+pub const PARTITION_50: MetricSpec = OF_CLUSTER.one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject);
 /// The row of `detection.partition_99_us`.
 #[rustfmt::skip]
-pub const PARTITION_99: FigureSpec = OF_CLUSTER.one(field!(detection.partition_99_us), "partition-99", "99 % of the views show a partition", Micros, Lower, Subject);
+pub const PARTITION_99: MetricSpec = OF_CLUSTER.one(field!(detection.partition_99_us), "partition-99", "99 % of the views show a partition", Micros, Lower, Subject);
 /// The row of `detection.partition_us`.
 #[rustfmt::skip]
-pub const PARTITION: FigureSpec = OF_CLUSTER.one(field!(detection.partition_us), "partition", "All nodes know of a partition", Micros, Lower, Subject);
+pub const PARTITION: MetricSpec = OF_CLUSTER.one(field!(detection.partition_us), "partition", "All nodes know of a partition", Micros, Lower, Subject);
 /// The row of `detection.false_suspicions`.
 #[rustfmt::skip]
-pub const FALSE_SUSPICIONS: FigureSpec = OF_NODES.one(field!(detection.false_suspicions), "false-suspect", "False suspicions of live nodes", Count, Lower, Main);
+pub const FALSE_SUSPICIONS: MetricSpec = OF_NODES.one(field!(detection.false_suspicions), "false-suspect", "False suspicions of live nodes", Count, Lower, Main);
 /// The row of `detection.false_positives`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVES: FigureSpec = OF_NODES.one(field!(detection.false_positives), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
+pub const FALSE_POSITIVES: MetricSpec = OF_NODES.one(field!(detection.false_positives), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
 /// The row of `detection.false_positives_by_majority`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVES_BY_MAJORITY: FigureSpec = OF_NODES.one(field!(detection.false_positives_by_majority), "false-dead-majority", "False deaths of live nodes by a majority", Count, Lower, Subject);
+pub const FALSE_POSITIVES_BY_MAJORITY: MetricSpec = OF_NODES.one(field!(detection.false_positives_by_majority), "false-dead-majority", "False deaths of live nodes by a majority", Count, Lower, Subject);
 /// The row of `detection.false_positive_observers_max`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVE_OBSERVERS_MAX: FigureSpec = OF_NODES.one(field!(detection.false_positive_observers_max), "false-dead-observers", "Nodes that believed the same false death, max", Count, Lower, Subject);
+pub const FALSE_POSITIVE_OBSERVERS_MAX: MetricSpec = OF_NODES.one(field!(detection.false_positive_observers_max), "false-dead-observers", "Nodes that believed the same false death, max", Count, Lower, Subject);
 /// The row of `detection.deaths_in_reach.nodes`.
 #[rustfmt::skip]
-pub const DEATHS_IN_REACH: FigureSpec = OF_FAILURES.one(field!(detection.deaths_in_reach?.nodes), "false-dead-in-reach", "False deaths of live nodes, as in the first sentence", Count, Lower, Listed);
+pub const DEATHS_IN_REACH: MetricSpec = OF_FAILURES.one(field!(detection.deaths_in_reach?.nodes), "false-dead-in-reach", "False deaths of live nodes, as in the first sentence", Count, Lower, Listed);
 /// The row of `detection.false_deaths_of_healthy`.
 #[rustfmt::skip]
-pub const FALSE_DEATHS_OF_HEALTHY: FigureSpec = OF_PAIRS.one(field!(detection.false_deaths_of_healthy), "false-dead-healthy", "False deaths of nodes without a fault, each observer counted", Count, Lower, Main);
+pub const FALSE_DEATHS_OF_HEALTHY: MetricSpec = OF_PAIRS.one(field!(detection.false_deaths_of_healthy), "false-dead-healthy", "False deaths of nodes without a fault, each observer counted", Count, Lower, Main);
 /// The row of `detection.recovery_us`.
 #[rustfmt::skip]
-pub const RECOVERY: FigureSpec = OF_CLUSTER.one(field!(detection.recovery_us), "recovery-100", "Recovery of all views", Micros, Lower, Subject);
+pub const RECOVERY: MetricSpec = OF_CLUSTER.one(field!(detection.recovery_us), "recovery-100", "Recovery of all views", Micros, Lower, Subject);
 /// The row of `detection.no_false_death_us`.
 #[rustfmt::skip]
-pub const NO_FALSE_DEATH: FigureSpec = OF_CLUSTER.one(field!(detection.no_false_death_us).read_by(|of, _| of.detection.recovery()), "recovery", "Recovery after the end of a fault", Micros, Lower, Matrix);
+pub const NO_FALSE_DEATH: MetricSpec = OF_CLUSTER.one(field!(detection.no_false_death_us).read_by(|of, _| of.detection.recovery()), "recovery", "Recovery after the end of a fault", Micros, Lower, Matrix);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -305,20 +305,20 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
 const FAILURES_LISTED: usize = 5;
 
 /// The times of single failures. Results have them if there are too few failures for percentiles.
-fn each_failure(variants: &[VariantResult]) -> Vec<Figure> {
+fn each_failure(variants: &[VariantResult]) -> Vec<Metric> {
     let all = variants.iter().map(|variant| &variant.detection.each).max_by_key(|all| all.len());
     let all = all.map_or(&[][..], Vec::as_slice);
     let main = if (2..=FAILURES_LISTED).contains(&all.len()) { Main } else { Full };
-    let mut figures = Vec::new();
+    let mut metrics = Vec::new();
     for (index, FailureTimes { node, .. }) in all.iter().enumerate() {
         let label = format!("First node suspects node {node}");
-        figures.push(failure_time(index, "first_suspect_us", label, Full, |times| times.first_suspect_us));
+        metrics.push(failure_time(index, "first_suspect_us", label, Full, |times| times.first_suspect_us));
         let label = format!("First node declares node {node} dead");
-        figures.push(failure_time(index, "first_dead_us", label, Full, |times| times.first_dead_us));
+        metrics.push(failure_time(index, "first_dead_us", label, Full, |times| times.first_dead_us));
         let label = format!("All nodes know that node {node} is dead");
-        figures.push(failure_time(index, "all_dead_us", label, main, |times| times.all_dead_us));
+        metrics.push(failure_time(index, "all_dead_us", label, main, |times| times.all_dead_us));
     }
-    figures
+    metrics
 }
 
 /// One time of the failure with this index.
@@ -328,7 +328,7 @@ fn failure_time(
     label: String,
     level: Level,
     time: fn(&FailureTimes) -> Option<u64>,
-) -> Figure {
+) -> Metric {
     let row = ItemSpec {
         item: Item::Failure,
         field: "detection.each",
@@ -339,7 +339,7 @@ fn failure_time(
         better: Neither,
         level,
     };
-    row.figure(OF_FAILURES, move |of| time(of.detection.each.get(index)?).read(None))
+    row.metric(OF_FAILURES, move |of| time(of.detection.each.get(index)?).read(None))
 }
 
 impl Detection {

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Lower, Neither},
-    Family, FigureSpec,
+    Family,
     Level::{Full, Subject},
-    Percentiles, Section, Summary,
+    MetricSpec, Percentiles, Section, Summary,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::ElectionCollector;
@@ -43,7 +43,7 @@ const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times, Cases:
 pub const AGREEMENT: Percentiles = ROW.times(field!(election?.agreement_us), "leader-known", "All nodes follow a new leader", Subject, Full);
 /// The row of `election.without_leader_us`.
 #[rustfmt::skip]
-pub const WITHOUT_LEADER: FigureSpec = ROW.one(field!(election?.without_leader_us), "leaderless", "Time without a leader", Micros, Lower, Subject);
+pub const WITHOUT_LEADER: MetricSpec = ROW.one(field!(election?.without_leader_us), "leaderless", "Time without a leader", Micros, Lower, Subject);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

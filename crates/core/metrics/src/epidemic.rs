@@ -3,20 +3,20 @@
 use serde::{Deserializer, Serializer};
 
 use rumormill_protocol::Unit::{Count, Precise, Share};
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
-    Family, FigureSpec,
+    Family,
     Level::{Full, Matrix},
-    MetricValue, Section, Statistic,
+    MetricSpec, MetricValue, Section, Statistic,
     Statistic::Mean,
     VariantResult, Verdict,
     field::{Readable, field},
-    figure::{Cases, ErrorEstimate::OfRepetitions},
-    figure_spec::MetricGroup,
+    metric::{Cases, ErrorEstimate::OfRepetitions},
+    metric_spec::MetricGroup,
     statistics::BATCHES,
 };
 
@@ -172,7 +172,7 @@ pub fn mean(values: &[f64]) -> (f64, f64) {
 }
 
 impl VariantResult {
-    /// Creates a variant for an epidemic. Its figures about clusters stay empty and are not written.
+    /// Creates a variant for an epidemic. Its metrics about clusters stay empty and are not written.
     pub fn from_epidemic(name: String, nodes: u64, verdict: Verdict, epidemic: EpidemicResult) -> Self {
         let (protocol, epidemic) = (name.clone(), Some(epidemic));
         Self { protocol, name, nodes, verdict, epidemic, ..Self::default() }
@@ -184,7 +184,8 @@ impl VariantResult {
 struct SerializedEpidemic<'a> {
     name: &'a str,
     protocol: &'a str,
-    world: Option<WorldKind>,
+    #[serde(rename = "world")]
+    backend: Option<BackendKind>,
     nodes: u64,
     verdict: &'a Verdict,
     epidemic: &'a EpidemicResult,
@@ -193,8 +194,8 @@ struct SerializedEpidemic<'a> {
 impl Serialize for VariantResult {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Some(epidemic) = &self.epidemic else { return Self::serialize(self, serializer) };
-        let Self { name, protocol, world, nodes, verdict, .. } = self;
-        SerializedEpidemic { name, protocol, world: *world, nodes: *nodes, verdict, epidemic }
+        let Self { name, protocol, backend, nodes, verdict, .. } = self;
+        SerializedEpidemic { name, protocol, backend: *backend, nodes: *nodes, verdict, epidemic }
             .serialize(serializer)
     }
 }
@@ -209,22 +210,22 @@ const ROW: MetricGroup = MetricGroup::new(Family::Epidemic, Basis::Times, Cases:
 
 /// The row of `epidemic.rounds_to_50.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_50: FigureSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_50.error()));
+pub const ROUNDS_TO_50: MetricSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_50.error()));
 /// The row of `epidemic.rounds_to_90.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_90: FigureSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_90.error()));
+pub const ROUNDS_TO_90: MetricSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_90.error()));
 /// The row of `epidemic.rounds_to_99.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_99: FigureSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_99.error()));
+pub const ROUNDS_TO_99: MetricSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_99.error()));
 /// The row of `epidemic.rounds_to_100.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_100: FigureSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_100.error()));
+pub const ROUNDS_TO_100: MetricSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_100.error()));
 /// The row of `epidemic.traffic`.
 #[rustfmt::skip]
-pub const TRAFFIC: FigureSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.traffic)));
+pub const TRAFFIC: MetricSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.traffic)));
 /// The row of `epidemic.residue`.
 #[rustfmt::skip]
-pub const RESIDUE: FigureSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.residue)));
+pub const RESIDUE: MetricSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.residue)));
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -285,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epidemic_is_written_without_figures_about_clusters() {
+    fn an_epidemic_is_written_without_metrics_about_clusters() {
         let epidemic = EpidemicResult {
             spread: "push".into(),
             k: Some(2),

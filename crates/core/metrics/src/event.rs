@@ -7,14 +7,14 @@ pub const INITIAL_WRITE: u64 = 0;
 
 /// An event with its time and node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stamped {
+pub struct TimedEvent {
     /// The time since the run began.
     pub at: Time,
     /// The node that reported the event.
     pub node: NodeId,
     /// The event.
     pub event: Event,
-    /// The message that caused the event. `None` if a timeout or a command caused it, or if the world does not know.
+    /// The message that caused the event. `None` if a timeout or a command caused it, or if the backend does not know.
     pub delivery: Option<Delivery>,
 }
 
@@ -27,7 +27,7 @@ pub struct Delivery {
     pub times: TransitTimes,
 }
 
-/// The parts of a message's time between its sender and its receiver, in microseconds. All are 0 if the world does not know them.
+/// The parts of a message's time between its sender and its receiver, in microseconds. All are 0 if the backend does not know them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransitTimes {
     /// The latency of the path.

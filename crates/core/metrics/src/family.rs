@@ -23,7 +23,7 @@ pub enum Family {
     /// The faults of the scenario.
     Faults,
     /// Nodes that joined, left or restarted.
-    Turnover,
+    Churn,
     /// The member lists at the end.
     Membership,
     /// The election of a leader.

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::Neither,
-    Family, Figure, Item,
+    Family, Item,
     Level::Full,
-    RecoveryAtLeast, Section, VariantResult,
+    Metric, RecoveryAtLeast, Section, VariantResult,
     field::Readable,
-    figure::Cases,
-    figure_spec::{ItemSpec, MetricGroup},
+    metric::Cases,
+    metric_spec::{ItemSpec, MetricGroup},
 };
 
 pub(crate) use collector::RecoveryCollector;
@@ -112,13 +112,13 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(each_fault(variants))
 }
 
-/// Maximum number of faults that have figures. Later faults have none.
+/// Maximum number of faults that have metrics. Later faults have none.
 const FAULTS_MAX: usize = 40;
 
-/// One figure for each of the first faults. Charts mark a fault with its number.
-fn each_fault(variants: &[VariantResult]) -> Vec<Figure> {
+/// One metric for each of the first faults. Charts mark a fault with its number.
+fn each_fault(variants: &[VariantResult]) -> Vec<Metric> {
     let all = variants.iter().map(|variant| &variant.faults).max_by_key(|all| all.len());
-    let mut figures = Vec::new();
+    let mut metrics = Vec::new();
     for (index, fault) in all.into_iter().flatten().take(FAULTS_MAX).enumerate() {
         let FaultReport { kind, nodes, at_us, until_us, .. } = fault;
         let until = until_us.map_or_else(String::new, |until| format!(" to {}", moment(until)));
@@ -132,9 +132,9 @@ fn each_fault(variants: &[VariantResult]) -> Vec<Figure> {
             better: Neither,
             level: Full,
         };
-        figures.push(row.figure(ROW, move |of| of.faults.get(index)?.healed_us.read(None)));
+        metrics.push(row.metric(ROW, move |of| of.faults.get(index)?.healed_us.read(None)));
     }
-    figures
+    metrics
 }
 
 /// A time relative to the start of the measured phase.

@@ -1,10 +1,10 @@
-//! Compares the same scenario in several worlds, for example in the simulator and on real nodes.
+//! Compares the same scenario in several backends, for example in the simulator and on real nodes.
 
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    FEW_FAILURES, Family, Figure, Statistic, VariantResult,
+    FEW_FAILURES, Family, Metric, Statistic, VariantResult,
     bandwidth::{PACKETS, WIRE},
     catalogue::sections,
 };
@@ -16,8 +16,8 @@ const PACKETS_BAND: f64 = 0.05;
 /// Allowed relative difference of median times.
 const TIMES_BAND: f64 = 0.10;
 
-/// The difference between a figure of one variant and the same figure of the reference. The two variants
-/// differ only in their world.
+/// The difference between a metric of one variant and the same metric of the reference. The two variants
+/// differ only in their backend.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Difference {
@@ -25,13 +25,14 @@ pub struct Difference {
     pub variant: String,
     /// Name of the reference variant.
     pub reference: String,
-    /// Path of the figure in a variant.
-    pub figure: String,
+    /// Path of the metric in a variant.
+    #[serde(rename = "figure")]
+    pub metric: String,
     /// The value in the variant.
     pub value: f64,
     /// The value in the reference.
     pub expected: f64,
-    /// Largest allowed difference, in the unit of the figure. Missing for figures without a limit.
+    /// Largest allowed difference, in the unit of the metric. Missing for metrics without a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowed: Option<f64>,
     /// Whether the difference is within the limit. Missing if there is no limit, if a median has fewer than
@@ -55,45 +56,45 @@ impl Difference {
     }
 }
 
-/// Compares all variants with the last one, figure by figure. The allowed difference of convergence times is
+/// Compares all variants with the last one, metric by metric. The allowed difference of convergence times is
 /// at least one gossip interval, because a write waits up to that long.
 pub fn differences(variants: &[VariantResult], gossip_interval_us: u64) -> Vec<Difference> {
     let Some((reference, others)) = variants.split_last() else { return Vec::new() };
-    let mut figures: Vec<_> = sections(variants).into_iter().flat_map(|section| section.figures).collect();
+    let mut metrics: Vec<_> = sections(variants).into_iter().flat_map(|section| section.metrics).collect();
     // Percentiles above the median vary too much between runs, and the machine's own costs differ between
-    // worlds.
-    figures.retain(|one| one.is_compared() && !one.is_of_machine() && one.statistic != Some(Statistic::P99));
+    // backends.
+    metrics.retain(|one| one.is_compared() && !one.is_of_machine() && one.statistic != Some(Statistic::P99));
     let mut all = Vec::new();
     for variant in others {
         all.extend(
-            figures.iter().filter_map(|one| difference(one, variant, reference, gossip_interval_us as f64)),
+            metrics.iter().filter_map(|one| difference(one, variant, reference, gossip_interval_us as f64)),
         );
     }
     all
 }
 
 fn difference(
-    figure: &Figure,
+    metric: &Metric,
     variant: &VariantResult,
     reference: &VariantResult,
     gossip_interval_us: f64,
 ) -> Option<Difference> {
-    let (value, expected) = (figure.compared(variant)?, figure.compared(reference)?);
-    let band = match figure.unit {
-        _ if figure.is(WIRE) => Some(WIRE_BAND),
-        _ if figure.is(PACKETS) => Some(PACKETS_BAND),
-        Unit::Micros if figure.family == Family::Convergence => {
+    let (value, expected) = (metric.compared(variant)?, metric.compared(reference)?);
+    let band = match metric.unit {
+        _ if metric.is(WIRE) => Some(WIRE_BAND),
+        _ if metric.is(PACKETS) => Some(PACKETS_BAND),
+        Unit::Micros if metric.family == Family::Convergence => {
             Some(TIMES_BAND.max(gossip_interval_us / expected.max(1.0)))
         }
         Unit::Micros => Some(TIMES_BAND),
         _ => None,
     };
     let allowed = band.map(|band| band * expected);
-    let judged = allowed.filter(|_| is_known(figure, variant) && is_known(figure, reference));
+    let judged = allowed.filter(|_| is_known(metric, variant) && is_known(metric, reference));
     Some(Difference {
         variant: variant.name.clone(),
         reference: reference.name.clone(),
-        figure: figure.path.clone(),
+        metric: metric.path.clone(),
         value,
         expected,
         allowed,
@@ -102,9 +103,9 @@ fn difference(
 }
 
 /// Whether the variant has enough cases, and its run did not end before them.
-fn is_known(figure: &Figure, of: &VariantResult) -> bool {
-    figure.cases(of).is_none_or(|cases| cases >= FEW_FAILURES as f64)
-        && !figure.get(of).is_some_and(|measured| measured.is_bound)
+fn is_known(metric: &Metric, of: &VariantResult) -> bool {
+    metric.cases(of).is_none_or(|cases| cases >= FEW_FAILURES as f64)
+        && !metric.get(of).is_some_and(|measured| measured.is_bound)
 }
 
 #[cfg(test)]
@@ -148,10 +149,10 @@ mod tests {
         }
     }
 
-    fn find<'a>(all: &'a [Difference], figure: &str) -> &'a Difference {
+    fn find<'a>(all: &'a [Difference], metric: &str) -> &'a Difference {
         all.iter()
-            .find(|difference| difference.figure == figure)
-            .unwrap_or_else(|| panic!("{figure} in {all:#?}"))
+            .find(|difference| difference.metric == metric)
+            .unwrap_or_else(|| panic!("{metric} in {all:#?}"))
     }
 
     #[test]
@@ -159,7 +160,7 @@ mod tests {
         let sim = variant("sim", 1_029.0, 10.6, (20, 1_090_000), (20, 390_000));
         let local = variant("local", 1_000.0, 10.0, (20, 1_000_000), (20, 200_000));
         let all = differences(&[sim, local], 200_000);
-        let within = |figure| find(&all, figure).within;
+        let within = |metric| find(&all, metric).within;
         assert_eq!(within("bandwidth.wire_bytes_per_node_per_second.mean"), Some(true));
         assert_eq!(within("bandwidth.packets_per_node_per_second"), Some(false));
         assert_eq!(within("detection.first_dead_us.p50"), Some(true));
@@ -178,7 +179,7 @@ mod tests {
         let all = differences(&[few, many], 0);
         let dead = find(&all, "detection.first_dead_us.p50");
         assert_eq!((dead.within, dead.share()), (None, Some(4.0)));
-        assert!(all.iter().all(|difference| !difference.figure.starts_with("convergence.t")));
+        assert!(all.iter().all(|difference| !difference.metric.starts_with("convergence.t")));
     }
 
     #[test]
@@ -188,7 +189,7 @@ mod tests {
         assert!(all.iter().all(|difference| difference.reference == "local"));
         assert_eq!(all.iter().filter(|difference| difference.variant == "quic").count() * 2, all.len());
         assert_eq!(find(&all, "bandwidth.by_cause_bytes_per_node_per_second.probe").allowed, None);
-        assert!(all.iter().all(|difference| !difference.figure.ends_with(".leave")));
+        assert!(all.iter().all(|difference| !difference.metric.ends_with(".leave")));
         assert_eq!(differences(&[], 0), []);
     }
 

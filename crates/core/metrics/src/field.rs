@@ -2,10 +2,10 @@
 
 use crate::{SpreadResult, Summary, VariantResult};
 
-/// The value of a figure in a variant.
+/// The value of a metric in a variant.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct MetricValue {
-    /// The number, in the unit of the figure.
+    /// The number, in the unit of the metric.
     pub value: f64,
     /// Whether the number is a lower bound, because the run ended first.
     pub is_bound: bool,
@@ -105,7 +105,7 @@ macro_rules! field {
 }
 pub(crate) use field;
 
-/// The type of a field that figures can read.
+/// The type of a field that metrics can read.
 pub(crate) trait Readable {
     /// The number, or the statistic of many samples. `None` if there is none.
     fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue>;

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use crate::{Awaited, Histogram, Percentiles, Summary, figures};
+use crate::{CensoredHistogram, Histogram, Percentiles, Summary, metrics};
 
 /// The complete distributions of one variant, at most one for each of [`rows`](Self::rows). The result contains only their summaries.
 /// Each distribution takes about 220 kB.
@@ -13,12 +13,12 @@ pub struct Histograms {
 impl Histograms {
     /// The rows whose distributions are stored beside a result, in the order of the catalogue.
     pub fn rows() -> impl Iterator<Item = Percentiles> {
-        figures().iter().filter_map(|figure| figure.histogram)
+        metrics().iter().filter_map(|metric| metric.histogram)
     }
 
     /// Stores the distribution of the times that were measured, if there were any. Returns a summary that also
     /// contains the events that did not happen before the end of the run.
-    pub fn keep(&mut self, row: Percentiles, times: impl Into<Awaited>) -> Summary {
+    pub fn keep(&mut self, row: Percentiles, times: impl Into<CensoredHistogram>) -> Summary {
         debug_assert!(
             Self::rows().any(|known| known == row),
             "the row {} lacks `with_histogram`",

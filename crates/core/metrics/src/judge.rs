@@ -1,4 +1,4 @@
-//! Decides whether figures can be trusted. Each rule has its limit, and the words for the user.
+//! Decides whether metrics can be trusted. Each rule has its limit, and the words for the user.
 
 mod machine;
 mod unfinished;
@@ -32,7 +32,7 @@ const MESSAGES_PER_PACKET: f64 = 20.0;
 /// warning.
 const KERNEL_WARNING_SHARE: f64 = 0.01;
 
-/// The observations beside the figures of a variant that decide its verdict. Unless stated otherwise, they cover the measured
+/// The observations beside the metrics of a variant that decide its verdict. Unless stated otherwise, they cover the measured
 /// phase.
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
@@ -155,7 +155,7 @@ pub struct RealTime {
     pub strange_packets: u64,
 }
 
-/// Decides whether the figures of a variant can be trusted. Each problem is named once.
+/// Decides whether the metrics of a variant can be trusted. Each problem is named once.
 pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     let mut verdict = Verdict::default();
     completeness(&mut verdict, variant, conditions);
@@ -182,7 +182,7 @@ fn completeness(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     }
     if measuring_began && seen.booted < nodes {
         verdict.add(Problem::invalid(format!(
-            "Only {} of {} nodes knew all members and had their connections when the measured phase began, so the figures include \
+            "Only {} of {} nodes knew all members and had their connections when the measured phase began, so the metrics include \
              the boot. Make phases.warm_up longer.",
             count(seen.booted),
             count(nodes)
@@ -190,7 +190,7 @@ fn completeness(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     }
     if seen.lost > 0 {
         verdict.add(Problem::invalid(format!(
-            "{} of {} nodes ended without a fault of the scenario, so the figures describe a smaller cluster. Look for the nodes' \
+            "{} of {} nodes ended without a fault of the scenario, so the metrics describe a smaller cluster. Look for the nodes' \
              errors above, and repeat the run.",
             count(seen.lost),
             count(nodes)
@@ -337,7 +337,7 @@ fn agreement(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     }
 }
 
-/// Conditions under which the figures describe another cluster than the reader may expect.
+/// Conditions under which the metrics describe another cluster than the reader may expect.
 fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     if let Some(change) = of.boot.last_change
         && !seen.steady
@@ -349,7 +349,7 @@ fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
         )));
     }
     if of.lacks(Unreported::Hashes) {
-        let text = "The same seed can give slightly different figures with this library. To see the difference, run it again, and \
+        let text = "The same seed can give slightly different metrics with this library. To see the difference, run it again, and \
                     compare both directories with rumormill diff.";
         verdict.add(Problem::warning(text.to_owned()));
     }

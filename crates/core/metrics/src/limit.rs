@@ -2,13 +2,13 @@ use std::fmt;
 
 use rumormill_protocol::{Unit, units};
 
-use crate::{Figure, MetricValue, VariantResult};
+use crate::{Metric, MetricValue, VariantResult};
 
-/// A limit for a figure, such as `detection.all_dead_us.p99 <= 15s`. With a second result, a limit can also
+/// A limit for a metric, such as `detection.all_dead_us.p99 <= 15s`. With a second result, a limit can also
 /// bound the change, as in `bandwidth <= +10%`.
 #[derive(Clone, Debug)]
 pub struct Limit {
-    figure: Box<Figure>,
+    metric: Box<Metric>,
     is_upper: bool,
     bound: Bound,
     text: String,
@@ -22,7 +22,7 @@ enum Bound {
 }
 
 impl Limit {
-    /// Parses a limit: the short name or path of a figure, `<=` or `>=`, and a value. A change such as `+10%`
+    /// Parses a limit: the short name or path of a metric, `<=` or `>=`, and a value. A change such as `+10%`
     /// is allowed only if `compares` is set.
     ///
     /// # Errors
@@ -33,9 +33,9 @@ impl Limit {
             (None, Some((name, value))) => (name.trim(), false, value.trim()),
             (None, None) => return Err("needs <= or >=, as in \"detection-p99 <= 15s\"".to_owned()),
         };
-        let figure = Figure::find(name).ok_or_else(|| {
+        let metric = Metric::find(name).ok_or_else(|| {
             format!(
-                "has an unknown figure \"{name}\". Use a short name such as bandwidth, convergence-p99 or detection, or a path in \
+                "has an unknown metric \"{name}\". Use a short name such as bandwidth, convergence-p99 or detection, or a path in \
                  result.json. rumormill keys metrics lists them"
             )
         })?;
@@ -45,19 +45,19 @@ impl Limit {
             }
             Bound::Change(Unit::Share.parse(value.trim_start_matches('+'))?)
         } else {
-            Bound::Value(figure.unit.parse(value)?)
+            Bound::Value(metric.unit.parse(value)?)
         };
-        Ok(Self { figure: Box::new(figure), is_upper, bound, text: text.trim().to_owned() })
+        Ok(Self { metric: Box::new(metric), is_upper, bound, text: text.trim().to_owned() })
     }
 
     /// Explains how a variant breaks the limit. `None` if it keeps the limit. `old` is the value in the
     /// earlier result.
     pub fn broken_by(&self, variant: &VariantResult, old: Option<f64>) -> Option<String> {
-        let new = self.figure.get(variant).map(|MetricValue { value, is_bound, .. }| (value, is_bound));
+        let new = self.metric.get(variant).map(|MetricValue { value, is_bound, .. }| (value, is_bound));
         self.broken_by_value(&variant.name, new, old)
     }
 
-    /// Like [`broken_by`](Self::broken_by), for a single value of the figure. `new` also tells whether the
+    /// Like [`broken_by`](Self::broken_by), for a single value of the metric. `new` also tells whether the
     /// value is a lower bound.
     pub fn broken_by_value(
         &self,
@@ -66,11 +66,11 @@ impl Limit {
         old: Option<f64>,
     ) -> Option<String> {
         let found = self.problem(new, old)?;
-        Some(format!("{variant}: {} is not kept: {} {found}.", self.text, self.figure.label))
+        Some(format!("{variant}: {} is not kept: {} {found}.", self.text, self.metric.label))
     }
 
     fn problem(&self, new: Option<(f64, bool)>, old: Option<f64>) -> Option<String> {
-        let unit = self.figure.unit;
+        let unit = self.metric.unit;
         let Some((value, is_bound)) = new else { return Some("was not measured".to_owned()) };
         let is_same = self.is_change() && old == Some(value);
         // The true value can be any longer time.
@@ -102,9 +102,9 @@ impl Limit {
         }
     }
 
-    /// The limited figure.
-    pub const fn figure(&self) -> &Figure {
-        &self.figure
+    /// The limited metric.
+    pub const fn metric(&self) -> &Metric {
+        &self.metric
     }
 }
 
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_names_a_figure_and_a_value_in_its_unit() {
+    fn a_limit_names_a_metric_and_a_value_in_its_unit() {
         for (text, compares) in [
             ("detection.all_dead_us.p99 <= 15s", false),
             ("bandwidth<=1.5 kB/s", false),
@@ -130,7 +130,7 @@ mod tests {
         }
         for (text, part) in [
             ("bandwidth", "needs <= or >="),
-            ("wier <= 3 B/s", "unknown figure \"wier\""),
+            ("wier <= 3 B/s", "unknown metric \"wier\""),
             ("bandwidth <= 3s", "\"3s\" is not a value such as"),
             ("bandwidth <= +10%", "Use diff"),
         ] {

@@ -10,8 +10,8 @@ use crate::{
     Level::{Compared, Exported, Full},
     Percentiles, Section,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 /// The load that the measured phase put on this process and its machine. Shares of CPU refer to all cores

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Higher, Lower},
-    Family, FigureSpec,
+    Family,
     Level::Full,
-    Section,
+    MetricSpec, Section,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::MembershipCollector;
@@ -48,7 +48,7 @@ const ROW: MetricGroup = MetricGroup {
 
 /// The row of `membership.suspect_pairs`.
 #[rustfmt::skip]
-pub const SUSPECT_PAIRS: FigureSpec = ROW.one(field!(membership.suspect_pairs), "pairs-suspected", "Live, and suspected", Count, Lower, Full);
+pub const SUSPECT_PAIRS: MetricSpec = ROW.one(field!(membership.suspect_pairs), "pairs-suspected", "Live, and suspected", Count, Lower, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

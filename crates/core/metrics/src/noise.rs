@@ -1,8 +1,8 @@
-//! Estimates the random error of a run's figures from the run itself.
+//! Estimates the random error of a run's metrics from the run itself.
 
 use std::collections::BTreeMap;
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Cause, IpVersion};
 
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Part {
     /// Traffic that was sent.
-    pub(crate) ledger: Ledger,
+    pub(crate) traffic_counters: TrafficCounters,
     /// The part of the traffic that was sent to other zones.
     pub(crate) across_zones_bytes: u64,
     /// How long the nodes were up, in seconds over all nodes.
@@ -32,7 +32,7 @@ pub(crate) struct Part {
     pub(crate) false_deaths_of_healthy: u64,
 }
 
-/// The standard errors of the bandwidth figures, by their paths in a variant. They come from the differences
+/// The standard errors of the bandwidth metrics, by their paths in a variant. They come from the differences
 /// between equally long parts of the measured phase. `node_seconds` is the total time that all nodes were up.
 ///
 /// Bytes that follow from the number of writes are not noise. [`diff`](crate::diff()) corrects for them too.
@@ -43,12 +43,12 @@ pub(crate) fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion)
     let mut batches = BTreeMap::<String, Vec<Batch>>::new();
     for part in parts {
         let writes = part.applied as f64;
-        for (cause, bytes) in wire_bytes_by_cause(&part.ledger, ip) {
+        for (cause, bytes) in wire_bytes_by_cause(&part.traffic_counters, ip) {
             let amount = bytes as f64;
             let of_writes = if CAUSES_OF_WRITES.contains(&cause) { amount } else { 0.0 };
             batches.entry(cause_path(cause)).or_default().push(Batch { amount, of_writes, writes });
         }
-        let packets = Batch { amount: part.ledger.packets as f64, of_writes: 0.0, writes };
+        let packets = Batch { amount: part.traffic_counters.packets as f64, of_writes: 0.0, writes };
         batches.entry(PACKETS.path()).or_default().push(packets);
     }
     batches.retain(|_, batches| batches.iter().any(|batch| batch.amount != 0.0));
@@ -64,10 +64,10 @@ pub(crate) fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion)
 pub(crate) fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> {
     let mut batches = Vec::new();
     for part in parts {
-        let by_cause =
-            wire_bytes_by_cause(&part.ledger, ip).filter(|(cause, _)| CAUSES_OF_WRITES.contains(cause));
+        let by_cause = wire_bytes_by_cause(&part.traffic_counters, ip)
+            .filter(|(cause, _)| CAUSES_OF_WRITES.contains(cause));
         batches.push(Batch {
-            amount: part.ledger.wire_bytes(ip) as f64,
+            amount: part.traffic_counters.wire_bytes(ip) as f64,
             of_writes: by_cause.map(|(_, bytes)| bytes as f64).sum(),
             writes: part.applied as f64,
         });
@@ -75,20 +75,23 @@ pub(crate) fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Ve
     without_writes(&batches).into_iter().map(|bytes| bytes / node_seconds).collect()
 }
 
-/// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `ledgers` and
+/// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `traffic counters` and
 /// `seconds` have a value for each node. `of_suspicions` is the relative standard error of the number of false suspicions, which depends on
 /// the seed too.
 pub(crate) fn seed_differences(
-    ledgers: &[Ledger],
+    counters_by_node: &[TrafficCounters],
     seconds: &[f64],
     parts: &[Part],
     of_suspicions: f64,
     ip: IpVersion,
 ) -> BTreeMap<String, f64> {
-    let wire: Vec<f64> = ledgers.iter().map(|ledger| ledger.wire_bytes(ip) as f64).collect();
-    let tcp: Vec<f64> = ledgers.iter().map(|ledger| ledger.tcp_wire_bytes(ip) as f64).collect();
-    let tcp_parts: Vec<f64> = parts.iter().map(|part| part.ledger.tcp_wire_bytes(ip) as f64).collect();
-    let of_news = of_suspicions * share_of_causes(ledgers, &[Cause::News.name()]);
+    let wire: Vec<f64> =
+        counters_by_node.iter().map(|traffic_counters| traffic_counters.wire_bytes(ip) as f64).collect();
+    let tcp: Vec<f64> =
+        counters_by_node.iter().map(|traffic_counters| traffic_counters.tcp_wire_bytes(ip) as f64).collect();
+    let tcp_parts: Vec<f64> =
+        parts.iter().map(|part| part.traffic_counters.tcp_wire_bytes(ip) as f64).collect();
+    let of_news = of_suspicions * share_of_causes(counters_by_node, &[Cause::News.name()]);
     let of_wire = relative_error(&wire, seconds, &wire_parts(parts, 1.0, ip));
     let of_tcp = relative_error(&tcp, seconds, &tcp_parts);
     let errors = [(WIRE, of_wire.map(|error| error.hypot(of_news))), (TCP, of_tcp)];
@@ -118,11 +121,11 @@ pub(crate) fn error_of_count(events: u64) -> f64 {
 }
 
 /// The share of these causes in the bytes of all messages.
-fn share_of_causes(ledgers: &[Ledger], causes: &[&str]) -> f64 {
+fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&str]) -> f64 {
     let (mut own, mut all) = (0, 0);
-    for ledger in ledgers {
+    for traffic_counters in counters_by_node {
         for cause in Cause::ALL {
-            let bytes = ledger.compressed[cause.index()];
+            let bytes = traffic_counters.compressed[cause.index()];
             all += bytes;
             own += if causes.contains(&cause.name()) { bytes } else { 0 };
         }
@@ -168,14 +171,14 @@ mod tests {
     #[test]
     fn bytes_for_writes_have_no_error_and_other_rates_have_that_of_their_variation() {
         let part = |writes: u64, probes: u64| {
-            let mut ledger = Ledger::default();
+            let mut traffic_counters = TrafficCounters::default();
             for _ in 0..writes {
-                ledger.message(Cause::Delta, Sizes { payload: 100, compressed: 100 });
+                traffic_counters.message(Cause::Delta, Sizes { payload: 100, compressed: 100 });
             }
             for _ in 0..probes {
-                ledger.message(Cause::Probe, Sizes { payload: 10, compressed: 10 });
+                traffic_counters.message(Cause::Probe, Sizes { payload: 10, compressed: 10 });
             }
-            Part { ledger, applied: writes, ..Part::default() }
+            Part { traffic_counters, applied: writes, ..Part::default() }
         };
         let errors = bandwidth_errors(&[part(3, 5), part(1, 7), part(2, 3), part(4, 5)], 40.0, IpVersion::V4);
         assert!(errors[&cause_path("delta")] < 1e-9, "{errors:?}");
@@ -188,12 +191,16 @@ mod tests {
 
     /// The expected difference between two seeds for nodes that sent these bytes over TCP, in parts with these sums.
     fn difference(nodes: &[u64], parts: &[u64]) -> f64 {
-        let sent =
-            |tcp_bytes: &u64| Ledger { tcp_bytes: *tcp_bytes, quic_bytes: *tcp_bytes, ..Ledger::default() };
-        let ledgers: Vec<_> = nodes.iter().map(sent).collect();
-        let parts: Vec<_> = parts.iter().map(|sum| Part { ledger: sent(sum), ..Part::default() }).collect();
+        let sent = |tcp_bytes: &u64| TrafficCounters {
+            tcp_bytes: *tcp_bytes,
+            quic_bytes: *tcp_bytes,
+            ..TrafficCounters::default()
+        };
+        let counters_by_node: Vec<_> = nodes.iter().map(sent).collect();
+        let parts: Vec<_> =
+            parts.iter().map(|sum| Part { traffic_counters: sent(sum), ..Part::default() }).collect();
         let seconds = vec![1.0; nodes.len()];
-        seed_differences(&ledgers, &seconds, &parts, 0.0, IpVersion::V4)[&WIRE.path()]
+        seed_differences(&counters_by_node, &seconds, &parts, 0.0, IpVersion::V4)[&WIRE.path()]
     }
 
     #[test]

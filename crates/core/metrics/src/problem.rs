@@ -3,7 +3,7 @@ use crate::VerdictStatus;
 /// A problem of a measurement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The status that it causes. After a warning, the figures are still valid.
+    /// The status that it causes. After a warning, the metrics are still valid.
     pub status: VerdictStatus,
     /// Two sentences: the problem, and the remedy.
     pub text: String,
@@ -18,7 +18,7 @@ impl Problem {
         Self { status, text, is_unfinished: false, only_times: false }
     }
 
-    /// A problem that the reader of the figures should know.
+    /// A problem that the reader of the metrics should know.
     pub const fn warning(text: String) -> Self {
         Self::new(VerdictStatus::Valid, text)
     }
@@ -40,7 +40,7 @@ impl Problem {
 
     /// The run was interrupted.
     pub fn interrupted() -> Self {
-        let text = "The run was interrupted, so the figures cover only a part of it. Repeat the run, and let it finish.";
+        let text = "The run was interrupted, so the metrics cover only a part of it. Repeat the run, and let it finish.";
         Self { is_unfinished: true, ..Self::invalid(text.to_owned()) }
     }
 
@@ -60,7 +60,7 @@ impl Problem {
     /// The scenario uses features that the program does not support or does not log.
     pub fn unsupported(features: &[&str]) -> Self {
         Self::warning(format!(
-            "This program does not support {}. The run left it out, and has no figures for it.",
+            "This program does not support {}. The run left it out, and has no metrics for it.",
             features.join(" or ")
         ))
     }

@@ -13,8 +13,8 @@ use crate::{
     MetricValue, Section, Statistic,
     Statistic::{Max, Mean},
     field::{Readable, field},
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::QueuesCollector;

@@ -3,13 +3,13 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{RunResult, SCHEMA_VERSION, VariantResult, bandwidth::WIRE, figures};
+use crate::{RunResult, SCHEMA_VERSION, VariantResult, bandwidth::WIRE, metrics};
 
 impl RunResult {
     /// Reads the content of `result.json`.
     ///
     /// # Errors
-    /// If the input is no result, has a later schema version, or contains an impossible figure.
+    /// If the input is no result, has a later schema version, or contains an impossible metric.
     pub fn read(json: &Value) -> Result<Self, String> {
         let mut result = Self::deserialize(json).map_err(|error| error.to_string())?;
         if result.schema_version > SCHEMA_VERSION {
@@ -20,15 +20,15 @@ impl RunResult {
         }
         for &VariantResult { ref name, measured_seconds, ref bandwidth, .. } in &result.variants {
             let wire = bandwidth.wire_bytes_per_node_per_second.mean;
-            for (path, figure) in [("measured_seconds", measured_seconds), (&WIRE.path(), wire)] {
-                if figure < 0.0 {
-                    return Err(format!("{path} of \"{name}\" is {figure:e}, below 0"));
+            for (path, metric) in [("measured_seconds", measured_seconds), (&WIRE.path(), wire)] {
+                if metric < 0.0 {
+                    return Err(format!("{path} of \"{name}\" is {metric:e}, below 0"));
                 }
             }
         }
         let written = serde_json::to_value(&result).map_err(|error| error.to_string())?;
         match huge_number(&written, "") {
-            Some((path, figure)) => Err(format!("{path} is {figure:e}, which no run can measure")),
+            Some((path, metric)) => Err(format!("{path} is {metric:e}, which no run can measure")),
             None => {
                 for (index, variant) in result.variants.iter_mut().enumerate() {
                     variant.missing = missing(variant, &json["variants"][index]);
@@ -39,15 +39,15 @@ impl RunResult {
     }
 }
 
-/// The largest fraction that a result may contain. No figure comes near it in its base unit.
+/// The largest fraction that a result may contain. No metric comes near it in its base unit.
 const FRACTION_MAX: f64 = 1e18;
 
 /// The first number beyond [`FRACTION_MAX`], with its path.
 fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
     match json {
         Value::Number(number) => {
-            let figure = number.as_f64().filter(|figure| number.is_f64() && figure.abs() > FRACTION_MAX)?;
-            Some((path.trim_start_matches('.').to_owned(), figure))
+            let metric = number.as_f64().filter(|metric| number.is_f64() && metric.abs() > FRACTION_MAX)?;
+            Some((path.trim_start_matches('.').to_owned(), metric))
         }
         Value::Array(all) => {
             all.iter().enumerate().find_map(|(index, one)| huge_number(one, &format!("{path}.{index}")))
@@ -57,14 +57,14 @@ fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
     }
 }
 
-/// The figures that a variant has only because the type has defaults for missing keys.
+/// The metrics that a variant has only because the type has defaults for missing keys.
 fn missing(variant: &VariantResult, json: &Value) -> Vec<String> {
     let mut missing = Vec::new();
-    for figure in figures() {
-        let is_there = figure.path.split('.').try_fold(json, |block, key| block.get(key)).is_some();
+    for metric in metrics() {
+        let is_there = metric.path.split('.').try_fold(json, |block, key| block.get(key)).is_some();
         // The time of a fault that never healed is only in `at_least`.
-        if !is_there && figure.get(variant).is_some_and(|measured| !measured.is_of_all) {
-            missing.push(figure.path.clone());
+        if !is_there && metric.get(variant).is_some_and(|measured| !measured.is_of_all) {
+            missing.push(metric.path.clone());
         }
     }
     missing

@@ -14,7 +14,7 @@ use rumormill_protocol::{Dot, Key, NodeId, Time, is_shared};
 use rumormill_scenario::{CountedNodes, FaultKind, Scenario};
 
 use crate::{
-    Equipment, Look, TimedCensus,
+    Capabilities, Look, TimedSnapshot,
     collector::{Departure, DepartureKind, Observation},
     traffic::Meter,
     truth::{Asked, GroundTruth, Pair, ZoneMap},
@@ -30,7 +30,7 @@ pub struct InitialState {
     /// The number of all nodes, including those that join later.
     pub nodes: usize,
     /// The properties of the cluster.
-    pub equipment: Equipment,
+    pub capabilities: Capabilities,
     /// The number of writes with which each node starts. They do not count.
     pub initial_writes: u64,
     /// By node number, the number of writes before a warm boot that later ones have replaced.
@@ -69,13 +69,13 @@ impl<'a> Recorder<'a> {
         }
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.topics = scenario.topics();
-        truth.writes.from_origin = start.equipment.writes_count_from_origin;
+        truth.writes.from_origin = start.capabilities.writes_count_from_origin;
         if scenario.workload.counted == CountedNodes::Healthy {
             truth.writes.ignored = truth.faults.all_hit();
         }
         // A probe that began during a fault can fail up to one protocol period later.
         truth.faults.late_alarms = scenario.node.traits.period;
-        truth.has_partial_views = start.equipment.has_partial_views(scenario);
+        truth.has_partial_views = start.capabilities.has_partial_views(scenario);
         Self::with_truth(scenario, truth)
     }
 
@@ -84,8 +84,8 @@ impl<'a> Recorder<'a> {
         Self { scenario, truth, collectors, meter: None, writes_due: 0, applied: 0 }
     }
 
-    /// The warm-up ends and the measured phase begins with this census. False alarms that exist at this moment count.
-    pub fn begin_measured(&mut self, census: TimedCensus) {
+    /// The warm-up ends and the measured phase begins with this snapshot. False alarms that exist at this moment count.
+    pub fn begin_measured(&mut self, snapshot: TimedSnapshot) {
         for member in self.truth.suspicions.members().collect::<Vec<_>>() {
             self.truth.suspicions.count(member);
         }
@@ -97,12 +97,12 @@ impl<'a> Recorder<'a> {
                 );
             }
         }
-        self.meter = Some(Meter::new(self.scenario, &self.truth, census, self.applied));
+        self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied));
     }
 
     /// The time at which the recorder needs the next call of [`end_second`](Self::end_second). `None` if it needs no more.
     pub fn end_of_second(&self) -> Option<Time> {
-        // The last census ends the last second.
+        // The last snapshot ends the last second.
         self.meter.as_ref().map(Meter::end_of_second).filter(|&end| end < self.truth.measured.end)
     }
 
@@ -113,12 +113,12 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// A part of the measured phase, which lasted for `time`, ends with this census. The phase has [`BATCHES`](crate::statistics::BATCHES)
+    /// A part of the measured phase, which lasted for `time`, ends with this snapshot. The phase has [`BATCHES`](crate::statistics::BATCHES)
     /// parts.
-    pub fn end_part(&mut self, time: &Range<Time>, census: TimedCensus) {
+    pub fn end_part(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
         if let Some(meter) = &mut self.meter {
             let alarms = self.collectors.detection.alarms(&self.truth);
-            meter.end_part(&self.truth, time, census, self.applied, alarms);
+            meter.end_part(&self.truth, time, snapshot, self.applied, alarms);
         }
     }
 

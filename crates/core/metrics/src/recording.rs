@@ -2,7 +2,7 @@ use rumormill_protocol::{Event, Time};
 
 use crate::{Histograms, TimeSeries, collector::Observation, time::micros, truth::GroundTruth};
 
-/// The detailed data behind the figures of a variant. It is too large for `result.json`, so it is stored in
+/// The detailed data behind the metrics of a variant. It is too large for `result.json`, so it is stored in
 /// separate files.
 #[derive(Clone, Debug, Default)]
 pub struct Recording {

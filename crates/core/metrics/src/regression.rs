@@ -1,11 +1,11 @@
-//! Compares two results: which figures became worse, which became better, and which differences are random.
+//! Compares two results: which metrics became worse, which became better, and which differences are random.
 //!
 //! [`diff`] is the entry point. If both sides simulated the same messages, every difference is a real change
 //! of the program. Otherwise a change counts only if it is statistically significant and large enough to
 //! matter.
 
 mod comparable;
-mod figure;
+mod metric;
 mod versions;
 
 use std::collections::BTreeSet;
@@ -16,14 +16,13 @@ use serde::{Deserialize, Serialize};
 pub use versions::{CountedRuns, Growth, VersionAnswer, can_answer, growths};
 
 use crate::{
-    Better, Figure, RunResult, Statistic, VariantResult,
+    Better, Metric, RunResult, Statistic, VariantResult,
     bandwidth::WIRE,
     catalogue::sections,
-    detection, mean,
+    churn, detection, mean,
     statistics::{Moderated, fisher, holm, mann_whitney, median, repetitions_needed, smallest},
-    turnover,
 };
-use figure::{Kind, OWN_FREEDOM, SampleValue, Samples, is_bound};
+use metric::{Kind, OWN_FREEDOM, SampleValue, Samples, is_bound};
 
 /// The default for the smallest relative change that counts.
 const MIN_EFFECT: f64 = 0.05;
@@ -31,10 +30,10 @@ const MIN_EFFECT: f64 = 0.05;
 /// The false-alarm rate: the probability that a comparison of equal programs finds at least one change.
 const FAMILY_LEVEL: f64 = 0.05;
 
-/// The largest p-value at which a single figure exceeds its noise. It matches the 95 % confidence intervals.
+/// The largest p-value at which a single metric exceeds its noise. It matches the 95 % confidence intervals.
 const SINGLE_LEVEL: f64 = 0.05;
 
-/// The two families of figures: bytes on the wire, and all others. Each family gets an equal share of the
+/// The two families of metrics: bytes on the wire, and all others. Each family gets an equal share of the
 /// false-alarm rate.
 const FAMILIES: f64 = 2.0;
 
@@ -43,8 +42,8 @@ const FAMILIES: f64 = 2.0;
 const ASSUMED_ERROR: f64 = 0.2;
 
 /// Whether a run has the time only once: until the cluster has recovered from all faults, and until nodes that joined together are known.
-fn is_once_per_run(figure: &Figure) -> bool {
-    figure.is(detection::NO_FALSE_DEATH) || figure.is(turnover::KNOWN.at(Statistic::P50))
+fn is_once_per_run(metric: &Metric) -> bool {
+    metric.is(detection::NO_FALSE_DEATH) || metric.is(churn::KNOWN.at(Statistic::P50))
 }
 
 /// When a change counts.
@@ -52,8 +51,8 @@ struct Rules<'a> {
     method: Method,
     /// The probability that a comparison of equal programs finds at least one change.
     level: f64,
-    /// The smallest change of a figure, relative to the old value.
-    min_effect: &'a dyn Fn(&Figure) -> f64,
+    /// The smallest change of a metric, relative to the old value.
+    min_effect: &'a dyn Fn(&Metric) -> f64,
 }
 
 /// The runs of one cell of a matrix, or of a scenario without a matrix.
@@ -91,11 +90,11 @@ pub struct Diff {
     pub method: Method,
     /// Repetitions on the old and the new side. If cells have different numbers, this is the smallest.
     pub repetitions: [usize; 2],
-    /// The smallest change that counts, relative to the old figure.
+    /// The smallest change that counts, relative to the old metric.
     pub min_effect: f64,
     /// The probability that a comparison of equal programs finds at least one change.
     pub family_level: f64,
-    /// All figures, sorted by cell and variant.
+    /// All metrics, sorted by cell and variant.
     pub rows: Vec<ComparedMetric>,
 }
 
@@ -105,19 +104,19 @@ pub struct Diff {
 pub enum Method {
     /// Both sides simulated the same messages with the same effects. Every difference comes from the program.
     Exact,
-    /// The runs differ randomly, so figures are tested statistically.
+    /// The runs differ randomly, so metrics are tested statistically.
     Statistical,
 }
 
-/// One figure on both sides.
+/// One metric on both sides.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ComparedMetric {
     /// The cell of the matrix. Empty without a matrix.
     pub cell: String,
     /// Name of the variant.
     pub variant: String,
-    /// The figure. Files contain its path in a variant of `result.json`.
-    pub figure: Figure,
+    /// The metric. Files contain its path in a variant of `result.json`.
+    pub metric: Metric,
     /// The median of the old repetitions, or the mean for counts. Bytes for writes are corrected to the mean
     /// number of writes of both sides.
     pub old: f64,
@@ -131,7 +130,7 @@ pub struct ComparedMetric {
     pub old_is_bound: bool,
     /// Whether `new` is a lower bound, because the runs ended first.
     pub new_is_bound: bool,
-    /// The change relative to the old figure. `None` if the old figure is 0.
+    /// The change relative to the old metric. `None` if the old metric is 0.
     pub change: Option<f64>,
     /// The half-width of the 95 % confidence interval of `change`. Two results of the same program differ by
     /// less in 95 of 100 comparisons.
@@ -140,7 +139,7 @@ pub struct ComparedMetric {
     pub rank_probability: Option<f64>,
     /// The p-value that decided the finding.
     pub probability: Option<f64>,
-    /// The p-value corrected for the number of figures.
+    /// The p-value corrected for the number of metrics.
     pub corrected: Option<f64>,
     /// The result of the test.
     pub finding: Finding,
@@ -148,12 +147,12 @@ pub struct ComparedMetric {
     /// decide it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repetitions_needed: Option<usize>,
-    /// The reason why the figure was not judged.
+    /// The reason why the metric was not judged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// The result of comparing one figure.
+/// The result of comparing one metric.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Finding {
@@ -169,7 +168,7 @@ pub enum Finding {
     /// Not significant.
     #[display("chance")]
     Chance,
-    /// Significant for this figure alone, but not after the correction for the number of figures.
+    /// Significant for this metric alone, but not after the correction for the number of metrics.
     #[display("cannot tell")]
     CannotTell,
     /// Larger than the noise, but smaller than the smallest change that counts.
@@ -184,18 +183,18 @@ pub enum Finding {
 }
 
 impl Diff {
-    /// The figures that became worse.
+    /// The metrics that became worse.
     pub fn regressions(&self) -> impl Iterator<Item = &ComparedMetric> {
         self.rows.iter().filter(|row| row.finding == Finding::Worse)
     }
 
-    /// Whether all figures are equal. Costs of the machine are ignored.
+    /// Whether all metrics are equal. Costs of the machine are ignored.
     pub fn is_same(&self) -> bool {
-        self.rows.iter().all(|row| row.finding == Finding::Same || row.figure.is_of_machine())
+        self.rows.iter().all(|row| row.finding == Finding::Same || row.metric.is_of_machine())
     }
 }
 
-/// Compares two results. `min_effect` is the smallest change that counts, relative to the old figure. The
+/// Compares two results. `min_effect` is the smallest change that counts, relative to the old metric. The
 /// default is 0 for simulations with the same messages, and 5 % otherwise.
 pub fn diff(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Compared {
     let incomparable = comparable::incomparable(old, new);
@@ -235,7 +234,7 @@ fn same_course(old: &[RunResult], new: &[RunResult]) -> bool {
         && old.iter().zip(new).all(|(old, new)| {
             let mut variants = old.variants.iter().zip(&new.variants);
             old.seed == new.seed
-                && old.world.has_virtual_time()
+                && old.backend.has_virtual_time()
                 && variants.all(|(old, new)| same_messages(old, new))
         })
 }
@@ -248,15 +247,15 @@ fn same_messages(old: &VariantResult, new: &VariantResult) -> bool {
         && (&old.convergence, &old.detection) == (&new.convergence, &new.detection)
 }
 
-/// The tests of all figures that a cell has on both sides.
+/// The tests of all metrics that a cell has on both sides.
 fn cell_tests(old: &ComparedCell, new: &ComparedCell) -> Vec<Test> {
     let mut tests = Vec::new();
     for VariantResult { name, .. } in old.runs.first().into_iter().flat_map(|run| &run.variants) {
         let all = [old.variants(name), new.variants(name)].concat();
         let sides = [old, new].map(|cell| side(&cell.runs, name));
-        for figure in sections(&all).into_iter().flat_map(|section| section.figures) {
+        for metric in sections(&all).into_iter().flat_map(|section| section.metrics) {
             let samples =
-                figure.is_compared().then(|| Samples::new(figure, sides.each_ref().map(Vec::as_slice)));
+                metric.is_compared().then(|| Samples::new(metric, sides.each_ref().map(Vec::as_slice)));
             tests.extend(samples.flatten().map(|samples| Test::new([&old.name, name], samples)));
         }
     }
@@ -269,7 +268,7 @@ fn side<'a>(runs: &'a [RunResult], name: &str) -> Vec<(&'a RunResult, &'a Varian
     all.filter(|(_, variant)| variant.name == name).collect()
 }
 
-/// One figure on both sides, with its own test.
+/// One metric on both sides, with its own test.
 struct Test {
     cell: String,
     variant: String,
@@ -288,7 +287,7 @@ struct Test {
     reason: Option<String>,
 }
 
-/// The decision about a figure.
+/// The decision about a metric.
 struct Decision {
     probability: Option<f64>,
     corrected: Option<f64>,
@@ -298,7 +297,7 @@ struct Decision {
 
 impl Test {
     fn new([cell, variant]: [&str; 2], samples: Samples) -> Self {
-        let Samples { figure, values, kind, of_parts, in_pairs } = &samples;
+        let Samples { metric, values, kind, of_parts, in_pairs } = &samples;
         let [olds, news] =
             values.each_ref().map(|side| side.iter().map(|value| value.adjusted).collect::<Vec<_>>());
         let repeated = olds.len() > 1 && news.len() > 1 && !in_pairs;
@@ -328,8 +327,8 @@ impl Test {
             Kind::Unreached(_) => Finding::NotJudged,
             _ if olds == news => Finding::Same,
             // False alarms have one case per node and second, so all cases can never be hits.
-            Kind::Count(cases) if !figure.is_false_alarm() => turned(cases, figure.better),
-            _ if is_once_per_run(figure) => turned(&unreached(values), figure.better),
+            Kind::Count(cases) if !metric.is_false_alarm() => turned(cases, metric.better),
+            _ if is_once_per_run(metric) => turned(&unreached(values), metric.better),
             _ => Finding::NotJudged,
         };
         let middles = values.each_ref().map(|side| middle(kind, side));
@@ -348,18 +347,18 @@ impl Test {
         }
     }
 
-    /// The change relative to the old figure. `None` if the old figure is 0.
+    /// The change relative to the old metric. `None` if the old metric is 0.
     fn change(&self) -> Option<f64> {
         let [old, new] = self.middles.map(|middle| middle.adjusted);
         share(new - old, old)
     }
 
-    /// Judges a figure of runs that simulated the same messages. If the middle does not show a regression, the row shows the run that changed
+    /// Judges a metric of runs that simulated the same messages. If the middle does not show a regression, the row shows the run that changed
     /// most.
     fn exactly(mut self, rules: &Rules<'_>) -> ComparedMetric {
-        let Samples { figure, values, kind, .. } = &self.samples;
-        let min_effect = (rules.min_effect)(figure);
-        let sign = if figure.better == Better::Higher { -1.0 } else { 1.0 };
+        let Samples { metric, values, kind, .. } = &self.samples;
+        let min_effect = (rules.min_effect)(metric);
+        let sign = if metric.better == Better::Higher { -1.0 } else { 1.0 };
         // Each run has a counterpart. An improvement in one run does not offset a regression in another.
         let pairs = values[0].iter().zip(&values[1]);
         let pairs: Vec<_> =
@@ -390,7 +389,7 @@ impl Test {
         ComparedMetric {
             cell: self.cell,
             variant: self.variant,
-            figure: self.samples.figure,
+            metric: self.samples.metric,
             old: old.adjusted,
             new: new.adjusted,
             old_measured: old.measured,
@@ -409,8 +408,8 @@ impl Test {
     }
 }
 
-/// Decides about all figures together. Bytes on the wire are a family of their own, because most users care about
-/// them. Otherwise the large number of other figures could hide their change.
+/// Decides about all metrics together. Bytes on the wire are a family of their own, because most users care about
+/// them. Otherwise the large number of other metrics could hide their change.
 fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<ComparedMetric> {
     if rules.method == Method::Exact {
         return tests.into_iter().map(|test| test.exactly(rules)).collect();
@@ -420,12 +419,12 @@ fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<Com
         let (probability, finding) = (*probability, *finding);
         decisions.push(Decision { probability, corrected: None, finding, repetitions_needed: None });
     }
-    // A figure that is 0 on both sides needs no test (Tarone 1990, Biometrics 46).
+    // A metric that is 0 on both sides needs no test (Tarone 1990, Biometrics 46).
     let mut judged: Vec<usize> = (0..tests.len()).collect();
     judged.retain(|&at| {
         tests[at].probability.is_some() && tests[at].middles.iter().any(|middle| middle.adjusted != 0.0)
     });
-    let (wire, others) = judged.into_iter().partition::<Vec<_>, _>(|&at| tests[at].samples.figure.is(WIRE));
+    let (wire, others) = judged.into_iter().partition::<Vec<_>, _>(|&at| tests[at].samples.metric.is(WIRE));
     for places in [wire, others] {
         let family: Vec<_> = places.iter().map(|&at| &tests[at]).collect();
         for (at, decision) in places.into_iter().zip(decide(&family, rules, repetitions)) {
@@ -435,7 +434,7 @@ fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<Com
     tests.into_iter().zip(decisions).map(|(test, decision)| test.row(decision)).collect()
 }
 
-/// Judges one family of figures. If there are enough repetitions for the rank test, it replaces the other
+/// Judges one family of metrics. If there are enough repetitions for the rank test, it replaces the other
 /// tests, because it does not assume a distribution.
 fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<Decision> {
     let can_rank = FAMILIES * smallest(olds, news) * family.len() as f64 <= rules.level;
@@ -446,11 +445,11 @@ fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<
     }
     let mut decisions = Vec::new();
     for ((test, &probability), corrected) in family.iter().zip(&probabilities).zip(holm(&probabilities)) {
-        let (figure, corrected) = (&test.samples.figure, (FAMILIES * corrected).min(1.0));
-        let enough = test.change().is_none_or(|change| change.abs() >= (rules.min_effect)(figure));
+        let (metric, corrected) = (&test.samples.metric, (FAMILIES * corrected).min(1.0));
+        let enough = test.change().is_none_or(|change| change.abs() >= (rules.min_effect)(metric));
         let beyond_noise = match test.change().zip(test.noise) {
             Some((change, noise)) => change.abs() > noise,
-            // Counts, and figures that were 0, have no confidence interval.
+            // Counts, and metrics that were 0, have no confidence interval.
             None => probability <= SINGLE_LEVEL,
         };
         let [old, new] = test.middles;
@@ -459,7 +458,7 @@ fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<
             (false, _) if !beyond_noise => Finding::Chance,
             (_, false) => Finding::Small,
             (false, true) => Finding::CannotTell,
-            (true, true) => changed(new.adjusted > old.adjusted, figure.better),
+            (true, true) => changed(new.adjusted > old.adjusted, metric.better),
         };
         let level = rules.level / FAMILIES / family.len() as f64;
         let needed = || repetitions_needed(olds.min(news), probability.min(SINGLE_LEVEL), level);
@@ -517,7 +516,7 @@ fn unreached(values: &[Vec<SampleValue>; 2]) -> [Vec<(u64, u64)>; 2] {
     values.each_ref().map(|side| side.iter().map(|value| (u64::from(value.is_bound), 1)).collect())
 }
 
-/// The finding for a figure that grew or shrank.
+/// The finding for a metric that grew or shrank.
 fn changed(grew: bool, better: Better) -> Finding {
     if grew == (better == Better::Higher) { Finding::Better } else { Finding::Worse }
 }
@@ -529,7 +528,7 @@ fn own_noise(samples: &Samples) -> Option<(f64, f64)> {
     Some((mean(&squares).0, OWN_FREEDOM))
 }
 
-/// An assumed variance for single runs without their own estimate. It is based on the smaller figure, so that
+/// An assumed variance for single runs without their own estimate. It is based on the smaller metric, so that
 /// a large increase does not hide itself.
 fn assumed_noise(olds: &[f64], news: &[f64]) -> Option<(f64, f64)> {
     let ([old], [new]) = (olds, news) else { return None };
@@ -540,10 +539,10 @@ fn assumed_noise(olds: &[f64], news: &[f64]) -> Option<(f64, f64)> {
 /// If total bytes went down, growth in a single category is not a regression.
 fn outweigh(rows: &mut [ComparedMetric]) {
     let mut shrank = BTreeSet::new();
-    for row in rows.iter().filter(|row| row.figure.is(WIRE) && row.finding == Finding::Better) {
+    for row in rows.iter().filter(|row| row.metric.is(WIRE) && row.finding == Finding::Better) {
         shrank.insert((row.cell.clone(), row.variant.clone()));
     }
-    for row in rows.iter_mut().filter(|row| row.figure.cause().is_some()) {
+    for row in rows.iter_mut().filter(|row| row.metric.cause().is_some()) {
         if row.finding == Finding::Worse && shrank.contains(&(row.cell.clone(), row.variant.clone())) {
             row.finding = Finding::Outweighed;
         }

@@ -1,6 +1,6 @@
 //! The schema of `result.json`. Read [`RunResult`] first, then [`VariantResult`].
 
-mod concern;
+mod anomaly;
 mod environment;
 mod fleet;
 mod reduction;
@@ -15,16 +15,16 @@ mod zones;
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{IpVersion, LIBRARY};
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    concern::*, environment::*, fleet::*, reduction::*, replication::*, spread::*, staleness::*, summary::*,
+    anomaly::*, environment::*, fleet::*, reduction::*, replication::*, spread::*, staleness::*, summary::*,
     transport::*, verdict::*, zones::*,
 };
 use crate::{
-    Bandwidth, BootResult, Conflicts, ConsensusResult, Convergence, Detection, Difference, ElectionResult,
-    EpidemicResult, FaultReport, Gap, LoadReport, MembershipResult, QueueDepths, Shards, Turnover,
+    Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, Convergence, Detection, Difference,
+    ElectionResult, EpidemicResult, FaultReport, Gap, LoadReport, MembershipResult, QueueDepths, Shards,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -45,8 +45,9 @@ pub struct RunResult {
     pub tool: String,
     /// Seed of the run.
     pub seed: u64,
-    /// World in which the nodes ran. If variants differ, this is the world of the first.
-    pub world: WorldKind,
+    /// Backend in which the nodes ran. If variants differ, this is the backend of the first.
+    #[serde(rename = "world")]
+    pub backend: BackendKind,
     /// Name of the scenario.
     pub scenario: String,
     /// The complete scenario file, to repeat the run.
@@ -61,7 +62,7 @@ pub struct RunResult {
     pub verdict: Verdict,
     /// The variants in the requested order.
     pub variants: Vec<VariantResult>,
-    /// If variants differ only in their world: the difference between each variant and the final one of the list.
+    /// If variants differ only in their backend: the difference between each variant and the final one of the list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Difference>,
 }
@@ -73,7 +74,7 @@ impl RunResult {
     }
 }
 
-/// One protocol with one set of settings, and its figures. A variant of the epidemic model contains only
+/// One protocol with one set of settings, and its metrics. A variant of the epidemic model contains only
 /// some of the fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -99,9 +100,10 @@ pub struct VariantResult {
     /// TCP's congestion control between programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub congestion_control: Option<String>,
-    /// World in which the nodes ran.
+    /// Backend in which the nodes ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub world: Option<WorldKind>,
+    #[serde(rename = "world")]
+    pub backend: Option<BackendKind>,
     /// Level of detail of simulated connections. Missing for real nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fidelity: Option<String>,
@@ -113,7 +115,7 @@ pub struct VariantResult {
     /// Duration of the measured phase. In virtual time, this is the simulated time.
     #[serde(default)]
     pub measured_seconds: f64,
-    /// Whether the figures can be trusted.
+    /// Whether the metrics can be trusted.
     pub verdict: Verdict,
     /// The start of the cluster.
     #[serde(default)]
@@ -134,8 +136,8 @@ pub struct VariantResult {
     #[serde(default)]
     pub detection: Detection,
     /// Nodes that joined, left or restarted. Missing if there were none.
-    #[serde(default, skip_serializing_if = "Turnover::is_nothing")]
-    pub turnover: Turnover,
+    #[serde(default, skip_serializing_if = "Churn::is_nothing")]
+    pub turnover: Churn,
     /// The member lists at the end.
     #[serde(default)]
     pub membership: MembershipResult,
@@ -144,7 +146,8 @@ pub struct VariantResult {
     pub faults: Vec<FaultReport>,
     /// What went wrong, the worst first, at most ten. The last one can be the slowest write.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub concerns: Vec<Concern>,
+    #[serde(rename = "concerns")]
+    pub anomalies: Vec<Anomaly>,
     /// Whether there was one leader. Missing if nodes elect none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub election: Option<ElectionResult>,
@@ -169,10 +172,10 @@ pub struct VariantResult {
     /// Load of the machine in the measured phase. The fields are part of this object.
     #[serde(flatten)]
     pub load: LoadReport,
-    /// Standard errors of figures, by their paths in this variant. They are estimated from the run itself.
+    /// Standard errors of metrics, by their paths in this variant. They are estimated from the run itself.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub standard_errors: BTreeMap<String, f64>,
-    /// How much another seed can change a figure, by the path of the figure in this variant. The values are shares of the figure, and
+    /// How much another seed can change a metric, by the path of the metric in this variant. The values are shares of the metric, and
     /// 95 % of all seeds change it less. Missing if the run does not show it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub seed_differences: BTreeMap<String, f64>,
@@ -187,17 +190,17 @@ pub struct VariantResult {
     /// Hash of all packets. Only the simulator has one, because its runs are repeatable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packet_hash: Option<String>,
-    /// Figures that the nodes of this variant do not report, as prefixes of their paths. Their values are 0 and have no meaning.
+    /// Metrics that the nodes of this variant do not report, as prefixes of their paths. Their values are 0 and have no meaning.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(test, schemars(with = "Vec<String>"))]
     pub unsupported: Vec<Gap>,
-    /// Paths of figures that the file lacks, because an early version wrote it. Their values are 0 and have no meaning.
+    /// Paths of metrics that the file lacks, because an early version wrote it. Their values are 0 and have no meaning.
     #[serde(skip)]
     pub missing: Vec<String>,
-    /// The figures of an epidemic. The figures of a cluster are then missing.
+    /// The metrics of an epidemic. The metrics of a cluster are then missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epidemic: Option<EpidemicResult>,
-    /// The agents that ran the nodes. Missing if the world is not `fleet`.
+    /// The agents that ran the nodes. Missing if the backend is not `fleet`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fleet: Option<FleetResult>,
 }
@@ -219,13 +222,13 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::{Figure, Layers, RecoveryAtLeast};
+    use crate::{Layers, Metric, RecoveryAtLeast};
 
     fn result() -> RunResult {
         let variant = VariantResult {
             name: "delta".into(),
             protocol: "rumormill".into(),
-            world: Some(WorldKind::Local),
+            backend: Some(BackendKind::Local),
             ip: IpVersion::V6,
             nodes: 10,
             measured_seconds: 60.0,
@@ -248,7 +251,7 @@ mod tests {
             method_version: METHOD_VERSION,
             tool: "rumormill 0.1.0".into(),
             seed: u64::MAX,
-            world: WorldKind::Local,
+            backend: BackendKind::Local,
             scenario: "compare".into(),
             scenario_toml: None,
             changed_settings: None,
@@ -264,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn worlds_and_states_are_lower_case_and_missing_hashes_are_left_out() {
+    fn backends_and_states_are_lower_case_and_missing_hashes_are_left_out() {
         let json = json();
         assert_eq!(json["world"], "local");
         assert_eq!(json["verdict"]["status"], "valid");
@@ -279,11 +282,11 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_that_an_old_file_lacks_is_not_zero() {
+    fn a_metric_that_an_old_file_lacks_is_not_zero() {
         let mut json = json();
         json["variants"][0].as_object_mut().expect("a variant").remove("checks_per_period");
         let [new, old] = [result(), RunResult::read(&json).expect("a result")]
-            .map(|result| Figure::find("checks").expect("a figure").value(&result.variants[0]));
+            .map(|result| Metric::find("checks").expect("a metric").value(&result.variants[0]));
         assert_eq!((new, old), (Some(0.98), None));
     }
 
@@ -296,12 +299,12 @@ mod tests {
     }
 
     #[test]
-    fn results_with_impossible_figures_are_rejected() {
+    fn results_with_impossible_metrics_are_rejected() {
         assert_eq!(RunResult::read(&json()), Ok(result()));
         let refusal = |path: &str, value: f64| {
             let mut json = json();
             *json.pointer_mut(path).expect("the field exists") = value.into();
-            RunResult::read(&json).expect_err("an impossible figure")
+            RunResult::read(&json).expect_err("an impossible metric")
         };
         let wire = "/variants/0/bandwidth/wire_bytes_per_node_per_second/mean";
         assert_eq!(

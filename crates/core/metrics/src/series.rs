@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::IpVersion;
 
 use crate::wire_bytes_by_cause;
@@ -35,7 +35,7 @@ pub struct Sample {
     /// Phase of the run.
     pub phase: &'static str,
     /// Traffic of the whole cluster since the run began.
-    pub sent: Ledger,
+    pub sent: TrafficCounters,
     /// Nodes that are up.
     pub nodes_up: u64,
     /// Established connections, each counted once.
@@ -158,7 +158,7 @@ mod tests {
             at,
             wall: at / 10,
             phase: "measure",
-            sent: Ledger { packets: second * 2, ..Ledger::default() },
+            sent: TrafficCounters { packets: second * 2, ..TrafficCounters::default() },
             nodes_up: 3,
             links_up: 3,
             known_pairs: 9,

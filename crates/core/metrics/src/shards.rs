@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Lower, Neither},
-    Family, FigureSpec,
+    Family,
     Level::{Full, Listed, Main, Matrix},
-    Percentiles, Section,
+    MetricSpec, Percentiles, Section,
     Statistic::{Max, P50},
     Summary,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::ShardsCollector;
@@ -68,7 +68,7 @@ const ROW: MetricGroup = MetricGroup::new(Family::Shards, Basis::Times, Cases::N
 pub const UNSERVED: Percentiles = ROW.times(field!(shards?.unserved_us), "unserved", "A shard without a primary is served again", Matrix, Main).measuring_outages();
 /// The row of `shards.refused_us.p50`.
 #[rustfmt::skip]
-pub const REFUSED: FigureSpec = ROW.one(field!(shards?.refused_us).at(P50), "queries-refused", "All queries were refused for", Micros, Lower, Matrix);
+pub const REFUSED: MetricSpec = ROW.one(field!(shards?.refused_us).at(P50), "queries-refused", "All queries were refused for", Micros, Lower, Matrix);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

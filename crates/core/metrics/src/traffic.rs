@@ -5,12 +5,12 @@ mod samples;
 
 use std::time::Duration;
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Cause, Counter, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    Census, FleetResult, Histogram, NodeTraffic, Part, TimedCensus, TransportCounts, WritesAt,
+    CounterSnapshot, FleetResult, Histogram, NodeTraffic, Part, TimedSnapshot, TransportCounts, WritesAt,
     statistics::BATCHES,
     time::micros,
     truth::{GroundTruth, ZoneMap},
@@ -20,12 +20,12 @@ pub(crate) use meter::{AlarmCounts, Meter};
 /// The traffic of the measured phase.
 pub(crate) struct Traffic<'a> {
     pub(crate) scenario: &'a Scenario,
-    /// Censuses at the start, in the middle and at the end of the phase. The middle is missing if the run was interrupted before.
-    pub(crate) before: TimedCensus,
-    pub(crate) half: Option<Census>,
-    pub(crate) after: TimedCensus,
+    /// Snapshots at the start, in the middle and at the end of the phase. The middle is missing if the run was interrupted before.
+    pub(crate) before: TimedSnapshot,
+    pub(crate) half: Option<CounterSnapshot>,
+    pub(crate) after: TimedSnapshot,
     /// The traffic of each node.
-    pub(crate) ledgers: Vec<Ledger>,
+    pub(crate) counters_by_node: Vec<TrafficCounters>,
     /// How long each node was up, in seconds.
     pub(crate) live_seconds: Vec<f64>,
     /// The traffic in each part of the phase, if the run finished it.
@@ -41,16 +41,16 @@ pub(crate) const CONTROL: [Cause; 3] = [Cause::Announce, Cause::Pull, Cause::Dig
 const SILENCE_MIN: Duration = Duration::from_secs(10);
 
 impl<'a> Traffic<'a> {
-    /// The traffic between two censuses, without readings in between.
+    /// The traffic between two snapshots, without readings in between.
     pub(crate) fn between(
         scenario: &'a Scenario,
         truth: &GroundTruth,
-        before: TimedCensus,
-        after: TimedCensus,
+        before: TimedSnapshot,
+        after: TimedSnapshot,
     ) -> Self {
         Self {
             scenario,
-            ledgers: after.census.ledgers_since(&before.census),
+            counters_by_node: after.snapshot.counters_by_node_since(&before.snapshot),
             live_seconds: truth.lives.seconds(&(before.at..after.at)),
             parts: Vec::new(),
             sent_per_second: Histogram::default(),
@@ -66,20 +66,21 @@ impl<'a> Traffic<'a> {
 
     /// Whether a node sent a message with this cause at any time of the run.
     pub(crate) fn has(&self, cause: Cause) -> bool {
-        self.after.census.nodes.iter().any(|node| node.ledger.messages[cause.index()] > 0)
+        self.after.snapshot.nodes.iter().any(|node| node.traffic_counters.messages[cause.index()] > 0)
     }
 
     /// The messages with this cause in the measured phase.
     pub(crate) fn messages(&self, cause: Cause) -> u64 {
-        self.ledgers.iter().map(|ledger| ledger.messages[cause.index()]).sum()
+        self.counters_by_node.iter().map(|traffic_counters| traffic_counters.messages[cause.index()]).sum()
     }
 
     pub(crate) fn transport(&self) -> TransportCounts {
-        let before = &self.before.census;
-        let after = &self.after.census;
-        let dropped = |census: &Census| census.nodes.iter().map(|node| node.messages_dropped).sum::<u64>();
-        TransportCounts::from_ledgers(
-            &self.ledgers,
+        let before = &self.before.snapshot;
+        let after = &self.after.snapshot;
+        let dropped =
+            |snapshot: &CounterSnapshot| snapshot.nodes.iter().map(|node| node.messages_dropped).sum::<u64>();
+        TransportCounts::from_counters_by_node(
+            &self.counters_by_node,
             after.kernel_drops.saturating_sub(before.kernel_drops),
             dropped(after).saturating_sub(dropped(before)),
         )
@@ -87,12 +88,12 @@ impl<'a> Traffic<'a> {
 
     /// Copies of a write beyond the first, per node that applied it. If a message can carry several writes, the receivers count the
     /// copies, and otherwise the senders.
-    pub(crate) fn duplicates(&self, ledger: &Ledger, applied: u64) -> Option<f64> {
+    pub(crate) fn duplicates(&self, traffic_counters: &TrafficCounters, applied: u64) -> Option<f64> {
         let is_single = self.scenario.node.traits.sends_single_writes;
         let copies = if is_single {
-            ledger.messages[Cause::Delta.index()]
+            traffic_counters.messages[Cause::Delta.index()]
         } else {
-            ledger.counter(Counter::WritesReceived)
+            traffic_counters.counter(Counter::WritesReceived)
         };
         let is_counted = applied > 0 && (is_single || copies > 0);
         is_counted.then(|| (copies as f64 / applied as f64 - 1.0).max(0.0))
@@ -105,8 +106,9 @@ impl<'a> Traffic<'a> {
             let tenth = index * length_us..(index + 1) * length_us;
             let of_tenth = |writes: &WritesAt| tenth.contains(&writes.from_us);
             let writes: u64 = over_time.iter().filter(|at| of_tenth(at)).map(|at| at.writes).sum();
-            let control: u64 = CONTROL.iter().map(|cause| part.ledger.messages[cause.index()]).sum();
-            let duplicates = self.duplicates(&part.ledger, part.applied);
+            let control: u64 =
+                CONTROL.iter().map(|cause| part.traffic_counters.messages[cause.index()]).sum();
+            let duplicates = self.duplicates(&part.traffic_counters, part.applied);
             for at in over_time.iter_mut().filter(|at| of_tenth(at)) {
                 at.control_messages_per_write = Some(control as f64 / writes as f64);
                 at.duplicates_per_write = duplicates;
@@ -117,7 +119,7 @@ impl<'a> Traffic<'a> {
     /// The time in the measured phase after which no node sent anything. `None` if that was less than 10 s before its end.
     pub(crate) fn silent_since(&self) -> Option<Duration> {
         let length = (self.after.at - self.before.at) / self.parts.len().max(1) as u32;
-        let silent = self.parts.iter().rev().take_while(|part| part.ledger.packets == 0).count();
+        let silent = self.parts.iter().rev().take_while(|part| part.traffic_counters.packets == 0).count();
         let begins = length * (self.parts.len() - silent) as u32;
         (length * silent as u32 >= SILENCE_MIN && silent < self.parts.len()).then_some(begins)
     }
@@ -125,13 +127,15 @@ impl<'a> Traffic<'a> {
     /// The traffic of each node, by its number.
     pub(crate) fn by_node(&self) -> Vec<NodeTraffic> {
         let zones = ZoneMap::from_scenario(self.scenario);
-        let mut nodes = Vec::with_capacity(self.ledgers.len());
-        for ((id, ledger), &up_seconds) in (0..).map(NodeId).zip(&self.ledgers).zip(&self.live_seconds) {
+        let mut nodes = Vec::with_capacity(self.counters_by_node.len());
+        for ((id, traffic_counters), &up_seconds) in
+            (0..).map(NodeId).zip(&self.counters_by_node).zip(&self.live_seconds)
+        {
             nodes.push(NodeTraffic {
                 zone: zones.name(id).map(str::to_owned),
                 up_seconds,
-                sent_wire_bytes: ledger.wire_bytes(self.scenario.network.ip),
-                received_wire_bytes: ledger.wire_bytes_received,
+                sent_wire_bytes: traffic_counters.wire_bytes(self.scenario.network.ip),
+                received_wire_bytes: traffic_counters.wire_bytes_received,
             });
         }
         nodes
@@ -142,9 +146,10 @@ impl<'a> Traffic<'a> {
         let ip = self.scenario.network.ip;
         for agent in &mut fleet.agents {
             let nodes = agent.first_node as usize..(agent.first_node + agent.nodes) as usize;
-            let own = self.ledgers.get(nodes).unwrap_or_default();
-            agent.wire_bytes = own.iter().map(|ledger| ledger.wire_bytes(ip)).sum();
-            agent.handed_over_wire_bytes = own.iter().map(|ledger| ledger.kernel_bytes(ip)).sum();
+            let own = self.counters_by_node.get(nodes).unwrap_or_default();
+            agent.wire_bytes = own.iter().map(|traffic_counters| traffic_counters.wire_bytes(ip)).sum();
+            agent.handed_over_wire_bytes =
+                own.iter().map(|traffic_counters| traffic_counters.kernel_bytes(ip)).sum();
         }
         fleet
     }
@@ -152,13 +157,17 @@ impl<'a> Traffic<'a> {
 
 /// Whether joins, leaves or faults can change the traffic during the measured phase. Crashes do not count.
 pub(crate) fn changes_traffic(scenario: &Scenario) -> bool {
-    let has_turnover = !scenario.plan.joins.is_empty() || !scenario.plan.leaves.is_empty();
-    has_turnover || scenario.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Crash))
+    let has_churn = !scenario.plan.joins.is_empty() || !scenario.plan.leaves.is_empty();
+    has_churn || scenario.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Crash))
 }
 
 /// Direct liveness checks per protocol period, for the whole cluster.
-pub(crate) fn checks_per_period(ledgers: &[Ledger], measured_seconds: f64, period: Duration) -> f64 {
-    let checks: u64 = ledgers.iter().map(|ledger| ledger.checks).sum();
+pub(crate) fn checks_per_period(
+    counters_by_node: &[TrafficCounters],
+    measured_seconds: f64,
+    period: Duration,
+) -> f64 {
+    let checks: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.checks).sum();
     let periods = measured_seconds / period.as_secs_f64();
     if periods > 0.0 { checks as f64 / periods } else { 0.0 }
 }
@@ -169,10 +178,10 @@ mod tests {
 
     #[test]
     fn the_checks_of_all_nodes_are_counted_together_by_the_protocol_period() {
-        let checks = |checks| Ledger { checks, ..Ledger::default() };
+        let checks = |checks| TrafficCounters { checks, ..TrafficCounters::default() };
         // Two nodes that check once in each of 20 periods, and one that is down.
-        let ledgers = [checks(20), checks(20), checks(0)];
-        assert_eq!(checks_per_period(&ledgers, 10.0, Duration::from_millis(500)), 2.0);
-        assert_eq!(checks_per_period(&ledgers, 0.0, Duration::from_millis(500)), 0.0);
+        let counters_by_node = [checks(20), checks(20), checks(0)];
+        assert_eq!(checks_per_period(&counters_by_node, 10.0, Duration::from_millis(500)), 2.0);
+        assert_eq!(checks_per_period(&counters_by_node, 0.0, Duration::from_millis(500)), 0.0);
     }
 }

@@ -27,7 +27,7 @@ impl Gap {
         vec![
             Self::Family(Family::Detection),
             Self::Family(Family::Membership),
-            Self::Family(Family::Turnover),
+            Self::Family(Family::Churn),
             Self::Field("boot.known_pairs".into()),
         ]
     }
@@ -72,7 +72,7 @@ mod tests {
             ..VariantResult::default()
         };
         assert!(variant.lacks(Unreported::Suspicions) && !variant.lacks(Unreported::Deaths));
-        assert!(detection::FIRST_SUSPECT.at(Statistic::P99).figure().is_unreported(&variant));
-        assert!(!detection::FIRST_DEAD.at(Statistic::P99).figure().is_unreported(&variant));
+        assert!(detection::FIRST_SUSPECT.at(Statistic::P99).metric().is_unreported(&variant));
+        assert!(!detection::FIRST_DEAD.at(Statistic::P99).metric().is_unreported(&variant));
     }
 }

@@ -2,16 +2,16 @@ use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::NodeId;
 
-use crate::{Awaited, ZoneConvergence, ZoneDetection, truth::ZoneMap};
+use crate::{CensoredHistogram, ZoneConvergence, ZoneDetection, truth::ZoneMap};
 
 /// The times that events at one node took to reach another node, by the zones of both nodes.
 #[derive(Debug)]
 pub(crate) struct ZoneTimes<'a> {
     zones: &'a ZoneMap,
     /// By zone of the receiver, then by zone of the origin. The key `None` has the times from all origins.
-    times: BTreeMap<&'a str, BTreeMap<Option<&'a str>, Awaited>>,
+    times: BTreeMap<&'a str, BTreeMap<Option<&'a str>, CensoredHistogram>>,
     /// The times until events reached all nodes of a zone.
-    of_all: BTreeMap<&'a str, Awaited>,
+    of_all: BTreeMap<&'a str, CensoredHistogram>,
 }
 
 impl<'a> ZoneTimes<'a> {
@@ -56,7 +56,7 @@ impl<'a> ZoneTimes<'a> {
     pub(crate) fn convergence(&self) -> BTreeMap<String, ZoneConvergence> {
         let mut by_zone = BTreeMap::new();
         for (zone, times) in &self.times {
-            let t100_us = self.of_all.get(zone).map(Awaited::summary).unwrap_or_default();
+            let t100_us = self.of_all.get(zone).map(CensoredHistogram::summary).unwrap_or_default();
             let mut report = ZoneConvergence { t100_us, ..ZoneConvergence::default() };
             for (from, times) in times {
                 match from {
@@ -80,7 +80,7 @@ impl<'a> ZoneTimes<'a> {
         }
         for (name, zone) in &mut all {
             let times = self.times.get(name.as_str()).and_then(|times| times.get(&None));
-            zone.pairs_us = times.map(Awaited::summary).unwrap_or_default();
+            zone.pairs_us = times.map(CensoredHistogram::summary).unwrap_or_default();
         }
         all
     }

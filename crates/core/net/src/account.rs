@@ -1,8 +1,8 @@
 use quinn_proto::FrameStats;
 
-use crate::Ledger;
+use crate::TrafficCounters;
 
-/// The class of a packet in the ledger.
+/// The class of a packet in the traffic counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
     /// Part of a handshake, or the refusal of a connection. It may carry other data too.
@@ -53,14 +53,19 @@ impl Class {
     }
 
     /// Counts a packet of this class and size. `message_bytes` is the part that has counted as messages.
-    pub(crate) const fn count(self, size: usize, message_bytes: usize, ledger: &mut Ledger) {
-        ledger.packets += 1;
-        ledger.quic_bytes += size as u64;
+    pub(crate) const fn count(
+        self,
+        size: usize,
+        message_bytes: usize,
+        traffic_counters: &mut TrafficCounters,
+    ) {
+        traffic_counters.packets += 1;
+        traffic_counters.quic_bytes += size as u64;
         let rest = (size - message_bytes) as u64;
         match self {
-            Self::Handshake => ledger.handshake_bytes += rest,
-            Self::Ack => ledger.ack_bytes += rest,
-            Self::Close => ledger.close_bytes += rest,
+            Self::Handshake => traffic_counters.handshake_bytes += rest,
+            Self::Ack => traffic_counters.ack_bytes += rest,
+            Self::Close => traffic_counters.close_bytes += rest,
             Self::Data => {}
         }
     }

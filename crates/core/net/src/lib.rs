@@ -1,10 +1,10 @@
-//! Manages the QUIC connections of a gossip node in all worlds: dialling, framing, transport settings and
+//! Manages the QUIC connections of a gossip node in all backends: dialling, framing, transport settings and
 //! accounting. This crate does no I/O.
 //!
 //! Read [`QuicNode`] first. It combines a protocol and its QUIC endpoint in one state machine. It runs on
 //! sockets or in the simulator. [`Lifecycle`] lets it pause, crash and restart. [`Links`] is the connection
 //! policy. It decides when to dial, keep and close connections. [`Uplink`] models the network with latency,
-//! loss and faults. [`Egress`] holds the packets in flight. [`Ledger`] counts what a node sent, and
+//! loss and faults. [`Egress`] holds the packets in flight. [`TrafficCounters`] counts what a node sent, and
 //! [`tls`] authenticates the nodes.
 
 mod account;
@@ -13,7 +13,6 @@ mod clock;
 mod connection;
 mod directory;
 mod frame;
-mod ledger;
 mod lifecycle;
 mod links;
 mod name;
@@ -22,6 +21,7 @@ mod pace;
 mod quic_node;
 mod table;
 pub mod tls;
+mod traffic_counters;
 mod transport;
 mod unsent;
 mod waiting;
@@ -29,8 +29,7 @@ mod waiting;
 pub use action::Action;
 pub use directory::{Directory, MAX_ADDRESSES};
 pub use frame::{FrameReader, Oversized, frame};
-pub use ledger::Ledger;
-pub use lifecycle::{Generation, Inspection, Lifecycle, NodeCensus, NodeGeneration, NodeLook, moved};
+pub use lifecycle::{Generation, Inspection, Lifecycle, NodeGeneration, NodeLook, NodeSnapshot, moved};
 pub use links::{CloseReason, LinkAction, Links};
 pub use name::{node_named, server_name};
 pub use network::{
@@ -39,6 +38,7 @@ pub use network::{
 };
 pub use pace::{NodeClock, Pace};
 pub use quic_node::{Credentials, Identify, QuicNode, QuicTemplate, Transmit};
+pub use traffic_counters::TrafficCounters;
 pub use transport::{MAX_PACKET_BYTES, transport};
 
 /// Congestion marks of a packet (ECN).

@@ -3,10 +3,10 @@ use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 use rumormill_protocol::{Command, Meshes, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
 use serde::{Deserialize, Serialize};
 
-use crate::{Ledger, NodeClock, Pace};
+use crate::{NodeClock, Pace, TrafficCounters};
 
 /// One generation of a node: a protocol together with its transport. It does no I/O and reads no clock. Inputs
-/// are commands, timeouts and packets. Outputs are packets and events. Each world adds how packets get in, and
+/// are commands, timeouts and packets. Outputs are packets and events. Each backend adds how packets get in, and
 /// how packets and events get out.
 pub trait NodeGeneration: Sized {
     /// The data to create generations of nodes. All nodes share it.
@@ -32,7 +32,7 @@ pub trait NodeGeneration: Sized {
     fn poll_timeout(&self) -> Option<Time>;
 
     /// Adds the traffic that was sent until `now`.
-    fn count_in(&self, now: Time, sent: &mut Ledger);
+    fn count_in(&self, now: Time, sent: &mut TrafficCounters);
 
     /// Established connections.
     fn links_up(&self) -> usize;
@@ -89,7 +89,7 @@ pub const fn moved(address: SocketAddr, moves: u16) -> SocketAddr {
     }
 }
 
-/// A node in all its generations. It can pause, crash and restart, and has its own clock. Each world adds the
+/// A node in all its generations. It can pause, crash and restart, and has its own clock. Each backend adds the
 /// node's socket.
 pub struct Lifecycle<M> {
     generation: Generation,
@@ -104,7 +104,7 @@ pub struct Lifecycle<M> {
 /// Traffic and dropped messages of earlier generations.
 #[derive(Default)]
 struct Past {
-    ledger: Ledger,
+    traffic_counters: TrafficCounters,
     messages_dropped: u64,
 }
 
@@ -179,8 +179,8 @@ impl<M: NodeGeneration> Lifecycle<M> {
         let own = self.own_time(now);
         let (State::Running(current) | State::Paused(current, _)) = &self.state else { return };
         let past = self.past.get_or_insert_default();
-        current.count_in(own, &mut past.ledger);
-        past.ledger.add_counters(current.view());
+        current.count_in(own, &mut past.traffic_counters);
+        past.traffic_counters.add_counters(current.view());
         past.messages_dropped += current.messages_dropped();
         self.state = State::Crashed;
     }
@@ -225,23 +225,32 @@ impl<M: NodeGeneration> Lifecycle<M> {
     }
 
     /// The counters of the node. Those of its socket are missing.
-    pub fn census(&self, now: Time) -> NodeCensus {
+    pub fn snapshot(&self, now: Time) -> NodeSnapshot {
         let NodeLook { links_up, links_pending, alive, crashed, queues, meshes } = self.look();
         let messages_dropped = self.current().map_or(0, M::messages_dropped)
             + self.past.as_ref().map_or(0, |past| past.messages_dropped);
-        let mut ledger = Ledger::default();
-        self.count_in(now, &mut ledger);
-        NodeCensus { ledger, links_up, links_pending, alive, messages_dropped, crashed, queues, meshes }
+        let mut traffic_counters = TrafficCounters::default();
+        self.count_in(now, &mut traffic_counters);
+        NodeSnapshot {
+            traffic_counters,
+            links_up,
+            links_pending,
+            alive,
+            messages_dropped,
+            crashed,
+            queues,
+            meshes,
+        }
     }
 
     /// Adds the traffic of all generations.
-    pub fn count_in(&self, now: Time, sent: &mut Ledger) {
+    pub fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
         if let Some(current) = self.current() {
             current.count_in(self.own_time(now), sent);
             sent.add_counters(current.view());
         }
         if let Some(past) = &self.past {
-            sent.add(&past.ledger);
+            sent.add(&past.traffic_counters);
         }
     }
 
@@ -295,9 +304,9 @@ pub struct NodeLook {
 
 /// The counters of one node.
 #[derive(Clone, Debug, Default)]
-pub struct NodeCensus {
+pub struct NodeSnapshot {
     /// Traffic that the node sent.
-    pub ledger: Ledger,
+    pub traffic_counters: TrafficCounters,
     /// Established connections.
     pub links_up: usize,
     /// Connections that the node wants but does not have yet.
@@ -315,8 +324,8 @@ pub struct NodeCensus {
     pub meshes: Option<Meshes>,
 }
 
-impl NodeCensus {
-    /// The part of the census that progress reports need.
+impl NodeSnapshot {
+    /// The part of the snapshot that progress reports need.
     pub const fn look(&self) -> NodeLook {
         let Self { links_up, links_pending, alive, crashed, queues, meshes, .. } = *self;
         NodeLook { links_up, links_pending, alive, crashed, queues, meshes }

@@ -1,10 +1,10 @@
-//! Models the network for the packets of one sender. All worlds use the same model.
+//! Models the network for the packets of one sender. All backends use the same model.
 
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{IpVersion, NodeId, NodeSet};
 
-use crate::Ledger;
+use crate::TrafficCounters;
 
 mod access;
 mod egress;
@@ -97,13 +97,13 @@ impl NetworkConfig {
         }
     }
 
-    /// Counts packets to the node `to` in the ledger of their sender. `bytes` is their total UDP payload.
+    /// Counts packets to the node `to` in the traffic counters of their sender. `bytes` is their total UDP payload.
     /// Only for packets that do not pass [`Uplink`].
-    pub fn count(&self, ledger: &mut Ledger, to: NodeId, packets: u64, bytes: u64) {
-        ledger.packets += packets;
-        ledger.quic_bytes += bytes;
+    pub fn count(&self, traffic_counters: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
+        traffic_counters.packets += packets;
+        traffic_counters.quic_bytes += bytes;
         if let Some(zones) = &self.zones {
-            *ledger.to_zone(zones.zone(to)) += bytes + packets * self.ip.header_bytes();
+            *traffic_counters.to_zone(zones.zone(to)) += bytes + packets * self.ip.header_bytes();
         }
     }
 

@@ -11,7 +11,7 @@ use rumormill_protocol::{
 use web_time::Instant;
 
 use crate::{
-    Generation, Ledger, NodeGeneration,
+    Generation, NodeGeneration, TrafficCounters,
     account::{Class, ConnectionPhase, has_messages},
     clock::Epoch,
     connection::{Connection, Stage},
@@ -104,7 +104,7 @@ pub struct QuicNode {
     connections: ConnectionTable,
     responses: VecDeque<Response>,
     events: VecDeque<Event>,
-    ledger: Ledger,
+    traffic_counters: TrafficCounters,
     scratch: Vec<u8>,
 }
 
@@ -124,8 +124,8 @@ impl QuicNode {
         ecn: Option<EcnCodepoint>,
         data: BytesMut,
     ) {
-        self.ledger.packets_received += 1;
-        self.ledger.wire_bytes_received +=
+        self.traffic_counters.packets_received += 1;
+        self.traffic_counters.wire_bytes_received +=
             data.len() as u64 + IpVersion::from_address(from.ip()).header_bytes();
         // Only a datagram with a short header can cause a stateless reset.
         let short_header = data.first().is_some_and(|first| first & 0x80 == 0);
@@ -139,11 +139,11 @@ impl QuicNode {
             }
             Some(DatagramEvent::NewConnection(incoming)) => self.accept(now, incoming),
             Some(DatagramEvent::Response(transmit)) if short_header => {
-                self.ledger.garbage_packets += 1;
+                self.traffic_counters.garbage_packets += 1;
                 self.respond(&transmit, Class::Close, answer);
             }
             Some(DatagramEvent::Response(transmit)) => self.respond(&transmit, Class::Handshake, answer),
-            None => self.ledger.garbage_packets += 1,
+            None => self.traffic_counters.garbage_packets += 1,
         }
     }
 
@@ -169,8 +169,8 @@ impl QuicNode {
     }
 
     /// The traffic of the node so far.
-    pub const fn ledger(&self) -> &Ledger {
-        &self.ledger
+    pub const fn traffic_counters(&self) -> &TrafficCounters {
+        &self.traffic_counters
     }
 
     /// The address of the node.
@@ -194,10 +194,10 @@ impl QuicNode {
         self.links.allow_dials(now, may_dial);
     }
 
-    /// Returns the next packet to send, and counts it in the ledger.
+    /// Returns the next packet to send, and counts it in the traffic counters.
     fn next_packet(&mut self, now: Time, buf: &mut Vec<u8>) -> Option<Transmit> {
         if let Some(response) = self.responses.pop_front() {
-            response.class.count(response.transmit.size, 0, &mut self.ledger);
+            response.class.count(response.transmit.size, 0, &mut self.traffic_counters);
             buf.extend_from_slice(&response.bytes);
             return Some(response.transmit);
         }
@@ -209,11 +209,11 @@ impl QuicNode {
                 if let Some(transmit) = quic.poll_transmit(instant, 1, buf) {
                     let after = quic.stats().frame_tx;
                     let message_bytes = match has_messages(&before, &after) {
-                        true => unsent.leave(transmit.size, &mut self.ledger),
+                        true => unsent.leave(transmit.size, &mut self.traffic_counters),
                         false => 0,
                     };
                     let class = Class::from_frames(state, &before, &after);
-                    class.count(transmit.size, message_bytes, &mut self.ledger);
+                    class.count(transmit.size, message_bytes, &mut self.traffic_counters);
                     return Some(Transmit::new(&transmit));
                 }
             }
@@ -235,7 +235,7 @@ impl QuicNode {
                 self.connections.insert(handle, Connection::new(quic, stage, self.links.config()));
             }
             Err(error) => {
-                self.ledger.handshakes_failed += 1;
+                self.traffic_counters.handshakes_failed += 1;
                 if let Some(transmit) = error.response {
                     self.respond(&transmit, Class::Handshake, answer);
                 }
@@ -280,7 +280,7 @@ impl NodeGeneration for QuicNode {
             connections: ConnectionTable::default(),
             responses: VecDeque::new(),
             events: VecDeque::new(),
-            ledger: Ledger::default(),
+            traffic_counters: TrafficCounters::default(),
             scratch: Vec::new(),
         }
     }
@@ -310,8 +310,8 @@ impl NodeGeneration for QuicNode {
         timeouts.into_iter().flatten().min()
     }
 
-    fn count_in(&self, _now: Time, sent: &mut Ledger) {
-        sent.add(&self.ledger);
+    fn count_in(&self, _now: Time, sent: &mut TrafficCounters) {
+        sent.add(&self.traffic_counters);
     }
 
     fn view(&self) -> &dyn View {

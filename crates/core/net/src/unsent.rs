@@ -2,7 +2,7 @@ use std::collections::VecDeque;
 
 use rumormill_protocol::Cause;
 
-use crate::{Ledger, transport::DATAGRAM_BUFFER_BYTES};
+use crate::{TrafficCounters, transport::DATAGRAM_BUFFER_BYTES};
 
 /// Size of a packet without frames: flags, connection ID, packet number and authentication tag.
 const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;
@@ -34,19 +34,23 @@ impl Unsent {
     }
 
     /// Counts the messages in a packet of this size. Returns their bytes.
-    pub(crate) fn leave(&mut self, packet_bytes: usize, ledger: &mut Ledger) -> usize {
+    pub(crate) fn leave(&mut self, packet_bytes: usize, traffic_counters: &mut TrafficCounters) -> usize {
         let room = packet_bytes.saturating_sub(PACKET_OVERHEAD_BYTES);
-        let datagrams = fill(&mut self.datagrams, room, ledger);
+        let datagrams = fill(&mut self.datagrams, room, traffic_counters);
         self.datagram_bytes -= datagrams;
-        datagrams + fill(&mut self.stream, room - datagrams, ledger)
+        datagrams + fill(&mut self.stream, room - datagrams, traffic_counters)
     }
 }
 
-fn fill(messages: &mut VecDeque<(Cause, usize)>, room: usize, ledger: &mut Ledger) -> usize {
+fn fill(
+    messages: &mut VecDeque<(Cause, usize)>,
+    room: usize,
+    traffic_counters: &mut TrafficCounters,
+) -> usize {
     let mut filled = 0;
     while let Some((cause, left)) = messages.front_mut() {
         let bytes = (*left).min(room - filled);
-        ledger.message_part(*cause, bytes);
+        traffic_counters.message_part(*cause, bytes);
         filled += bytes;
         *left -= bytes;
         if *left > 0 {
@@ -63,22 +67,25 @@ mod tests {
 
     #[test]
     fn a_message_counts_with_the_packets_that_carry_it() {
-        let (mut unsent, mut ledger) = (Unsent::default(), Ledger::default());
+        let (mut unsent, mut traffic_counters) = (Unsent::default(), TrafficCounters::default());
         unsent.push(Cause::Delta, 2_000);
         unsent.push_datagram(Cause::Probe, 40);
-        assert_eq!(unsent.leave(1_200, &mut ledger), 1_174);
-        assert_eq!([Cause::Probe, Cause::Delta].map(|cause| ledger.compressed[cause.index()]), [40, 1_134]);
-        assert_eq!(unsent.leave(1_000, &mut ledger), 2_000 - 1_134);
-        assert_eq!(unsent.leave(1_000, &mut ledger), 0, "a retransmission is overhead");
-        assert_eq!(ledger.compressed.iter().sum::<u64>(), 2_040);
+        assert_eq!(unsent.leave(1_200, &mut traffic_counters), 1_174);
+        assert_eq!(
+            [Cause::Probe, Cause::Delta].map(|cause| traffic_counters.compressed[cause.index()]),
+            [40, 1_134]
+        );
+        assert_eq!(unsent.leave(1_000, &mut traffic_counters), 2_000 - 1_134);
+        assert_eq!(unsent.leave(1_000, &mut traffic_counters), 0, "a retransmission is overhead");
+        assert_eq!(traffic_counters.compressed.iter().sum::<u64>(), 2_040);
     }
 
     #[test]
     fn datagrams_that_quic_drops_never_count() {
-        let (mut unsent, mut ledger) = (Unsent::default(), Ledger::default());
+        let (mut unsent, mut traffic_counters) = (Unsent::default(), TrafficCounters::default());
         (0..100).for_each(|_| unsent.push_datagram(Cause::Probe, 1_000));
-        while unsent.leave(1_200, &mut ledger) > 0 {}
+        while unsent.leave(1_200, &mut traffic_counters) > 0 {}
         // Datagrams are dropped when more than 16 KiB wait, before the next one is added.
-        assert_eq!(ledger.compressed[Cause::Probe.index()], 17_000);
+        assert_eq!(traffic_counters.compressed[Cause::Probe.index()], 17_000);
     }
 }

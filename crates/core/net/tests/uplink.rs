@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_net::{Carrier, Ledger, NetworkConfig, Path, Uplink, Zones};
+use rumormill_net::{Carrier, NetworkConfig, Path, TrafficCounters, Uplink, Zones};
 use rumormill_protocol::{NodeId, Time};
 
 const LATENCY: Duration = Duration::from_millis(20);
@@ -39,9 +39,10 @@ fn packets_without_room_in_the_queue_do_not_count_for_the_zone_of_their_receiver
             uplink.send(Time::ZERO, Some(NodeId(receiver)), Carrier::Udp, 1_000);
         }
     }
-    let mut ledger = Ledger { packets: 2_000, quic_bytes: 2_000 * 1_000, ..Ledger::default() };
-    uplink.count_in(Time(u64::MAX), &mut ledger);
+    let mut traffic_counters =
+        TrafficCounters { packets: 2_000, quic_bytes: 2_000 * 1_000, ..TrafficCounters::default() };
+    uplink.count_in(Time(u64::MAX), &mut traffic_counters);
     // A packet has 28 bytes of headers. The queue to the other zone has room for 262,144 bytes, which are 255 packets.
-    assert_eq!(ledger.wire_bytes_to_zones, [1_000 * 1_028, 255 * 1_028]);
-    assert_eq!((ledger.packets, ledger.crowded_out), (1_255, 745));
+    assert_eq!(traffic_counters.wire_bytes_to_zones, [1_000 * 1_028, 255 * 1_028]);
+    assert_eq!((traffic_counters.packets, traffic_counters.crowded_out), (1_255, 745));
 }

@@ -1,7 +1,7 @@
 use std::{any::Any, fmt, sync::Arc, time::Duration};
 
 use crate::{
-    Command, Conductor, Configs, DecodeError, LinkEvent, NodeId, Output, Protocol, Sizes, Start,
+    Command, Configs, DecodeError, ExternalDriver, LinkEvent, NodeId, Output, Protocol, Sizes, Start,
     StreamLimits, Time, Transport, View, Wire,
 };
 
@@ -101,8 +101,8 @@ pub trait AnyProtocol: Send + Sync {
     /// See [`Protocol::TRANSPORT`].
     fn transport(&self) -> Transport;
 
-    /// See [`Protocol::conductor`].
-    fn conductor(&self) -> Option<Arc<dyn Conductor>>;
+    /// See [`Protocol::driver`].
+    fn driver(&self) -> Option<Arc<dyn ExternalDriver>>;
 
     /// See [`Protocol::new`].
     fn node(&self, start: &Start, now: Time) -> Box<dyn AnyNode>;
@@ -120,8 +120,8 @@ impl<P: Protocol + Send + 'static> AnyProtocol for Configured<P> {
         P::TRANSPORT
     }
 
-    fn conductor(&self) -> Option<Arc<dyn Conductor>> {
-        P::conductor(self.0.common())
+    fn driver(&self) -> Option<Arc<dyn ExternalDriver>> {
+        P::driver(self.0.common())
     }
 
     fn node(&self, start: &Start, now: Time) -> Box<dyn AnyNode> {

@@ -11,7 +11,7 @@ pub struct Dot {
     pub counter: u64,
 }
 
-/// An event in a node. Events contain no time. The world adds it, so the protocol does not know that it is
+/// An event in a node. Events contain no time. The backend adds it, so the protocol does not know that it is
 /// measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Event {

@@ -1,7 +1,7 @@
-//! The types that all protocols, worlds and measurements share.
+//! The types that all protocols, backends and measurements share.
 //!
 //! Read [`Protocol`] first. A protocol is a state machine without I/O, clock or global randomness, and its
-//! documentation explains how a world drives it. [`Wire`] defines how messages are encoded. With [`ProtocolSpec`], a
+//! documentation explains how a backend drives it. [`Wire`] defines how messages are encoded. With [`ProtocolSpec`], a
 //! protocol states its name, settings, limits and memory.
 
 mod any_node;
@@ -51,7 +51,7 @@ pub use node_set::NodeSet;
 pub use output::{Channel, LinkEvent, Output, Transport};
 pub use printable::{is_hidden, printable, printable_lines};
 pub use product::{FileFormat, Notation, Product, ProductKey, Similar};
-pub use protocol::{Conductor, Protocol, Start, StreamLimits};
+pub use protocol::{ExternalDriver, Protocol, Start, StreamLimits};
 /// Methods that draw numbers from [`Random`].
 pub use rand::RngExt;
 pub use random::{Purpose, Random, generator, stream};

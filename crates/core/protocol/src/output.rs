@@ -2,24 +2,24 @@ use std::net::SocketAddr;
 
 use crate::{Cause, Event, NodeId};
 
-/// A request from the protocol to the world. See [`crate::Protocol`] for the order of calls.
+/// A request from the protocol to the backend. See [`crate::Protocol`] for the order of calls.
 #[derive(Debug)]
 pub enum Output<M> {
-    /// Keep a connection to this peer until [`Output::Disconnect`]. The world dials it if necessary.
+    /// Keep a connection to this peer until [`Output::Disconnect`]. The backend dials it if necessary.
     Connect(NodeId),
-    /// The connection to this peer is not needed any more. The world may close it when it is idle.
+    /// The connection to this peer is not needed any more. The backend may close it when it is idle.
     Disconnect(NodeId),
-    /// This node has received everything that it wants from the peer. The world closes the connection
+    /// This node has received everything that it wants from the peer. The backend closes the connection
     /// immediately, unless `Connect` keeps it. Data in flight is lost.
     Release(NodeId),
-    /// This node learned the address of a member, so the world can dial it from now on.
+    /// This node learned the address of a member, so the backend can dial it from now on.
     Introduce {
         /// The member.
         id: NodeId,
         /// Its address.
         address: SocketAddr,
     },
-    /// Send a message to a peer. Without a connection, the world dials first.
+    /// Send a message to a peer. Without a connection, the backend dials first.
     Send {
         /// The receiver.
         to: NodeId,

@@ -6,7 +6,7 @@ use crate::{Command, LinkEvent, NodeId, Output, Time, Transport, Unreported, Vie
 ///
 /// # Driving it
 /// There are three groups of methods: `handle_*` for inputs, `poll_*` for outputs, and [`view`](Self::view)
-/// for reading. The world makes one or several `handle_*` calls for the same time. Then it calls
+/// for reading. The backend makes one or several `handle_*` calls for the same time. Then it calls
 /// [`poll_output`](Self::poll_output) until that returns `None`. It waits until
 /// [`poll_timeout`](Self::poll_timeout) or the next input, whichever is earlier. A timeout may be late, but
 /// never early.
@@ -34,7 +34,7 @@ pub trait Protocol: Sized {
 
     /// The driver of nodes that keep their own time, such as those in another process. Other nodes only act in `handle_*` calls.
     /// Only the simulator with [`Transport::Sockets`] asks for it.
-    fn conductor(_config: &Self::Config) -> Option<Arc<dyn Conductor>> {
+    fn driver(_config: &Self::Config) -> Option<Arc<dyn ExternalDriver>> {
         None
     }
 
@@ -77,7 +77,7 @@ pub trait Protocol: Sized {
         StreamLimits::default()
     }
 
-    /// The next request to the world, if any.
+    /// The next request to the backend, if any.
     fn poll_output(&mut self) -> Option<Output<Self::Message>>;
 
     /// The time of the next [`handle_timeout`](Self::handle_timeout), on the node's own clock.
@@ -88,7 +88,7 @@ pub trait Protocol: Sized {
 }
 
 /// Drives nodes that keep their own time. The simulator lets them run before each of its events.
-pub trait Conductor: Send + Sync {
+pub trait ExternalDriver: Send + Sync {
     /// Lets the nodes run until `end`, or until the first time at which one of them has an output. Adds these nodes to `woken`, and returns
     /// the time.
     fn run_until(&self, end: Time, woken: &mut Vec<NodeId>) -> Time;

@@ -22,7 +22,7 @@ pub enum Purpose {
     /// Times, nodes and values of proposals.
     Proposals = 5,
     /// Times and nodes of joins and leaves.
-    Turnover = 6,
+    Churn = 6,
     /// Nodes, keys and values of writes at fixed times.
     FixedWrites = 7,
     /// Times, nodes and keys of the writes in the warm-up. So its length does not change the measured writes.

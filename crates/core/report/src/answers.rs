@@ -1,6 +1,6 @@
 //! The answers to the questions of a scenario: what gossip costs, how fast failures and writes are known, what nodes
 //! believed by mistake, and how long they recovered. The terminal and `result.md` begin with them as sentences, and
-//! `report.html` and pictures show them with charts.
+//! `report.html` and charts show them with charts.
 
 mod better;
 mod false_deaths;
@@ -8,7 +8,7 @@ mod missed;
 mod questions;
 
 use rumormill_metrics::{
-    Basis, ConcernKind, Family, FigureSpec, MetricValue, Record, RunResult,
+    AnomalyKind, Basis, Family, MetricSpec, MetricValue, Record, RunResult,
     Statistic::P50,
     VariantResult, VerdictStatus,
     bandwidth::WIRE,
@@ -21,7 +21,7 @@ use crate::{
     Index,
     chart_bar::{Bar, bar},
     estimates::{VariantRuns, cells},
-    figures::{
+    metrics::{
         LONGER, SLOW_WRITES, busiest, has_slow_writes, is_mostly_handshakes, plus_minus, share_of_handshakes,
     },
     outcome::deaths as mean_deaths,
@@ -39,25 +39,25 @@ use rumormill_scenario::FaultKind;
 
 const BANDWIDTH: &str = "Bandwidth";
 const NOTICED_US: f64 = 100_000.0;
-const UNSERVED: FigureSpec = shards::UNSERVED.at(P50);
+const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
 
 /// The answer to one question.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Answer {
     pub(crate) question: &'static str,
-    /// The main figure. If variants differ, it is a range.
-    pub(crate) figure: String,
-    /// Continues the figure in words.
+    /// The main metric. If variants differ, it is a range.
+    pub(crate) metric: String,
+    /// Continues the metric in words.
     pub(crate) meaning: String,
-    /// The answer without a picture, as a sentence without a full stop. `None` if it is not worth one.
+    /// The answer without a chart, as a sentence without a full stop. `None` if it is not worth one.
     pub(crate) sentence: Option<String>,
     pub(crate) shown: Shown,
 }
 
-/// The picture of an answer.
+/// The chart of an answer.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Shown {
-    /// A picture would contain only the main figure.
+    /// A chart would contain only the main metric.
     Nothing,
     Bars(Vec<Bar>),
     /// The traffic of the only variant over time.
@@ -65,11 +65,11 @@ pub(crate) enum Shown {
 }
 
 impl Answer {
-    /// The figure in large letters. `None` if bars compare variants, because a range over competitors answers nothing.
+    /// The metric in large letters. `None` if bars compare variants, because a range over competitors answers nothing.
     pub(crate) fn headline(&self) -> Option<&str> {
         match &self.shown {
             Shown::Bars(bars) if bars.iter().any(|bar| bar.variant.is_some()) => None,
-            _ => Some(&self.figure),
+            _ => Some(&self.metric),
         }
     }
 
@@ -84,11 +84,11 @@ pub fn worst(result: &RunResult) -> Option<String> {
     if let Some(sentence) = leading(result) {
         return Some(format!("{sentence}."));
     }
-    let concerns = result.variants.iter().filter_map(|variant| {
-        let worst = variant.concerns.first().filter(|concern| concern.is_bad())?;
+    let anomalies = result.variants.iter().filter_map(|variant| {
+        let worst = variant.anomalies.first().filter(|anomaly| anomaly.is_bad())?;
         Some((worst, &variant.name))
     });
-    let (worst, name) = concerns.min_by_key(|(concern, _)| concern.kind)?;
+    let (worst, name) = anomalies.min_by_key(|(anomaly, _)| anomaly.kind)?;
     let name = if result.variants.len() > 1 { format!("{name}: ") } else { String::new() };
     Some(format!("{name}{worst}."))
 }
@@ -97,7 +97,7 @@ pub fn worst(result: &RunResult) -> Option<String> {
 fn leading(result: &RunResult) -> Option<String> {
     let [only] = &result.variants[..] else { return None };
     let deaths = only.detection.deaths_in_reach.filter(|deaths| deaths.nodes > 0)?;
-    let is_worst = only.concerns.first().is_none_or(|concern| concern.kind >= ConcernKind::FalseDeath);
+    let is_worst = only.anomalies.first().is_none_or(|anomaly| anomaly.kind >= AnomalyKind::FalseDeath);
     if !is_worst || !result.verdict.status.is_valid() {
         return None;
     }
@@ -105,7 +105,7 @@ fn leading(result: &RunResult) -> Option<String> {
     answer(&result.variants)?.sentence
 }
 
-/// The answer of a comparison, the worst thing that happened, and then all answers as sentences. Figures that are not valid give no answers.
+/// The answer of a comparison, the worst thing that happened, and then all answers as sentences. Metrics that are not valid give no answers.
 pub(crate) fn in_words(result: &RunResult) -> String {
     let sentences = [comparison(result), worst(result), Some(all_answers(result))];
     sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
@@ -136,9 +136,9 @@ fn all_answers(result: &RunResult) -> String {
             Some("This machine was too busy, so the times are not valid.".to_owned())
         }
         VerdictStatus::Saturated => {
-            return "This machine was too slow for the run. The figures are not valid.".to_owned();
+            return "This machine was too slow for the run. The metrics are not valid.".to_owned();
         }
-        VerdictStatus::Invalid => return "The run is incomplete. The figures are not valid.".to_owned(),
+        VerdictStatus::Invalid => return "The run is incomplete. The metrics are not valid.".to_owned(),
     };
     let first = leading(result);
     let sentences = answers.into_iter().filter_map(|answer| answer.sentence);
@@ -198,15 +198,15 @@ fn repeated(row: &VariantRuns<'_>) -> String {
     sentences.join(" ")
 }
 
-/// A sentence with the mean of a figure in place of `{}`. `None` if the mean is only a lower bound.
-fn mean_sentence(row: &VariantRuns<'_>, figure: FigureSpec, sentence: &str) -> Option<String> {
-    let figure = figure.figure();
-    let estimate = row.estimate(&figure.path).filter(|estimate| !estimate.is_bound)?;
-    Some(sentence.replace("{}", &estimate.shown(figure.unit)) + ".")
+/// A sentence with the mean of a metric in place of `{}`. `None` if the mean is only a lower bound.
+fn mean_sentence(row: &VariantRuns<'_>, metric: MetricSpec, sentence: &str) -> Option<String> {
+    let metric = metric.metric();
+    let estimate = row.estimate(&metric.path).filter(|estimate| !estimate.is_bound)?;
+    Some(sentence.replace("{}", &estimate.shown(metric.unit)) + ".")
 }
 
 /// The runs in which a count is above 0, such as `2 of 5`. `None` if there are none.
-fn runs_with(row: &VariantRuns<'_>, count: FigureSpec) -> Option<String> {
+fn runs_with(row: &VariantRuns<'_>, count: MetricSpec) -> Option<String> {
     let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(&count.path())).collect();
     let above_zero = counts.iter().filter(|count| **count > 0.0).count();
     (above_zero > 0).then(|| format!("{above_zero} of {}", counts.len()))
@@ -215,7 +215,7 @@ fn runs_with(row: &VariantRuns<'_>, count: FigureSpec) -> Option<String> {
 /// How long shards had no primary. The worst run counts, because users of the shard then have no service.
 fn outage(row: &VariantRuns<'_>) -> Option<String> {
     let usual = row.estimate(&UNSERVED.path()).filter(|usual| !usual.is_bound)?;
-    let worst = row.worst(&UNSERVED.figure()).filter(|worst| !worst.is_bound)?;
+    let worst = row.worst(&UNSERVED.metric()).filter(|worst| !worst.is_bound)?;
     let [usual, worst] = [usual.interval.mean, worst.range[1]].map(|us| units::duration_us(us as u64));
     Some(format!(
         "A shard without a primary is served again after {usual}, and after {worst} in the worst case."
@@ -233,7 +233,7 @@ fn costs(rows: &[VariantRuns<'_>]) -> String {
     format!("Each node sends {least} ({}) to {most} ({}).", cheap.name(), dear.name())
 }
 
-/// The answers that this result has. Without records, the cost has no picture over time.
+/// The answers that this result has. Without records, the cost has no chart over time.
 pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
     let variants = &result.variants;
     if variants.iter().any(|variant| variant.epidemic.is_some()) {
@@ -317,7 +317,7 @@ fn writes(variants: &[VariantResult]) -> Option<Answer> {
     {
         answer.sentence = Some(format!(
             "Half of the writes reach all nodes within {}, and 99 % within {}",
-            answer.figure,
+            answer.metric,
             text(most)
         ));
     }
@@ -328,15 +328,15 @@ fn is_about_the_start(variant: &VariantResult) -> bool {
     variant.boot.mode == "join" && variant.convergence.writes == 0 && variant.faults.is_empty()
 }
 
-fn measured(variant: &VariantResult, row: FigureSpec) -> Option<(Unit, MetricValue)> {
+fn measured(variant: &VariantResult, row: MetricSpec) -> Option<(Unit, MetricValue)> {
     // With few failures, tables have the longest time instead of the median.
-    let figure = row.figure();
-    let are_few = figure.family == Family::Detection && !variant.detection.each.is_empty();
-    let figure = figure.maximum().filter(|_| are_few).unwrap_or(&figure);
-    Some((figure.unit, figure.get(variant)?))
+    let metric = row.metric();
+    let are_few = metric.family == Family::Detection && !variant.detection.each.is_empty();
+    let metric = metric.maximum().filter(|_| are_few).unwrap_or(&metric);
+    Some((metric.unit, metric.get(variant)?))
 }
 
-/// A bar for a figure. Times have one unit, so that bars can be compared.
+/// A bar for a metric. Times have one unit, so that bars can be compared.
 fn bar_of(name: &str, (unit, measured): (Unit, MetricValue)) -> Bar {
     let value = if unit == Unit::Seconds { measured.value * 1e6 } else { measured.value };
     bar(name, value, text((unit, measured)))
@@ -361,20 +361,20 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
         }
     }
     let mut sentences = Vec::new();
-    if let Some(figure) = range(&happened) {
+    if let Some(metric) = range(&happened) {
         let names: Vec<_> = happened.iter().map(|bar| bar.name.clone()).collect();
         let with =
             if names.len() < variants.len() { format!(" with {}", list(&names)) } else { String::new() };
-        sentences.push(question.sentence.replace("{}", &figure) + &with);
+        sentences.push(question.sentence.replace("{}", &metric) + &with);
     }
     sentences.extend(unfinished.iter().cloned());
     if sentences.is_empty() {
         return None;
     }
     let (sentence, unfinished) = (Some(sentences.join(". ")), unfinished.join(". "));
-    let Some(figure) = range(&bars) else {
-        let (question, figure) = (question.question, "never".to_owned());
-        return Some(Answer { question, figure, meaning: unfinished, sentence, shown: Shown::Nothing });
+    let Some(metric) = range(&bars) else {
+        let (question, metric) = (question.question, "never".to_owned());
+        return Some(Answer { question, metric, meaning: unfinished, sentence, shown: Shown::Nothing });
     };
     let mut meaning = question.meaning.to_owned();
     if let [only] = variants {
@@ -384,7 +384,7 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
         }
         if let Some((sentence, row)) = question.also
             && let Some(also) = measured(only, row).filter(|(_, also)| !also.is_bound)
-            && text(also) != figure
+            && text(also) != metric
         {
             meaning += &format!(". {}", sentence.replace("{}", &text(also)));
         }
@@ -392,14 +392,14 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     } else if bars.len() < variants.len() {
         let names: Vec<_> = bars.iter().map(|bar| bar.name.clone()).collect();
         let have = if names.len() == 1 { "has" } else { "have" };
-        meaning += &format!(". Only {} {have} this figure", list(&names));
+        meaning += &format!(". Only {} {have} this metric", list(&names));
     }
-    if happened.is_empty() && figure.starts_with(LONGER) {
+    if happened.is_empty() && metric.starts_with(LONGER) {
         meaning = unfinished;
     } else if !unfinished.is_empty() {
         meaning += &format!(". {unfinished}");
     }
-    Some(Answer { question: question.question, figure, meaning, sentence, shown: informative(bars) })
+    Some(Answer { question: question.question, metric, meaning, sentence, shown: informative(bars) })
 }
 
 /// The least and the largest value as text. `None` without bars.
@@ -417,10 +417,10 @@ fn range(bars: &[Bar]) -> Option<String> {
 pub(crate) fn strong_colour(answers: &[Answer]) -> &'static str {
     let is_strong =
         |answer: &Answer| matches!(&answer.shown, Shown::Bars(bars) if bars.iter().any(|bar| bar.is_main));
-    if answers.iter().any(is_strong) { "Dark bars: the figures on the left." } else { "" }
+    if answers.iter().any(is_strong) { "Dark bars: the metrics on the left." } else { "" }
 }
 
-/// Leaves out a picture whose bars are all the same.
+/// Leaves out a chart whose bars are all the same.
 fn informative(bars: Vec<Bar>) -> Shown {
     let differ = bars.iter().any(|bar| bar.text != bars[0].text);
     if differ { Shown::Bars(bars) } else { Shown::Nothing }
@@ -435,18 +435,18 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
         .iter()
         .map(|variant| bar(&variant.name, variant.wire_rate(), units::bytes_per_second(variant.wire_rate())))
         .collect();
-    let mut figure = range(&bars)?;
+    let mut metric = range(&bars)?;
     let mut meaning = "sent per node".to_owned();
     let named: Vec<_> = bars.iter().map(|bar| format!("{} with {}", bar.text, bar.name)).collect();
     let mut sent = list(&named);
     let mut shown = informative(bars);
     if let [only] = variants {
-        figure += &plus_minus(only.seed_differences.get(&WIRE.path()).copied());
-        sent.clone_from(&figure);
+        metric += &plus_minus(only.seed_differences.get(&WIRE.path()).copied());
+        sent.clone_from(&metric);
         if let Some(rate) = only.bandwidth.undisturbed_wire_bytes_per_node_per_second {
-            meaning += &format!(" without faults, and {figure} with them");
-            figure = units::bytes_per_second(rate);
-            sent = format!("{figure} without faults, and {sent} with them");
+            meaning += &format!(" without faults, and {metric} with them");
+            metric = units::bytes_per_second(rate);
+            sent = format!("{metric} without faults, and {sent} with them");
         }
         if let Some(cost) = only.bandwidth.across_zones_cost_per_month {
             let cost = units::precise(cost);
@@ -478,5 +478,5 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
         meaning += &set_up;
         sentence += &set_up;
     }
-    Some(Answer { question: BANDWIDTH, figure, meaning, sentence: Some(sentence), shown })
+    Some(Answer { question: BANDWIDTH, metric, meaning, sentence: Some(sentence), shown })
 }

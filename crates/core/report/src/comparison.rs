@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Environment, Figure, Record, RunResult, VariantResult};
+use rumormill_metrics::{Environment, Metric, Record, RunResult, VariantResult};
 use rumormill_protocol::{
     IpVersion, printable,
     text::{WIDTH, paragraph, width},
@@ -12,8 +12,8 @@ use crate::{
     bars::bars,
     differences::differences,
     epidemic,
-    figures::{MARK, PLUS_MINUS, key_figures, plus_minus, sections, shown},
     histograms::histograms,
+    metrics::{MARK, PLUS_MINUS, key_metrics, plus_minus, sections, shown},
     notes::{Detail, notes},
     strategies::{explanations, warm_ups},
     table::Table,
@@ -67,34 +67,34 @@ fn table(result: &RunResult, detail: Detail) -> String {
     let mut table = Table::new(variants.iter().map(|variant| variant.name.clone()).collect());
     match detail {
         Detail::Main => {
-            let is_zero = |figure: &Figure| {
+            let is_zero = |metric: &Metric| {
                 let is_zero_in =
-                    |variant| figure.get(variant).is_some_and(|one| one.value == 0.0 && !one.is_bound);
+                    |variant| metric.get(variant).is_some_and(|one| one.value == 0.0 && !one.is_bound);
                 variants.iter().all(is_zero_in)
             };
-            let (zeros, others): (Vec<_>, Vec<_>) = key_figures(variants).into_iter().partition(is_zero);
+            let (zeros, others): (Vec<_>, Vec<_>) = key_metrics(variants).into_iter().partition(is_zero);
             rows(&mut table, "", &others, variants);
             table.render() + &line_of_zeros(&zeros, result)
         }
         Detail::Full => {
             for section in sections(variants) {
                 table.heading(section.title);
-                rows(&mut table, "  ", &section.figures, variants);
+                rows(&mut table, "  ", &section.metrics, variants);
             }
             table.render()
         }
     }
 }
 
-/// Names the figures that are 0 in all variants. If the line is too long, it continues after a whole name.
-fn line_of_zeros(zeros: &[Figure], result: &RunResult) -> String {
+/// Names the metrics that are 0 in all variants. If the line is too long, it continues after a whole name.
+fn line_of_zeros(zeros: &[Metric], result: &RunResult) -> String {
     const HEAD: &str = "Zero:";
     let mut text = String::new();
     let mut line = HEAD.to_owned();
-    for (position, figure) in zeros.iter().enumerate() {
-        let mark = if result.verdict.trusts(figure.basis) { "" } else { MARK };
+    for (position, metric) in zeros.iter().enumerate() {
+        let mark = if result.verdict.trusts(metric.basis) { "" } else { MARK };
         let end = if position + 1 < zeros.len() { ";" } else { "" };
-        let name = format!(" {}{mark}{end}", figure.label);
+        let name = format!(" {}{mark}{end}", metric.label);
         if width(&line) + width(&name) > WIDTH {
             text += &format!("{line}\n");
             line = " ".repeat(HEAD.len());
@@ -104,14 +104,14 @@ fn line_of_zeros(zeros: &[Figure], result: &RunResult) -> String {
     if zeros.is_empty() { text } else { format!("{text}{line}\n") }
 }
 
-fn rows(table: &mut Table, indent: &str, figures: &[Figure], variants: &[VariantResult]) {
-    for figure in figures {
-        let mut cells: Vec<_> = variants.iter().map(|variant| shown(variant, figure)).collect();
+fn rows(table: &mut Table, indent: &str, metrics: &[Metric], variants: &[VariantResult]) {
+    for metric in metrics {
+        let mut cells: Vec<_> = variants.iter().map(|variant| shown(variant, metric)).collect();
         // Several variants have the same writes and faults, so another seed changes them in the same way.
         if let [only] = variants {
-            cells[0] += &plus_minus(figure.seed_difference(only));
+            cells[0] += &plus_minus(metric.seed_difference(only));
         }
-        table.row(format!("{indent}{}", figure.label), cells);
+        table.row(format!("{indent}{}", metric.label), cells);
     }
 }
 
@@ -132,9 +132,9 @@ fn title(result: &RunResult, detail: Detail) -> String {
     title
 }
 
-/// The world, the size and the length of the run, and the versions of the programs that it runs or simulates.
+/// The backend, the size and the length of the run, and the versions of the programs that it runs or simulates.
 pub(crate) fn facts(result: &RunResult) -> Vec<String> {
-    let mut facts = vec![world(result), format!("seed {}", result.seed)];
+    let mut facts = vec![backend(result), format!("seed {}", result.seed)];
     if let Some(variant) = result.variants.first() {
         facts.push(format!("{} nodes", units::count(variant.nodes)));
         if variant.epidemic.is_none() {
@@ -169,18 +169,18 @@ pub(crate) fn settings(result: &RunResult) -> Option<String> {
     (!shown.is_empty()).then(|| format!("Settings: {}{more}", shown.join(", ")))
 }
 
-/// The world of all variants. If worlds differ, the variants are named after them.
-pub(crate) fn world(result: &RunResult) -> String {
-    let mut worlds = result.variants.iter().map(|variant| (variant.world, variant.fidelity.as_deref()));
-    let first = worlds.next().unwrap_or((None, None));
-    let world = match (worlds.all(|other| other == first), first.1) {
-        (false, _) => "several worlds".to_owned(),
-        (true, Some("quic")) => format!("world {}, fidelity quic", result.world),
-        (true, _) => format!("world {}", result.world),
+/// The backend of all variants. If backends differ, the variants are named after them.
+pub(crate) fn backend(result: &RunResult) -> String {
+    let mut backends = result.variants.iter().map(|variant| (variant.backend, variant.fidelity.as_deref()));
+    let first = backends.next().unwrap_or((None, None));
+    let backend = match (backends.all(|other| other == first), first.1) {
+        (false, _) => "several backends".to_owned(),
+        (true, Some("quic")) => format!("backend {}, fidelity quic", result.backend),
+        (true, _) => format!("backend {}", result.backend),
     };
     match result.variants.first().map(|variant| variant.ip) {
-        Some(IpVersion::V6) => format!("{world}, IPv6"),
-        _ => world,
+        Some(IpVersion::V6) => format!("{backend}, IPv6"),
+        _ => backend,
     }
 }
 

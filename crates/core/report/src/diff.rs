@@ -1,9 +1,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Better, ComparedMetric, Diff, Figure, Finding, Level, Method};
+use rumormill_metrics::{Better, ComparedMetric, Diff, Finding, Level, Method, Metric};
 use rumormill_protocol::{Unit, printable, text::paragraph, units};
 
-use crate::{figures::LONGER, markup, table::Table};
+use crate::{markup, metrics::LONGER, table::Table};
 
 /// Formats the comparison of two results for the terminal. If the user set limits, they decide, and `broken` explains those
 /// that are not kept.
@@ -11,26 +11,26 @@ pub fn diff(diff: &Diff, broken: Option<&[String]>) -> String {
     compared(diff) + &broken.map_or_else(|| verdict(diff), limits)
 }
 
-/// Formats the comparison of two settings. It says how the main figures changed, and leaves the judgement to the reader.
+/// Formats the comparison of two settings. It says how the main metrics changed, and leaves the judgement to the reader.
 pub fn settings_diff(diff: &Diff) -> String {
     let has_several = diff.rows.iter().any(|row| run_name(row) != run_name(&diff.rows[0]));
     let mut changes = String::new();
     for row in &diff.rows {
         let has_changed = matches!(row.finding, Finding::Worse | Finding::Better);
-        if has_changed && row.figure.level == Level::Matrix {
+        if has_changed && row.metric.level == Level::Matrix {
             let place = if has_several { format!("{}: ", run_name(row)) } else { String::new() };
             changes += &paragraph("  ", &format!("{place}{}", change_in_words(row)));
         }
     }
     if changes.is_empty() {
-        "  No main figure changed by more than chance.\n".clone_into(&mut changes);
+        "  No main metric changed by more than chance.\n".clone_into(&mut changes);
     }
     format!("{}What the second setting changes\n{changes}", compared(diff))
 }
 
 /// A change in words, such as `99 % fewer false deaths of live nodes (8 → 0.1)`.
 fn change_in_words(row: &ComparedMetric) -> String {
-    let Figure { label, unit, .. } = &row.figure;
+    let Metric { label, unit, .. } = &row.metric;
     let values = format!("({} → {})", unit.show(row.old), unit.show(row.new));
     let is_less = row.new < row.old;
     match (unit, row.change) {
@@ -54,13 +54,13 @@ fn change_in_words(row: &ComparedMetric) -> String {
     }
 }
 
-/// The table of all figures, with notes.
+/// The table of all metrics, with notes.
 fn compared(diff: &Diff) -> String {
     let mut text = String::new();
     if !diff.is_same() {
         text += &paragraph("", &method(diff));
         for rows in diff.rows.chunk_by(|one, two| (&one.cell, &one.variant) == (&two.cell, &two.variant)) {
-            text += &(String::from("\n") + &figures(rows));
+            text += &(String::from("\n") + &metrics(rows));
         }
         text += &(notes(diff) + "\n");
     }
@@ -81,23 +81,23 @@ fn method(diff: &Diff) -> String {
     match diff.method {
         Method::Exact if diff.min_effect > 0.0 => {
             format!(
-                "Both sides simulated the same messages, so figures are compared exactly. Changes of at least {effect} count."
+                "Both sides simulated the same messages, so metrics are compared exactly. Changes of at least {effect} count."
             )
         }
         Method::Exact => {
-            "Both sides simulated the same messages, so figures are compared exactly.".to_owned()
+            "Both sides simulated the same messages, so metrics are compared exactly.".to_owned()
         }
         Method::Statistical => format!(
-            "{old} old and {new} new runs, which also differ by chance. Figures are medians of these runs, and counts are means. \
-             A change counts if it is at least {effect} and statistically significant ({} false-alarm rate over all figures \
+            "{old} old and {new} new runs, which also differ by chance. Metrics are medians of these runs, and counts are means. \
+             A change counts if it is at least {effect} and statistically significant ({} false-alarm rate over all metrics \
              together).",
             units::percent(diff.family_level)
         ),
     }
 }
 
-/// Formats the comparison as Markdown for a pull request comment. It shows the figures that changed, and all
-/// figures in a collapsed section. `broken` has the same meaning as for [`diff`].
+/// Formats the comparison as Markdown for a pull request comment. It shows the metrics that changed, and all
+/// metrics in a collapsed section. `broken` has the same meaning as for [`diff`].
 pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
     let title = match (broken.map(<[_]>::len), diff.regressions().count()) {
         (Some(0), _) => "all limits are kept".to_owned(),
@@ -107,8 +107,8 @@ pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
             Some(needed) => format!("cannot tell: run {needed} repetitions of both versions"),
             None => "no regression".to_owned(),
         },
-        (None, 1) => "1 figure is worse".to_owned(),
-        (None, several) => format!("{several} figures are worse"),
+        (None, 1) => "1 metric is worse".to_owned(),
+        (None, several) => format!("{several} metrics are worse"),
     };
     let broken: String =
         broken.into_iter().flatten().map(|line| format!("- {}\n", markup::escape(line))).collect();
@@ -118,7 +118,7 @@ pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
     let all: Vec<_> = diff.rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0).collect();
     let changed = if changed.is_empty() { String::new() } else { markdown_table(&changed) + "\n" };
     format!(
-        "### rumormill: {title}\n\n{broken}{}\n\n{changed}<details><summary>All figures</summary>\n\n{}\n</details>\n",
+        "### rumormill: {title}\n\n{broken}{}\n\n{changed}<details><summary>All metrics</summary>\n\n{}\n</details>\n",
         markup::escape(&method(diff)),
         markdown_table(&all)
     )
@@ -127,7 +127,7 @@ pub fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
 fn markdown_table(rows: &[&ComparedMetric]) -> String {
     let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
     for row in rows {
-        table.row(format!("{}: {}", run_name(row), row.figure.label), cells(row).to_vec());
+        table.row(format!("{}: {}", run_name(row), row.metric.label), cells(row).to_vec());
     }
     table.markdown("")
 }
@@ -135,16 +135,16 @@ fn markdown_table(rows: &[&ComparedMetric]) -> String {
 const COLUMNS: [&str; 5] = ["old", "new", "change", "noise ±", "finding"];
 
 /// The table for one variant of one cell.
-fn figures(rows: &[ComparedMetric]) -> String {
+fn metrics(rows: &[ComparedMetric]) -> String {
     let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
     for row in rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
-        table.row(format!("  {}", row.figure.label), cells(row).to_vec());
+        table.row(format!("  {}", row.metric.label), cells(row).to_vec());
     }
     printable(&run_name(&rows[0])) + "\n" + &table.render()
 }
 
 fn cells(row: &ComparedMetric) -> [String; COLUMNS.len()] {
-    let unit = row.figure.unit;
+    let unit = row.metric.unit;
     [
         marked(row.old_is_bound, unit.show(row.old)),
         marked(row.new_is_bound, unit.show(row.new)),
@@ -169,7 +169,7 @@ fn notes(diff: &Diff) -> String {
     let mut reasons = BTreeMap::<&str, BTreeSet<String>>::new();
     for row in diff.rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
         if let Some(reason) = &row.reason {
-            reasons.entry(reason).or_default().insert(row.figure.label.clone());
+            reasons.entry(reason).or_default().insert(row.metric.label.clone());
         }
     }
     for (reason, names) in reasons {
@@ -191,7 +191,7 @@ fn notes(diff: &Diff) -> String {
     }
     if is_unclear(diff) {
         notes.push(
-            "cannot tell: the change is larger than the noise of this figure. With so many figures, this can happen by chance. \
+            "cannot tell: the change is larger than the noise of this metric. With so many metrics, this can happen by chance. \
              More repetitions can decide it."
                 .to_owned(),
         );
@@ -211,42 +211,42 @@ fn is_unclear(diff: &Diff) -> bool {
     diff.rows.iter().any(|row| row.finding == Finding::CannotTell)
 }
 
-/// The number of repetitions that would decide whether the doubtful figures are regressions. `None` if there
-/// are no such figures.
+/// The number of repetitions that would decide whether the doubtful metrics are regressions. `None` if there
+/// are no such metrics.
 fn repetitions_needed(diff: &Diff) -> Option<usize> {
     let doubtful = diff.rows.iter().filter(|row| row.repetitions_needed.is_some());
-    let may_be_worse = doubtful.filter(|row| (row.new > row.old) != (row.figure.better == Better::Higher));
+    let may_be_worse = doubtful.filter(|row| (row.new > row.old) != (row.metric.better == Better::Higher));
     may_be_worse.filter_map(|row| row.repetitions_needed).max()
 }
 
 fn verdict(diff: &Diff) -> String {
     if diff.is_same() {
-        return "The same: no figure differs.\n".to_owned();
+        return "The same: no metric differs.\n".to_owned();
     }
     let worse: Vec<String> = diff
         .regressions()
         .map(|row| {
-            let Figure { label, unit, .. } = &row.figure;
+            let Metric { label, unit, .. } = &row.metric;
             let change =
                 row.change.map_or_else(|| format!("from 0 to {}", unit.show(row.new)), units::change);
-            format!("{}: {}: {label}: {change}", row.figure.family, run_name(row))
+            format!("{}: {}: {label}: {change}", row.metric.family, run_name(row))
         })
         .collect();
     if worse.is_empty() {
         let mut doubts = Vec::new();
         if let Some(needed) = repetitions_needed(diff) {
             doubts.push(format!(
-                "For some figures, diff cannot tell: run both versions again with --repetitions {needed}."
+                "For some metrics, diff cannot tell: run both versions again with --repetitions {needed}."
             ));
         }
         // Costs of the machine are usually not judged, so they need no note.
         let open = diff.rows.iter().filter(|row| row.finding == Finding::NotJudged && row.old != row.new);
         let kinds: BTreeSet<String> =
-            open.filter(|row| !row.figure.is_of_machine()).map(|row| row.figure.family.to_string()).collect();
+            open.filter(|row| !row.metric.is_of_machine()).map(|row| row.metric.family.to_string()).collect();
         if !kinds.is_empty() {
             let kinds: Vec<String> = kinds.into_iter().collect();
             doubts.push(format!(
-                "Figures of {} differ, but could not be judged. The notes above explain why.",
+                "Metrics of {} differ, but could not be judged. The notes above explain why.",
                 kinds.join(" and ")
             ));
         }
@@ -256,6 +256,6 @@ fn verdict(diff: &Diff) -> String {
             paragraph("", &format!("No regression was found. {}", doubts.join(" ")))
         };
     }
-    String::from("REGRESSION: the second result or setting is worse in these figures\n")
+    String::from("REGRESSION: the second result or setting is worse in these metrics\n")
         + &worse.iter().map(|line| paragraph("  ", line)).collect::<String>()
 }

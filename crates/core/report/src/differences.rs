@@ -1,7 +1,7 @@
-use rumormill_metrics::{Difference, FEW_FAILURES, Figure, RunResult, sections};
+use rumormill_metrics::{Difference, FEW_FAILURES, Metric, RunResult, sections};
 use rumormill_protocol::{text::paragraph, units};
 
-use crate::{figures::MARK, table::Table};
+use crate::{metrics::MARK, table::Table};
 
 /// The differences between each variant and the reference, which is the final variant, and whether they are within the allowed limits.
 pub(crate) fn differences(result: &RunResult) -> String {
@@ -9,10 +9,10 @@ pub(crate) fn differences(result: &RunResult) -> String {
     let names = result.variants.iter().map(|variant| &variant.name);
     let names: Vec<_> = names.filter(|name| **name != first.reference).cloned().collect();
     let mut table = Table::new([&["allowed".to_owned()], &names[..]].concat());
-    for figure in sections(&result.variants).iter().flat_map(|section| &section.figures) {
-        let of_figure: Vec<_> = result.differences.iter().filter(|one| one.figure == figure.path).collect();
+    for metric in sections(&result.variants).iter().flat_map(|section| &section.metrics) {
+        let of_metric: Vec<_> = result.differences.iter().filter(|one| one.metric == metric.path).collect();
         let all: Vec<_> =
-            names.iter().map(|name| of_figure.iter().find(|one| one.variant == *name)).collect();
+            names.iter().map(|name| of_metric.iter().find(|one| one.variant == *name)).collect();
         if all.iter().all(Option::is_none) {
             continue;
         }
@@ -20,9 +20,9 @@ pub(crate) fn differences(result: &RunResult) -> String {
         let mut cells =
             vec![allowed.map_or_else(String::new, |share| format!("± {}", units::percent(share)))];
         cells.extend(
-            all.iter().map(|one| one.map_or_else(|| "–".to_owned(), |one| cell(result, figure, one))),
+            all.iter().map(|one| one.map_or_else(|| "–".to_owned(), |one| cell(result, metric, one))),
         );
-        table.row(format!("  {}", figure.label), cells);
+        table.row(format!("  {}", metric.label), cells);
     }
     let has_few = result.differences.iter().any(|one| one.allowed.is_some() && one.within.is_none());
     let few = format!(
@@ -33,10 +33,10 @@ pub(crate) fn differences(result: &RunResult) -> String {
         + &if has_few { paragraph("  (few)  ", &few) } else { String::new() }
 }
 
-fn cell(result: &RunResult, figure: &Figure, difference: &Difference) -> String {
+fn cell(result: &RunResult, metric: &Metric, difference: &Difference) -> String {
     let distance = difference
         .share()
-        .map_or_else(|| format!("{} for 0", figure.unit.show(difference.value)), units::change);
+        .map_or_else(|| format!("{} for 0", metric.unit.show(difference.value)), units::change);
     let judged = match (difference.within, difference.allowed) {
         (Some(true), _) => " within",
         (Some(false), _) => " OUTSIDE",

@@ -7,7 +7,7 @@ use rumormill_metrics::{
 };
 use rumormill_protocol::Unit;
 
-use crate::{chart::Scale, figures::shown};
+use crate::{chart::Scale, metrics::shown};
 
 /// From this ratio of the largest to the smallest value on, bins have a logarithmic scale.
 const FAR_APART: f64 = 20.0;
@@ -77,9 +77,9 @@ impl Distribution {
     pub(crate) fn percentiles(self, variant: &VariantResult) -> Option<Vec<String>> {
         let mut texts = Vec::new();
         for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
-            let figure = self.metric().at(statistic).figure();
-            figure.get(variant)?;
-            texts.push(format!("{} {}", statistic.key(), shown(variant, &figure)));
+            let metric = self.metric().at(statistic).metric();
+            metric.get(variant)?;
+            texts.push(format!("{} {}", statistic.key(), shown(variant, &metric)));
         }
         Some(texts)
     }

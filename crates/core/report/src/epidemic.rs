@@ -1,7 +1,7 @@
 use rumormill_metrics::{EpidemicResult, RunResult, VerdictStatus};
 use rumormill_protocol::{text::paragraph, units, units::precise};
 
-use crate::{csv::field, figures::MARK, table::Table};
+use crate::{csv::field, metrics::MARK, table::Table};
 
 /// Shown if there is no value.
 const NOTHING: &str = "–";

@@ -1,9 +1,9 @@
-//! The finished runs of an index by cell and variant, and the means of their figures.
+//! The finished runs of an index by cell and variant, and the means of their metrics.
 
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
-    Figure, VerdictStatus, convergence, detection,
+    Metric, VerdictStatus, convergence, detection,
     statistics::{Interval, median},
 };
 use rumormill_protocol::Unit;
@@ -11,7 +11,7 @@ use rumormill_protocol::Unit;
 use crate::{
     Index, IndexEntry, VariantOutline,
     chart::escape,
-    figures::{LONGER, MARK},
+    metrics::{LONGER, MARK},
 };
 
 /// The finished runs of one variant in one cell.
@@ -22,10 +22,10 @@ pub struct VariantRuns<'a> {
     pub(crate) runs: Vec<(&'a IndexEntry, &'a VariantOutline)>,
 }
 
-/// The mean of a figure over the runs of a row, and how much the runs differ.
+/// The mean of a metric over the runs of a row, and how much the runs differ.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Estimate {
-    /// The number of runs that have the figure.
+    /// The number of runs that have the metric.
     pub(crate) runs: usize,
     /// The mean with its 95 % confidence interval.
     pub interval: Interval,
@@ -146,13 +146,13 @@ impl VariantRuns<'_> {
         self.valid() > 0
     }
 
-    /// Whether the estimate of a figure comes only from runs in which it is valid.
-    pub(crate) fn trusts(&self, figure: &Figure) -> bool {
+    /// Whether the estimate of a metric comes only from runs in which it is valid.
+    pub(crate) fn trusts(&self, metric: &Metric) -> bool {
         self.is_valid()
-            || self.runs.iter().all(|(_, outline)| figure.basis.is_valid(outline.verdict, outline.only_times))
+            || self.runs.iter().all(|(_, outline)| metric.basis.is_valid(outline.verdict, outline.only_times))
     }
 
-    /// A figure over the valid runs. If no run is valid, over all runs.
+    /// A metric over the valid runs. If no run is valid, over all runs.
     pub fn estimate(&self, path: &str) -> Option<Estimate> {
         let any_valid = self.is_valid();
         let runs = self.runs.iter().map(|(_, outline)| outline);
@@ -177,12 +177,12 @@ impl VariantRuns<'_> {
         })
     }
 
-    /// Whether the row has a value for a figure that says something. Without writes or failures, no number of missing ones does.
-    pub(crate) fn has(&self, figure: &Figure) -> bool {
-        let has_value = self.estimate(&figure.path).is_some();
-        let cases = if figure.is(convergence::UNCONVERGED) {
+    /// Whether the row has a value for a metric that says something. Without writes or failures, no number of missing ones does.
+    pub(crate) fn has(&self, metric: &Metric) -> bool {
+        let has_value = self.estimate(&metric.path).is_some();
+        let cases = if metric.is(convergence::UNCONVERGED) {
             convergence::WRITES
-        } else if figure.is(detection::UNDETECTED) {
+        } else if metric.is(detection::UNDETECTED) {
             detection::FAILURES
         } else {
             return has_value;
@@ -191,29 +191,29 @@ impl VariantRuns<'_> {
         has_value && self.estimate(&cases.path()).is_none_or(|cases| cases.range[1] > 0.0)
     }
 
-    /// The mean of a figure with its confidence interval.
-    pub(crate) fn shown(&self, figure: &Figure) -> String {
-        let Some(estimate) = self.estimate(&figure.path) else { return "–".to_owned() };
-        let mark = if self.trusts(figure) { "" } else { MARK };
-        let margin = estimate.margin().filter(|_| figure.is_compared());
+    /// The mean of a metric with its confidence interval.
+    pub(crate) fn shown(&self, metric: &Metric) -> String {
+        let Some(estimate) = self.estimate(&metric.path) else { return "–".to_owned() };
+        let mark = if self.trusts(metric) { "" } else { MARK };
+        let margin = estimate.margin().filter(|_| metric.is_compared());
         let margin = margin.map_or_else(String::new, |share| format!(" ±{:.0} %", (share * 100.0).ceil()));
-        estimate.shown(figure.unit) + mark + &margin + &self.worst_shown(figure)
+        estimate.shown(metric.unit) + mark + &margin + &self.worst_shown(metric)
     }
 
-    /// The longest time of several runs as text. Empty for other figures than times without service.
-    pub(crate) fn worst_shown(&self, figure: &Figure) -> String {
-        self.worst(figure).map_or_else(String::new, |worst| {
+    /// The longest time of several runs as text. Empty for other metrics than times without service.
+    pub(crate) fn worst_shown(&self, metric: &Metric) -> String {
+        self.worst(metric).map_or_else(String::new, |worst| {
             let bound = if worst.is_bound { LONGER } else { "" };
-            format!(", worst {bound}{}", figure.unit.show(worst.range[1]))
+            format!(", worst {bound}{}", metric.unit.show(worst.range[1]))
         })
     }
 
     /// The longest times of several runs, beside their median. Only times without service have them in the index.
-    pub(crate) fn worst(&self, median: &Figure) -> Option<Estimate> {
+    pub(crate) fn worst(&self, median: &Metric) -> Option<Estimate> {
         self.estimate(&median.maximum()?.path).filter(|worst| worst.is_repeated)
     }
 
-    /// HTML attributes that name the source of a figure.
+    /// HTML attributes that name the source of a metric.
     pub(crate) fn data(&self, path: &str, value: f64) -> String {
         let (cell, variant, path) = (escape(&self.runs[0].0.cell), escape(self.variant), escape(path));
         format!(r#"data-cell="{cell}" data-variant="{variant}" data-path="{path}" data-value="{value}""#)

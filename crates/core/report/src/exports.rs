@@ -203,11 +203,11 @@ pub fn kept(
 impl Index {
     /// The index and all files that are created from it.
     pub fn exports(&self) -> Vec<Export> {
-        let [summary, figures, intervals, page] = Self::MADE;
+        let [summary, metrics, intervals, page] = Self::MADE;
         [
             (Self::NAME, self.json()),
             (summary, matrix(self)),
-            (figures, runs::write(self)),
+            (metrics, runs::write(self)),
             (intervals, intervals::write(self)),
             (page, html::matrix(self)),
         ]

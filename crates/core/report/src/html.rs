@@ -1,7 +1,7 @@
 //! `report.html`: a single file without scripts or network access. It has styles for light and dark mode, for
 //! narrow pages and for paper.
 //!
-//! Each figure in a table has its path in `result.json` as attribute (`data-variant`, `data-path`,
+//! Each metric in a table has its path in `result.json` as attribute (`data-variant`, `data-path`,
 //! `data-value`). The complete result is embedded as `#result`. All texts are escaped.
 
 mod environment;
@@ -21,7 +21,7 @@ use crate::{
     comparison::{facts, settings},
     differences::differences,
     epidemic,
-    figures::{key_figures, sections},
+    metrics::{key_metrics, sections},
     story::story,
     strategies::explanations,
     zones,
@@ -39,7 +39,7 @@ const LARGE_WIDTH: f64 = 1_080.0;
 pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> String {
     let variants = &result.variants;
     let laboratory = [
-        section_of("All figures", "figures", &tables::all(&sections(variants), variants)),
+        section_of("All metrics", "figures", &tables::all(&sections(variants), variants)),
         environment::environment(result),
         scenario(result),
     ];
@@ -53,7 +53,7 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
         between_zones(result),
         charts(variants, records),
         format!(
-            "<details id=\"laboratory\">\n<summary>All figures, the machine and the scenario</summary>\n{}</details>\n",
+            "<details id=\"laboratory\">\n<summary>All metrics, the machine and the scenario</summary>\n{}</details>\n",
             laboratory.concat()
         ),
         footer(result),
@@ -105,11 +105,11 @@ fn strategies(result: &RunResult) -> String {
 
 /// The three large charts. Each is drawn twice, and the style sheet shows the one that fits the page.
 fn histograms(variants: &[VariantResult], records: &[Record]) -> String {
-    let mut figures = String::new();
+    let mut metrics = String::new();
     for distribution in Distribution::ALL {
         let drawn = |width| chart::distribution(distribution, variants, records, width);
         let (Some(wide), Some(narrow)) = (drawn(LARGE_WIDTH), drawn(chart::WIDTH)) else { continue };
-        figures += &format!(
+        metrics += &format!(
             "<figure data-chart=\"{}\">\n<figcaption><h2>{}</h2><p>{}</p></figcaption>\n<div class=\"wide\">{}</div>\n\
              <div class=\"narrow\">{}</div>\n</figure>\n",
             wide.kind,
@@ -119,10 +119,10 @@ fn histograms(variants: &[VariantResult], records: &[Record]) -> String {
             narrow.picture.finish(&wide.title)
         );
     }
-    if figures.is_empty() { figures } else { format!("<section id=\"histograms\">\n{figures}</section>\n") }
+    if metrics.is_empty() { metrics } else { format!("<section id=\"histograms\">\n{metrics}</section>\n") }
 }
 
-/// The answer to each question of the scenario, with a picture. A comparison leaves out those that the histograms answer.
+/// The answer to each question of the scenario, with a chart. A comparison leaves out those that the histograms answer.
 fn answered(result: &RunResult, records: &[Record]) -> String {
     let mut rows = String::new();
     let mut answers = answers(result, records);
@@ -134,7 +134,7 @@ fn answered(result: &RunResult, records: &[Record]) -> String {
     for answer in answers {
         let headline = answer
             .headline()
-            .map_or_else(String::new, |figure| format!("<p class=\"figure\">{}</p>\n", escape(figure)));
+            .map_or_else(String::new, |metric| format!("<p class=\"figure\">{}</p>\n", escape(metric)));
         let picture = chart::answer(&answer, result, records).map_or_else(String::new, |picture| {
             format!("<figure data-chart=\"answer\">\n{}\n</figure>\n", picture.finish(answer.question))
         });
@@ -176,9 +176,9 @@ fn scenario(result: &RunResult) -> String {
 
 fn comparison(result: &RunResult) -> String {
     let variants = &result.variants;
-    let mut inside = tables::key(&key_figures(variants), variants);
+    let mut inside = tables::key(&key_metrics(variants), variants);
     if variants.iter().any(|variant| !variant.verdict.status.is_valid()) {
-        inside += "<p class=\"note\">A ! marks figures that are not valid. They say nothing about the protocol.</p>\n";
+        inside += "<p class=\"note\">A ! marks metrics that are not valid. They say nothing about the protocol.</p>\n";
     }
     if variants.len() > chart::VARIANTS_MAX {
         let most = chart::VARIANTS_MAX;
@@ -188,7 +188,7 @@ fn comparison(result: &RunResult) -> String {
     if !differences.is_empty() {
         inside += &format!("<pre class=\"scroll\">{}</pre>\n", escape_lines(&differences));
     }
-    let title = if variants.len() > 1 { "Comparison" } else { "Key figures" };
+    let title = if variants.len() > 1 { "Comparison" } else { "Key metrics" };
     section_of(title, "comparison", &inside)
 }
 
@@ -230,18 +230,18 @@ fn charts(variants: &[VariantResult], records: &[Record]) -> String {
 
 /// A section with charts. Empty if there are none.
 fn section<'a>(title: &str, id: &str, charts: impl Iterator<Item = &'a Chart>) -> String {
-    let figures: String = charts.map(figure).collect();
-    if figures.is_empty() {
-        return figures;
+    let metrics: String = charts.map(metric).collect();
+    if metrics.is_empty() {
+        return metrics;
     }
-    section_of(title, id, &format!("<div class=\"charts\">\n{figures}</div>\n"))
+    section_of(title, id, &format!("<div class=\"charts\">\n{metrics}</div>\n"))
 }
 
 pub(crate) fn section_of(title: &str, id: &str, inside: &str) -> String {
     format!("<section id=\"{id}\">\n<h2>{}</h2>\n{inside}</section>\n", escape(title))
 }
 
-pub(crate) fn figure(chart: &Chart) -> String {
+pub(crate) fn metric(chart: &Chart) -> String {
     let Chart { kind, title, caption, legend: entries, picture } = chart;
     let caption = if caption.is_empty() { String::new() } else { format!("<p>{}</p>", escape(caption)) };
     format!(
@@ -269,7 +269,7 @@ fn footer(result: &RunResult) -> String {
     };
     format!(
         "<footer>\n{formulas}<p>Times have 3 significant digits. Each byte counts once, at its sender. docs/METHOD.md of rumormill \
-         explains how each figure is measured. <code>rumormill report DIR</code> creates this page again from result.json and the \
+         explains how each metric is measured. <code>rumormill report DIR</code> creates this page again from result.json and the \
          files beside it.</p>\n</footer>\n"
     )
 }

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Family, Figure, Level, RunResult, VariantResult, VerdictStatus, figures};
+use rumormill_metrics::{Family, Level, Metric, RunResult, VariantResult, VerdictStatus, metrics};
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
@@ -15,7 +15,7 @@ pub struct Index {
     pub repetitions: u64,
     /// All planned runs, in the order of execution.
     pub runs: Vec<IndexEntry>,
-    /// The paths of figures with a limit. The table shows them too.
+    /// The paths of metrics with a limit. The table shows them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limited: Vec<String>,
     /// Which of two versions of a library is better.
@@ -45,7 +45,7 @@ pub struct IndexEntry {
     pub variants: Vec<VariantOutline>,
 }
 
-/// The main figures of a variant.
+/// The main metrics of a variant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VariantOutline {
     /// Name of the variant.
@@ -55,13 +55,14 @@ pub struct VariantOutline {
     /// Whether the verdict is `saturated`, but the bytes are valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_times: bool,
-    /// The figures, by their paths in a variant of `result.json`. Times include events that had not happened
+    /// The metrics, by their paths in a variant of `result.json`. Times include events that had not happened
     /// when the run ended.
-    pub figures: BTreeMap<String, Number>,
-    /// The figures that are lower bounds, because the run ended first.
+    #[serde(rename = "figures")]
+    pub metrics: BTreeMap<String, Number>,
+    /// The metrics that are lower bounds, because the run ended first.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub bounds: BTreeSet<String>,
-    /// The standard errors of figures that are means over repetitions within the run. Only epidemics have them.
+    /// The standard errors of metrics that are means over repetitions within the run. Only epidemics have them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub errors: BTreeMap<String, Number>,
 }
@@ -84,26 +85,26 @@ impl Index {
 
     /// Whether the runs are epidemics, which have no cluster.
     pub fn is_epidemic(&self) -> bool {
-        figures().iter().any(|figure| figure.family == Family::Epidemic && self.has(figure))
+        metrics().iter().any(|metric| metric.family == Family::Epidemic && self.has(metric))
     }
 
-    /// Whether a finished run has this figure.
-    pub fn has(&self, figure: &Figure) -> bool {
+    /// Whether a finished run has this metric.
+    pub fn has(&self, metric: &Metric) -> bool {
         let mut outlines = self.runs.iter().flat_map(|run| &run.variants);
-        outlines.any(|outline| outline.figures.contains_key(&figure.path))
+        outlines.any(|outline| outline.metrics.contains_key(&metric.path))
     }
 
-    /// Whether one of these figures is a lower bound in a finished run.
-    pub(crate) fn has_bounds(&self, figures: &[Figure]) -> bool {
+    /// Whether one of these metrics is a lower bound in a finished run.
+    pub(crate) fn has_bounds(&self, metrics: &[Metric]) -> bool {
         let mut outlines = self.runs.iter().flat_map(|run| &run.variants);
-        outlines.any(|outline| figures.iter().any(|figure| outline.bounds.contains(&figure.path)))
+        outlines.any(|outline| metrics.iter().any(|metric| outline.bounds.contains(&metric.path)))
     }
 
-    /// The figures of at least this level. Epidemics and clusters have different figures.
-    pub(crate) fn figures(&self, least: Level) -> impl Iterator<Item = &'static Figure> {
+    /// The metrics of at least this level. Epidemics and clusters have different metrics.
+    pub(crate) fn metrics(&self, least: Level) -> impl Iterator<Item = &'static Metric> {
         let is_epidemic = self.is_epidemic();
-        let all = figures().iter().filter(move |figure| figure.level >= least);
-        all.filter(move |figure| (figure.family == Family::Epidemic) == is_epidemic)
+        let all = metrics().iter().filter(move |metric| metric.level >= least);
+        all.filter(move |metric| (metric.family == Family::Epidemic) == is_epidemic)
     }
 }
 
@@ -118,14 +119,14 @@ impl IndexEntry {
         Self { directory, cell, values, repetition, seed, verdict: None, variants: Vec::new() }
     }
 
-    /// Adds the figures of a finished run.
+    /// Adds the metrics of a finished run.
     pub fn finish(&mut self, result: &RunResult) {
         self.finish_with(result, &[]);
     }
 
-    /// Adds the figures of a finished run, and others.
-    pub fn finish_with(&mut self, result: &RunResult, others: &[Figure]) {
-        let mut listed: Vec<_> = figures().iter().filter(|figure| figure.level >= Level::Listed).collect();
+    /// Adds the metrics of a finished run, and others.
+    pub fn finish_with(&mut self, result: &RunResult, others: &[Metric]) {
+        let mut listed: Vec<_> = metrics().iter().filter(|metric| metric.level >= Level::Listed).collect();
         listed.extend(others);
         self.verdict = Some(result.verdict.status);
         self.variants = result.variants.iter().map(|variant| outline(variant, &listed)).collect();
@@ -137,27 +138,27 @@ impl IndexEntry {
     }
 }
 
-fn outline(variant: &VariantResult, figures: &[&Figure]) -> VariantOutline {
+fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
     let (mut shown, mut bounds, mut errors) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
-    for figure in figures {
-        let Some(measured) = figure.get(variant) else { continue };
+    for metric in metrics {
+        let Some(measured) = metric.get(variant) else { continue };
         // Counts and times are whole numbers in result.json.
-        let number = match figure.unit {
+        let number = match metric.unit {
             Unit::Count | Unit::Micros | Unit::Bytes => Some(Number::from(measured.value as u64)),
             _ => Number::from_f64(measured.value),
         };
-        shown.extend(number.map(|number| (figure.path.clone(), number)));
+        shown.extend(number.map(|number| (metric.path.clone(), number)));
         if measured.is_bound {
-            bounds.insert(figure.path.clone());
+            bounds.insert(metric.path.clone());
         }
-        let error = figure.error_of_repetitions(variant).and_then(Number::from_f64);
-        errors.extend(error.map(|error| (figure.path.clone(), error)));
+        let error = metric.error_of_repetitions(variant).and_then(Number::from_f64);
+        errors.extend(error.map(|error| (metric.path.clone(), error)));
     }
     VariantOutline {
         name: variant.name.clone(),
         verdict: variant.verdict.status,
         only_times: variant.verdict.only_times,
-        figures: shown,
+        metrics: shown,
         bounds,
         errors,
     }
@@ -169,8 +170,8 @@ fn pairs(cell: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 impl VariantOutline {
-    /// The figure with this path.
+    /// The metric with this path.
     pub(crate) fn at(&self, path: &str) -> Option<f64> {
-        self.figures.get(path)?.as_f64()
+        self.metrics.get(path)?.as_f64()
     }
 }

@@ -1,7 +1,7 @@
-//! `intervals.csv`: the mean of each figure over the valid repetitions of a cell, with its 95 % confidence interval.
+//! `intervals.csv`: the mean of each metric over the valid repetitions of a cell, with its 95 % confidence interval.
 //!
-//! First come the keys of the matrix, then `variant`, `runs`, `figure` (a path of `result.json`), `mean`, `low`, `high` and
-//! `is_bound`. `runs` is the number of repetitions that have the figure. `is_bound` is `true` if the mean is a lower bound,
+//! First come the keys of the matrix, then `variant`, `runs`, `metric` (a path of `result.json`), `mean`, `low`, `high` and
+//! `is_bound`. `runs` is the number of repetitions that have the metric. `is_bound` is `true` if the mean is a lower bound,
 //! because a run ended before the events. `low` and `high` are empty for a single run. An epidemic repeats its run itself.
 
 use rumormill_metrics::{Level, statistics::Interval};
@@ -18,12 +18,12 @@ pub(crate) fn write(index: &Index) -> String {
     let head: Vec<_> = keys_in_full(index).map(field).chain(columns).collect();
     let mut table = head.join(",") + "\n";
     for row in cells(index).iter().flatten().filter(|row| row.is_valid()) {
-        for figure in index.figures(Level::Listed) {
-            let Some(estimate) = row.estimate(&figure.path) else { continue };
+        for metric in index.metrics(Level::Listed) {
+            let Some(estimate) = row.estimate(&metric.path) else { continue };
             let Estimate { runs, is_bound, is_repeated, interval: Interval { mean, low, high }, .. } =
                 estimate;
             let mut fields: Vec<_> = row.cell_settings().map(|(_, value)| field(value)).collect();
-            fields.extend([field(row.variant), runs.to_string(), figure.path.clone()]);
+            fields.extend([field(row.variant), runs.to_string(), metric.path.clone()]);
             fields.push(mean.to_string());
             fields.extend([low, high].map(|end| if is_repeated { end.to_string() } else { String::new() }));
             fields.push(is_bound.to_string());

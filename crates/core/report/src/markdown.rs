@@ -1,12 +1,12 @@
 //! `result.md`: a result as a Markdown table for a pull request comment.
 
-use rumormill_metrics::{Figure, RunResult, VariantResult};
+use rumormill_metrics::{Metric, RunResult, VariantResult};
 
 use crate::{
     answers::in_words,
     comparison::{facts, machine, settings},
-    figures::{key_figures, sections, shown},
     markup::escape,
+    metrics::{key_metrics, sections, shown},
     notes::said_once,
     strategies::explanations,
     table::Table,
@@ -21,7 +21,7 @@ pub(crate) fn write(result: &RunResult) -> String {
     text += &if status.is_valid() {
         "Verdict: **valid**.\n\n".to_owned()
     } else {
-        format!("Verdict: **not valid: {status}**. Figures marked ! say nothing about the protocol.\n\n")
+        format!("Verdict: **not valid: {status}**. Metrics marked ! say nothing about the protocol.\n\n")
     };
     if let Some(settings) = settings(result) {
         text += &format!("{}\n\n", escape(&settings));
@@ -33,21 +33,21 @@ pub(crate) fn write(result: &RunResult) -> String {
     if said.iter().any(|all| !all.is_empty()) {
         text.push('\n');
     }
-    text += &table("", &key_figures(variants), variants);
+    text += &table("", &key_metrics(variants), variants);
     for (name, explanation) in explanations(result) {
         text += &format!("\n- {} {explanation}.\n", escape(name));
     }
-    text += "\n<details><summary>All figures</summary>\n";
+    text += "\n<details><summary>All metrics</summary>\n";
     for section in sections(variants) {
-        text += &format!("\n{}", table(section.title, &section.figures, variants));
+        text += &format!("\n{}", table(section.title, &section.metrics, variants));
     }
     text + &format!("\n{}\n\n</details>\n", escape(&machine(&result.environment)))
 }
 
-fn table(title: &str, figures: &[Figure], variants: &[VariantResult]) -> String {
+fn table(title: &str, metrics: &[Metric], variants: &[VariantResult]) -> String {
     let mut table = Table::new(variants.iter().map(|variant| variant.name.clone()).collect());
-    for figure in figures {
-        table.row(figure.label.clone(), variants.iter().map(|variant| shown(variant, figure)).collect());
+    for metric in metrics {
+        table.row(metric.label.clone(), variants.iter().map(|variant| shown(variant, metric)).collect());
     }
     table.markdown(title)
 }

@@ -1,45 +1,45 @@
 //! The table of many runs in the terminal.
 
-use rumormill_metrics::{Figure, Level};
+use rumormill_metrics::{Level, Metric};
 use rumormill_protocol::text::paragraph;
 
 use crate::{
     Index, IndexEntry,
     answers::summarise_index,
     estimates::{Estimate, VariantRuns, cells},
-    figures::LONGER,
+    metrics::LONGER,
     table::Table,
 };
 
-/// A figure differs widely if its largest value is this many times the smallest one.
+/// A metric differs widely if its largest value is this many times the smallest one.
 const WIDE: f64 = 2.0;
 
-/// The figures of the table: the main ones and those with a limit, if a row has them. Without writes, there is no column for missing writes.
-pub(crate) fn columns(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Vec<Figure> {
-    let mut figures: Vec<Figure> = index.figures(Level::Matrix).cloned().collect();
+/// The metrics of the table: the main ones and those with a limit, if a row has them. Without writes, there is no column for missing writes.
+pub(crate) fn columns(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Vec<Metric> {
+    let mut metrics: Vec<Metric> = index.metrics(Level::Matrix).cloned().collect();
     for path in &index.limited {
-        if figures.iter().all(|figure| figure.path != *path) {
-            figures.extend(Figure::find(path));
+        if metrics.iter().all(|metric| metric.path != *path) {
+            metrics.extend(Metric::find(path));
         }
     }
-    figures.retain(|figure| cells.iter().flatten().any(|row| row.has(figure)));
-    figures
+    metrics.retain(|metric| cells.iter().flatten().any(|row| row.has(metric)));
+    metrics
 }
 
 /// The meaning of the columns.
-pub(crate) fn explained(columns: &[Figure]) -> String {
-    let terms: Vec<_> = columns.iter().map(|figure| format!("{}: {}.", figure.name, figure.label)).collect();
+pub(crate) fn explained(columns: &[Metric]) -> String {
+    let terms: Vec<_> = columns.iter().map(|metric| format!("{}: {}.", metric.name, metric.label)).collect();
     terms.join(" ")
 }
 
-/// A table with the main figures of all runs, as means over the valid repetitions. A matrix has a row for each cell. Without a matrix, each
-/// figure has its own row.
+/// A table with the main metrics of all runs, as means over the valid repetitions. A matrix has a row for each cell. Without a matrix, each
+/// metric has its own row.
 pub fn matrix(index: &Index) -> String {
     let cells = cells(index);
-    let figures = columns(index, &cells);
+    let metrics = columns(index, &cells);
     let (table, terms) = match &cells[..] {
-        [rows] if keys(index).next().is_none() => (repetitions(rows, &figures), String::new()),
-        _ => (table(index, &cells, &figures), explained(&figures)),
+        [rows] if keys(index).next().is_none() => (repetitions(rows, &metrics), String::new()),
+        _ => (table(index, &cells, &metrics), explained(&metrics)),
     };
     let mut text = paragraph("", &summarise_index(index)) + "\n" + &table.render();
     text += &paragraph("", &format!("{}{RULE} {terms}", ranges(index, &cells)));
@@ -47,12 +47,12 @@ pub fn matrix(index: &Index) -> String {
 }
 
 /// The table of a matrix.
-fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>], figures: &[Figure]) -> Table {
+fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>], metrics: &[Metric]) -> Table {
     let all_valid = cells.iter().flatten().all(|row| row.valid() == row.runs.len());
     let mut columns: Vec<String> = keys(index).map(str::to_owned).collect();
     let keys = columns.len();
     columns.push("runs".to_owned());
-    columns.extend(figures.iter().map(|figure| figure.name.clone()));
+    columns.extend(metrics.iter().map(|metric| metric.name.clone()));
     if !all_valid {
         columns.push("verdict".to_owned());
     }
@@ -60,7 +60,7 @@ fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>], figures: &[Figure]) -> T
     for row in cells.iter().flatten() {
         let mut line: Vec<String> = row.cell_settings().map(|(_, value)| value.to_owned()).collect();
         line.push(row.runs.len().to_string());
-        line.extend(figures.iter().map(|figure| row.shown(figure)));
+        line.extend(metrics.iter().map(|metric| row.shown(metric)));
         if !all_valid {
             line.push(row.verdict());
         }
@@ -69,13 +69,13 @@ fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>], figures: &[Figure]) -> T
     table
 }
 
-/// The table of the repetitions of one scenario. It has a row for each figure, and a column for each variant.
-fn repetitions(rows: &[VariantRuns<'_>], figures: &[Figure]) -> Table {
+/// The table of the repetitions of one scenario. It has a row for each metric, and a column for each variant.
+fn repetitions(rows: &[VariantRuns<'_>], metrics: &[Metric]) -> Table {
     let mut table = Table::new(rows.iter().map(|row| row.variant.to_owned()).collect());
-    let width = figures.iter().map(|figure| figure.name.len()).max().unwrap_or(0);
-    for figure in figures {
-        let label = format!("{:width$}  {}", figure.name, figure.label);
-        table.row(label, rows.iter().map(|row| row.shown(figure)).collect());
+    let width = metrics.iter().map(|metric| metric.name.len()).max().unwrap_or(0);
+    for metric in metrics {
+        let label = format!("{:width$}  {}", metric.name, metric.label);
+        table.row(label, rows.iter().map(|row| row.shown(metric)).collect());
     }
     if rows.iter().any(|row| row.valid() < row.runs.len()) {
         table.row("verdict".to_owned(), rows.iter().map(VariantRuns::verdict).collect());
@@ -83,17 +83,17 @@ fn repetitions(rows: &[VariantRuns<'_>], figures: &[Figure]) -> Table {
     table
 }
 
-/// The ranges of all figures that differ widely between repetitions. Their means say little about a single run. Empty for a matrix,
+/// The ranges of all metrics that differ widely between repetitions. Their means say little about a single run. Empty for a matrix,
 /// which has too many.
 pub(crate) fn ranges(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
     let [rows] = cells else { return String::new() };
     let mut ranges = String::new();
     for row in rows {
-        for figure in index.figures(Level::Matrix).filter(|figure| figure.is_compared()) {
-            let Some(Estimate { range, median, is_bound, .. }) = row.estimate(&figure.path) else { continue };
+        for metric in index.metrics(Level::Matrix).filter(|metric| metric.is_compared()) {
+            let Some(Estimate { range, median, is_bound, .. }) = row.estimate(&metric.path) else { continue };
             if range[1] > WIDE * range[0] {
-                let [low, high, median] = [range[0], range[1], median].map(|value| figure.unit.show(value));
-                let (bound, name, variant) = (if is_bound { LONGER } else { "" }, &figure.name, row.variant);
+                let [low, high, median] = [range[0], range[1], median].map(|value| metric.unit.show(value));
+                let (bound, name, variant) = (if is_bound { LONGER } else { "" }, &metric.name, row.variant);
                 ranges += &format!("{name} of {variant}: {low} to {bound}{high}, median {median}. ");
             }
         }
@@ -124,4 +124,4 @@ pub(crate) fn unfinished(cells: &[Vec<VariantRuns<'_>>]) -> Option<String> {
 
 /// Explains how repetitions are combined.
 pub(crate) const RULE: &str =
-    "Means of the valid runs with 95 % confidence intervals. A ! marks figures without a valid run.";
+    "Means of the valid runs with 95 % confidence intervals. A ! marks metrics without a valid run.";

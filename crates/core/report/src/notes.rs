@@ -15,10 +15,10 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
         status if status.is_valid() => "Verdict: valid\n".to_owned(),
         status if verdict.only_times => {
             format!(
-                "Verdict: {status}. The bytes are valid. Figures marked ! depend on times, and are not.\n"
+                "Verdict: {status}. The bytes are valid. Metrics marked ! depend on times, and are not.\n"
             )
         }
-        status => format!("Verdict: not valid: {status}. Figures marked ! say nothing about the protocol.\n"),
+        status => format!("Verdict: not valid: {status}. Metrics marked ! say nothing about the protocol.\n"),
     };
     let variants = &result.variants;
     // The intervals of a comparison of full state with deltas already explain its times.
@@ -45,7 +45,7 @@ fn said_of(variants: &[VariantResult], say: fn(&VariantResult) -> Option<String>
     gathered(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), say(variant)?))))
 }
 
-/// What limits the time until all nodes have a write. `None` if the world does not know it.
+/// What limits the time until all nodes have a write. `None` if the backend does not know it.
 fn last_delivery(variant: &VariantResult) -> Option<String> {
     let LastTimes { distance_us, links_us, windows_us, losses_us, nodes_us } =
         variant.convergence.last_times?;
@@ -199,7 +199,7 @@ fn joined(problem: &[Said<'_>]) -> String {
     words.join(" ")
 }
 
-/// The number of agents, and the accuracy of times between them. `None` if the world is not `fleet`.
+/// The number of agents, and the accuracy of times between them. `None` if the backend is not `fleet`.
 fn agents(variant: &VariantResult) -> Option<String> {
     let fleet = variant.fleet.as_ref()?;
     let agents = match fleet.agents.len() {
@@ -246,12 +246,12 @@ fn gathered<'a>(sentences: impl Iterator<Item = (Option<&'a str>, String)>) -> V
     gathered.into_iter().map(|(_, text)| text).collect()
 }
 
-/// The figures of a result that the terminal shows.
+/// The metrics of a result that the terminal shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
-    /// The main figures.
+    /// The main metrics.
     Main,
-    /// All figures, the machine and the kernel's counters.
+    /// All metrics, the machine and the kernel's counters.
     Full,
 }
 

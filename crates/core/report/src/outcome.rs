@@ -6,7 +6,7 @@ use rumormill_metrics::{
 };
 use rumormill_protocol::units;
 
-/// The figures of all runs of an incident with the same settings.
+/// The metrics of all runs of an incident with the same settings.
 #[derive(Clone, Debug, Default)]
 pub struct IncidentOutcome {
     /// Number of runs.
@@ -28,7 +28,7 @@ pub struct IncidentOutcome {
 }
 
 impl IncidentOutcome {
-    /// The figures of these results. Only the first variant of each counts.
+    /// The metrics of these results. Only the first variant of each counts.
     pub fn from_results(results: &[RunResult]) -> Self {
         let (mut deaths, mut quiet, mut detections) = (Vec::new(), Vec::new(), Vec::new());
         let mut outcome = Self { runs: results.len(), ..Self::default() };

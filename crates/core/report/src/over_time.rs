@@ -1,8 +1,8 @@
 //! `writes.csv`: how writes spread over the measured phase, with one line for each fiftieth of the phase that has writes.
 //!
 //! `time_s` is the start of the part. `reliability` is the mean share of live nodes that a write reached, `reach_95_s` the median time
-//! until 95 % of them had it, and `hops` the mean number of hops of the last delivery. `duplicates` and `control` are the figures of
-//! these names for the tenth of the phase that contains the part. A field is empty if the protocol has no such figure.
+//! until 95 % of them had it, and `hops` the mean number of hops of the last delivery. `duplicates` and `control` are the metrics of
+//! these names for the tenth of the phase that contains the part. A field is empty if the protocol has no such metric.
 
 use rumormill_metrics::{RunResult, WritesAt};
 
@@ -17,13 +17,13 @@ pub(crate) fn write(result: &RunResult) -> Option<String> {
             let WritesAt { from_us, writes, reliability, t95_us, last_hops, .. } = at;
             let mut fields = vec![field(&variant.name), number(*from_us as f64 / 1e6), writes.to_string()];
             fields.push(number(*reliability));
-            for figure in [
+            for metric in [
                 t95_us.map(|time| time as f64 / 1e6),
                 *last_hops,
                 at.duplicates_per_write,
                 at.control_messages_per_write,
             ] {
-                fields.push(figure.map(number).unwrap_or_default());
+                fields.push(metric.map(number).unwrap_or_default());
             }
             table += &(fields.join(",") + "\n");
         }

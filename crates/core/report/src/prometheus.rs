@@ -1,7 +1,7 @@
 //! Prometheus text exposition format, version 0.0.4. It is used for `metrics.prom` and for the live metrics
 //! of a run.
 
-use rumormill_metrics::{Figure, RunResult, Statistic, VerdictStatus, sections};
+use rumormill_metrics::{Metric, RunResult, Statistic, VerdictStatus, sections};
 use rumormill_protocol::printable_lines;
 
 /// Samples grouped by metric. Each metric has its help text and type once, before all its samples.
@@ -44,18 +44,18 @@ fn labels(labels: &[(&str, &str)]) -> String {
     if all.is_empty() { String::new() } else { format!("{{{}}}", all.join(",")) }
 }
 
-/// The figures of a result. The names are those of `result.json`, except that times are in seconds.
+/// The metrics of a result. The names are those of `result.json`, except that times are in seconds.
 pub(crate) fn write(result: &RunResult) -> String {
     let mut exposition = Exposition::default();
-    let (world, seed) = (result.world.to_string(), result.seed.to_string());
+    let (backend, seed) = (result.backend.to_string(), result.seed.to_string());
     let build = [
         ("tool", result.tool.as_str()),
         ("commit", &result.environment.commit),
         ("scenario", &result.scenario),
-        ("world", &world),
+        ("world", &backend),
         ("seed", &seed),
     ];
-    exposition.gauge("rumormill_result_info", "Program, scenario, world and seed of the run.", &build, 1.0);
+    exposition.gauge("rumormill_result_info", "Program, scenario, backend and seed of the run.", &build, 1.0);
     for variant in &result.variants {
         let labels =
             [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
@@ -65,11 +65,11 @@ pub(crate) fn write(result: &RunResult) -> String {
             exposition.gauge("rumormill_verdict", "1 for the verdict of the variant.", &labels, is);
         }
         for section in sections(std::slice::from_ref(variant)) {
-            // Figures of single nodes and faults have no short name.
-            for figure in section.figures.iter().filter(|figure| !figure.name.is_empty()) {
-                let Some(value) = figure.value(variant) else { continue };
-                let quantile = figure.statistic.and_then(Statistic::quantile).map(|share| share.to_string());
-                let (path, label) = family(figure, quantile.as_deref());
+            // Metrics of single nodes and faults have no short name.
+            for metric in section.metrics.iter().filter(|metric| !metric.name.is_empty()) {
+                let Some(value) = metric.value(variant) else { continue };
+                let quantile = metric.statistic.and_then(Statistic::quantile).map(|share| share.to_string());
+                let (path, label) = family(metric, quantile.as_deref());
                 let (name, value) = match path.strip_suffix("_us") {
                     Some(times) => (format!("{times}_seconds"), value / 1e6),
                     None => (path.to_owned(), value),
@@ -83,11 +83,11 @@ pub(crate) fn write(result: &RunResult) -> String {
     exposition.text()
 }
 
-/// Splits the path of a figure into the name of its metric and a label. Causes and quantiles are labels.
-fn family<'a>(figure: &'a Figure, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
-    match (figure.cause(), quantile) {
-        (Some(cause), _) => (figure.field, Some(("cause", cause))),
-        (_, Some(quantile)) => (figure.field, Some(("quantile", quantile))),
-        _ => (&figure.path, None),
+/// Splits the path of a metric into the name of its metric and a label. Causes and quantiles are labels.
+fn family<'a>(metric: &'a Metric, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
+    match (metric.cause(), quantile) {
+        (Some(cause), _) => (metric.field, Some(("cause", cause))),
+        (_, Some(quantile)) => (metric.field, Some(("quantile", quantile))),
+        _ => (&metric.path, None),
     }
 }

@@ -1,13 +1,13 @@
 //! The answer of a comparison of full state with deltas.
 
 use rumormill_metrics::{
-    Basis, FigureSpec, ReplicationResult, RunResult, Statistic, Strategy, VariantResult,
+    Basis, MetricSpec, ReplicationResult, RunResult, Statistic, Strategy, VariantResult,
     bandwidth::{CLUSTER, WIRE},
     convergence,
 };
 use rumormill_protocol::{text::list, units};
 
-use crate::{chart::time, figures::shown};
+use crate::{chart::time, metrics::shown};
 
 /// Two bandwidths count as the same if they differ by less than this share, even if the run shows less noise. Seeds differ by as much.
 const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
@@ -15,7 +15,7 @@ const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
 const CONVERGENCE_NOISE_SHARE: f64 = 0.2;
 
 /// The median time until all nodes have a write.
-const CONVERGENCE: FigureSpec = convergence::T100.at(Statistic::P50);
+const CONVERGENCE: MetricSpec = convergence::T100.at(Statistic::P50);
 
 /// A variant with its strategy.
 #[derive(Clone, Copy)]
@@ -42,8 +42,8 @@ impl Column<'_> {
         format!("{}{rest} {verb}{ending}", first.to_uppercase())
     }
 
-    fn shown(&self, metric: FigureSpec) -> String {
-        shown(self.variant, &metric.figure())
+    fn shown(&self, metric: MetricSpec) -> String {
+        shown(self.variant, &metric.metric())
     }
 
     /// Whether all writes reached all nodes, and the times are valid.
@@ -177,13 +177,13 @@ fn convergence(one: Column<'_>, two: Column<'_>) -> Option<String> {
 }
 
 /// Whether chance can explain the difference between two variants.
-fn is_same(metric: FigureSpec, least_noise: f64, one: Column<'_>, two: Column<'_>) -> bool {
-    let figure = metric.figure();
+fn is_same(metric: MetricSpec, least_noise: f64, one: Column<'_>, two: Column<'_>) -> bool {
+    let metric = metric.metric();
     let noise = [one, two]
         .iter()
-        .filter_map(|column| figure.seed_difference(column.variant))
+        .filter_map(|column| metric.seed_difference(column.variant))
         .fold(least_noise, f64::max);
-    match (figure.value(one.variant), figure.value(two.variant)) {
+    match (metric.value(one.variant), metric.value(two.variant)) {
         (Some(first), Some(second)) => (first - second).abs() <= noise * first.min(second),
         _ => false,
     }

@@ -9,7 +9,7 @@ use crate::{markup, markup::escape};
 /// Spaces between two columns.
 const GAP: usize = 2;
 
-/// Figures in rows, with one column per variant.
+/// Metrics in rows, with one column per variant.
 pub struct Table {
     columns: Vec<String>,
     /// Number of leading columns that identify a row together with the label.

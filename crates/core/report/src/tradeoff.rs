@@ -17,7 +17,7 @@ pub struct Tradeoff {
     pub applied: String,
     /// The time for which false deaths are counted.
     pub per: Per,
-    /// The settings with the best figures, fastest detection first.
+    /// The settings with the best metrics, fastest detection first.
     pub tried: Vec<Candidate>,
 }
 
@@ -43,7 +43,7 @@ pub struct Candidate {
     pub wire_bytes_per_second: f64,
     /// Live nodes that are declared dead, in the whole cluster.
     pub false_deaths: f64,
-    /// Whether the figures are estimates.
+    /// Whether the metrics are estimates.
     pub is_estimate: bool,
     /// The role of the settings, which the chart shows beside their point.
     pub role: Option<Role>,

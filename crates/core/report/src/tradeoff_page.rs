@@ -3,7 +3,7 @@
 use crate::{
     Candidate, Per, Tradeoff,
     chart::{escape, tradeoff},
-    html::{escape_lines, figure, section_of, simple_page},
+    html::{escape_lines, metric, section_of, simple_page},
 };
 
 /// The page with the settings first, then a chart and a table of the best alternatives.
@@ -40,7 +40,7 @@ pub fn tradeoff_page(page: &Tradeoff) -> String {
         "<header>\n<h1>{}</h1>\n<p class=\"headline\">{}</p>\n</header>\n{lines}{}{}<p>{}</p>\n",
         escape(&page.title),
         escape(&page.headline),
-        section_of("Other settings", "alternatives", &figure(&tradeoff(page))),
+        section_of("Other settings", "alternatives", &metric(&tradeoff(page))),
         section_of("The same as a table", "settings", &table),
         escape(&page.applied),
     );

@@ -7,20 +7,20 @@ use rumormill_protocol::{
     units,
 };
 
-use crate::{chart::growths_picture, figures::LONGER, markup, table::Table};
+use crate::{chart::growths_chart, markup, metrics::LONGER, table::Table};
 
 const COLUMNS: [&str; 6] = ["old", "new", "change", "chance", "limit", "answer"];
 
 /// The comparison of two versions.
 #[derive(Clone, Debug)]
 pub struct Versions<'a> {
-    /// All figures that count.
+    /// All metrics that count.
     pub growths: &'a [Growth],
     /// Explains the limits for values that the new version exceeds.
     pub broken: &'a [String],
     /// The number of runs of each version.
     pub runs: usize,
-    /// The command that shows why a figure became worse.
+    /// The command that shows why a metric became worse.
     pub command: &'a str,
     /// If the runs cannot answer, the reason and what helps.
     pub obstacle: Option<&'a str>,
@@ -40,7 +40,7 @@ impl Versions<'_> {
         )
     }
 
-    /// Formats the comparison as Markdown. GitHub removes pictures that are part of a comment, so the chart is text.
+    /// Formats the comparison as Markdown. GitHub removes charts that are part of a comment, so the chart is text.
     pub fn markdown(&self) -> String {
         let table = self.table().markdown("");
         let chart = chart(self.growths);
@@ -56,7 +56,7 @@ impl Versions<'_> {
     fn table(&self) -> Table {
         let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
         for growth in self.growths {
-            table.row(growth.figure.label.clone(), cells(growth).to_vec());
+            table.row(growth.metric.label.clone(), cells(growth).to_vec());
         }
         table
     }
@@ -68,7 +68,7 @@ impl Versions<'_> {
             (false, Some(_)) => "Not measured",
             (false, None) => "No regression",
         };
-        growths_picture(self.growths, title)
+        growths_chart(self.growths, title)
     }
 
     /// Whether the new version is worse, or exceeds a limit.
@@ -112,7 +112,7 @@ pub(crate) fn labels(growths: &[Growth], answer: VersionAnswer) -> Vec<String> {
         } else {
             String::new()
         };
-        labels.push(format!("\"{}\"{change}", growth.figure.label));
+        labels.push(format!("\"{}\"{change}", growth.metric.label));
     }
     labels
 }
@@ -120,7 +120,7 @@ pub(crate) fn labels(growths: &[Growth], answer: VersionAnswer) -> Vec<String> {
 /// The change in percent. For counts, or if the old value is 0 or a time is a lower bound, both values say more.
 fn change(growth: &Growth) -> String {
     let is_bound = growth.values.iter().flatten().any(|value| value.is_bound);
-    let is_count = growth.figure.unit == Unit::Count;
+    let is_count = growth.metric.unit == Unit::Count;
     match growth.growth.filter(|_| !is_bound && !is_count) {
         Some(change) => units::change(change),
         None => {
@@ -132,7 +132,7 @@ fn change(growth: &Growth) -> String {
 
 fn cells(growth: &Growth) -> [String; COLUMNS.len()] {
     let [old, new] = shown(growth);
-    let is_count = growth.figure.unit == Unit::Count;
+    let is_count = growth.metric.unit == Unit::Count;
     [
         old,
         new,
@@ -159,7 +159,7 @@ fn limit(share: f64) -> String {
 fn shown(growth: &Growth) -> [String; 2] {
     growth.values.map(|value| match value {
         Some(MetricValue { value, is_bound, .. }) => {
-            format!("{}{}", if is_bound { LONGER } else { "" }, growth.figure.unit.show(value))
+            format!("{}{}", if is_bound { LONGER } else { "" }, growth.metric.unit.show(value))
         }
         None => "?".to_owned(),
     })
@@ -168,13 +168,13 @@ fn shown(growth: &Growth) -> [String; 2] {
 /// Half the width of the chart, in columns.
 const HALF: f64 = 24.0;
 
-/// A line for each figure: its change as a dot, and the range that chance can explain.
+/// A line for each metric: its change as a dot, and the range that chance can explain.
 fn chart(growths: &[Growth]) -> String {
     let mut drawn = Vec::new();
     let mut largest: f64 = 0.1;
     for growth in growths {
         if let (Some(change), Some(noise)) = (growth.growth, growth.noise) {
-            drawn.push((&growth.figure.name, change, noise));
+            drawn.push((&growth.metric.name, change, noise));
             largest = largest.max(change.abs() + noise);
         }
     }

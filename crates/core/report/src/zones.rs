@@ -8,7 +8,7 @@ use rumormill_protocol::Unit;
 
 use crate::{chart::escape, table::Table};
 
-/// One figure for each pair of zones.
+/// One metric for each pair of zones.
 struct ZoneTable {
     title: &'static str,
     /// The words in front of the zone's name, for rows and for columns.
@@ -121,7 +121,7 @@ fn matrices(variant: &VariantResult) -> Vec<ZoneTable> {
     all
 }
 
-/// A table with the figure `of` of each pair of zones.
+/// A table with the metric `of` of each pair of zones.
 fn matrix(
     variant: &VariantResult,
     title: &'static str,

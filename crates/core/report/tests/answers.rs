@@ -1,11 +1,11 @@
-//! The answers at the top of `report.html` and in pictures, for hand-made results.
+//! The answers at the top of `report.html` and in charts, for hand-made results.
 
 use rumormill_metrics::{
     DeathsInReach, Environment, Family, FaultReport, Gap, METHOD_VERSION, Record, RunResult, SCHEMA_VERSION,
     SpreadResult, Summary, VariantResult, Verdict,
 };
 use rumormill_report::{Detail, PAGE, comparison, exports, picture};
-use rumormill_scenario::{FaultKind, WorldKind};
+use rumormill_scenario::{BackendKind, FaultKind};
 
 /// A cluster of 900 nodes with a partition. Live nodes were declared dead six times.
 fn cut_off() -> VariantResult {
@@ -49,7 +49,7 @@ fn result(variants: Vec<VariantResult>) -> RunResult {
         method_version: METHOD_VERSION,
         tool: "rumormill".into(),
         seed: 1,
-        world: WorldKind::Sim,
+        backend: BackendKind::Sim,
         scenario: "region".into(),
         scenario_toml: None,
         changed_settings: None,
@@ -95,7 +95,7 @@ fn a_page_begins_with_the_answers_to_the_questions_of_the_scenario() {
         ("False deaths", "5", 0),
         ("Recovery", "62.0 s", 0),
     ];
-    let expected = expected.map(|(question, figure, bars)| (question.to_owned(), figure.to_owned(), bars));
+    let expected = expected.map(|(question, metric, bars)| (question.to_owned(), metric.to_owned(), bars));
     assert_eq!(answers(&page), expected);
     for words in [
         "sent per node without faults, and 5.59 kB/s with them",
@@ -168,7 +168,7 @@ fn each_variant_has_its_own_colour_and_none_is_marked_as_the_best() {
 }
 
 #[test]
-fn a_picture_uses_only_what_every_program_can_draw() {
+fn a_chart_uses_only_what_every_program_can_draw() {
     let picture = picture(&result(vec![cut_off()]), &[Record::default()]).expect("a picture");
     for needed in ["5.59 kB/s", "31.0 s", "62.0 s", "sans-serif"] {
         assert!(picture.contains(needed), "no {needed} in {picture}");

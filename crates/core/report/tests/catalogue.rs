@@ -1,31 +1,31 @@
-//! Checks that each figure of the catalogue appears in all tables and files of its level. So a new figure
+//! Checks that each metric of the catalogue appears in all tables and files of its level. So a new metric
 //! needs only a line in the catalogue.
 
 use rumormill_metrics::{
     Compared, ComparedCell, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment,
-    EpidemicResult, Figure, LastTimes, Level, METHOD_VERSION, QueueDepths, Record, Reduction, RunResult,
-    SCHEMA_VERSION, Shards, Staleness, VariantResult, Verdict, cause_path, diff, figures,
+    EpidemicResult, LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult,
+    SCHEMA_VERSION, Shards, Staleness, VariantResult, Verdict, cause_path, diff, metrics,
 };
 use rumormill_report::{Detail, Index, IndexEntry, comparison, exports};
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
-/// A variant in which all these figures have a value. Figures that `diff` compares get a value that depends
-/// on the seed. Panics if `result.json` lacks the block of a figure.
-fn with_all(variant: &VariantResult, figures: &[&Figure], seed: u64) -> VariantResult {
+/// A variant in which all these metrics have a value. Metrics that `diff` compares get a value that depends
+/// on the seed. Panics if `result.json` lacks the block of a metric.
+fn with_all(variant: &VariantResult, metrics: &[&Metric], seed: u64) -> VariantResult {
     let mut json = serde_json::to_value(variant).expect("a variant is plain data");
-    for figure in figures {
-        let value = if figure.is_compared() { 100 * seed } else { 100 };
-        let (block, key) = figure.path.rsplit_once('.').unwrap_or(("", &figure.path));
+    for metric in metrics {
+        let value = if metric.is_compared() { 100 * seed } else { 100 };
+        let (block, key) = metric.path.rsplit_once('.').unwrap_or(("", &metric.path));
         let pointer = block.split('.').filter(|key| !key.is_empty()).map(|key| format!("/{key}"));
         let block = json.pointer_mut(&pointer.collect::<String>()).and_then(|block| block.as_object_mut());
-        let block = block.unwrap_or_else(|| panic!("{} is not in result.json", figure.path));
+        let block = block.unwrap_or_else(|| panic!("{} is not in result.json", metric.path));
         block.insert(key.to_owned(), value.into());
         // Times and rounds have values only if their count is above 0.
         for recorded in ["count", "reached"] {
             block.entry(recorded).and_modify(|count| *count = 100.into());
         }
     }
-    serde_json::from_value(json).expect("all figures are numbers")
+    serde_json::from_value(json).expect("all metrics are numbers")
 }
 
 fn result(seed: u64, variant: VariantResult) -> RunResult {
@@ -34,7 +34,7 @@ fn result(seed: u64, variant: VariantResult) -> RunResult {
         method_version: METHOD_VERSION,
         tool: "rumormill".into(),
         seed,
-        world: WorldKind::Sim,
+        backend: BackendKind::Sim,
         scenario: "all".into(),
         scenario_toml: None,
         changed_settings: None,
@@ -45,7 +45,7 @@ fn result(seed: u64, variant: VariantResult) -> RunResult {
     }
 }
 
-/// The name of a figure in Prometheus format. Percentiles are a label there, and times are in seconds.
+/// The name of a metric in Prometheus format. Percentiles are a label there, and times are in seconds.
 fn exposed(path: &str) -> String {
     let quantiles = [".p50", ".p90", ".p99", ".p999", ".max"];
     let family = quantiles.iter().find_map(|quantile| path.strip_suffix(quantile)).unwrap_or(path);
@@ -55,7 +55,7 @@ fn exposed(path: &str) -> String {
 }
 
 #[test]
-fn each_figure_appears_in_all_tables_and_files_of_its_level() {
+fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     let reduction = Reduction {
         asked_interval_us: 0,
         used_interval_us: 0,
@@ -81,7 +81,7 @@ fn each_figure_appears_in_all_tables_and_files_of_its_level() {
         VariantResult::from_epidemic("push".into(), 10, Verdict::default(), EpidemicResult::default());
     for (variant, is_epidemic) in [(cluster, false), (epidemic, true)] {
         let all: Vec<_> =
-            figures().iter().filter(|figure| figure.path.starts_with("epidemic.") == is_epidemic).collect();
+            metrics().iter().filter(|metric| metric.path.starts_with("epidemic.") == is_epidemic).collect();
         assert!(all.len() > 10);
         let result = |seed| result(seed, with_all(&variant, &all, seed));
         let (old, new) = (result(1), result(2));
@@ -104,8 +104,8 @@ fn each_figure_appears_in_all_tables_and_files_of_its_level() {
         let (table, terminal) = (rumormill_report::diff(&found, None), comparison(&old, &[], Detail::Full));
         let [page, markdown, csv, prometheus] =
             ["report.html", "result.md", "figures.csv", "metrics.prom"].map(text);
-        for figure in all {
-            let Figure { path, label, level, .. } = figure;
+        for metric in all {
+            let Metric { path, label, level, .. } = metric;
             assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
             if *level >= Level::Full {
                 // Epidemics have their own table in the terminal.
@@ -116,21 +116,21 @@ fn each_figure_appears_in_all_tables_and_files_of_its_level() {
             let head = csv.lines().next().expect("a head");
             assert_eq!(head.split(',').any(|name| name == path), *level >= Level::Listed, "{path}");
             let is_in_diff =
-                found.rows.iter().any(|row| row.figure == *figure) && table.contains(label.as_str());
-            assert_eq!(is_in_diff, figure.is_compared(), "{path} in diff");
+                found.rows.iter().any(|row| row.metric == *metric) && table.contains(label.as_str());
+            assert_eq!(is_in_diff, metric.is_compared(), "{path} in diff");
         }
     }
 }
 
 fn path(name: &str) -> Option<String> {
-    Figure::find(name).map(|figure| figure.path)
+    Metric::find(name).map(|metric| metric.path)
 }
 
 #[test]
-fn figures_are_found_by_short_name_and_by_path() {
-    for figure in figures() {
-        for name in [&figure.path, &figure.name] {
-            assert_eq!(path(name).as_ref(), Some(&figure.path), "two figures have the name {name}");
+fn metrics_are_found_by_short_name_and_by_path() {
+    for metric in metrics() {
+        for name in [&metric.path, &metric.name] {
+            assert_eq!(path(name).as_ref(), Some(&metric.path), "two metrics have the name {name}");
         }
     }
     // A protocol sends deltas, and a program sends UDP packets.
@@ -140,7 +140,7 @@ fn figures_are_found_by_short_name_and_by_path() {
     }
     assert_eq!([path("bandwidth-for-nothing"), path("speed")], [None, None]);
     // The result of another version can have a cause that this version does not know.
-    assert!(Figure::find(&cause_path("nothing")).is_some());
-    let detect = Figure::find("detection.all_dead_us.p99").expect("a figure");
+    assert!(Metric::find(&cause_path("nothing")).is_some());
+    let detect = Metric::find("detection.all_dead_us.p99").expect("a metric");
     assert_eq!(detect.unit.parse("15s").map(|value| detect.unit.show(value)), Ok("15.0 s".to_owned()));
 }

@@ -8,7 +8,7 @@ use rumormill_metrics::{
     Staleness, Strategy, Summary, VariantResult, Verdict, VerdictStatus,
 };
 use rumormill_report::{Detail, Index, IndexEntry, better, matrix};
-use rumormill_scenario::{FaultKind, WorldKind};
+use rumormill_scenario::{BackendKind, FaultKind};
 
 fn summary(count: u64, us: u64) -> Summary {
     Summary {
@@ -24,7 +24,7 @@ fn summary(count: u64, us: u64) -> Summary {
     }
 }
 
-/// A variant that sends this many bytes per node and second. The other figures have simple ratios to it.
+/// A variant that sends this many bytes per node and second. The other metrics have simple ratios to it.
 fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> VariantResult {
     let causes =
         [(cause, 0.7), ("probe", 0.1), ("ip-udp-headers", 0.196), ("leave", 0.003), ("other", 0.001)];
@@ -129,7 +129,7 @@ fn result(variants: Vec<VariantResult>) -> RunResult {
         method_version: METHOD_VERSION,
         tool: "rumormill 0.1.0".into(),
         seed: 1,
-        world: WorldKind::Local,
+        backend: BackendKind::Local,
         scenario: "compare".into(),
         scenario_toml: None,
         changed_settings: None,
@@ -156,12 +156,12 @@ fn row<'a>(text: &'a str, label: &str) -> Vec<&'a str> {
     cells.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).collect()
 }
 
-/// The main figures as text.
+/// The main metrics as text.
 fn comparison(result: &RunResult) -> String {
     rumormill_report::comparison(result, &[], Detail::Main)
 }
 
-/// All figures as text.
+/// All metrics as text.
 fn full(result: &RunResult) -> String {
     rumormill_report::comparison(result, &[], Detail::Full)
 }
@@ -247,13 +247,13 @@ fn a_busy_machine_keeps_the_bytes_and_marks_the_times() {
 }
 
 #[test]
-fn each_figure_of_an_invalid_variant_is_marked() {
+fn each_metric_of_an_invalid_variant_is_marked() {
     let text = comparison(&result(vec![
         variant("full", 84_200.0, "full-state", saturated()),
         variant("delta", 2_000.0, "delta", valid()),
     ]));
     assert!(
-        text.starts_with("This machine was too slow for the run. The figures are not valid.\n"),
+        text.starts_with("This machine was too slow for the run. The metrics are not valid.\n"),
         "{text}"
     );
     for label in [
@@ -552,7 +552,7 @@ fn each_row_of_a_matrix_names_its_cell() {
     let limited = vec!["bandwidth.wire_bytes_per_node_per_second.p99".to_owned()];
     let text =
         matrix(&Index { scenario: "many".into(), repetitions: 1, runs: vec![run], limited, better: None });
-    assert!(text.contains("bandwidth-node-p99"), "a figure with a limit has a column: {text}");
+    assert!(text.contains("bandwidth-node-p99"), "a metric with a limit has a column: {text}");
     let rows: Vec<_> = text.lines().filter(|line| line.starts_with("delta ")).collect();
     assert!(rows.len() > 1, "{text}");
     assert!(rows.iter().all(|row| row.contains("1000") && row.contains("memberlist-lan")), "{text}");
@@ -584,19 +584,19 @@ fn a_repetition_without_a_recovery_makes_the_mean_a_lower_bound() {
 }
 
 #[test]
-fn differences_between_worlds_are_shown_with_their_limits() {
-    let worlds = [(WorldKind::Sim, Some("message")), (WorldKind::Local, None)];
-    let variants = worlds.map(|(world, fidelity)| {
-        let mut one = variant(&world.to_string(), 2_000.0, "delta", valid());
-        (one.world, one.fidelity) = (Some(world), fidelity.map(str::to_owned));
+fn differences_between_backends_are_shown_with_their_limits() {
+    let backends = [(BackendKind::Sim, Some("message")), (BackendKind::Local, None)];
+    let variants = backends.map(|(backend, fidelity)| {
+        let mut one = variant(&backend.to_string(), 2_000.0, "delta", valid());
+        (one.backend, one.fidelity) = (Some(backend), fidelity.map(str::to_owned));
         one
     });
     let mut result = result(variants.into());
     assert!(!comparison(&result).contains("Differences"));
-    let difference = |figure: &str, value, allowed, within| Difference {
+    let difference = |metric: &str, value, allowed, within| Difference {
         variant: "sim".into(),
         reference: "local".into(),
-        figure: figure.into(),
+        metric: metric.into(),
         value,
         expected: 2_000.0,
         allowed,
@@ -610,7 +610,7 @@ fn differences_between_worlds_are_shown_with_their_limits() {
         Difference { expected: 0.0, ..difference("detection.false_suspicions", 3.0, None, None) },
     ];
     let text = comparison(&result);
-    assert!(text.contains("several worlds") && text.contains("Differences from local"), "{text}");
+    assert!(text.contains("several backends") && text.contains("Differences from local"), "{text}");
     let (_, table) = text.split_once("Differences").expect("the table exists");
     assert_eq!(row(table, "Bandwidth (sent per node), mean"), ["± 3.00 %", "+1.00 % within"]);
     assert_eq!(row(table, "Sent for probe"), ["-50.0 %"]);
@@ -627,10 +627,10 @@ fn differences_between_worlds_are_shown_with_their_limits() {
 #[test]
 fn the_title_names_the_fidelity() {
     let mut one = variant("delta", 2_000.0, "delta", valid());
-    (one.world, one.fidelity) = (Some(WorldKind::Sim), Some("quic".into()));
+    (one.backend, one.fidelity) = (Some(BackendKind::Sim), Some("quic".into()));
     let mut result = result(vec![one]);
-    result.world = WorldKind::Sim;
-    assert!(comparison(&result).contains("world sim, fidelity quic"));
+    result.backend = BackendKind::Sim;
+    assert!(comparison(&result).contains("backend sim, fidelity quic"));
 }
 
 #[test]

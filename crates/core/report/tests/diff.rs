@@ -1,14 +1,14 @@
 //! Tests of the comparison of two results as text.
 
-use rumormill_metrics::{ComparedMetric, Diff, Figure, Finding, Method};
+use rumormill_metrics::{ComparedMetric, Diff, Finding, Method, Metric};
 use rumormill_report::{diff, diff_markdown, settings_diff};
 
-fn row(figure: &str, old: f64, new: f64, finding: Finding) -> ComparedMetric {
+fn row(metric: &str, old: f64, new: f64, finding: Finding) -> ComparedMetric {
     let change = Some(new / old - 1.0).filter(|change| change.is_finite());
     ComparedMetric {
         cell: String::new(),
         variant: "delta".into(),
-        figure: Figure::find(figure).expect("a figure"),
+        metric: Metric::find(metric).expect("a metric"),
         old,
         new,
         old_measured: old,
@@ -35,7 +35,7 @@ fn shown(rows: Vec<ComparedMetric>) -> String {
 }
 
 #[test]
-fn a_regression_is_reported_with_its_block_and_figure() {
+fn a_regression_is_reported_with_its_block_and_metric() {
     let text = shown(vec![
         row("bandwidth.wire_bytes_per_node_per_second.mean", 1_000.0, 1_100.0, Finding::Worse),
         row("bandwidth.by_cause_bytes_per_node_per_second.delta", 500.0, 600.0, Finding::Worse),
@@ -43,7 +43,7 @@ fn a_regression_is_reported_with_its_block_and_figure() {
         row("detection.undetected", 0.0, 0.0, Finding::Same),
     ]);
     let verdict = text
-        .split("REGRESSION: the second result or setting is worse in these figures\n")
+        .split("REGRESSION: the second result or setting is worse in these metrics\n")
         .nth(1)
         .expect("a regression");
     assert_eq!(
@@ -59,7 +59,7 @@ fn a_regression_is_reported_with_its_block_and_figure() {
     assert!(text.contains("Convergence (all nodes have a write), p99"), "{text}");
     assert!(
         !text.contains("Dead nodes that some node missed"),
-        "a figure that is 0 on both sides has no row: {text}"
+        "a metric that is 0 on both sides has no row: {text}"
     );
     assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
 }
@@ -81,13 +81,13 @@ fn two_settings_are_compared_without_a_judgement() {
 
 #[test]
 fn random_changes_are_no_regression_and_equal_results_have_a_short_text() {
-    let figure = "bandwidth.packets_per_node_per_second";
-    assert!(shown(vec![row(figure, 10.0, 10.2, Finding::Chance)]).ends_with("No regression.\n"));
-    let same = shown(vec![row(figure, 10.0, 10.0, Finding::Same)]);
-    assert!(same.ends_with("The same: no figure differs.\n") && same.lines().count() < 6, "{same}");
+    let metric = "bandwidth.packets_per_node_per_second";
+    assert!(shown(vec![row(metric, 10.0, 10.2, Finding::Chance)]).ends_with("No regression.\n"));
+    let same = shown(vec![row(metric, 10.0, 10.0, Finding::Same)]);
+    assert!(same.ends_with("The same: no metric differs.\n") && same.lines().count() < 6, "{same}");
     let mut silent = row("cpu_seconds", 1.0, 2.0, Finding::NotJudged);
     silent.reason = Some("is a cost of the simulator, not of the nodes".into());
-    let text = shown(vec![silent, row(figure, 10.0, 11.0, Finding::Small)]);
+    let text = shown(vec![silent, row(metric, 10.0, 11.0, Finding::Small)]);
     assert!(
         text.contains("Not judged: CPU time. Each is a cost of the simulator, not of the nodes."),
         "{text}"
@@ -96,17 +96,17 @@ fn random_changes_are_no_regression_and_equal_results_have_a_short_text() {
 
 #[test]
 fn an_unclear_change_asks_for_more_repetitions() {
-    let of = |figure, new, needed| ComparedMetric {
+    let of = |metric, new, needed| ComparedMetric {
         repetitions_needed: Some(needed),
-        ..row(figure, 10.0, new, Finding::CannotTell)
+        ..row(metric, 10.0, new, Finding::CannotTell)
     };
-    // Only the first two figures became worse.
+    // Only the first two metrics became worse.
     let rows = [
         ("detection.false_positives", 16.0, 4),
         ("detection.undetected", 17.0, 9),
         ("staleness.share", 5.0, 20),
     ];
-    let unclear = compared(rows.map(|(figure, new, needed)| of(figure, new, needed)).into());
+    let unclear = compared(rows.map(|(metric, new, needed)| of(metric, new, needed)).into());
     let text = diff(&unclear, None);
     let words: Vec<_> = text.split_whitespace().collect();
     assert!(

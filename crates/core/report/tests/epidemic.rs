@@ -5,7 +5,7 @@ use rumormill_metrics::{
     StandardErrors, VariantResult, Verdict,
 };
 use rumormill_report::{Detail, comparison};
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
 fn result(epidemic: EpidemicResult) -> RunResult {
     let variant = VariantResult::from_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
@@ -14,7 +14,7 @@ fn result(epidemic: EpidemicResult) -> RunResult {
         method_version: METHOD_VERSION,
         tool: "rumormill 0.1.0".into(),
         seed: 1,
-        world: WorldKind::Sim,
+        backend: BackendKind::Sim,
         scenario: "epidemic".into(),
         scenario_toml: None,
         changed_settings: None,

@@ -3,15 +3,15 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_metrics::{
-    Awaited, Environment, EpidemicResult, FaultReport, Histogram, Histograms, METHOD_VERSION, NodeTraffic,
-    Opinions, Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, VariantResult, Verdict,
-    convergence, detection, load,
+    CensoredHistogram, Environment, EpidemicResult, FaultReport, Histogram, Histograms, METHOD_VERSION,
+    NodeTraffic, Opinions, Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, VariantResult,
+    Verdict, convergence, detection, load,
 };
 use rumormill_report::{
     Detail, Export, Index, IndexEntry, comparison, export_names, exports, is_export, kept, matrix,
-    matrix_picture, picture, possible_names,
+    matrix_chart, picture, possible_names,
 };
-use rumormill_scenario::{FaultKind, WorldKind};
+use rumormill_scenario::{BackendKind, FaultKind};
 use serde_json::Value;
 
 /// A name that tries to break out of HTML, tables and file names.
@@ -94,7 +94,7 @@ fn run(names: &[&str], samples: usize) -> (RunResult, Vec<Record>) {
         method_version: METHOD_VERSION,
         tool: "rumormill 0.1.0".into(),
         seed: 1,
-        world: WorldKind::Sim,
+        backend: BackendKind::Sim,
         scenario_toml: Some("# </script><b onload>\n[network]\nlatency = \"300ms\"".into()),
         changed_settings: Some(vec!["network.latency=300ms".into()]),
         scenario: HOSTILE.into(),
@@ -142,7 +142,7 @@ fn all_files_can_be_created_again_from_the_stored_files() {
 #[test]
 fn distributions_with_missing_events_belong_to_their_run() {
     let (mut result, mut records) = run(&["delta"], 60);
-    let mut times = Awaited::default();
+    let mut times = CensoredHistogram::default();
     times.came(Duration::from_secs(3));
     times.missing(Duration::from_secs(20));
     result.variants[0].detection.all_dead_us = records[0].histograms.keep(detection::ALL_DEAD, times);
@@ -207,14 +207,14 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
 /// Numbers that no run writes, but that a damaged or foreign file can contain.
 const IMPOSSIBLE: [&str; 7] = ["1e308", "-1e308", "-1", "18446744073709551615", "nan", "inf", ""];
 
-/// Makes every text and picture from a result.
+/// Makes every text and chart from a result.
 fn make_all(result: &RunResult, records: &[Record]) -> Vec<String> {
     let mut entry = IndexEntry::new("r01".into(), "cluster.nodes=3".into(), 1, 1);
     entry.finish(result);
     let index = Index { scenario: "index".into(), repetitions: 1, runs: vec![entry], ..Index::default() };
     let mut texts = vec![comparison(result, &[], Detail::Full), matrix(&index)];
     texts.extend(picture(result, records));
-    texts.extend(matrix_picture(&index, &[]));
+    texts.extend(matrix_chart(&index, &[]));
     let files = files(result, records).into_iter().chain(index.exports());
     texts.extend(files.filter_map(|file| String::from_utf8(file.content).ok()));
     texts
@@ -314,7 +314,7 @@ fn the_names_of_a_results_files_are_known() {
 }
 
 #[test]
-fn the_page_escapes_texts_and_has_the_path_of_each_figure() {
+fn the_page_escapes_texts_and_has_the_path_of_each_metric() {
     let (result, records) = run(&["delta", HOSTILE], 60);
     let files = made(&result, &records);
     let page = text(&files, "report.html");
@@ -331,7 +331,7 @@ fn the_page_escapes_texts_and_has_the_path_of_each_figure() {
         rest.split_once('"').expect("it ends").0.to_owned()
     };
     let cells: Vec<_> = page.split("data-variant=").skip(1).collect();
-    assert!(cells.len() > 80, "{} figures", cells.len());
+    assert!(cells.len() > 80, "{} metrics", cells.len());
     for cell in cells {
         let cell = format!("data-variant={cell}");
         let index: usize = attribute(&cell, "data-variant").parse().expect("a number");

@@ -1,10 +1,10 @@
-//! Tests of the files beside the runs of a matrix, with hand-made figures.
+//! Tests of the files beside the runs of a matrix, with hand-made metrics.
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{Figure, VerdictStatus};
+use rumormill_metrics::{Metric, VerdictStatus};
 use rumormill_report::{
-    Candidate, Index, IndexEntry, Per, Role, Tradeoff, VariantOutline, matrix_picture, tradeoff_page,
+    Candidate, Index, IndexEntry, Per, Role, Tradeoff, VariantOutline, matrix_chart, tradeoff_page,
 };
 use serde_json::{Number, Value, json};
 
@@ -12,15 +12,15 @@ const WIRE: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
 const T100: &str = "convergence.t100_us.p50";
 
 /// A finished run of one variant.
-fn run(cell: &str, repetition: u64, verdict: VerdictStatus, figures: &[(&str, f64)]) -> IndexEntry {
+fn run(cell: &str, repetition: u64, verdict: VerdictStatus, metrics: &[(&str, f64)]) -> IndexEntry {
     let number = |value: f64| Number::from_f64(value).expect("it is finite");
-    let figures: BTreeMap<_, _> =
-        figures.iter().map(|&(path, value)| (path.to_owned(), number(value))).collect();
+    let metrics: BTreeMap<_, _> =
+        metrics.iter().map(|&(path, value)| (path.to_owned(), number(value))).collect();
     let outline = VariantOutline {
         name: "delta".into(),
         verdict,
         only_times: false,
-        figures,
+        metrics,
         bounds: Default::default(),
         errors: Default::default(),
     };
@@ -94,8 +94,8 @@ fn the_page_shows_means_over_valid_runs_and_leads_to_each_report() {
 #[test]
 fn repetitions_begin_with_what_happened() {
     let run = |repetition, deaths| {
-        let figures = [(WIRE, 935.0), ("detection.deaths_in_reach.nodes", deaths)];
-        run("", repetition, VerdictStatus::Valid, &figures)
+        let metrics = [(WIRE, 935.0), ("detection.deaths_in_reach.nodes", deaths)];
+        run("", repetition, VerdictStatus::Valid, &metrics)
     };
     let summary = file(&index(vec![run(1, 3.0), run(2, 0.0), run(3, 6.0)]), "summary.txt").replace('\n', " ");
     let expected = "Live nodes were declared dead in 2 of 3 runs, 3 nodes per run on average. Each node sends 935 B/s. \
@@ -107,8 +107,8 @@ fn repetitions_begin_with_what_happened() {
 #[test]
 fn repetitions_show_the_worst_run_of_a_time_without_service() {
     let run = |repetition, longest: f64| {
-        let figures = [("shards.unserved_us.p50", 24_600_000.0), ("shards.unserved_us.max", longest)];
-        run("", repetition, VerdictStatus::Valid, &figures)
+        let metrics = [("shards.unserved_us.p50", 24_600_000.0), ("shards.unserved_us.max", longest)];
+        run("", repetition, VerdictStatus::Valid, &metrics)
     };
     let index = index(vec![run(1, 26_000_000.0), run(2, 87_300_000.0), run(3, 25_000_000.0)]);
     let summary = file(&index, "summary.txt").replace('\n', " ");
@@ -121,8 +121,8 @@ fn repetitions_show_the_worst_run_of_a_time_without_service() {
 #[test]
 fn repetitions_never_tell_a_lower_bound_as_an_event_that_happened() {
     let run = |repetition, missing| {
-        let figures = [(T100, 14_000.0), ("convergence.unconverged_writes", missing)];
-        let mut run = run("", repetition, VerdictStatus::Valid, &figures);
+        let metrics = [(T100, 14_000.0), ("convergence.unconverged_writes", missing)];
+        let mut run = run("", repetition, VerdictStatus::Valid, &metrics);
         if missing > 0.0 {
             run.variants[0].bounds.insert(T100.to_owned());
         }
@@ -168,7 +168,7 @@ fn the_page_of_tune_marks_the_current_and_the_proposed_settings() {
 }
 
 #[test]
-fn intervals_have_all_digits_and_the_number_of_runs_with_the_figure() {
+fn intervals_have_all_digits_and_the_number_of_runs_with_the_metric() {
     let mut first = run("", 1, VerdictStatus::Valid, &[(T100, 14_000.0), ("staleness.share", 1.2e-6)]);
     first.variants[0].bounds.insert(T100.to_owned());
     let table = file(&index(vec![first, run("", 2, VerdictStatus::Valid, &[])]), "intervals.csv");
@@ -198,7 +198,7 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
     let page = file(&index(cells(&[20, 50, 1_999])), "index.html");
     assert!(page.contains("<h2>Over cluster.nodes</h2>") && !page.contains("log scale"), "{page}");
     assert!(["Fanout 2</li>", "Fanout 3</li>"].iter().all(|line| page.contains(line)), "{page}");
-    assert_eq!(said(&page, "data-chart"), ["matrix"], "a figure that is always 0 has no chart");
+    assert_eq!(said(&page, "data-chart"), ["matrix"], "a metric that is always 0 has no chart");
     let page = file(&index(cells(&[20, 50, 2_000])), "index.html");
     assert!(page.contains("log scale"), "{page}");
     // Both axes are logarithmic, so a value that is proportional to the number of nodes gives a straight
@@ -219,7 +219,7 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
 }
 
 #[test]
-fn a_picture_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() {
+fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() {
     let mut runs = Vec::new();
     for nodes in [50, 100, 200] {
         for loss in ["0.0", "0.05"] {
@@ -234,8 +234,8 @@ fn a_picture_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys(
             }
         }
     }
-    let wire = Figure::find("bandwidth").expect("a figure");
-    let picture = matrix_picture(&index(runs), &[wire]).expect("there are runs");
+    let wire = Metric::find("bandwidth").expect("a metric");
+    let picture = matrix_chart(&index(runs), &[wire]).expect("there are runs");
     for text in
         [">Nodes 50<", ">Nodes 200<", ">Packet loss 5 %<", ">Fanout<", ">Bandwidth (sent per node), mean<"]
     {
@@ -256,7 +256,7 @@ fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
         if is_bound {
             runs[2].variants[0].bounds.insert(T100.to_owned());
         }
-        matrix_picture(&index(runs.into()), &[Figure::find("convergence").expect("a figure")])
+        matrix_chart(&index(runs.into()), &[Metric::find("convergence").expect("a metric")])
             .expect("there are runs")
     };
     let [exact, bound] = [false, true].map(picture);
@@ -281,8 +281,8 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
             runs.push(run);
         }
     }
-    let picture = matrix_picture(&index(runs), &[Figure::find("bandwidth").expect("a figure")])
-        .expect("there are runs");
+    let picture =
+        matrix_chart(&index(runs), &[Metric::find("bandwidth").expect("a metric")]).expect("there are runs");
     assert!(picture.contains(">memberlist</text>") && !picture.contains("Protocol"), "{picture}");
     let x = |text: &str| {
         let (before, _) = picture.split_once(&format!(">{text}</text>")).expect("a label");
@@ -294,7 +294,7 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
 }
 
 #[test]
-fn uneven_figures_of_one_cell_have_a_range() {
+fn uneven_metrics_of_one_cell_have_a_range() {
     let run = |repetition, t100| run("", repetition, VerdictStatus::Valid, &[(WIRE, 500.0), (T100, t100)]);
     let summary = file(&index(vec![run(1, 10e6), run(2, 12e6), run(3, 116e6)]), "summary.txt");
     let summary = summary.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -313,7 +313,7 @@ fn names_of_cells_are_escaped() {
 }
 
 #[test]
-fn an_index_without_figures_can_be_read() {
+fn an_index_without_metrics_can_be_read() {
     let old = json!({"scenario": "old", "repetitions": 1, "runs": [{
         "directory": "001", "cell": "cluster.nodes=10", "repetition": 1, "seed": 1, "verdict": "valid"
     }]});

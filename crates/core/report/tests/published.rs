@@ -6,7 +6,7 @@ use rumormill_protocol::units;
 use rumormill_report::{Detail, comparison};
 
 const README: &str = include_str!("../../../../README.md");
-const FIGURES: &str = include_str!("../../../../docs/FIGURES.md");
+const METRICS: &str = include_str!("../../../../docs/FIGURES.md");
 const REAL_NODES: &str = include_str!("../../../../scenarios/league/real-nodes.md");
 
 /// The text of a kept result.
@@ -55,7 +55,7 @@ fn table(head: &[&str], rows: impl IntoIterator<Item = String>) -> String {
 }
 
 fn is_shown(table: &str) {
-    let is_found = FIGURES.contains(table.trim()) || REAL_NODES.contains(table.trim());
+    let is_found = METRICS.contains(table.trim()) || REAL_NODES.contains(table.trim());
     assert!(is_found, "docs/FIGURES.md or scenarios/league/real-nodes.md should show:\n{table}");
 }
 
@@ -217,11 +217,11 @@ fn the_table_of_epidemics_equals_the_kept_results() {
 }
 
 #[test]
-fn the_table_of_worlds_equals_the_kept_result() {
+fn the_table_of_backends_equals_the_kept_result() {
     let result = result(kept!("2026-11-27-worlds"));
-    let [sim, local] = &result.variants[..] else { panic!("two worlds") };
-    let of = |name: &str, figure: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
-        let [sim, local] = [sim, local].map(figure);
+    let [sim, local] = &result.variants[..] else { panic!("two backends") };
+    let of = |name: &str, metric: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
+        let [sim, local] = [sim, local].map(metric);
         let difference = (sim / local - 1.0) * 100.0;
         let sign = if difference < 0.0 { "−" } else { "+" };
         row([name.to_owned(), shown(local), shown(sim), format!("{sign}{:.1} %", difference.abs())])
@@ -258,8 +258,8 @@ fn simulated_gossipsub_nodes_match_real_ones() {
         assert_eq!(real.program_version.as_deref(), Some("0.50.1"));
         assert_eq!(real.congestion_control.as_deref(), Some("reno"));
         assert!(real.convergence.writes >= 50, "{name}: {} writes", real.convergence.writes);
-        let of = |limit: f64, figure: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
-            let [sim, real] = [sim, real].map(figure);
+        let of = |limit: f64, metric: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
+            let [sim, real] = [sim, real].map(metric);
             assert!((sim / real - 1.0).abs() <= limit, "{name}: {sim} simulated, {real} measured");
             format!("{}, {}", shown(real), shown(sim))
         };
@@ -284,17 +284,17 @@ fn simulated_memberlist_matches_the_library() {
     let sizes = [kept!("2026-12-24-library/100"), kept!("2026-12-24-library/1000")].map(result);
     let mut rows = Vec::new();
     let time = |us: f64| units::duration_us(us as u64);
-    let figures: [(&str, Read, Show); 4] = [
+    let metrics: [(&str, Read, Show); 4] = [
         ("sent per node and second", |v| v.bandwidth.wire_bytes_per_node_per_second.mean, units::bytes),
         ("IP packets per node and second", |v| v.bandwidth.packets_per_node_per_second, units::significant),
         ("the first node declares a crashed one dead, p50", |v| v.detection.first_dead_us.p50 as f64, time),
         ("all nodes know of a crash, p50", |v| v.detection.all_dead_us.p50 as f64, time),
     ];
-    for (name, figure, shown) in figures {
+    for (name, metric, shown) in metrics {
         let mut cells = vec![name.to_owned()];
         for result in &sizes {
             let [sim, real] = &result.variants[..] else { panic!("two variants") };
-            let [sim, real] = [sim, real].map(figure);
+            let [sim, real] = [sim, real].map(metric);
             assert!((sim / real - 1.0).abs() <= 0.1, "{name}: {sim} simulated, {real} measured");
             cells.extend([shown(real), shown(sim)]);
         }
@@ -303,10 +303,10 @@ fn simulated_memberlist_matches_the_library() {
     is_shown(&table(&["figure", "100 nodes", "simulated", "1,000 nodes", "simulated"], rows));
 }
 
-/// A figure of a variant.
+/// A metric of a variant.
 type Read = fn(&VariantResult) -> f64;
 
-/// Formats a figure.
+/// Formats a metric.
 type Show = fn(f64) -> String;
 
 /// Bytes differ by at most 5 %, and times by at most 15 %.
@@ -319,7 +319,7 @@ fn simulated_chitchat_nodes_match_real_ones() {
     ]
     .map(result);
     let bytes = |v: &VariantResult| v.bandwidth.wire_bytes_per_node_per_second.mean;
-    let figures: [(&str, &RunResult, Read); 6] = [
+    let metrics: [(&str, &RunResult, Read); 6] = [
         ("sent per node and second, idle", &idle, bytes),
         ("the same with 2 writes per second", &writes, bytes),
         ("a write reaches half of the nodes, p50", &writes, |v| v.convergence.t50_us.p50 as f64),
@@ -328,12 +328,12 @@ fn simulated_chitchat_nodes_match_real_ones() {
         ("all nodes know of a crash, p50", &crash, |v| v.detection.all_dead_us.p50 as f64),
     ];
     let mut rows = Vec::new();
-    for (index, (name, result, figure)) in figures.into_iter().enumerate() {
+    for (index, (name, result, metric)) in metrics.into_iter().enumerate() {
         let [sim, real] = &result.variants[..] else { panic!("two variants") };
         assert_eq!(real.program_version.as_deref(), Some("0.13.0"));
         let (limit, shown): (f64, Show) =
             if index < 2 { (0.05, units::bytes) } else { (0.15, |us| units::duration_us(us as u64)) };
-        let [sim, real] = [sim, real].map(figure);
+        let [sim, real] = [sim, real].map(metric);
         assert!((sim / real - 1.0).abs() <= limit, "{name}: {sim} simulated, {real} measured");
         rows.push(row([name.to_owned(), shown(real), shown(sim)]));
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml::{Table, Value};
 
-use crate::{Draft, Protocols, epidemic::MARK, error::shortened, keys, protocols::PRESET};
+use crate::{Protocols, ScenarioBuilder, epidemic::MARK, error::shortened, keys, protocols::PRESET};
 
 /// Keys that every report shows in its title.
 const SHOWN: [&str; 6] = ["name", "seed", "on", "fidelity", "protocol", "cluster.nodes"];
@@ -71,20 +71,20 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
     changed.chain(tables(faults).into_iter().map(|fault| list_item_text(fault, "kind"))).collect()
 }
 
-/// The default scenario for the kind, world, protocol and node preset of `table`.
+/// The default scenario for the kind, backend, protocol and node preset of `table`.
 fn defaults(table: &Table, protocols: &Protocols) -> Table {
     let node = table.get("node").and_then(|node| node.get(PRESET)).map(|preset| ("node.preset", preset));
     let own = ["on", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
     let kind = if table.contains_key(MARK) { "epidemic" } else { "idle" };
-    let mut draft = Draft::new(protocols.clone());
-    draft.lay_preset(kind).expect("the preset exists");
+    let mut builder = ScenarioBuilder::new(protocols.clone());
+    builder.lay_preset(kind).expect("the preset exists");
     // In a comparison of protocols, the node preset can belong to any of them.
-    draft.compared = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
+    builder.compared = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
     for (key, value) in own.chain(node) {
         // The scenario may come from another version of the program. A protocol or preset that this one lacks has no defaults.
-        let _ = draft.lay_value(key, value.clone());
+        let _ = builder.lay_value(key, value.clone());
     }
-    let scenario = draft.finish().map(|scenario| scenario.to_toml()).unwrap_or_default();
+    let scenario = builder.finish().map(|scenario| scenario.to_toml()).unwrap_or_default();
     let mut defaults: Table = toml::from_str(&scenario).expect("printed by to_toml");
     // The preset is removed because its values are already in the defaults. So it stays in the list of
     // changes.
@@ -179,9 +179,9 @@ mod tests {
     use crate::testing;
 
     fn changed_of(preset: &str, settings: &[&str]) -> Vec<String> {
-        let mut draft = testing::preset(preset);
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        changed(&draft.finish().expect("a valid scenario").to_toml(), &testing::protocols())
+        let mut builder = testing::preset(preset);
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        changed(&builder.finish().expect("a valid scenario").to_toml(), &testing::protocols())
     }
 
     #[test]
@@ -203,9 +203,9 @@ mod tests {
     fn a_registered_protocol_has_its_own_defaults() {
         let mut protocols = testing::protocols();
         protocols.add::<FocaSettings>("mine");
-        let mut draft = Draft::new(protocols.clone());
-        draft.set("protocol=mine").expect("a protocol");
-        let text = draft.finish().expect("a valid scenario").to_toml();
+        let mut builder = ScenarioBuilder::new(protocols.clone());
+        builder.set("protocol=mine").expect("a protocol");
+        let text = builder.finish().expect("a valid scenario").to_toml();
         assert_eq!(changed(&text, &protocols), [""; 0]);
     }
 
@@ -222,11 +222,11 @@ mod tests {
     fn only_keys_that_no_scenario_sets_can_differ_by_their_defaults() {
         let file = |nodes: &str, partners| {
             let zones = format!("zones=[{{name=\"a\",nodes={nodes}}},{{name=\"b\",nodes=\"50%\"}}]");
-            let mut draft = testing::preset("idle");
+            let mut builder = testing::preset("idle");
             for setting in [zones.as_str(), "cluster.nodes=12", "node.fanout=5"] {
-                draft.set(setting).expect("a valid setting");
+                builder.set(setting).expect("a valid setting");
             }
-            draft.finish().expect("a valid scenario").to_toml().replace("partners = 8", partners)
+            builder.finish().expect("a valid scenario").to_toml().replace("partners = 8", partners)
         };
         let (old, new) =
             (file("6", "partners = 8"), file("\"50%\"", "partners = 9").replace("fanout = 5", "fanout = 6"));

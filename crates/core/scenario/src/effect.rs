@@ -4,7 +4,7 @@ use rumormill_protocol::{Declared, Range};
 use toml::{Table, Value};
 
 use crate::{
-    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario, draft::join,
+    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario, builder::join,
     protocols::PRESET, settings::SIMULATED_LATENCY, values,
 };
 
@@ -138,17 +138,17 @@ mod tests {
     use rumormill_node::NodeSettings;
 
     use super::*;
-    use crate::{Draft, testing};
+    use crate::{ScenarioBuilder, testing};
 
     /// The keys without effect, for a node that uses only its protocol period.
     fn idle_of(preset: &str, settings: &[&str]) -> Vec<String> {
-        let mut draft = testing::preset(preset);
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        idle_in(draft)
+        let mut builder = testing::preset(preset);
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        idle_in(builder)
     }
 
-    fn idle_in(draft: Draft) -> Vec<String> {
-        let scenario = draft.finish().expect("a valid scenario");
+    fn idle_in(builder: ScenarioBuilder) -> Vec<String> {
+        let scenario = builder.finish().expect("a valid scenario");
         let period = |settings: &ProtocolSettings| settings.read::<NodeSettings>().protocol_period;
         without_effect(&scenario, &testing::protocols(), |other| period(other) == period(&scenario.node))
     }
@@ -169,13 +169,13 @@ mod tests {
     #[test]
     fn another_preset_does_not_change_a_printed_scenario() {
         let warns = |printed: &str, asked: &str| {
-            let mut draft = testing::draft();
-            draft.set(&format!("node.preset={printed}")).expect("a preset");
-            let text = draft.finish().expect("a valid scenario").to_toml();
-            let mut draft = testing::draft();
-            draft.overlay(&text).expect("printed by to_toml");
-            draft.set(&format!("node.preset={asked}")).expect("a preset");
-            idle_in(draft).iter().any(|key| key == "node.preset")
+            let mut builder = testing::builder();
+            builder.set(&format!("node.preset={printed}")).expect("a preset");
+            let text = builder.finish().expect("a valid scenario").to_toml();
+            let mut builder = testing::builder();
+            builder.overlay(&text).expect("printed by to_toml");
+            builder.set(&format!("node.preset={asked}")).expect("a preset");
+            idle_in(builder).iter().any(|key| key == "node.preset")
         };
         assert_eq!([warns("lan", "wan"), warns("wan", "wan")], [true, false]);
     }

@@ -157,9 +157,9 @@ mod tests {
     use crate::{Scenario, testing};
 
     fn preset(settings: &[&str]) -> Result<Scenario, ScenarioError> {
-        let mut draft = testing::preset("epidemic");
-        settings.iter().try_for_each(|setting| draft.set(setting))?;
-        draft.finish()
+        let mut builder = testing::preset("epidemic");
+        settings.iter().try_for_each(|setting| builder.set(setting))?;
+        builder.finish()
     }
 
     #[test]
@@ -183,17 +183,17 @@ mod tests {
         ];
         let scenario = preset(&settings).expect("a valid epidemic");
         let text = scenario.to_toml();
-        let mut draft = testing::draft();
-        draft.overlay(&text).expect("printed by to_toml");
-        assert_eq!(draft.finish().expect("printed by to_toml"), scenario);
+        let mut builder = testing::builder();
+        builder.overlay(&text).expect("printed by to_toml");
+        assert_eq!(builder.finish().expect("printed by to_toml"), scenario);
         assert!(!text.contains("[node]") && text.contains("repetitions = 100"), "{text}");
     }
 
     #[test]
     fn the_key_spread_turns_a_scenario_into_an_epidemic() {
-        let mut draft = testing::draft();
-        draft.overlay("spread = \"pull\"\n[cluster]\nnodes = 50").expect("known keys");
-        let scenario = draft.finish().expect("a valid epidemic");
+        let mut builder = testing::builder();
+        builder.overlay("spread = \"pull\"\n[cluster]\nnodes = 50").expect("known keys");
+        let scenario = builder.finish().expect("a valid epidemic");
         let expected = EpidemicSettings {
             repetitions: 100,
             spread: Spread::Pull,
@@ -234,13 +234,13 @@ mod tests {
     #[test]
     fn keys_of_an_epidemic_are_rejected_for_clusters() {
         for setting in ["fanout=4", "stop=never", "k=3"] {
-            let mut draft = testing::preset("idle");
-            draft.set(setting).expect("a valid key");
-            let sentence = draft.finish().expect_err("no epidemic").to_string();
+            let mut builder = testing::preset("idle");
+            builder.set(setting).expect("a valid key");
+            let sentence = builder.finish().expect_err("no epidemic").to_string();
             assert!(sentence.contains("belongs to an epidemic"), "{sentence}");
         }
-        let mut draft = testing::preset("idle");
-        draft.set("cluster.nodes=1000001").expect("allowed for an epidemic");
-        assert!(draft.finish().is_err());
+        let mut builder = testing::preset("idle");
+        builder.set("cluster.nodes=1000001").expect("allowed for an epidemic");
+        assert!(builder.finish().is_err());
     }
 }

@@ -11,11 +11,11 @@ use rumormill_protocol::{FileFormat, Notation, Product, ProductKey};
 use serde_json::Value as Json;
 use thiserror::Error;
 
-use crate::{Draft, Protocols, Scenario, ScenarioError};
+use crate::{Protocols, Scenario, ScenarioBuilder, ScenarioError};
 use hcl::{HclEntry, HclValue};
 pub use writing::{SettingsChange, change, changes, nothing_in, shown};
 
-/// The product whose file is expected if the draft has no protocol.
+/// The product whose file is expected if the builder has no protocol.
 const USUAL: &str = "consul";
 
 /// A configuration file that was applied.
@@ -41,14 +41,14 @@ impl From<ScenarioError> for ImportError {
 /// Applies the gossip settings in the text of a configuration file. Other keys in it are ignored.
 ///
 /// # Errors
-/// If the protocol of the draft has no such file, if the text is damaged, or if a gossip setting is unknown or out of range.
-pub fn apply(draft: &mut Draft, text: &str) -> Result<Imported, ImportError> {
-    if draft.product()?.is_none() {
+/// If the protocol of the builder has no such file, if the text is damaged, or if a gossip setting is unknown or out of range.
+pub fn apply(builder: &mut ScenarioBuilder, text: &str) -> Result<Imported, ImportError> {
+    if builder.product()?.is_none() {
         let is_of_redis = text.lines().any(|line| line.trim_start().starts_with("cluster-"));
         let usual = if is_of_redis { "valkey" } else { USUAL };
-        draft.set(&format!("protocol={usual}"))?;
+        builder.set(&format!("protocol={usual}"))?;
     }
-    let product = draft.product()?.expect("the draft has a product");
+    let product = builder.product()?.expect("the builder has a product");
     if product.keys.is_empty() {
         return Err(ImportError(format!("{} has no gossip settings: leave this option out", product.title)));
     }
@@ -68,9 +68,9 @@ pub fn apply(draft: &mut Draft, text: &str) -> Result<Imported, ImportError> {
             FileFormat::Yaml => yaml::find(text, key.path),
             _ => find(&entries, key.path).cloned(),
         };
-        let Some(entry) = found.filter(|_| key.applies(product.preset(draft.preset()))) else { continue };
+        let Some(entry) = found.filter(|_| key.applies(product.preset(builder.preset()))) else { continue };
         let Some(value) = scenario_value(key, &entry, &entries).map_err(ImportError)? else { continue };
-        draft.set(&format!("node.{}={value}", key.setting)).map_err(|error| match error {
+        builder.set(&format!("node.{}={value}", key.setting)).map_err(|error| match error {
             ScenarioError::Unfit { found, wanted, .. } => {
                 ImportError(format!("line {}: {} is {found}, but must be {wanted}", entry.line, key.path))
             }
@@ -209,15 +209,15 @@ mod tests {
 
     /// Applies a file and then settings, as the command `run` does.
     fn scenario(protocol: &str, text: &str, settings: &[&str]) -> Result<Scenario, String> {
-        let mut draft = Draft::new(protocols());
+        let mut builder = ScenarioBuilder::new(protocols());
         if !protocol.is_empty() {
-            draft.set(&format!("protocol={protocol}")).expect("a protocol");
+            builder.set(&format!("protocol={protocol}")).expect("a protocol");
         }
-        apply(&mut draft, text).map_err(|error| error.to_string())?;
+        apply(&mut builder, text).map_err(|error| error.to_string())?;
         for setting in settings {
-            draft.set(setting).expect("a valid setting");
+            builder.set(setting).expect("a valid setting");
         }
-        draft.finish().map_err(|error| error.to_string())
+        builder.finish().map_err(|error| error.to_string())
     }
 
     fn printed(protocol: &str, text: &str, settings: &[&str]) -> String {
@@ -236,10 +236,10 @@ mod tests {
         assert_eq!((settings.gossip_nodes, settings.probe_interval), (4, Duration::from_millis(1_500)));
         assert!(settings.encrypt && settings.coordinates == Coordinates::Off);
         assert_eq!(of(&["node.gossip_nodes=2"]).gossip_nodes, 2);
-        let mut draft = Draft::new(protocols());
-        draft.set("node.preset=consul-wan").expect("a preset");
-        apply(&mut draft, text).expect("a valid file");
-        let settings = draft.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
+        let mut builder = ScenarioBuilder::new(protocols());
+        builder.set("node.preset=consul-wan").expect("a preset");
+        apply(&mut builder, text).expect("a valid file");
+        let settings = builder.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
         assert_eq!((settings.gossip_nodes, settings.probe_interval), (9, Duration::from_secs(5)));
     }
 
@@ -255,11 +255,11 @@ mod tests {
             ("tempo", Some("tempo")),
             ("memberlist", None),
         ] {
-            let mut draft = Draft::new(protocols());
-            draft.set(&format!("protocol={protocol}")).expect("a protocol");
-            draft.set("node.suspicion_mult=9").expect("a valid setting");
-            let measured = draft.finish().expect("a valid scenario");
-            let mut again = Draft::new(protocols());
+            let mut builder = ScenarioBuilder::new(protocols());
+            builder.set(&format!("protocol={protocol}")).expect("a protocol");
+            builder.set("node.suspicion_mult=9").expect("a valid setting");
+            let measured = builder.finish().expect("a valid scenario");
+            let mut again = ScenarioBuilder::new(protocols());
             again.overlay(&measured.to_toml()).expect("a valid file");
             let again = again.finish().expect("a valid scenario");
             let found = product(&again, &protocols()).expect("valid defaults");

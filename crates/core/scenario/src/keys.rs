@@ -134,7 +134,7 @@ pub(crate) fn accept(
             (value.as_str().filter(|text| values::is_name(text)).map(Value::from), NAME.to_owned())
         }
         _ if path == "topology" => return topology::keys(&value).map(|_| value),
-        // The draft has checked the table when it read the file.
+        // The builder has checked the table when it read the file.
         _ if [regions::KEY, trace::KEY].contains(&path) => return Ok(value),
         _ if path == "protocol" => {
             return protocols.find(value.as_str().unwrap_or_default()).map(|_| value.clone());

@@ -1,11 +1,12 @@
 //! The configuration language. It combines presets, scenario files and single settings into one typed
 //! [`Scenario`].
 //!
-//! [`Draft`] collects the layers and checks each key. `Draft::finish` then checks rules about several keys.
+//! [`ScenarioBuilder`] collects the layers and checks each key. `ScenarioBuilder::finish` then checks rules about several keys.
 //! Each table and each protocol declares its keys in one place. [`Protocols`] has the list of protocols.
 
+mod backend;
+mod builder;
 mod differences;
-mod draft;
 mod effect;
 mod epidemic;
 mod error;
@@ -38,12 +39,12 @@ mod topology;
 mod trace;
 mod values;
 mod victims;
-mod world;
 mod writes;
 mod zones;
 
+pub use backend::BackendKind;
+pub use builder::{ReadText, ScenarioBuilder};
 pub use differences::{KeyDifference, changed, differences};
-pub use draft::{Draft, ReadText};
 pub use effect::without_effect;
 pub use epidemic::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
 pub use error::ScenarioError;
@@ -66,6 +67,5 @@ pub use shipped::{FOUND, LEAGUE, LIBRARIES, PAPERS, REAL_NODES};
 pub use topology::topologies;
 pub use trace::Move;
 pub use victims::Victims;
-pub use world::WorldKind;
 pub use writes::FixedWrites;
 pub use zones::{Between, Zone};

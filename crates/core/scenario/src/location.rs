@@ -7,7 +7,7 @@ use toml::{
     de::{DeTable, DeValue},
 };
 
-use crate::{Protocols, ScenarioError, draft::one_table};
+use crate::{Protocols, ScenarioError, builder::one_table};
 
 /// Adds the line to an error, if it can be found.
 pub(crate) fn located(text: &str, error: ScenarioError, protocols: &Protocols) -> ScenarioError {
@@ -100,7 +100,7 @@ mod tests {
             ("[matrix]\nnodes = [10, 1]\n", 2),
             ("[nodes]\nfanout = 3\n", 2),
         ] {
-            let error = testing::draft().overlay(text).expect_err("an error").to_string();
+            let error = testing::builder().overlay(text).expect_err("an error").to_string();
             assert!(error.starts_with(&format!("line {line}: ")), "{text}: {error}");
         }
     }

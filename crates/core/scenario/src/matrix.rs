@@ -4,7 +4,9 @@
 use rumormill_protocol::mix;
 use toml::{Table, Value};
 
-use crate::{Draft, Protocols, Scenario, ScenarioError, draft::join, epidemic, keys, regions, trace};
+use crate::{
+    Protocols, Scenario, ScenarioBuilder, ScenarioError, builder::join, epidemic, keys, regions, trace,
+};
 
 /// The maximum number of values per key.
 const VALUES_MAX: usize = 100;
@@ -147,7 +149,7 @@ impl Matrix {
 
 /// Adds the keys of a `[matrix]` table. A key can be a quoted dotted path, a nested table, or the last part
 /// of a path if that is unique.
-pub(crate) fn lay(axes: &mut Vec<Axis>, matrix: Value, protocols: &Protocols) -> Result<(), ScenarioError> {
+pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Value, protocols: &Protocols) -> Result<(), ScenarioError> {
     let Value::Table(table) = matrix else {
         return Err(ScenarioError::unfit("matrix", &matrix, WANTED.to_owned()));
     };
@@ -189,7 +191,7 @@ fn axis(path: &str, value: Value, protocols: &Protocols) -> Result<Axis, Scenari
     if ["name", "seed", "repetitions", "on", regions::KEY, trace::KEY].contains(&key.as_str()) {
         let fix = match key.as_str() {
             "seed" | "repetitions" => "set repetitions = 5 at the top level to use different seeds",
-            "on" => "use compare --worlds",
+            "on" => "use compare --backends",
             regions::KEY => "use topology, or one scenario for each file",
             _ => "leave it out",
         };
@@ -257,8 +259,8 @@ fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
     }
 }
 
-impl Draft {
-    /// Creates all scenarios of the matrix. [`Draft::finish`] ignores the matrix.
+impl ScenarioBuilder {
+    /// Creates all scenarios of the matrix. [`ScenarioBuilder::finish`] ignores the matrix.
     ///
     /// # Errors
     /// If there are too many cells, or if settings of a cell contradict each other.
@@ -293,17 +295,17 @@ impl Draft {
 
     /// The cell with this number. The last axis changes fastest.
     fn cell(&self, axes: &[Axis], mut number: usize, repetitions: u64) -> Result<MatrixCell, ScenarioError> {
-        let mut draft = self.clone();
+        let mut builder = self.clone();
         let mut values = Vec::with_capacity(axes.len());
         for axis in axes.iter().rev() {
             let value = &axis.values[number % axis.values.len()];
             number /= axis.values.len();
-            draft.lay_value(&axis.key, value.clone())?;
+            builder.lay_value(&axis.key, value.clone())?;
             let shown = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             values.push((axis.key.clone(), shown));
         }
         values.reverse();
-        match draft.finish().and_then(|scenario| checked(scenario, repetitions)) {
+        match builder.finish().and_then(|scenario| checked(scenario, repetitions)) {
             Ok(scenario) => Ok(MatrixCell { values, scenario }),
             Err(error) if values.is_empty() => Err(error),
             Err(error) => {
@@ -328,9 +330,9 @@ mod tests {
     use crate::testing;
 
     fn series(text: &str) -> Result<Matrix, ScenarioError> {
-        let mut draft = testing::draft();
-        draft.overlay(text)?;
-        draft.series()
+        let mut builder = testing::builder();
+        builder.overlay(text)?;
+        builder.series()
     }
 
     fn refusal(text: &str) -> String {
@@ -370,7 +372,7 @@ mod tests {
             "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n[matrix]\n\"fault.nodes\" = [2, \"10%\"]",
         ] {
             let series = series(text).expect("a matrix");
-            let mut again = testing::draft();
+            let mut again = testing::builder();
             again.overlay(&series.to_toml()).expect("printed by to_toml");
             assert_eq!(again.series().map(|again| again.cells), Ok(series.cells), "{text}");
         }
@@ -378,24 +380,24 @@ mod tests {
 
     #[test]
     fn a_comparison_keeps_the_settings_of_all_its_protocols() {
-        let mut draft = testing::draft();
-        draft.compare(&["rumormill", "consul"].map(str::to_owned)).expect("two protocols");
-        draft.set("node.probe_interval=5s").expect("a setting of memberlist");
-        let text = draft.series().expect("a valid scenario").to_toml();
+        let mut builder = testing::builder();
+        builder.compare(&["rumormill", "consul"].map(str::to_owned)).expect("two protocols");
+        builder.set("node.probe_interval=5s").expect("a setting of memberlist");
+        let text = builder.series().expect("a valid scenario").to_toml();
         assert!(text.contains("probe_interval = \"5s\"") && text.contains("tags = \"consul\""), "{text}");
     }
 
     #[test]
     fn a_later_single_value_replaces_the_values_of_the_matrix() {
-        let mut draft = testing::draft();
-        draft.overlay("[matrix]\nnodes = [10, 20]\n\"node.fanout\" = [2, 3]").expect("a matrix");
-        draft.set("cluster.nodes=50").expect("a valid size");
-        let names = |draft: &Draft| -> Vec<String> {
-            draft.clone().series().expect("a matrix").cells.iter().map(MatrixCell::name).collect()
+        let mut builder = testing::builder();
+        builder.overlay("[matrix]\nnodes = [10, 20]\n\"node.fanout\" = [2, 3]").expect("a matrix");
+        builder.set("cluster.nodes=50").expect("a valid size");
+        let names = |builder: &ScenarioBuilder| -> Vec<String> {
+            builder.clone().series().expect("a matrix").cells.iter().map(MatrixCell::name).collect()
         };
-        assert_eq!(names(&draft), ["node.fanout=2", "node.fanout=3"]);
-        draft.set("node.fanout=4").expect("a valid fanout");
-        assert_eq!(names(&draft), [""]);
+        assert_eq!(names(&builder), ["node.fanout=2", "node.fanout=3"]);
+        builder.set("node.fanout=4").expect("a valid fanout");
+        assert_eq!(names(&builder), [""]);
     }
 
     #[test]

@@ -59,7 +59,7 @@ impl FaultPlan {
         }
 
         let (workload, measured) = (&scenario.workload, scenario.phases.measure);
-        let mut random = generator(stream(scenario.run.seed, Purpose::Turnover, None));
+        let mut random = generator(stream(scenario.run.seed, Purpose::Churn, None));
         // Nodes that a fault hits, seed nodes, and nodes with writes at fixed times do not leave.
         hit.extend(scenario.writes.iter().filter_map(|write| write.node));
         let mut staying: Vec<_> = boot.filter(|id| !hit.contains(id) && !plan.seeds.contains(id)).collect();
@@ -110,10 +110,10 @@ mod tests {
     use crate::testing;
 
     fn scenario(seed: u32, settings: &[&str]) -> Scenario {
-        let mut draft = testing::draft();
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        draft.set(&format!("seed={seed}")).expect("a valid seed");
-        draft.finish().expect("a valid scenario")
+        let mut builder = testing::builder();
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        builder.set(&format!("seed={seed}")).expect("a valid seed");
+        builder.finish().expect("a valid scenario")
     }
 
     #[test]

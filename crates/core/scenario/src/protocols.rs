@@ -391,11 +391,11 @@ mod tests {
             (["protocol=serf", "node.preset=lan"], Tags::None),
             (["protocol=nomad", "cluster.nodes=5"], Tags::Nomad),
         ] {
-            let mut draft = testing::draft();
-            settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-            let scenario = draft.finish().expect("a valid scenario");
+            let mut builder = testing::builder();
+            settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+            let scenario = builder.finish().expect("a valid scenario");
             assert_eq!(scenario.node.read::<MemberlistSettings>().tags, tags, "{settings:?}");
-            let mut again = testing::draft();
+            let mut again = testing::builder();
             again.overlay(&scenario.to_toml()).expect("printed by to_toml");
             assert_eq!(again.finish(), Ok(scenario));
         }
@@ -404,9 +404,9 @@ mod tests {
     /// `DefaultConfig` in `nomad/config.go` starts from memberlist's `DefaultWANConfig`, also for servers of one region.
     #[test]
     fn the_servers_of_nomad_use_the_settings_for_wide_area_networks() {
-        let mut draft = testing::draft();
-        draft.set("protocol=nomad").expect("a product");
-        let settings = draft.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
+        let mut builder = testing::builder();
+        builder.set("protocol=nomad").expect("a product");
+        let settings = builder.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
         let intervals = [settings.probe_interval, settings.probe_timeout, settings.gossip_interval];
         assert_eq!(intervals.map(|interval| interval.as_millis()), [5_000, 3_000, 500]);
         assert_eq!([settings.gossip_nodes, settings.suspicion_mult], [4, 6]);
@@ -424,9 +424,9 @@ mod tests {
             ("consul", true, Coordinates::On, 30, 30),
             ("nomad", true, Coordinates::On, 60, 30),
         ] {
-            let mut draft = testing::draft();
-            draft.set(&format!("protocol={protocol}")).expect("a protocol");
-            let settings = draft.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
+            let mut builder = testing::builder();
+            builder.set(&format!("protocol={protocol}")).expect("a protocol");
+            let settings = builder.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
             assert_eq!((settings.serf, settings.coordinates), (serf, coordinates), "{protocol}");
             let intervals = [settings.push_pull_interval, settings.reconnect_interval];
             assert_eq!(intervals.map(|interval| interval.as_secs()), [push_pull, reconnect], "{protocol}");

@@ -284,9 +284,9 @@ mod tests {
     use crate::{Scenario, testing};
 
     fn scenario(text: &str) -> Result<Scenario, ScenarioError> {
-        let mut draft = testing::draft();
-        draft.lay_value(KEY, text.into())?;
-        draft.finish()
+        let mut builder = testing::builder();
+        builder.lay_value(KEY, text.into())?;
+        builder.finish()
     }
 
     /// The latency from one region to another in ms.

@@ -68,12 +68,12 @@ impl Scenario {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Draft, testing};
+    use crate::{ScenarioBuilder, testing};
 
-    fn draft(settings: &[&str]) -> Draft {
-        let mut draft = testing::draft();
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        draft
+    fn builder(settings: &[&str]) -> ScenarioBuilder {
+        let mut builder = testing::builder();
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        builder
     }
 
     const RESTART: &str = r#"fault=[{at="1s",kind="restart",nodes=[0,1,2]}]"#;
@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn listed_nodes_stay_the_seed_nodes_when_a_fault_stops_them() {
         let seeds = |seeds: &str| {
-            let scenario = draft(&["cluster.nodes=6", seeds, RESTART]).finish().expect("a valid scenario");
+            let scenario = builder(&["cluster.nodes=6", seeds, RESTART]).finish().expect("a valid scenario");
             (scenario.plan.seeds.iter().map(|node| node.0).collect::<Vec<_>>(), scenario.replaced_seeds())
         };
         assert_eq!(seeds("cluster.seeds=3"), (vec![3, 4, 5], Some(3)));
@@ -91,8 +91,8 @@ mod tests {
 
     #[test]
     fn a_list_reads_back() {
-        let scenario = draft(&["cluster.seeds=[7, 3]"]).finish().expect("a valid scenario");
-        let mut again = testing::draft();
+        let scenario = builder(&["cluster.seeds=[7, 3]"]).finish().expect("a valid scenario");
+        let mut again = testing::builder();
         again.overlay(&scenario.to_toml()).expect("printed by to_toml");
         assert_eq!((again.finish(), scenario.cluster.seeds), (Ok(scenario.clone()), 2));
     }
@@ -100,21 +100,22 @@ mod tests {
     #[test]
     fn restarts_hit_listed_seed_nodes_last() {
         let faults = r#"fault=[{at="1s",kind="restart",nodes=8}]"#;
-        let scenario = draft(&["cluster.nodes=10", "cluster.seeds=[4, 7]", faults]).finish();
+        let scenario = builder(&["cluster.nodes=10", "cluster.seeds=[4, 7]", faults]).finish();
         let hit = &scenario.expect("a valid scenario").plan.faults[0].nodes;
         assert_eq!(hit, &[0, 1, 2, 3, 5, 6, 8, 9].map(NodeId));
     }
 
     #[test]
     fn an_invalid_list_is_explained() {
-        let missing = draft(&["cluster.nodes=6", "cluster.seeds=[0, 6]"]).finish().expect_err("no node 6");
+        let missing = builder(&["cluster.nodes=6", "cluster.seeds=[0, 6]"]).finish().expect_err("no node 6");
         let text = missing.to_string();
         assert!(text.contains("cluster.seeds contains node 6, which does not exist"), "{text}");
         assert!(text.contains("from 0 to 5"), "{text}");
-        let late = draft(&["cluster.boot=join", "cluster.seeds=[3, 4]"]).finish().expect_err("not the first");
+        let late =
+            builder(&["cluster.boot=join", "cluster.seeds=[3, 4]"]).finish().expect_err("not the first");
         assert!(late.to_string().contains("cluster.seeds is [3, 4], but the first nodes start"), "{late}");
         for value in ["[]", "[-1]", "[\"a\"]", "0", "65", "\"3\""] {
-            let error = testing::draft().set(&format!("cluster.seeds={value}")).expect_err(value);
+            let error = testing::builder().set(&format!("cluster.seeds={value}")).expect_err(value);
             assert!(error.to_string().contains("or a list of up to 64 node numbers"), "{error}");
         }
     }

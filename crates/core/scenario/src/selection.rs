@@ -268,13 +268,13 @@ mod tests {
     use crate::testing;
 
     fn scenario(seed: u32, settings: &[&str], faults: &str) -> Scenario {
-        let mut draft = testing::draft();
-        draft.overlay(faults).expect("valid faults");
+        let mut builder = testing::builder();
+        builder.overlay(faults).expect("valid faults");
         for setting in settings {
-            draft.set(setting).expect("a valid setting");
+            builder.set(setting).expect("a valid setting");
         }
-        draft.set(&format!("seed={seed}")).expect("a valid seed");
-        draft.finish().expect("a valid scenario")
+        builder.set(&format!("seed={seed}")).expect("a valid seed");
+        builder.finish().expect("a valid scenario")
     }
 
     fn distinct(faults: &[PlannedFault]) -> BTreeSet<u32> {
@@ -352,14 +352,14 @@ mod tests {
         for (nodes, boot) in [(3, "warm"), (3, "join"), (10, "warm"), (10, "join")] {
             for (first, second) in kinds.iter().flat_map(|first| kinds.map(|second| (first, second))) {
                 for (share, other) in [(80, 10), (40, 40), (60, 100)] {
-                    let mut draft = testing::draft();
-                    draft.set(&format!("cluster.nodes={nodes}")).expect("a valid setting");
-                    draft.set(&format!("cluster.boot={boot}")).expect("a valid setting");
+                    let mut builder = testing::builder();
+                    builder.set(&format!("cluster.nodes={nodes}")).expect("a valid setting");
+                    builder.set(&format!("cluster.boot={boot}")).expect("a valid setting");
                     let faults = format!(
                         r#"fault=[{{at="5s",{first},nodes="{share}%"}},{{at="6s",{second},nodes="{other}%"}}]"#
                     );
-                    draft.set(&faults).expect("valid faults");
-                    let Ok(scenario) = draft.finish() else {
+                    builder.set(&faults).expect("valid faults");
+                    let Ok(scenario) = builder.finish() else {
                         refused += 1;
                         continue;
                     };
@@ -439,12 +439,12 @@ mod tests {
 
     #[test]
     fn leaders_fail_in_the_order_of_rank_and_are_not_selected_at_random() {
-        let mut draft = testing::draft();
-        draft.set("cluster.nodes=20").expect("a valid setting");
+        let mut builder = testing::builder();
+        builder.set("cluster.nodes=20").expect("a valid setting");
         let faults = r#"fault=[{at = "9s", kind = "crash", nodes = "leader"}, {at = "1s", kind = "crash", nodes = 15},
             {at = "2s", kind = "crash", nodes = "leader"}, {at = "5s", kind = "pause", for = "1s", nodes = "leader"}]"#;
-        draft.set(faults).expect("valid faults");
-        let faults = draft.finish().expect("a valid scenario").plan.faults;
+        builder.set(faults).expect("valid faults");
+        let faults = builder.finish().expect("a valid scenario").plan.faults;
         let mut order: Vec<NodeId> = (0..20).map(NodeId).collect();
         order.sort_by_key(|node| rank(*node));
         let [many, first, still, second] = &faults[..] else { panic!("four faults") };

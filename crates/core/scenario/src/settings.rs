@@ -6,8 +6,8 @@ use rumormill_protocol::{
 use toml::{Table, Value};
 
 use crate::{
-    Between, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX, ProtocolSettings,
-    Protocols, Rate, ScenarioError, WorldKind, Zone, group,
+    BackendKind, Between, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX,
+    ProtocolSettings, Protocols, Rate, ScenarioError, Zone, group,
     limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
     trace, values, writes,
@@ -67,8 +67,8 @@ settings! {
     pub struct RunSettings {
         /// Seed of all random numbers.
         seed: u64 = 1, Range::whole(0, COUNT_MAX);
-        /// World of the nodes.
-        on: WorldKind = WorldKind::default(), WorldKind::RANGE;
+        /// Backend of the nodes.
+        on: BackendKind = BackendKind::default(), BackendKind::RANGE;
         /// Price of a GB that is sent from one zone to another, in any currency. With a price, the result has the monthly cost.
         price_per_gb: f64 = 0.0, Range::number(0.0, 1_000.0);
         /// In virtual time: the unit of simulation.
@@ -188,7 +188,7 @@ settings! {
         shared: f64 = 1.0, SHARE;
         /// Share of writes that delete their key.
         deletes: f64 = 0.0, SHARE;
-        /// The nodes whose writes count in the figures, and that these writes must reach.
+        /// The nodes whose writes count in the metrics, and that these writes must reach.
         counted: CountedNodes = CountedNodes::All, CountedNodes::RANGE;
         /// New nodes per second that join.
         joins_per_second: f64 = 0.0, RATE;

@@ -3,7 +3,7 @@
 use rumormill_models::{FocaSettings, GossipsubSettings, MemberlistSettings, Timing};
 use rumormill_node::NodeSettings;
 
-use crate::{Draft, Protocols, RUMORMILL};
+use crate::{Protocols, RUMORMILL, ScenarioBuilder};
 
 pub(crate) fn protocols() -> Protocols {
     let mut protocols = Protocols::default();
@@ -16,12 +16,12 @@ pub(crate) fn protocols() -> Protocols {
     protocols
 }
 
-pub(crate) fn draft() -> Draft {
-    Draft::new(protocols())
+pub(crate) fn builder() -> ScenarioBuilder {
+    ScenarioBuilder::new(protocols())
 }
 
-pub(crate) fn preset(name: &str) -> Draft {
-    let mut draft = draft();
-    draft.lay_preset(name).expect("a preset");
-    draft
+pub(crate) fn preset(name: &str) -> ScenarioBuilder {
+    let mut builder = builder();
+    builder.lay_preset(name).expect("a preset");
+    builder
 }

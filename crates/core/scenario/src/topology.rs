@@ -86,16 +86,16 @@ mod tests {
     use crate::testing;
 
     fn scenario(settings: &[&str]) -> Result<Scenario, ScenarioError> {
-        let mut draft = testing::draft();
-        settings.iter().try_for_each(|setting| draft.set(setting))?;
-        draft.finish()
+        let mut builder = testing::builder();
+        settings.iter().try_for_each(|setting| builder.set(setting))?;
+        builder.finish()
     }
 
     #[test]
     fn every_topology_reads_back_with_its_name() {
         for name in topologies() {
             let scenario = scenario(&[&format!("topology={name}")]).expect("a valid topology");
-            let mut again = testing::draft();
+            let mut again = testing::builder();
             again.overlay(&scenario.to_toml()).expect("printed by to_toml");
             let again = again.finish().expect("a valid scenario");
             assert_eq!((again.topology(), &again), (Some(name), &scenario));
@@ -116,14 +116,14 @@ mod tests {
 
     #[test]
     fn own_zones_choose_regions_and_set_their_sizes() {
-        let mut draft = testing::draft();
+        let mut builder = testing::builder();
         let zones = "zones = [{name = \"us-east-1\", nodes = 90}, {name = \"eu-west-2\", nodes = 10}]";
-        draft.overlay(&format!("topology = \"aws-6\"\n{zones}")).expect("known regions");
-        let scenario = draft.finish().expect("a valid scenario");
+        builder.overlay(&format!("topology = \"aws-6\"\n{zones}")).expect("known regions");
+        let scenario = builder.finish().expect("a valid scenario");
         assert_eq!((scenario.zones.len(), scenario.between.len(), scenario.topology()), (2, 3, None));
         assert_eq!(scenario.latency_max().as_micros(), 37_650);
         let unknown = zones.replace("eu-west-2", "eu-west-9");
-        let error = testing::draft()
+        let error = testing::builder()
             .overlay(&format!("topology = \"aws-6\"\n{unknown}"))
             .expect_err("no such region");
         assert!(

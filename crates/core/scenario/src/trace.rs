@@ -153,10 +153,10 @@ mod tests {
     use crate::testing;
 
     fn scenario(trace: &str, settings: &[&str]) -> Result<Scenario, ScenarioError> {
-        let mut draft = testing::draft();
-        draft.lay_value(KEY, trace.into())?;
-        settings.iter().try_for_each(|setting| draft.set(setting))?;
-        draft.finish()
+        let mut builder = testing::builder();
+        builder.lay_value(KEY, trace.into())?;
+        settings.iter().try_for_each(|setting| builder.set(setting))?;
+        builder.finish()
     }
 
     #[test]
@@ -174,7 +174,7 @@ mod tests {
         assert_eq!([ms(&leaves[0]), ms(&leaves[2])], [(2_000, 17), (9_000, 20)]);
         let resident = leaves[1].1;
         assert!(resident.0 < 20 && resident.0 != 17 && !seeds.contains(&resident));
-        let mut again = testing::draft();
+        let mut again = testing::builder();
         again.overlay(&scenario.to_toml()).expect("printed by to_toml");
         assert_eq!(again.finish(), Ok(scenario));
     }

@@ -174,11 +174,11 @@ mod tests {
 
     #[test]
     fn writes_are_sorted_and_read_back() {
-        let mut draft = testing::draft();
-        draft
+        let mut builder = testing::builder();
+        builder
             .overlay("[[write]]\nat = \"9s\"\n[[write]]\nat = \"1500ms\"\nnode = 7\ncount = 12\nbytes = 300")
             .expect("valid writes");
-        let scenario = draft.finish().expect("a valid scenario");
+        let scenario = builder.finish().expect("a valid scenario");
         let blobs = FixedWrites {
             at: Duration::from_millis(1_500),
             node: Some(NodeId(7)),
@@ -191,7 +191,7 @@ mod tests {
         assert_eq!(scenario.writes, [blobs, single]);
         assert_eq!(scenario.fixed_writes(), (13, 12 * 300 + 128));
         assert_eq!(scenario.longest_write(), Some(("write.bytes", 300)));
-        let mut again = testing::draft();
+        let mut again = testing::builder();
         again.overlay(&scenario.to_toml()).expect("printed by to_toml");
         assert_eq!(again.finish().expect("the same scenario").writes, scenario.writes);
     }
@@ -199,14 +199,14 @@ mod tests {
     /// The first three nodes are in different zones. The largest zone comes first, and also gets the next node.
     #[test]
     fn the_first_node_of_a_zone_can_write() {
-        let mut draft = testing::draft();
+        let mut builder = testing::builder();
         let text = "zones = [{ name = \"a\", nodes = \"20%\" }, { name = \"b\", nodes = \"20%\" }, { name = \"c\", nodes = \"60%\" }]\n\
                     write = [{ at = \"1s\", node = \"zone:b\" }]";
-        draft.overlay(text).expect("a valid file");
-        let scenario = draft.finish().expect("a valid scenario");
+        builder.overlay(text).expect("a valid file");
+        let scenario = builder.finish().expect("a valid scenario");
         assert_eq!(scenario.writes[0].node, Some(NodeId(2)));
         assert_eq!(scenario.zone_of_nodes()[..4], [2, 0, 1, 2]);
-        let mut again = testing::draft();
+        let mut again = testing::builder();
         again.overlay(&scenario.to_toml()).expect("printed by to_toml");
         assert_eq!(again.finish().expect("the same scenario").writes, scenario.writes);
     }
@@ -230,8 +230,8 @@ mod tests {
                 "write.node is 3 at 9s, but a crash stops this node at 2s: ",
             ),
         ] {
-            let mut draft = testing::draft();
-            let error = draft.overlay(text).and_then(|()| draft.finish()).expect_err("not valid");
+            let mut builder = testing::builder();
+            let error = builder.overlay(text).and_then(|()| builder.finish()).expect_err("not valid");
             assert!(error.to_string().contains(problem), "{error}");
         }
     }
@@ -239,7 +239,7 @@ mod tests {
     #[test]
     fn random_faults_and_leaves_spare_a_node_that_has_to_write() {
         for seed in 0..20 {
-            let mut draft = testing::draft();
+            let mut builder = testing::builder();
             for setting in [
                 "cluster.nodes=20",
                 "workload.leaves_per_second=0.1",
@@ -247,9 +247,9 @@ mod tests {
                 "fault=[{at=\"5s\",kind=\"crash\",nodes=5}]",
                 &format!("seed={seed}"),
             ] {
-                draft.set(setting).expect("a valid setting");
+                builder.set(setting).expect("a valid setting");
             }
-            let plan = draft.finish().expect("a valid scenario").plan;
+            let plan = builder.finish().expect("a valid scenario").plan;
             assert!(!plan.faults[0].nodes.contains(&NodeId(7)));
             assert!(plan.leaves.iter().all(|(_, node)| *node != NodeId(7)));
         }
@@ -257,9 +257,9 @@ mod tests {
 
     #[test]
     fn a_matrix_varies_the_number_of_writes() {
-        let mut draft = testing::draft();
-        draft.overlay("write = [{at = \"1s\"}]\n[matrix]\n\"write.count\" = [2, 5]").expect("a matrix");
-        let series = draft.series().expect("a matrix");
+        let mut builder = testing::builder();
+        builder.overlay("write = [{at = \"1s\"}]\n[matrix]\n\"write.count\" = [2, 5]").expect("a matrix");
+        let series = builder.series().expect("a matrix");
         let counts: Vec<_> = series.cells.iter().map(|cell| cell.scenario.writes[0].count).collect();
         assert_eq!(counts, [2, 5]);
         assert_eq!(series.cells[1].name(), "write.count=5");

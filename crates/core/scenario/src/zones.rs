@@ -293,9 +293,9 @@ mod tests {
     use crate::testing;
 
     fn scenario(settings: &[&str]) -> Result<Scenario, ScenarioError> {
-        let mut draft = testing::draft();
-        settings.iter().try_for_each(|setting| draft.set(setting))?;
-        draft.finish()
+        let mut builder = testing::builder();
+        settings.iter().try_for_each(|setting| builder.set(setting))?;
+        builder.finish()
     }
 
     #[test]
@@ -346,9 +346,9 @@ mod tests {
             r#"fault=[{at="1s", kind="partition", for="5s", between=["zone:a", ["zone:b", 2]]}, {at="9s", kind="crash", nodes="zone:c"}]"#,
         ];
         let first = scenario(&settings).expect("a valid scenario");
-        let mut draft = testing::draft();
-        draft.overlay(&first.to_toml()).expect("it was just printed");
-        assert_eq!(draft.finish().expect("the same scenario"), first);
+        let mut builder = testing::builder();
+        builder.overlay(&first.to_toml()).expect("it was just printed");
+        assert_eq!(builder.finish().expect("the same scenario"), first);
         assert_eq!(first.network_between(2, 0).latency, Duration::from_micros(61_500));
         let faults = &first.plan.faults;
         assert_eq!(

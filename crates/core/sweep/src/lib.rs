@@ -1,7 +1,7 @@
 //! Many runs of a scenario, with its matrix and repetitions, and the files of their results. The crate prints nothing.
 //!
 //! A [`Plan`] lists the runs. [`run()`] measures them into a [`Destination`], and returns an [`Outcome`]. Analyses that only need values
-//! call [`results`] or [`figures`]. All three report to a [`SweepProgress`]. Simulated runs share the cores of the machine.
+//! call [`results`] or [`metrics`]. All three report to a [`SweepProgress`]. Simulated runs share the cores of the machine.
 
 mod destination;
 pub mod files;
@@ -19,4 +19,4 @@ pub use plan::Plan;
 pub use progress::{Quiet, SweepProgress};
 pub use run::{OneRun, Outcome, run};
 pub use summary::SweepSummary;
-pub use values::{figures, results};
+pub use values::{metrics, results};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_harness::{
-    Error, Experiment, Interrupted, LiveStatus, MeasuredVariant, Observer, Phase, Progress, Registry, pool,
+    Error, Experiment, Interrupted, LiveStatus, MeasuredVariant, Progress, Registry, pool,
 };
 use rumormill_metrics::{Record, RunResult};
 
@@ -206,8 +206,6 @@ struct Teller<'a> {
 }
 
 impl Progress for Teller<'_> {
-    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-
     fn tick(&mut self, snapshot: &LiveStatus) {
         let Some(left) = snapshot.left else { return };
         let all = *self.left.get_or_insert(left);
@@ -219,9 +217,7 @@ impl Progress for Teller<'_> {
     fn interrupted(&self) -> bool {
         (self.interrupted)()
     }
-}
 
-impl Observer for Teller<'_> {
     fn interruption(&self) -> Interrupted {
         self.interrupted.clone()
     }

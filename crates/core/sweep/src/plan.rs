@@ -92,14 +92,14 @@ impl<'a> Plan<'a> {
         runs
     }
 
-    /// The index of all runs, without figures.
+    /// The index of all runs, without metrics.
     pub fn index(&self) -> Index {
         let mut index = Index {
             scenario: self.first().scenario.name.clone(),
             repetitions: self.repetitions,
             runs: Vec::new(),
             better: None,
-            limited: self.limits.iter().map(|limit| limit.figure().path.clone()).collect(),
+            limited: self.limits.iter().map(|limit| limit.metric().path.clone()).collect(),
         };
         for Run { cell, repetition, directory } in self.runs() {
             let seed = cell.experiment.scenario.seed_of_repetition(repetition);

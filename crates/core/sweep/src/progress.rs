@@ -5,12 +5,12 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Error, Experiment, Interrupted, LiveStatus, Observer, Phase, Progress};
+use rumormill_harness::{Error, Experiment, Interrupted, Progress};
 
 /// Receives the progress of many runs, besides that of each run.
-pub trait SweepProgress: Observer {
-    /// A run begins that has the machine for itself. [`Observer::directory`] must return `directory` until the run ends. The receiver can
-    /// add taps to the experiment.
+pub trait SweepProgress: Progress {
+    /// A run begins that has the machine for itself. [`Progress::directory`] must return `directory` until the run ends. The receiver can
+    /// add observers to the experiment.
     fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path);
 
     /// The run of [`begin_run`](Self::begin_run) has ended.
@@ -54,16 +54,10 @@ impl Quiet {
 }
 
 impl Progress for Quiet {
-    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-
-    fn tick(&mut self, _: &LiveStatus) {}
-
     fn interrupted(&self) -> bool {
         (self.interrupted)()
     }
-}
 
-impl Observer for Quiet {
     fn directory(&self) -> &Path {
         &self.directory
     }

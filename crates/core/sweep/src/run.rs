@@ -36,7 +36,7 @@ pub struct OneRun {
 /// Measures all runs that did not finish earlier, and writes their files.
 ///
 /// # Errors
-/// If there is nothing to show. Later failures are a part of the outcome, so that measured figures are not lost.
+/// If there is nothing to show. Later failures are a part of the outcome, so that measured metrics are not lost.
 pub fn run(
     plan: &Plan<'_>,
     destination: &Destination,

@@ -20,7 +20,7 @@ const REWRITTEN_EVERY: Duration = Duration::from_secs(1);
 
 /// The results of several runs.
 pub struct SweepSummary {
-    /// The main figures of all runs.
+    /// The main metrics of all runs.
     pub index: Index,
     /// The place of the files. It lies below the destination if unfinished runs must not replace earlier results.
     pub directory: RunDirectory,
@@ -125,7 +125,7 @@ impl Collected<'_> {
     /// Adds the result of a run, and warns of the limits that it exceeds.
     fn add(&mut self, number: usize, result: &RunResult, progress: &mut dyn SweepProgress) {
         let run = &mut self.index.runs[number];
-        let limited: Vec<_> = self.plan.limits.iter().map(|limit| limit.figure().clone()).collect();
+        let limited: Vec<_> = self.plan.limits.iter().map(|limit| limit.metric().clone()).collect();
         run.finish_with(result, &limited);
         self.worst = self.worst.max(result.verdict.status);
         for sentence in self.plan.broken_limits(result) {

@@ -98,8 +98,8 @@ fn jobs(plan: &Plan<'_>, tasks: &[Task<'_>]) -> usize {
     let mut threads_alone = 1;
     let mut memory_bytes = 1.0f64;
     for variant in &variants {
-        threads_alone = threads_alone.max(variant.world.threads_alone(&variant.scenario));
-        memory_bytes = memory_bytes.max(variant.world.memory_needed(variant));
+        threads_alone = threads_alone.max(variant.backend.threads_alone(&variant.scenario));
+        memory_bytes = memory_bytes.max(variant.backend.memory_needed(variant));
     }
     let jobs = variants.len().min(room_for(memory_bytes));
     // A few large variants are faster one after the other, each with all cores.

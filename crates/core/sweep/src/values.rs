@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_harness::Error;
-use rumormill_metrics::{Figure, Record, RunResult};
+use rumormill_metrics::{Metric, Record, RunResult};
 use rumormill_report::Index;
 
 use crate::{
@@ -12,11 +12,11 @@ use crate::{
     task::{self, Task},
 };
 
-/// Measures all runs, and returns their main figures with these others. Writes no files.
+/// Measures all runs, and returns their main metrics with these others. Writes no files.
 ///
 /// # Errors
 /// If a run fails, or the user interrupts the sweep.
-pub fn figures(plan: &Plan<'_>, others: &[Figure], progress: &mut dyn SweepProgress) -> Result<Index, Error> {
+pub fn metrics(plan: &Plan<'_>, others: &[Metric], progress: &mut dyn SweepProgress) -> Result<Index, Error> {
     let mut index = plan.index();
     measure(plan, None, progress, |task, result, _, _| {
         let run = &mut index.runs[task.number];

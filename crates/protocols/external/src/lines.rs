@@ -141,7 +141,7 @@ mod tests {
             "at soon",
             "lacks",
             "lacks time",
-            "hello world",
+            "hello backend",
             "packet 1 1 probe",
             "packet 1 20 probe",
             "packet 1 2",

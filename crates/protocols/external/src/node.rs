@@ -7,7 +7,7 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_protocol::{
-    Channel, Command, Conductor, DecodeError, Dot, Event, LinkEvent, NodeId, Output, Protocol, Refusal,
+    Channel, Command, DecodeError, Dot, Event, ExternalDriver, LinkEvent, NodeId, Output, Protocol, Refusal,
     Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
 };
 
@@ -53,7 +53,7 @@ impl LibraryConfig {
     }
 }
 
-impl Conductor for LibraryConfig {
+impl ExternalDriver for LibraryConfig {
     fn run_until(&self, end: Time, woken: &mut Vec<NodeId>) -> Time {
         let mut process = self.process();
         while process.woken.is_empty() && end > process.now {
@@ -96,7 +96,7 @@ impl Protocol for LibraryNode {
 
     const TRANSPORT: Transport = Transport::Sockets;
 
-    fn conductor(config: &LibraryConfig) -> Option<Arc<dyn Conductor>> {
+    fn driver(config: &LibraryConfig) -> Option<Arc<dyn ExternalDriver>> {
         Some(Arc::new(config.clone()))
     }
 

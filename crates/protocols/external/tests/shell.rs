@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rumormill_explain::{Subject, TESTS_MAX, explain};
 use rumormill_harness::{Error, Experiment, Interrupted, Registry, Silent};
-use rumormill_metrics::{ConcernKind, Family, Figure, Gap, VariantResult};
+use rumormill_metrics::{AnomalyKind, Family, Gap, Metric, VariantResult};
 use rumormill_protocol::Unreported;
 
 /// Simulates three nodes of a library for 10 s, with one write.
@@ -20,7 +20,7 @@ fn registry(command: &str) -> Registry {
 }
 
 fn experiment(registry: &Registry) -> Result<Experiment, Error> {
-    let mut draft = registry.draft();
+    let mut builder = registry.builder();
     let settings = [
         "protocol=library",
         "on=sim",
@@ -31,9 +31,9 @@ fn experiment(registry: &Registry) -> Result<Experiment, Error> {
         r#"write=[{at = "1s", node = 0}]"#,
     ];
     for setting in settings {
-        draft.set(setting)?;
+        builder.set(setting)?;
     }
-    rumormill_sim::simulated(draft.finish()?, registry)
+    rumormill_sim::simulated(builder.finish()?, registry)
 }
 
 /// Node 0 sends a packet to node 1 each second, and node 1 answers it.
@@ -74,23 +74,23 @@ fn a_library_without_a_failure_detector_can_be_silent_and_misses_no_crash() {
         "{:?}",
         variant.unsupported
     );
-    let kinds: Vec<_> = variant.concerns.iter().map(|concern| concern.kind).collect();
-    assert_eq!(kinds, [ConcernKind::MissingWrite], "only the write reaches nobody");
+    let kinds: Vec<_> = variant.anomalies.iter().map(|anomaly| anomaly.kind).collect();
+    assert_eq!(kinds, [AnomalyKind::MissingWrite], "only the write reaches nobody");
 }
 
 #[test]
-fn figures_that_a_library_lacks_are_not_reported() {
-    let figure = |variant: &VariantResult, name: &str| Figure::find(name).expect("a figure").value(variant);
+fn metrics_that_a_library_lacks_are_not_reported() {
+    let metric = |variant: &VariantResult, name: &str| Metric::find(name).expect("a metric").value(variant);
     let usual = simulate(ONE_PER_SECOND).expect("it runs");
     assert_eq!(
-        ["false-suspect", "writes", "dropped"].map(|name| figure(&usual, name)),
+        ["false-suspect", "writes", "dropped"].map(|name| metric(&usual, name)),
         [Some(0.0), Some(1.0), None]
     );
     let lacks =
         format!("for word in suspected received repeatability; do echo lacks $word; done; {ONE_PER_SECOND}");
     let variant = simulate(&format!("sh -c {}", quoted(&lacks))).expect("it runs");
     assert_eq!(
-        ["false-suspect", "writes", "false-dead"].map(|name| figure(&variant, name)),
+        ["false-suspect", "writes", "false-dead"].map(|name| metric(&variant, name)),
         [None, None, Some(0.0)]
     );
     assert!(variant.verdict.status.is_valid(), "{:?}", variant.verdict);
@@ -150,9 +150,9 @@ fn a_write_that_disappears_is_counted_and_explained() {
     let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     assert_eq!(variant.convergence.disappeared, Some(1));
-    let concern = variant.concerns[0].clone();
-    assert_eq!(concern.to_string(), "write 1 of n0 disappeared from n2");
-    let subject = Subject::Concern(concern);
+    let anomaly = variant.anomalies[0].clone();
+    assert_eq!(anomaly.to_string(), "write 1 of n0 disappeared from n2");
+    let subject = Subject::Anomaly(anomaly);
     let (story, _) =
         explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent).expect("it runs again");
     let steps: Vec<_> = story.steps.iter().map(|step| step.text.as_str()).collect();
@@ -167,7 +167,7 @@ fn what_did_not_happen_again_has_no_story() {
     let registry = registry(&losing(""));
     let experiment = experiment(&registry).expect("a valid scenario");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
-    let subject = Subject::Concern(result.variants[0].concerns[0].clone());
+    let subject = Subject::Anomaly(result.variants[0].anomalies[0].clone());
     let told = explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent);
     let problem = told.expect_err("the second run has no loss").to_string();
     assert!(problem.contains("did not happen when this run was repeated"), "{problem}");

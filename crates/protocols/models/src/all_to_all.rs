@@ -103,7 +103,7 @@ impl ProtocolSpec for AllToAll {
         let most = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
         if cluster.nodes_ever > most {
             return Err(Unsupported(format!(
-                "{}, but all-to-all connects all pairs of nodes, so at most {most} nodes fit in the world {}",
+                "{}, but all-to-all connects all pairs of nodes, so at most {most} nodes fit in the backend {}",
                 cluster.how_many(),
                 cluster.backend
             )));

@@ -42,7 +42,7 @@ use rpc::DATA_BYTES_MIN;
 /// content.
 ///
 /// # Discovery
-/// Real nodes find their peers with a discovery service. Here the world plays this service: `Command::Join` names random members, also to a
+/// Real nodes find their peers with a discovery service. Here the backend plays this service: `Command::Join` names random members, also to a
 /// node that already runs. A node dials `cluster.connections` of them. They subscribe to its topics, each in turn.
 ///
 /// # Differences
@@ -162,7 +162,7 @@ impl Protocol for Gossipsub {
         }
         self.peers.remove(&peer);
         if self.dials.includes(peer) {
-            // The world dials it again.
+            // The backend dials it again.
             self.dials.lost(now, peer);
         } else {
             self.out.disconnect(peer);

@@ -212,7 +212,7 @@ impl Protocol for Iroh {
         self.handle(now, InEvent::RecvMessage(Peer(from), message.message));
     }
 
-    /// Reports a neighbour as disconnected only if dialling it fails. The world dials a lost connection again.
+    /// Reports a neighbour as disconnected only if dialling it fails. The backend dials a lost connection again.
     fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
         if link == LinkEvent::DialFailed {
             self.handle(now, InEvent::PeerDisconnected(Peer(peer)));

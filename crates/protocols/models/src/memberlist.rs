@@ -420,7 +420,7 @@ impl Memberlist {
         self.out.send(to.id(), channel, cause, MemberlistPacket::new(messages, form));
     }
 
-    /// Tells the world to which address of a member the next messages go.
+    /// Tells the backend to which address of a member the next messages go.
     fn introduce(&mut self, to: Address) {
         let id = to.id();
         if self.introduced.get(&id).copied().unwrap_or(Address::first(id)) != to {

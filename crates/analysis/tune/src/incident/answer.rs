@@ -57,7 +57,7 @@ impl Found {
         )
     }
 
-    /// The figures of both results, and the limits.
+    /// The metrics of both results, and the limits.
     fn table(&self, limits: Limits) -> String {
         let both = [&self.now, &self.proposed].map(|results| IncidentOutcome::from_results(results));
         let both = both.each_ref();

@@ -12,7 +12,7 @@ use rumormill_fleet::{AgentOptions, LocalHosting};
 use rumormill_harness::{Error, Registry};
 use rumormill_sweep::files::failed;
 
-use crate::{exit_code::DONE, worlds::fleet::VERSION};
+use crate::{backends::fleet::VERSION, exit_code::DONE};
 
 /// Arguments of `agent`.
 #[derive(Debug, Args)]
@@ -23,16 +23,16 @@ pub(crate) struct AgentArgs {
 }
 
 /// Runs a share of the nodes until the run ends, and returns the exit code.
-pub(crate) fn carry_out(asked: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
+pub(crate) fn run(args: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
     if io::stdin().is_terminal() {
         return Err(Error::BadInput("agents are started by rumormill run --on fleet --hosts a,b,c".into()));
     }
-    let options = AgentOptions { version: VERSION.to_owned(), clock_ahead: asked.clock_ahead };
+    let options = AgentOptions { version: VERSION.to_owned(), clock_ahead: args.clock_ahead };
     let (input, output) =
         streams().map_err(|error| failed("cannot use standard input and output", &error))?;
     match rumormill_fleet::serve(&options, &mut LocalHosting::new(registry), input, output) {
         Ok(()) => Ok(DONE),
-        Err(error) => Err(Error::Undone(error.to_string())),
+        Err(error) => Err(Error::Failed(error.to_string())),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The command `compare`: runs ways to share state, protocols, programs or worlds side by side.
+//! The command `compare`: runs ways to share state, protocols, programs or backends side by side.
 
 use std::{fmt::Display, path::Path};
 
@@ -9,9 +9,9 @@ use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::Plan;
 
 use crate::{
+    backends::{self, Place, backend, programs},
     options::{Common, Source, refuse_epidemic, series},
     sweep,
-    worlds::{self, Place, programs, world},
 };
 
 mod strategies;
@@ -58,36 +58,37 @@ pub(crate) struct CompareArgs {
     #[command(flatten)]
     pub(crate) source: Source,
     /// Ways to share state that are compared: full, digest, delta, delta-tree [default: all four]
-    #[arg(long, value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["protocols", "programs", "libraries", "worlds"])]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["protocols", "programs", "libraries", "backends"])]
     pub(crate) variants: Vec<Strategy>,
     // `commands::name_protocols` writes the help.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) protocols: Vec<String>,
     /// Compares programs that run as nodes: serf, nomad, alertmanager, redis-cluster, chitchat, libp2p-gossipsub, or your own recipes. Can be combined with --protocols
-    #[arg(long, value_name = "NAME|FILE.toml,...", value_delimiter = ',', conflicts_with = "worlds")]
+    #[arg(long, value_name = "NAME|FILE.toml,...", value_delimiter = ',', conflicts_with = "backends")]
     pub(crate) programs: Vec<String>,
     /// Commands that start libraries as all nodes, such as ./my-library. Can be combined with --protocols, in virtual time
-    #[arg(long, value_name = "COMMAND,...", value_delimiter = ',', conflicts_with_all = ["worlds", "programs", "on"])]
+    #[arg(long, value_name = "COMMAND,...", value_delimiter = ',', conflicts_with_all = ["backends", "programs", "on"])]
     pub(crate) libraries: Vec<String>,
-    /// Compares one protocol in several worlds: sim, sim-message, sim-quic, local
+    /// Compares one protocol in several backends: sim, sim-message, sim-quic, local
     #[arg(
         long,
-        value_name = "WORLD,...",
+        value_name = "BACKEND,...",
         value_delimiter = ',',
         conflicts_with = "on",
         hide_possible_values = true,
+        alias = "worlds",
         hide_short_help = true
     )]
-    pub(crate) worlds: Vec<Place>,
+    pub(crate) backends: Vec<Place>,
     #[command(flatten)]
     pub(crate) common: Common,
 }
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
-pub(crate) fn carry_out(mut asked: CompareArgs, registry: &Registry) -> Result<u8, Error> {
-    let series = asked.series(registry)?;
-    let plan = Plan::new(&series, registry, |scenario| asked.experiment(scenario, registry))?;
-    sweep::execute(plan, &asked.common, registry)
+pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Error> {
+    let series = args.series(registry)?;
+    let plan = Plan::new(&series, registry, |scenario| args.experiment(scenario, registry))?;
+    sweep::execute(plan, &args.common, registry)
 }
 
 impl CompareArgs {
@@ -100,8 +101,8 @@ impl CompareArgs {
                 self.common.set.insert(0, "fault.nodes=1".to_owned());
             }
         }
-        if !self.worlds.is_empty() {
-            // The scenario gets the default latency of virtual time, which then applies in all compared worlds.
+        if !self.backends.is_empty() {
+            // The scenario gets the default latency of virtual time, which then applies in all compared backends.
             self.common.on = Some(Place::Sim.name().to_owned());
         }
         if !self.libraries.is_empty() {
@@ -112,7 +113,7 @@ impl CompareArgs {
             let on = self.common.on.take();
             programs::set_options(&mut self.common);
             if !self.protocols.is_empty() {
-                // Programs have their own world, so the option --on applies to the protocols.
+                // Programs have their own backend, so the option --on applies to the protocols.
                 self.common.on = on;
             }
         }
@@ -125,14 +126,14 @@ impl CompareArgs {
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
         refuse_epidemic(&scenario, "compare")?;
-        let variants = if !self.worlds.is_empty() {
-            self.in_worlds(&scenario, registry)?
+        let variants = if !self.backends.is_empty() {
+            self.in_backends(&scenario, registry)?
         } else if self.protocols.is_empty() && self.programs.is_empty() {
             self.strategy_variants(&scenario, registry)?
         } else {
             self.protocol_variants(&scenario, registry)?
         };
-        worlds::refuse_stray_options(&scenario, &variants, &self.common)?;
+        backends::refuse_stray_options(&scenario, &variants, &self.common)?;
         Experiment::new(scenario, variants)
     }
 
@@ -140,7 +141,7 @@ impl CompareArgs {
     fn strategy_variants(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Error> {
         refuse_twins("--variants", self.variants.iter())?;
         let chosen = if self.variants.is_empty() { &Strategy::ALL[..] } else { &self.variants };
-        strategies::variants(chosen, scenario, &world(scenario, &self.common, None)?, registry)
+        strategies::variants(chosen, scenario, &backend(scenario, &self.common, None)?, registry)
     }
 
     /// Creates a variant for each protocol and each program.
@@ -149,8 +150,8 @@ impl CompareArgs {
         for asked in &self.protocols {
             let factory = registry.named("--protocols", asked)?;
             let scenario = with_protocol(scenario, asked, registry)?;
-            let world = world(&scenario, &self.common, None)?;
-            let mut variant = Variant::new(scenario, factory, world);
+            let backend = backend(&scenario, &self.common, None)?;
+            let mut variant = Variant::new(scenario, factory, backend);
             if let Some(command) = factory.command() {
                 variant.name = title(command).leak();
             }
@@ -175,31 +176,31 @@ impl CompareArgs {
         Ok(variants)
     }
 
-    /// Creates a variant of one protocol for each world.
-    fn in_worlds(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Error> {
+    /// Creates a variant of one protocol for each backend.
+    fn in_backends(&self, scenario: &Scenario, registry: &Registry) -> Result<Vec<Variant>, Error> {
         let factory = match &self.protocols[..] {
             [] => registry.named("protocol", &scenario.protocol)?,
             [only] => registry.named("--protocols", only)?,
             several => {
                 return Err(Error::BadInput(format!(
-                    "--worlds takes one protocol to several worlds, but --protocols names {}",
+                    "--backends takes one protocol to several backends, but --protocols names {}",
                     several.len()
                 )));
             }
         };
-        if self.worlds.len() < 2 {
+        if self.backends.len() < 2 {
             return Err(Error::BadInput(
-                "--worlds names one world, but takes two at least, such as sim,local".into(),
+                "--backends names one backend, but takes two at least, such as sim,local".into(),
             ));
         }
         let mut variants = Vec::new();
-        for choice in &self.worlds {
+        for choice in &self.backends {
             let mut scenario = scenario.clone();
             choice.apply(&mut scenario);
-            let world = world(&scenario, &self.common, None)?;
-            variants.push(Variant { name: choice.name(), ..Variant::new(scenario, factory, world) });
+            let backend = backend(&scenario, &self.common, None)?;
+            variants.push(Variant { name: choice.name(), ..Variant::new(scenario, factory, backend) });
         }
-        refuse_twins("--worlds", variants.iter().map(|variant| variant.world.to_string()))?;
+        refuse_twins("--backends", variants.iter().map(|variant| variant.backend.to_string()))?;
         Ok(variants)
     }
 }
@@ -237,9 +238,9 @@ mod tests {
 
     fn experiment(options: &str) -> Experiment {
         let registry = crate::standard_registry();
-        let CliCommand::Compare(mut asked) = parse(options) else { panic!("another command") };
-        let series = asked.series(&registry).expect("a valid scenario");
-        asked.experiment(series.cells[0].scenario.clone(), &registry).expect("a valid experiment")
+        let CliCommand::Compare(mut args) = parse(options) else { panic!("another command") };
+        let series = args.series(&registry).expect("a valid scenario");
+        args.experiment(series.cells[0].scenario.clone(), &registry).expect("a valid experiment")
     }
 
     fn full_interval(variant: &Variant) -> Duration {
@@ -274,9 +275,9 @@ mod tests {
     fn small_or_forced_comparisons_keep_their_interval() {
         for options in ["compare --nodes 3".to_owned(), format!("compare --force {TOO_MUCH}")] {
             let experiment = experiment(&options);
-            let asked = experiment.scenario.node.read::<NodeSettings>().full_interval;
+            let args = experiment.scenario.node.read::<NodeSettings>().full_interval;
             for variant in &experiment.variants {
-                assert_eq!((variant.reduction, full_interval(variant)), (None, asked), "{options}");
+                assert_eq!((variant.reduction, full_interval(variant)), (None, args), "{options}");
             }
         }
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{
-    Compared, ComparedCell, CountedRuns, Figure, Limit, MetricValue, RunResult, VariantResult, diff,
+    Compared, ComparedCell, CountedRuns, Limit, Metric, MetricValue, RunResult, VariantResult, diff,
     statistics::{Interval, median},
 };
 use rumormill_protocol::{Unit, printable};
@@ -20,7 +20,7 @@ use serde_json::json;
 use super::across;
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN, NOT_COMPARABLE, NOT_VALID},
-    options::{figures, limits},
+    options::{limits, metrics},
     terminal::output,
 };
 
@@ -42,7 +42,7 @@ Examples:
   rumormill diff runs/matrix --across node.dissemination=push,tree
   rumormill diff runs/compare --across variant=full,delta
 
-Two simulated runs with the same scenario and seed are compared exactly. Any figure that became worse is a regression.
+Two simulated runs with the same scenario and seed are compared exactly. Any metric that became worse is a regression.
 Other runs are compared statistically. More --repetitions make smaller changes visible.
 
 --across compares two settings within one result. The first value is the old one. It says what changed, and only --require
@@ -64,12 +64,12 @@ pub(crate) struct DiffArgs {
     /// Smallest relative change that counts [default: 0.05, or any change if runs are compared exactly]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     pub(crate) min_effect: Option<String>,
-    /// Sets the limit of a figure, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. The figures that
+    /// Sets the limit of a metric, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. The metrics that
     /// count for gate still count without a limit; may be repeated
     #[arg(long, value_name = "LIMIT")]
     pub(crate) require: Vec<String>,
-    /// Counts only these figures and those of --require, such as bandwidth,detection
-    #[arg(long, value_name = "FIGURE,...", value_delimiter = ',')]
+    /// Counts only these metrics and those of --require, such as bandwidth,detection
+    #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Prints the comparison as JSON
     #[arg(long)]
@@ -80,15 +80,15 @@ pub(crate) struct DiffArgs {
 }
 
 /// Compares two results, prints the differences, and returns the exit code.
-pub(crate) fn carry_out(asked: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
-    let min_effect = asked.min_effect.as_deref().map(share).transpose()?;
-    let limits = limits(&asked.require, true)?;
-    let only = figures("--only", &asked.only)?;
-    let DiffOutput { sides, compared, defaults } = compare(asked, min_effect, registry)?;
+pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
+    let min_effect = args.min_effect.as_deref().map(share).transpose()?;
+    let limits = limits(&args.require, true)?;
+    let only = metrics("--only", &args.only)?;
+    let DiffOutput { sides, compared, defaults } = compare(args, min_effect, registry)?;
     let [old, new] = &sides;
     let found = match compared {
         Compared::NotValid(reasons) => {
-            refuse(asked, "not_valid", &reasons, &list("Not valid", &reasons))?;
+            refuse(args, "not_valid", &reasons, &list("Not valid", &reasons))?;
             return Ok(NOT_VALID);
         }
         Compared::NotComparable(reasons) => {
@@ -98,7 +98,7 @@ pub(crate) fn carry_out(asked: &DiffArgs, registry: &Registry) -> Result<u8, Err
             {
                 text += ADVICE_FOR_SETTINGS;
             }
-            refuse(asked, "not_comparable", &reasons, &text)?;
+            refuse(args, "not_comparable", &reasons, &text)?;
             return Ok(NOT_COMPARABLE);
         }
         Compared::Done(found) => found,
@@ -109,23 +109,23 @@ pub(crate) fn carry_out(asked: &DiffArgs, registry: &Registry) -> Result<u8, Err
         all.extend(without_limit(&CountedRuns::new(&limits, &only), &found));
         all
     });
-    // Other settings often make one figure better and another one worse. Only the user knows what that is worth.
-    let is_open = asked.across.is_some() && broken.is_none();
+    // Other settings often make one metric better and another one worse. Only the user knows what that is worth.
+    let is_open = args.across.is_some() && broken.is_none();
     let is_worse = match &broken {
         Some(broken) => !broken.is_empty(),
         None => !is_open && found.regressions().next().is_some(),
     };
-    if asked.json {
+    if args.json {
         let verdict = match (is_open, is_worse) {
             (true, _) => "not_judged",
             (_, true) => "regression",
             (_, false) => "no_regression",
         };
         print_json(verdict, "diff", &json!(found), &broken.unwrap_or_default(), &defaults)?;
-    } else if is_open && !asked.markdown {
+    } else if is_open && !args.markdown {
         output::print(&rumormill_report::settings_diff(&found))?;
     } else {
-        let write = if asked.markdown { rumormill_report::diff_markdown } else { rumormill_report::diff };
+        let write = if args.markdown { rumormill_report::diff_markdown } else { rumormill_report::diff };
         let mut text = write(&found, broken.as_deref());
         if !defaults.is_empty() {
             text += &list("\nOther differences between the two scenarios:", &defaults);
@@ -145,22 +145,22 @@ struct DiffOutput {
 }
 
 /// Reads and compares the two results, or the two settings of `--across`.
-fn compare(asked: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Result<DiffOutput, Error> {
-    let old = read("OLD", &asked.old)?;
-    if let Some(settings) = &asked.across {
+fn compare(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Result<DiffOutput, Error> {
+    let old = read("OLD", &args.old)?;
+    if let Some(settings) = &args.across {
         let sides = across::sides(&old, settings)
             .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
         let compared = rumormill_metrics::across(&sides[0], &sides[1], min_effect);
         return Ok(DiffOutput { sides, compared, defaults: Vec::new() });
     }
-    let new = read("NEW", asked.new.as_deref().expect("one of both is asked for"))?;
+    let new = read("NEW", args.new.as_deref().expect("one of both is asked for"))?;
     let (compared, defaults) = results(&old, &new, min_effect, registry.protocols());
     Ok(DiffOutput { sides: [old, new], compared, defaults })
 }
 
 /// Prints the reasons why there is no comparison.
-fn refuse(asked: &DiffArgs, verdict: &str, reasons: &[String], text: &str) -> Result<(), Error> {
-    if asked.json { print_json(verdict, "reasons", &json!(reasons), &[], &[]) } else { output::print(text) }
+fn refuse(args: &DiffArgs, verdict: &str, reasons: &[String], text: &str) -> Result<(), Error> {
+    if args.json { print_json(verdict, "reasons", &json!(reasons), &[], &[]) } else { output::print(text) }
 }
 
 /// Prints the answer as JSON. `key` names the differences, or the reasons why there are none.
@@ -180,13 +180,13 @@ fn print_json(
     output::print(&format!("{all:#}\n"))
 }
 
-/// Explains the regressions of figures that count although the user set no limit for them.
+/// Explains the regressions of metrics that count although the user set no limit for them.
 fn without_limit(counted: &[CountedRuns], found: &rumormill_metrics::Diff) -> Vec<String> {
     let mut worse = Vec::new();
-    for figure in counted.iter().filter_map(CountedRuns::without_limit) {
-        for row in found.regressions().filter(|row| row.figure == *figure) {
-            let [old, new] = [row.old, row.new].map(|value| figure.unit.show(value));
-            worse.push(format!("{}: {} became worse, from {old} to {new}.", row.variant, figure.label));
+    for metric in counted.iter().filter_map(CountedRuns::without_limit) {
+        for row in found.regressions().filter(|row| row.metric == *metric) {
+            let [old, new] = [row.old, row.new].map(|value| metric.unit.show(value));
+            worse.push(format!("{}: {} became worse, from {old} to {new}.", row.variant, metric.label));
         }
     }
     worse
@@ -198,21 +198,21 @@ fn broken(
     found: &rumormill_metrics::Diff,
     [olds, news]: &[Vec<ComparedCell>; 2],
 ) -> Vec<String> {
-    let figure = limit.figure();
+    let metric = limit.metric();
     let mut broken = Vec::new();
     for cell in news {
         let before = olds.iter().find(|old| old.name == cell.name);
         for VariantResult { name, .. } in cell.runs.iter().take(1).flat_map(|run| &run.variants) {
             let place = if cell.name.is_empty() { name.clone() } else { format!("{}, {name}", cell.name) };
             let mut rows = found.rows.iter().filter(|row| row.cell == cell.name && row.variant == *name);
-            let (new, old) = if let Some(row) = rows.find(|row| row.figure == *figure) {
+            let (new, old) = if let Some(row) = rows.find(|row| row.metric == *metric) {
                 // Only changes need the correction for the number of writes.
                 let new = if limit.is_change() { row.new } else { row.new_measured };
                 (Some((new, row.new_is_bound)), Some(row.old))
             } else {
-                // Only the main figures have rows. A limit applies to all figures, as it does in `run`.
-                let old = before.and_then(|old| middle(old, name, figure)).map(|(value, _)| value);
-                (middle(cell, name, figure), old)
+                // Only the main metrics have rows. A limit applies to all metrics, as it does in `run`.
+                let old = before.and_then(|old| middle(old, name, metric)).map(|(value, _)| value);
+                (middle(cell, name, metric), old)
             };
             broken.extend(limit.broken_by_value(&place, new, old));
         }
@@ -220,14 +220,14 @@ fn broken(
     broken
 }
 
-/// The median of a figure over the repetitions of a cell, or the mean for counts. Also returns whether it is a
-/// lower bound. `None` if a repetition lacks the figure.
-fn middle(cell: &ComparedCell, variant: &str, figure: &Figure) -> Option<(f64, bool)> {
+/// The median of a metric over the repetitions of a cell, or the mean for counts. Also returns whether it is a
+/// lower bound. `None` if a repetition lacks the metric.
+fn middle(cell: &ComparedCell, variant: &str, metric: &Metric) -> Option<(f64, bool)> {
     let variants = cell.variants(variant);
     let values: Vec<MetricValue> =
-        variants.iter().map(|variant| figure.get(variant)).collect::<Option<_>>()?;
+        variants.iter().map(|variant| metric.get(variant)).collect::<Option<_>>()?;
     let all: Vec<f64> = values.iter().map(|measured| measured.value).collect();
-    let middle = if figure.unit == Unit::Count { Interval::from_values(&all)?.mean } else { median(&all)? };
+    let middle = if metric.unit == Unit::Count { Interval::from_values(&all)?.mean } else { median(&all)? };
     Some((middle, values.iter().any(|one| one.is_bound && one.value <= middle)))
 }
 

@@ -10,10 +10,10 @@ use rumormill_scenario::MatrixCell;
 use serde_json::json;
 
 use crate::{
+    backends::{self, programs},
     exit_code::DONE,
     options::{Common, PROCESSES_MAX, Source, refuse_epidemic, series},
     terminal::output,
-    worlds::{self, programs},
 };
 
 /// The default scenario.
@@ -59,8 +59,8 @@ pub(crate) struct DoctorArgs {
 }
 
 /// Checks this machine, prints the result, and returns an error if the nodes do not fit.
-pub(crate) fn carry_out(asked: DoctorArgs, registry: &Registry) -> Result<u8, Error> {
-    let DoctorArgs { mut source, nodes, protocol, program, processes, set, json } = asked;
+pub(crate) fn run(args: DoctorArgs, registry: &Registry) -> Result<u8, Error> {
+    let DoctorArgs { mut source, nodes, protocol, program, processes, set, json } = args;
     if let Some(program) = program {
         return match programs::enter_sandbox()? {
             Some(code) => Ok(code),
@@ -71,7 +71,7 @@ pub(crate) fn carry_out(asked: DoctorArgs, registry: &Registry) -> Result<u8, Er
         source.preset = Some(PRESET.to_owned());
     }
     let common = Common { nodes, processes, set, ..Common::default() };
-    let capacity = worlds::capacity(&common);
+    let capacity = backends::capacity(&common);
     let there = Resources::here();
     let series = series(&source, &common, protocol.as_slice(), registry)?;
     let mut findings = Vec::new();
@@ -179,16 +179,16 @@ mod tests {
     use rumormill_scenario::RUMORMILL;
 
     use super::*;
-    use crate::testing::draft;
+    use crate::testing::builder;
 
     fn finding(descriptors: u64) -> Finding {
-        let mut draft = draft(PRESET);
-        draft.set("cluster.nodes=10000").expect("a valid size");
-        let series = draft.series().expect("a valid scenario");
+        let mut builder = builder(PRESET);
+        builder.set("cluster.nodes=10000").expect("a valid size");
+        let series = builder.series().expect("a valid scenario");
         let there = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
         let registry = crate::standard_registry();
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
-        Finding::new(&series.cells[0], factory, &worlds::capacity(&Common::default()), &there)
+        Finding::new(&series.cells[0], factory, &backends::capacity(&Common::default()), &there)
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::{
 use clap::Args;
 use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
 use rumormill_harness::{Error, Registry};
-use rumormill_metrics::{Concern, RunResult, VariantResult};
+use rumormill_metrics::{Anomaly, RunResult, VariantResult};
 use rumormill_protocol::{NodeId, Unreported};
 use rumormill_sweep::{
     SweepProgress,
@@ -25,7 +25,7 @@ use crate::{
     again,
     exit_code::DONE,
     monitor::Monitor,
-    picture::save_picture,
+    picture::save_chart,
     terminal::{interruption, output},
 };
 
@@ -65,22 +65,22 @@ pub(crate) struct ExplainArgs {
     pub(crate) json: bool,
 }
 
-pub(crate) fn carry_out(asked: &ExplainArgs, registry: &Registry) -> Result<u8, Error> {
-    let directory = run_in(&asked.directory);
+pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> {
+    let directory = run_in(&args.directory);
     let path = directory.join(RESULT);
     let result = result::read(&path).map_err(|problem| {
         Error::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
     })?;
-    let Some((variant, subject)) = choose(asked, &result) else {
+    let Some((variant, subject)) = choose(args, &result) else {
         let problem = "nothing went wrong in this run: choose a node with --node, or a write with --write";
         return Err(Error::BadInput(problem.to_owned()));
     };
-    if !result.world.has_virtual_time() {
+    if !result.backend.has_virtual_time() {
         return believed(&directory, variant, &subject);
     }
     let scenario = again::scenario(&directory, &result, variant, registry)?;
     let experiment = rumormill_sim::simulated(scenario, registry)?;
-    let mut monitor = Monitor::open(asked.json || !io::stderr().is_terminal())?;
+    let mut monitor = Monitor::open(args.json || !io::stderr().is_terminal())?;
     let (story, again) = explain(&experiment.variants[0], &subject, TESTS_MAX, registry, &mut monitor)?;
     monitor.clear();
     interruption::check()?;
@@ -88,15 +88,15 @@ pub(crate) fn carry_out(asked: &ExplainArgs, registry: &Registry) -> Result<u8, 
         let who = if variant.lacks(Unreported::Hashes) { "the library" } else { "this version of rumormill" };
         output::complain(&format!("{who} runs differently this time, so the story can differ too"));
     }
-    if let Some(file) = &asked.picture {
-        save_picture(file, &picture(&story))?;
+    if let Some(file) = &args.picture {
+        save_chart(file, &picture(&story))?;
     }
-    let text = match asked.json {
+    let text = match args.json {
         true => format!("{:#}\n", json!(story)),
         false => {
             let at = story.steps.first().map_or(0, |step| step.at_us.max(0) / 1_000_000);
             let node = match &subject {
-                Subject::Concern(concern) => concern.node,
+                Subject::Anomaly(anomaly) => anomaly.node,
                 Subject::Node(node) => node.0,
                 Subject::Write(_) => story.steps.first().map_or(0, |step| step.node),
             };
@@ -113,7 +113,7 @@ fn run_in(directory: &Path) -> PathBuf {
     let went_wrong = |run: &&PathBuf| {
         let result = result::read(&run.join(RESULT)).ok();
         let mut variants = result.iter().flat_map(|result| &result.variants);
-        variants.any(|variant| variant.concerns.first().is_some_and(Concern::is_bad))
+        variants.any(|variant| variant.anomalies.first().is_some_and(Anomaly::is_bad))
     };
     runs.iter().find(went_wrong).or(runs.first()).cloned().unwrap_or_else(|| directory.to_owned())
 }
@@ -129,23 +129,23 @@ fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
     inside.iter().for_each(|path| collect_runs(path, runs));
 }
 
-/// The variant and the part of it that the user wants to understand. Without a choice, this is the worst concern.
-fn choose<'a>(asked: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantResult, Subject)> {
-    let concerns =
-        || result.variants.iter().flat_map(|variant| variant.concerns.iter().map(move |one| (variant, one)));
-    let fits = |concern: &Concern| match (asked.node, asked.write) {
-        (Some(node), _) => concern.is_bad() && (concern.node == node || concern.first == node),
-        (_, Some(write)) => concern.write == Some(write),
+/// The variant and the part of it that the user wants to understand. Without a choice, this is the worst anomaly.
+fn choose<'a>(args: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantResult, Subject)> {
+    let anomalies =
+        || result.variants.iter().flat_map(|variant| variant.anomalies.iter().map(move |one| (variant, one)));
+    let fits = |anomaly: &Anomaly| match (args.node, args.write) {
+        (Some(node), _) => anomaly.is_bad() && (anomaly.node == node || anomaly.first == node),
+        (_, Some(write)) => anomaly.write == Some(write),
         _ => true,
     };
-    let distance = |concern: &Concern| {
-        asked.at.map_or(0, |at| concern.at_us.abs_diff(i64::try_from(at.as_micros()).unwrap_or(i64::MAX)))
+    let distance = |anomaly: &Anomaly| {
+        args.at.map_or(0, |at| anomaly.at_us.abs_diff(i64::try_from(at.as_micros()).unwrap_or(i64::MAX)))
     };
     let best =
-        concerns().filter(|(_, concern)| fits(concern)).min_by_key(|(_, one)| (distance(one), one.kind));
+        anomalies().filter(|(_, anomaly)| fits(anomaly)).min_by_key(|(_, one)| (distance(one), one.kind));
     let first = result.variants.first()?;
-    match (best, asked.node, asked.write) {
-        (Some((variant, concern)), ..) => Some((variant, Subject::Concern(concern.clone()))),
+    match (best, args.node, args.write) {
+        (Some((variant, anomaly)), ..) => Some((variant, Subject::Anomaly(anomaly.clone()))),
         (None, Some(node), _) => Some((first, Subject::Node(NodeId(node)))),
         (None, None, Some(write)) => Some((first, Subject::Write(write))),
         (None, None, None) => None,
@@ -156,7 +156,7 @@ fn choose<'a>(asked: &ExplainArgs, result: &'a RunResult) -> Option<(&'a Variant
 fn believed(directory: &Path, variant: &VariantResult, subject: &Subject) -> Result<u8, Error> {
     const LINES_MAX: usize = 18;
     let (headline, about) = match subject {
-        Subject::Concern(concern) => (concern.to_string(), concern.node),
+        Subject::Anomaly(anomaly) => (anomaly.to_string(), anomaly.node),
         Subject::Node(node) => (format!("The life of {node}"), node.0),
         Subject::Write(_) => {
             let problem = "only a simulation knows the way of a write: measure it with --on sim";

@@ -8,7 +8,7 @@ use rumormill_harness::Error;
 
 use crate::{
     exit_code::{DONE, FAILED, LIMIT_BROKEN, NOT_VALID},
-    options::{figures, limits},
+    options::{limits, metrics},
     standard_registry,
     terminal::{interruption, output},
 };
@@ -21,7 +21,7 @@ Examples:
   rumormill gate target/release/mine --base origin/main --build 'cargo build --release' --on sim
 
 A program is a recipe, or an executable that has your protocol and the command line of rumormill. gate measures both
-versions in turn until it can tell whether the new one is worse. These figures count:
+versions in turn until it can tell whether the new one is worse. These metrics count:
   bandwidth    bytes that a node sends
   convergence  time until all nodes have a write
   missing      writes that some node never gets
@@ -30,7 +30,7 @@ versions in turn until it can tell whether the new one is worse. These figures c
   recovery     time until the cluster has recovered from a fault
   join-known   time until all nodes know a new node
   false-dead   live nodes that are declared dead
-A figure is worse if it grew by more than 5 %, and if this is no chance.
+A metric is worse if it grew by more than 5 %, and if this is no chance.
 
 Exit codes: 0 no regression was found, 1 a regression, 2 bad input, or a version does not build or run, 3 not measured.";
 
@@ -63,22 +63,22 @@ pub(crate) struct GateArgs {
     /// Number of nodes (cluster.nodes)
     #[arg(long, value_name = "N")]
     nodes: Option<String>,
-    /// World of the nodes, if the versions are executables: local or sim
-    #[arg(long, value_name = "WORLD")]
+    /// Backend of the nodes, if the versions are executables: local or sim
+    #[arg(long, value_name = "BACKEND")]
     on: Option<String>,
     /// Sets any key of the scenario, such as network.loss=0.01; may be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Sets the limit of one figure, such as 'bandwidth <= +10%'. The other figures still count; may be repeated
+    /// Sets the limit of one metric, such as 'bandwidth <= +10%'. The other metrics still count; may be repeated
     #[arg(long, value_name = "LIMIT")]
     require: Vec<String>,
-    /// Counts only these figures, such as bandwidth,detection
-    #[arg(long, value_name = "FIGURE,...", value_delimiter = ',')]
+    /// Counts only these metrics, such as bandwidth,detection
+    #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     only: Vec<String>,
     /// Also tests both versions with many faults of one node, as the command hunt does. Needs --on sim
     #[arg(long)]
     hunt: bool,
-    /// Stops after this time, even if some figures are not decided [default: 7m, 50s with --on sim, and 5m with --hunt]
+    /// Stops after this time, even if some metrics are not decided [default: 7m, 50s with --on sim, and 5m with --hunt]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     within: Option<Duration>,
     /// Directory for the results [default: runs/TIME-gate]
@@ -87,29 +87,29 @@ pub(crate) struct GateArgs {
 }
 
 /// Measures both versions, prints the comparison, and returns the exit code.
-pub(crate) fn carry_out(asked: GateArgs) -> Result<u8, Error> {
+pub(crate) fn run(args: GateArgs) -> Result<u8, Error> {
     let gate = Gate {
-        limits: limits(&asked.require, true)?,
-        only: figures("--only", &asked.only)?,
-        programs: asked.programs,
-        library: asked.library,
-        base: asked.base,
-        build: asked.build,
-        protocol: asked.protocol,
-        scenario: asked.scenario,
-        preset: asked.preset,
-        nodes: asked.nodes,
-        on: asked.on,
-        set: asked.set,
-        hunt: asked.hunt,
-        within: asked.within,
-        out: asked.out,
+        limits: limits(&args.require, true)?,
+        only: metrics("--only", &args.only)?,
+        programs: args.programs,
+        library: args.library,
+        base: args.base,
+        build: args.build,
+        protocol: args.protocol,
+        scenario: args.scenario,
+        preset: args.preset,
+        nodes: args.nodes,
+        on: args.on,
+        set: args.set,
+        hunt: args.hunt,
+        within: args.within,
+        out: args.out,
         built_in: standard_registry(),
         has_failed: |status| status.code() == Some(FAILED.into()),
         interrupted: interruption::flag(),
     };
     let programs = gate.build()?;
-    if asked.prepare {
+    if args.prepare {
         return Ok(DONE);
     }
     let protocol = gate.choose_protocol(&programs)?;
@@ -117,7 +117,7 @@ pub(crate) fn carry_out(asked: GateArgs) -> Result<u8, Error> {
     interruption::watch(false)?;
     let report = gate.run(&programs, protocol.as_deref(), &mut output::complain)?;
     let pages = format!("{} and {}", report.old_page.display(), report.new_page.display());
-    output::print(&format!("{}\nAll figures: {pages}\n", report.text))?;
+    output::print(&format!("{}\nAll metrics: {pages}\n", report.text))?;
     Ok(match report.verdict {
         GateVerdict::NoRegression => DONE,
         GateVerdict::Worse => LIMIT_BROKEN,
@@ -126,12 +126,12 @@ pub(crate) fn carry_out(asked: GateArgs) -> Result<u8, Error> {
 }
 
 /// The first line of the output: what is measured.
-fn headline(asked: &Gate, protocol: Option<&str>) -> String {
+fn headline(args: &Gate, protocol: Option<&str>) -> String {
     let protocol = protocol.map_or_else(String::new, |name| format!("the protocol {name} of "));
-    match (&asked.programs[..], &asked.base) {
+    match (&args.programs[..], &args.base) {
         ([old, new], _) => format!("Compares {protocol}{} and {}.\n\n", old.display(), new.display()),
         (programs, base) => {
-            let library = asked.library.clone().unwrap_or_default();
+            let library = args.library.clone().unwrap_or_default();
             let program = programs.first().map_or(library, |program| program.display().to_string());
             let base = base.as_deref().unwrap_or_default();
             format!("Compares {protocol}{program} in {base} and in the working tree.\n\n")

@@ -3,12 +3,12 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use rumormill_harness::{Error, Observer, Registry};
-use rumormill_hunt::{Find, Hunt, News, Promise, kinds};
+use rumormill_harness::{Error, Progress, Registry};
+use rumormill_hunt::{Find, Hunt, Invariant, News, kinds};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{LIBRARY, Product, text::paragraph};
 use rumormill_report::worst;
-use rumormill_scenario::{Draft, FaultKind};
+use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
     SweepProgress,
     files::{NewDirectory, save},
@@ -65,10 +65,10 @@ pub(crate) struct HuntArgs {
     /// Searches for this long, also after the first find [default: until all short faults were tried, and at most 1m, or 3m with a library or more than 100 nodes]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     budget: Option<Duration>,
-    /// Tests only these promises: messages, crashes, agreement, shards, writes, values or false-deaths [default: all that the protocol makes]
-    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
-    promises: Vec<String>,
-    /// Adds a promise, such as 'convergence-99-max <= 4s'. Its figure counts only writes between nodes that no fault hits; may be repeated
+    /// Tests only these invariants: messages, crashes, agreement, shards, writes, values or false-deaths [default: all that the protocol makes]
+    #[arg(long, alias = "promises", value_name = "NAME,...", value_delimiter = ',')]
+    invariants: Vec<String>,
+    /// Adds an invariant, such as 'convergence-99-max <= 4s'. Its metric counts only writes between nodes that no fault hits; may be repeated
     #[arg(long, value_name = "LIMIT")]
     require: Vec<String>,
     /// Sets any key of the scenario, such as node.suspicion_mult=6; may be repeated
@@ -85,22 +85,22 @@ pub(crate) struct HuntArgs {
     quiet: bool,
 }
 
-pub(crate) fn carry_out(asked: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
-    let mut monitor = Monitor::open(asked.quiet)?;
-    let (conditions, nodes) = draft(asked, registry)?;
+pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
+    let mut monitor = Monitor::open(args.quiet)?;
+    let (conditions, nodes) = builder(args, registry)?;
     refuse_epidemic(&conditions.clone().finish()?, "hunt")?;
     let is_slow = nodes > Some(LARGE) || registry.libraries().next().is_some();
     let hunt = Hunt {
         registry,
         conditions,
         nodes,
-        kinds: chosen(&asked.faults)?,
-        promises: promises(asked)?,
-        budget: asked.budget.unwrap_or(if is_slow { BUDGET_OF_SLOW } else { BUDGET }),
-        goes_on: asked.budget.is_some(),
+        kinds: chosen(&args.faults)?,
+        invariants: invariants(args)?,
+        budget: args.budget.unwrap_or(if is_slow { BUDGET_OF_SLOW } else { BUDGET }),
+        goes_on: args.budget.is_some(),
         interrupted: monitor.interruption(),
     };
-    let answer = NewDirectory::claim(asked.out.as_deref(), "hunt")?;
+    let answer = NewDirectory::claim(args.out.as_deref(), "hunt")?;
     let report = hunt.run(&mut |news| match news {
         News::Progress(share, elapsed) => monitor.share(share, None, elapsed),
         News::Found(sentence) => monitor.say(sentence),
@@ -113,14 +113,13 @@ pub(crate) fn carry_out(asked: &HuntArgs, registry: &Registry) -> Result<u8, Err
         return output::print(&report.to_string()).map(|()| DONE);
     };
     output::print(&report.to_string())?;
-    answer.draft.write(&format!("{SMALLEST}.toml"), smallest.file.as_bytes())?;
+    answer.builder.write(&format!("{SMALLEST}.toml"), smallest.file.as_bytes())?;
     for (number, find) in others.iter().enumerate() {
-        answer.draft.write(&format!("other-{}.toml", number + 1), find.file.as_bytes())?;
+        answer.builder.write(&format!("other-{}.toml", number + 1), find.file.as_bytes())?;
     }
     let path = answer.path().join(SMALLEST);
     let path = path.display();
-    let library =
-        asked.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
+    let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
     let mut commands = format!("\nRepeat: rumormill run {path}.toml{library}\n");
     let kept = keep(smallest, &answer, registry, &mut monitor);
     // The scenarios stay, even if the run of the smallest one fails.
@@ -134,7 +133,9 @@ pub(crate) fn carry_out(asked: &HuntArgs, registry: &Registry) -> Result<u8, Err
     }
     commands += &format!("Why:    rumormill explain {path}{library}\n");
     let is_fixed = smallest.scenario.node.product.is_some_and(Product::fixes_detector);
-    if tunes_suspicions(&smallest.scenario) && !is_fixed && matches!(smallest.promise, Promise::NoFalseDeaths)
+    if tunes_suspicions(&smallest.scenario)
+        && !is_fixed
+        && matches!(smallest.invariant, Invariant::NoFalseDeaths)
     {
         commands += &format!("Fix:    rumormill tune {path}.toml --detect-within 60s\n");
     }
@@ -159,23 +160,23 @@ fn keep(
         return Ok(None);
     }
     let (result, records) = ran?;
-    let home = answer.draft.within(SMALLEST)?;
+    let home = answer.builder.within(SMALLEST)?;
     save::save(&home, &experiment.scenario_toml(), &result, &records)?.files?;
     Ok(Some(result))
 }
 
-/// The promises that the user named, or all, and the limits of the user.
-fn promises(asked: &HuntArgs) -> Result<Vec<Promise>, Error> {
-    let mut promises = if asked.promises.is_empty() { Promise::usual() } else { Vec::new() };
-    for name in &asked.promises {
-        let Some((_, promise)) = Promise::USUAL.into_iter().find(|(known, _)| known == name) else {
-            let known = Promise::USUAL.map(|(known, _)| known).join(", ");
-            return Err(Error::BadInput(format!("--promises {name}: use some of {known}")));
+/// The invariants that the user named, or all, and the limits of the user.
+fn invariants(args: &HuntArgs) -> Result<Vec<Invariant>, Error> {
+    let mut invariants = if args.invariants.is_empty() { Invariant::usual() } else { Vec::new() };
+    for name in &args.invariants {
+        let Some((_, invariant)) = Invariant::USUAL.into_iter().find(|(known, _)| known == name) else {
+            let known = Invariant::USUAL.map(|(known, _)| known).join(", ");
+            return Err(Error::BadInput(format!("--invariants {name}: use some of {known}")));
         };
-        promises.push(promise);
+        invariants.push(invariant);
     }
-    promises.extend(limits(&asked.require, false)?.into_iter().map(Promise::Limit));
-    Ok(promises)
+    invariants.extend(limits(&args.require, false)?.into_iter().map(Invariant::Limit));
+    Ok(invariants)
 }
 
 /// The kinds of faults that the user named, or all.
@@ -196,35 +197,35 @@ fn chosen(names: &[String]) -> Result<Vec<FaultKind>, Error> {
 }
 
 /// The conditions of the cluster, and the number of nodes that the user chose.
-fn draft(asked: &HuntArgs, registry: &Registry) -> Result<(Draft, Option<usize>), Error> {
-    let mut draft = registry.draft();
-    draft.set("name=smallest-fault")?;
-    if let Some(path) = &asked.source.file {
-        overlay(&mut draft, path)
+fn builder(args: &HuntArgs, registry: &Registry) -> Result<(ScenarioBuilder, Option<usize>), Error> {
+    let mut builder = registry.builder();
+    builder.set("name=smallest-fault")?;
+    if let Some(path) = &args.source.file {
+        overlay(&mut builder, path)
             .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
     }
-    if let Some(name) = &asked.source.preset {
-        draft.lay_preset(name)?;
+    if let Some(name) = &args.source.preset {
+        builder.lay_preset(name)?;
     }
-    draft.set("on=sim")?;
-    if asked.library.is_some() {
-        draft.set(&format!("protocol={LIBRARY}"))?;
+    builder.set("on=sim")?;
+    if args.library.is_some() {
+        builder.set(&format!("protocol={LIBRARY}"))?;
     }
-    if let Some(protocol) = &asked.protocol {
-        set(&mut draft, &format!("--protocol {protocol}"), &format!("protocol={protocol}"))?;
+    if let Some(protocol) = &args.protocol {
+        set(&mut builder, &format!("--protocol {protocol}"), &format!("protocol={protocol}"))?;
     }
-    if let Some(nodes) = asked.nodes {
-        set(&mut draft, &format!("--nodes {nodes}"), &format!("cluster.nodes={nodes}"))?;
+    if let Some(nodes) = args.nodes {
+        set(&mut builder, &format!("--nodes {nodes}"), &format!("cluster.nodes={nodes}"))?;
     }
-    if let Some(seed) = &asked.seed {
-        set(&mut draft, &format!("--seed {seed}"), &format!("seed={seed}"))?;
+    if let Some(seed) = &args.seed {
+        set(&mut builder, &format!("--seed {seed}"), &format!("seed={seed}"))?;
     }
-    if let Some(path) = &asked.config {
-        apply_config(&mut draft, path)?;
+    if let Some(path) = &args.config {
+        apply_config(&mut builder, path)?;
     }
-    for setting in &asked.set {
-        set(&mut draft, &format!("--set {setting}"), setting)?;
+    for setting in &args.set {
+        set(&mut builder, &format!("--set {setting}"), setting)?;
     }
-    let nodes = draft.nodes();
-    Ok((draft, nodes))
+    let nodes = builder.nodes();
+    Ok((builder, nodes))
 }

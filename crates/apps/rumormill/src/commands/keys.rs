@@ -2,7 +2,7 @@
 
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_metrics::{Figure, all_sections, figures};
+use rumormill_metrics::{Metric, all_sections, metrics};
 use rumormill_protocol::text::paragraph;
 use rumormill_scenario::{Protocols, ScenarioKey, keys, search};
 use serde_json::{Value, json};
@@ -30,15 +30,15 @@ pub(crate) struct KeysArgs {
 }
 
 /// The explanation of the requested keys.
-pub(crate) fn text(asked: &KeysArgs, protocols: &Protocols) -> Result<String, Error> {
-    if asked.markdown {
+pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Error> {
+    if args.markdown {
         return Ok(markdown(&keys(protocols)));
     }
-    if asked.word.as_deref() == Some("metrics") {
-        return Ok(if asked.json { metrics_json() } else { metrics() });
+    if args.word.as_deref() == Some("metrics") {
+        return Ok(if args.json { metrics_json() } else { metric_list() });
     }
-    let found = search(asked.word.as_deref().unwrap_or_default(), protocols).map_err(Error::BadInput)?;
-    if asked.json {
+    let found = search(args.word.as_deref().unwrap_or_default(), protocols).map_err(Error::BadInput)?;
+    if args.json {
         return Ok(serde_json::to_string_pretty(&found.keys).expect("keys are plain data") + "\n");
     }
     let note = found.note.map_or_else(String::new, |note| paragraph("", &note) + "\n");
@@ -54,12 +54,12 @@ Short names of metrics, as in --require 'convergence-p99 <= 1s'. Their paths in 
 ";
 
 /// The short name and the meaning of each metric, by section.
-fn metrics() -> String {
-    let width = figures().iter().map(|figure| figure.name.len()).max().unwrap_or(0);
+fn metric_list() -> String {
+    let width = metrics().iter().map(|metric| metric.name.len()).max().unwrap_or(0);
     let mut text = METRICS_HEAD.to_owned();
     for section in all_sections() {
         text += &format!("\n{}\n", section.title);
-        for Figure { name, label, .. } in &section.figures {
+        for Metric { name, label, .. } in &section.metrics {
             text += &paragraph(&format!("  {name:width$}  "), label);
         }
     }
@@ -67,8 +67,8 @@ fn metrics() -> String {
 }
 
 fn metrics_json() -> String {
-    let row = |figure: &Figure| json!({ "name": figure.name, "path": figure.path, "meaning": figure.label });
-    format!("{:#}\n", figures().iter().map(row).collect::<Value>())
+    let row = |metric: &Metric| json!({ "name": metric.name, "path": metric.path, "meaning": metric.label });
+    format!("{:#}\n", metrics().iter().map(row).collect::<Value>())
 }
 
 fn lines(key: &ScenarioKey) -> String {

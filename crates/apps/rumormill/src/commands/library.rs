@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use rumormill_harness::{Error, Registry};
-use rumormill_metrics::{Concern, ConcernKind, VariantResult};
+use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{LIBRARY, Unreported, units};
 use rumormill_sweep::files::read_text;
 
@@ -50,13 +50,13 @@ const SETTINGS: [&str; 7] = [
 ];
 
 /// Prints a line for each step. Returns exit code 1 if one of them fails.
-pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Error> {
-    let mut draft = registry.draft();
-    draft.set(&format!("protocol={LIBRARY}"))?;
+pub(crate) fn check(args: &Check, registry: &Registry) -> Result<u8, Error> {
+    let mut builder = registry.builder();
+    builder.set(&format!("protocol={LIBRARY}"))?;
     for setting in SETTINGS {
-        draft.set(setting)?;
+        builder.set(setting)?;
     }
-    let experiment = rumormill_sim::simulated(draft.finish()?, registry)?;
+    let experiment = rumormill_sim::simulated(builder.finish()?, registry)?;
     let mut monitor = Monitor::open(true)?;
     let mut run = || -> Result<VariantResult, Error> {
         let (result, _) = experiment.run(registry, &mut monitor)?;
@@ -66,13 +66,13 @@ pub(crate) fn check(asked: &Check, registry: &Registry) -> Result<u8, Error> {
     let (first, again) = (run()?, run()?);
     let packets = first.bandwidth.packets_per_node_per_second;
     let [knows_long, knows_short] = RESTARTED.map(|node| {
-        let is_lost = |one: &Concern| one.kind == ConcernKind::RestartUnknown && one.node == node;
-        !first.concerns.iter().any(is_lost)
+        let is_lost = |one: &Anomaly| one.kind == AnomalyKind::RestartUnknown && one.node == node;
+        !first.anomalies.iter().any(is_lost)
     });
     let (has_writes, has_deaths) = (!first.lacks(Unreported::Writes), !first.lacks(Unreported::Deaths));
     // Each step begins with whether the library claims it at all.
     let steps = [
-        (true, true, format!("{} starts, and answers", asked.command)),
+        (true, true, format!("{} starts, and answers", args.command)),
         (
             true,
             packets > 0.0,

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use rumormill_harness::Error;
 
-use crate::{exit_code::DONE, worlds::programs};
+use crate::{backends::programs, exit_code::DONE};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RecipeCommand {
@@ -16,7 +16,7 @@ pub(crate) enum RecipeCommand {
 }
 
 /// Carries out the command and returns its exit code.
-pub(crate) fn carry_out(RecipeCommand::Check { recipe }: &RecipeCommand) -> Result<u8, Error> {
+pub(crate) fn run(RecipeCommand::Check { recipe }: &RecipeCommand) -> Result<u8, Error> {
     match programs::enter_sandbox()? {
         Some(code) => Ok(code),
         None => programs::check(recipe).map(|()| DONE),

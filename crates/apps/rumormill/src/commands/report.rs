@@ -12,7 +12,7 @@ use rumormill_harness::{Error, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::printable;
 use rumormill_report::{
-    Distribution, Index, IndexEntry, Kept, before_after_picture, distribution_picture, kept, matrix_picture,
+    Distribution, Index, IndexEntry, Kept, before_after_chart, distribution_chart, kept, matrix_chart,
     picture,
 };
 use rumormill_scenario::{Protocols, changed, import};
@@ -20,7 +20,7 @@ use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
 use serde_json::Value;
 
 use super::diff::{cells, other_differences};
-use crate::{exit_code::DONE, options::figures, picture::save_picture, terminal::output};
+use crate::{exit_code::DONE, options::metrics, picture::save_chart, terminal::output};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -30,7 +30,7 @@ Examples:
   rumormill report compare-300 --picture compare.svg
   rumormill report compare-300 --picture slide.pdf --chart bandwidth
   rumormill report tuned/now tuned/proposed --picture page.pdf
-  rumormill report runs/20260101T120000Z-matrix --picture matrix.svg --figure duplicates,convergence-99
+  rumormill report runs/20260101T120000Z-matrix --picture matrix.svg --metric duplicates,convergence-99
 
 The command reads result.json, *.hlog, series.csv and convergence.csv. It writes report.html, result.md, metrics.prom and
 *.hgrm. For a matrix it also writes index.html, figures.csv, intervals.csv, summary.txt and index.json.
@@ -44,18 +44,18 @@ pub(crate) struct ReportArgs {
     /// Directory of a run, or of a matrix of runs
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
-    /// With --picture: the result of the same scenario with other settings. The picture then compares both
+    /// With --picture: the result of the same scenario with other settings. The chart then compares both
     #[arg(value_name = "AFTER", requires = "picture", conflicts_with = "figure")]
     pub(crate) after: Option<PathBuf>,
-    /// Instead of the report, writes the main results as a picture to this file (.svg, .pdf or .png)
+    /// Instead of the report, writes the main results as a chart to this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
     pub(crate) picture: Option<PathBuf>,
     /// With --picture: draws one histogram for a slide: bandwidth, convergence or detection
     #[arg(long, value_name = "NAME", requires = "picture", conflicts_with_all = ["after", "figure"], value_parser = distribution)]
     pub(crate) chart: Option<Distribution>,
-    /// With --picture and a matrix: the figures, such as duplicates,convergence-99 [default: the main ones]
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "picture")]
-    pub(crate) figure: Vec<String>,
+    /// With --picture and a matrix: the metrics, such as duplicates,convergence-99 [default: the main ones]
+    #[arg(long, alias = "figure", value_name = "NAMES", value_delimiter = ',', requires = "picture")]
+    pub(crate) metric: Vec<String>,
 }
 
 fn distribution(name: &str) -> Result<Distribution, &'static str> {
@@ -64,53 +64,53 @@ fn distribution(name: &str) -> Result<Distribution, &'static str> {
 }
 
 /// Writes all files again for which the data exists, lists them, and returns the exit code.
-pub(crate) fn carry_out(asked: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
-    if let (Some(after), Some(file)) = (&asked.after, &asked.picture) {
-        return compare(&asked.directory, after, file, registry).map(|()| DONE);
+pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
+    if let (Some(after), Some(file)) = (&args.after, &args.picture) {
+        return compare(&args.directory, after, file, registry).map(|()| DONE);
     }
     // The path may point to the result file itself.
-    let path = match asked.directory.parent() {
-        Some(directory) if asked.directory.ends_with(RESULT) => directory,
-        _ => &asked.directory,
+    let path = match args.directory.parent() {
+        Some(directory) if args.directory.ends_with(RESULT) => directory,
+        _ => &args.directory,
     };
     let index = if path.join(RESULT).exists() { None } else { index::read(path).map_err(Error::BadInput)? };
-    match (index, &asked.picture) {
+    match (index, &args.picture) {
         (None, None) => {
             let (names, missing) = Run::read(path, registry.protocols())?.remake(path)?;
             let left_out = missing.iter().map(|missing| format!("Left out: {}\n", printable(missing)));
             output::print(&left_out.fold(made(path, &names), |said, line| said + &line))
         }
-        (None, Some(_)) if !asked.figure.is_empty() => {
+        (None, Some(_)) if !args.metric.is_empty() => {
             let problem =
-                format!("--figure: {} is the result of a single run, not of a matrix", path.display());
+                format!("--metric: {} is the result of a single run, not of a matrix", path.display());
             return Err(Error::BadInput(problem));
         }
         (None, Some(file)) => {
             let Run { result, kept, .. } = Run::read(path, registry.protocols())?;
-            match asked.chart {
-                None => save(file, picture(&result, &kept.records), "the run has no figures"),
+            match args.chart {
+                None => save(file, picture(&result, &kept.records), "the run has no metrics"),
                 Some(chart) => {
                     let why = kept.missing.first().map_or(chart.without_samples(), String::as_str);
-                    save(file, distribution_picture(chart, &result, &kept.records), why)
+                    save(file, distribution_chart(chart, &result, &kept.records), why)
                 }
             }
         }
-        (Some(_), Some(_)) if asked.chart.is_some() => {
+        (Some(_), Some(_)) if args.chart.is_some() => {
             let problem = format!(
-                "--chart: {} has several runs: name the directory of one, or use --figure",
+                "--chart: {} has several runs: name the directory of one, or use --metric",
                 path.display()
             );
             return Err(Error::BadInput(problem));
         }
         (Some(index), None) => remake_all(path, index, registry),
         (Some(index), Some(file)) => {
-            let figures = figures("--figure", &asked.figure)?;
-            if let Some(missing) = figures.iter().find(|figure| !index.has(figure)) {
+            let metrics = metrics("--metric", &args.metric)?;
+            if let Some(missing) = metrics.iter().find(|metric| !index.has(metric)) {
                 let problem =
-                    format!("--figure {}: no run has it. figures.csv lists those that exist", missing.name);
+                    format!("--metric {}: no run has it. figures.csv lists those that exist", missing.name);
                 return Err(Error::BadInput(problem));
             }
-            save(file, matrix_picture(&index, &figures), "no valid run has a value above 0")
+            save(file, matrix_chart(&index, &metrics), "no valid run has a value above 0")
         }
     }?;
     Ok(DONE)
@@ -127,9 +127,9 @@ fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Res
         }
         let runs = cells.remove(0).runs;
         let text = runs.first().and_then(|run| run.scenario_toml.as_ref());
-        let mut draft = registry.draft();
-        draft.overlay(text.ok_or_else(|| problem("it has no scenario".into()))?)?;
-        sides.push((draft.finish()?, runs));
+        let mut builder = registry.builder();
+        builder.overlay(text.ok_or_else(|| problem("it has no scenario".into()))?)?;
+        sides.push((builder.finish()?, runs));
     }
     let [(old, before), (new, after)] = &sides[..] else { unreachable!("there are two paths") };
     let others = other_differences(&before[0], &after[0], registry.protocols());
@@ -142,7 +142,7 @@ fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Res
     }
     let product = import::product(old, registry.protocols())?;
     let change = import::change(&old.node, &new.node, product);
-    save(file, before_after_picture(before, after, &change), "the results have no runs")
+    save(file, before_after_chart(before, after, &change), "the results have no runs")
 }
 
 /// Writes the files of each run of a matrix, and the summary files.
@@ -154,7 +154,7 @@ fn remake_all(path: &Path, mut index: Index, registry: &Registry) -> Result<(), 
     inventory::spare_others(&home, &Index::MADE.map(|name| path.join(name)))?;
     for entry in &mut index.runs {
         let own = path.join(&entry.directory);
-        // The index keeps the figures of deleted runs.
+        // The index keeps the metrics of deleted runs.
         if !own.join(RESULT).exists() {
             continue;
         }
@@ -219,10 +219,10 @@ impl Run {
     }
 }
 
-/// Writes a picture, and names its file. `why` says what is missing if there is none.
+/// Writes a chart, and names its file. `why` says what is missing if there is none.
 fn save(file: &Path, drawn: Option<String>, why: &str) -> Result<(), Error> {
     let drawn = drawn.ok_or_else(|| Error::BadInput(format!("--picture: {why}")))?;
-    save_picture(file, &drawn)?;
+    save_chart(file, &drawn)?;
     output::print(&format!("Made {}\n", file.display()))
 }
 

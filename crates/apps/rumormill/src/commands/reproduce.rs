@@ -36,13 +36,13 @@ pub(crate) struct ReproduceArgs {
     /// Prints a Markdown page, such as docs/PAPERS.md
     #[arg(long)]
     markdown: bool,
-    /// Keeps the figures of each result in DIR/NAME
+    /// Keeps the metrics of each result in DIR/NAME
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Replaces earlier figures in --out
+    /// Replaces earlier metrics in --out
     #[arg(long, requires = "out")]
     overwrite: bool,
-    /// Measures nothing, and uses the figures that --out wrote to this directory
+    /// Measures nothing, and uses the metrics that --out wrote to this directory
     #[arg(long, value_name = "DIR", conflicts_with = "out")]
     kept: Option<PathBuf>,
     /// With league: only clusters of up to 1,000 nodes
@@ -54,31 +54,31 @@ pub(crate) struct ReproduceArgs {
 }
 
 /// Repeats the results that are asked for, and returns the exit code.
-pub(crate) fn carry_out(asked: &ReproduceArgs, registry: &Registry) -> Result<u8, Error> {
-    let store = Store { out: asked.out.clone(), overwrite: asked.overwrite, kept: asked.kept.clone() };
-    match &asked.names[..] {
-        [] if !asked.all => output::print(&list()?)?,
-        [first, questions @ ..] if first == league::NAME => show_league(questions, asked, &store, registry)?,
-        [first, libraries @ ..] if first == found::NAME => show_found(libraries, asked, &store, registry)?,
-        _ => return show_papers(asked, &store, registry),
+pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error> {
+    let store = Store { out: args.out.clone(), overwrite: args.overwrite, kept: args.kept.clone() };
+    match &args.names[..] {
+        [] if !args.all => output::print(&list()?)?,
+        [first, questions @ ..] if first == league::NAME => show_league(questions, args, &store, registry)?,
+        [first, libraries @ ..] if first == found::NAME => show_found(libraries, args, &store, registry)?,
+        _ => return show_papers(args, &store, registry),
     }
     Ok(DONE)
 }
 
 /// Repeats published results, and returns the exit code.
-fn show_papers(asked: &ReproduceArgs, store: &Store, registry: &Registry) -> Result<u8, Error> {
-    if let Some(name) = asked.names.iter().find(|name| [league::NAME, found::NAME].contains(&name.as_str())) {
+fn show_papers(args: &ReproduceArgs, store: &Store, registry: &Registry) -> Result<u8, Error> {
+    if let Some(name) = args.names.iter().find(|name| [league::NAME, found::NAME].contains(&name.as_str())) {
         let problem = "runs in a command of its own: rumormill reproduce";
         return Err(Error::BadInput(format!("{name} {problem} {name}")));
     }
-    if asked.quick {
+    if args.quick {
         return Err(Error::BadInput("--quick works only with league: leave it out".to_owned()));
     }
-    let mut monitor = Monitor::open(asked.quiet)?;
-    let results = papers::reproduce(&asked.names, store, registry, &mut monitor, |result| {
-        print_early(asked, &format!("{}\n", result.text()))
+    let mut monitor = Monitor::open(args.quiet)?;
+    let results = papers::reproduce(&args.names, store, registry, &mut monitor, |result| {
+        print_early(args, &format!("{}\n", result.text()))
     })?;
-    if asked.markdown {
+    if args.markdown {
         output::print(&papers::page(&results))?;
     } else if results.len() > 1 {
         output::print(&paragraph("", &agreeing(&results)))?;
@@ -89,15 +89,15 @@ fn show_papers(asked: &ReproduceArgs, store: &Store, registry: &Registry) -> Res
 
 fn show_league(
     questions: &[String],
-    asked: &ReproduceArgs,
+    args: &ReproduceArgs,
     store: &Store,
     registry: &Registry,
 ) -> Result<(), Error> {
-    let mut monitor = Monitor::open(asked.quiet)?;
-    let rankings = league::rank(questions, asked.quick, store, registry, &mut monitor, |ranking| {
-        print_early(asked, &format!("{}\n", ranking.text()))
+    let mut monitor = Monitor::open(args.quiet)?;
+    let rankings = league::rank(questions, args.quick, store, registry, &mut monitor, |ranking| {
+        print_early(args, &format!("{}\n", ranking.text()))
     })?;
-    if asked.markdown {
+    if args.markdown {
         output::print(&league::page(&rankings, store, registry)?)?;
     }
     Ok(())
@@ -105,23 +105,23 @@ fn show_league(
 
 fn show_found(
     libraries: &[String],
-    asked: &ReproduceArgs,
+    args: &ReproduceArgs,
     store: &Store,
     registry: &Registry,
 ) -> Result<(), Error> {
-    let mut monitor = Monitor::open(asked.quiet)?;
+    let mut monitor = Monitor::open(args.quiet)?;
     let findings = found::search(libraries, store, registry, &mut monitor, |finding| {
-        print_early(asked, &finding.text())
+        print_early(args, &finding.text())
     })?;
-    if asked.markdown {
+    if args.markdown {
         output::print(&found::section(&findings))?;
     }
     Ok(())
 }
 
 /// Prints one answer before the others are measured, unless a Markdown page has them all at the end.
-fn print_early(asked: &ReproduceArgs, text: &str) -> Result<(), Error> {
-    if asked.markdown { Ok(()) } else { output::print(text) }
+fn print_early(args: &ReproduceArgs, text: &str) -> Result<(), Error> {
+    if args.markdown { Ok(()) } else { output::print(text) }
 }
 
 /// The published results with their findings.

@@ -8,11 +8,11 @@ use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
+    backends::{self, fleet::FleetArguments, programs},
     exit_code::DONE,
     options::{Common, Source, series},
     sweep,
     terminal::output,
-    worlds::{self, fleet::FleetArguments, programs},
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -77,7 +77,7 @@ pub(crate) struct RunArgs {
 }
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
-pub(crate) fn carry_out(mut run: RunArgs, registry: &Registry) -> Result<u8, Error> {
+pub(crate) fn run(mut run: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if run.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
@@ -94,7 +94,7 @@ pub(crate) fn carry_out(mut run: RunArgs, registry: &Registry) -> Result<u8, Err
         return output::print(&series.to_toml()).map(|()| DONE);
     }
     let first = &series.cells[0].scenario;
-    worlds::refuse_fleet_options(first.run.on, &run.fleet)?;
+    backends::refuse_fleet_options(first.run.on, &run.fleet)?;
     if run.fleet.dry_run && first.epidemic.is_none() {
         return output::print(&run.fleet.fleet(&first.name)?.dry_run()).map(|()| DONE);
     }
@@ -111,17 +111,17 @@ pub(crate) fn carry_out(mut run: RunArgs, registry: &Registry) -> Result<u8, Err
 fn experiment(scenario: Scenario, run: &RunArgs, registry: &Registry) -> Result<Experiment, Error> {
     if scenario.epidemic.is_some() {
         refuse_options_of_clusters(&run.common)?;
-        return worlds::simulated(scenario, registry);
+        return backends::simulated(scenario, registry);
     }
-    let variants = vec![worlds::variant(&scenario, &run.common, Some(&run.fleet), registry)?];
-    worlds::refuse_stray_options(&scenario, &variants, &run.common)?;
+    let variants = vec![backends::variant(&scenario, &run.common, Some(&run.fleet), registry)?];
+    backends::refuse_stray_options(&scenario, &variants, &run.common)?;
     Experiment::new(scenario, variants)
 }
 
 /// Returns an error if an option only makes sense for clusters. An epidemic has none.
 fn refuse_options_of_clusters(common: &Common) -> Result<(), Error> {
-    let problem = if let Some(world) = common.on.as_ref().filter(|world| *world != "sim") {
-        format!("--on {world}: epidemic scenarios only run in the world sim")
+    let problem = if let Some(backend) = common.on.as_ref().filter(|backend| *backend != "sim") {
+        format!("--on {backend}: epidemic scenarios only run in the backend sim")
     } else if let Some(option) = common.option_of_sim() {
         format!("{option} is an option for clusters, and an epidemic has none")
     } else if common.watch.watch.is_some() {

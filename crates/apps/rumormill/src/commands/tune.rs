@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Registry};
-use rumormill_scenario::Draft;
+use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::SweepProgress;
 use rumormill_tune::Tune;
 
@@ -76,18 +76,18 @@ pub(crate) struct TuneArgs {
 }
 
 /// Searches, prints the recommendation, and returns the exit code.
-pub(crate) fn carry_out(asked: &TuneArgs, registry: &Registry) -> Result<u8, Error> {
+pub(crate) fn run(args: &TuneArgs, registry: &Registry) -> Result<u8, Error> {
     let tune = Tune {
         registry,
-        pause: pause(asked)?,
-        draft: draft(asked, registry)?,
-        detect_within: asked.detect_within,
-        false_deaths_per_hour: asked.false_deaths_per_hour,
-        false_deaths_per_incident: asked.false_deaths_per_incident,
-        out: asked.out.as_deref(),
+        pause: pause(args)?,
+        builder: builder(args, registry)?,
+        detect_within: args.detect_within,
+        false_deaths_per_hour: args.false_deaths_per_hour,
+        false_deaths_per_incident: args.false_deaths_per_incident,
+        out: args.out.as_deref(),
         commit: COMMIT,
     };
-    let mut monitor = Monitor::open(asked.quiet)?;
+    let mut monitor = Monitor::open(args.quiet)?;
     let recommendation = tune.run(&mut monitor)?;
     monitor.clear();
     // The terminal shows the answer even if its files cannot be saved.
@@ -98,8 +98,8 @@ pub(crate) fn carry_out(asked: &TuneArgs, registry: &Registry) -> Result<u8, Err
 }
 
 /// The duration of the pauses in `--stress`.
-fn pause(asked: &TuneArgs) -> Result<Option<Duration>, Error> {
-    for condition in &asked.stress {
+fn pause(args: &TuneArgs) -> Result<Option<Duration>, Error> {
+    for condition in &args.stress {
         let Some((PAUSE, value)) = condition.split_once('=') else { continue };
         let problem = match humantime::parse_duration(value) {
             Ok(pause) if pause <= PAUSE_MAX => return Ok(Some(pause).filter(|pause| !pause.is_zero())),
@@ -112,38 +112,38 @@ fn pause(asked: &TuneArgs) -> Result<Option<Duration>, Error> {
 }
 
 /// The scenario with the current settings.
-fn draft(asked: &TuneArgs, registry: &Registry) -> Result<Draft, Error> {
-    let mut draft = registry.draft();
-    match &asked.file {
-        Some(path) => overlay(&mut draft, path)
+fn builder(args: &TuneArgs, registry: &Registry) -> Result<ScenarioBuilder, Error> {
+    let mut builder = registry.builder();
+    match &args.file {
+        Some(path) => overlay(&mut builder, path)
             .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?,
-        None => draft.set("protocol=consul")?,
+        None => builder.set("protocol=consul")?,
     }
-    draft.set("on=sim")?;
+    builder.set("on=sim")?;
     for (option, key, value) in [
-        ("--protocol", "protocol", &asked.protocol),
-        ("--nodes", "cluster.nodes", &asked.nodes),
-        ("--topology", "topology", &asked.topology),
-        ("--seed", "seed", &asked.seed),
+        ("--protocol", "protocol", &args.protocol),
+        ("--nodes", "cluster.nodes", &args.nodes),
+        ("--topology", "topology", &args.topology),
+        ("--seed", "seed", &args.seed),
     ] {
         if let Some(value) = value {
-            set(&mut draft, &format!("{option} {value}"), &format!("{key}={value}"))?;
+            set(&mut builder, &format!("{option} {value}"), &format!("{key}={value}"))?;
         }
     }
-    if let Some(path) = &asked.config {
-        apply_config(&mut draft, path)?;
+    if let Some(path) = &args.config {
+        apply_config(&mut builder, path)?;
     }
-    for condition in &asked.stress {
+    for condition in &args.stress {
         let option = format!("--stress {condition}");
         let Some((key, value)) = condition.split_once('=') else {
             let problem = format!("{option} is not of the form key=value, such as loss=5%");
             return Err(Error::BadInput(problem));
         };
         if key != PAUSE {
-            set(&mut draft, &option, &format!("network.{key}={}", without_percent(value)))?;
+            set(&mut builder, &option, &format!("network.{key}={}", without_percent(value)))?;
         }
     }
-    Ok(draft)
+    Ok(builder)
 }
 
 /// Turns a percentage such as `5%` into a share.

@@ -19,11 +19,11 @@ use axum::{
 };
 use clap::Args;
 use humantime::format_duration;
-use rumormill_harness::{Error, Interrupted, LiveStatus, Observer, Phase, Progress, Registry};
+use rumormill_harness::{Error, Interrupted, Progress, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::LIBRARY;
 use rumormill_report::PAGE;
-use rumormill_scenario::Draft;
+use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::files::{
     logs, read_text,
     result::{self, RESULT, SCENARIO},
@@ -79,11 +79,11 @@ const SIMULATIONS_MAX: usize = 4;
 const WAITING_MAX: usize = 16;
 
 /// Serves the page until the process ends.
-pub(crate) fn carry_out(asked: &ViewArgs, registry: &Registry) -> Result<u8, Error> {
+pub(crate) fn run(args: &ViewArgs, registry: &Registry) -> Result<u8, Error> {
     interruption::end_on_signal()?;
     let (ask, asked_for) = mpsc::sync_channel(WAITING_MAX);
-    let routes = routes(asked, registry, ask)?;
-    let server = Server::open(asked.port, routes)?;
+    let routes = routes(args, registry, ask)?;
+    let server = Server::open(args.port, routes)?;
     output::print(&format!("The page is {} until you press Ctrl-C.\n", server.url))?;
     server.show();
     let asked_for = Mutex::new(asked_for);
@@ -156,16 +156,10 @@ impl Page for Lines {
 
 /// A story needs no progress. Its simulation ends if the page has closed.
 impl Progress for Lines {
-    fn phase(&mut self, _: Phase, _: Option<Duration>) {}
-
-    fn tick(&mut self, _: &LiveStatus) {}
-
     fn interrupted(&self) -> bool {
         self.is_closed()
     }
-}
 
-impl Observer for Lines {
     fn interruption(&self) -> Interrupted {
         let lines = self.clone();
         Arc::new(move || lines.is_closed())
@@ -188,41 +182,41 @@ fn pass_on(ask: &SyncSender<Asked>, wish: Wish, scenario: String) -> Response {
     }
 }
 
-fn routes(asked: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Result<Router, Error> {
-    let (mut start, kept) = match (&asked.path, &asked.preset) {
-        (None, None) if asked.library.is_some() => {
-            let mut draft = registry.draft();
-            draft.set(&format!("protocol={LIBRARY}"))?;
-            (json!({"scenario": simulated(draft, registry)?}), None)
+fn routes(args: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Result<Router, Error> {
+    let (mut start, kept) = match (&args.path, &args.preset) {
+        (None, None) if args.library.is_some() => {
+            let mut builder = registry.builder();
+            builder.set(&format!("protocol={LIBRARY}"))?;
+            (json!({"scenario": simulated(builder, registry)?}), None)
         }
         (None, None) => (json!({}), None),
         (None, Some(preset)) => {
-            let mut draft = registry.draft();
-            draft.lay_preset(preset)?;
-            if asked.library.is_some() {
-                draft.set(&format!("protocol={LIBRARY}"))?;
+            let mut builder = registry.builder();
+            builder.lay_preset(preset)?;
+            if args.library.is_some() {
+                builder.set(&format!("protocol={LIBRARY}"))?;
             }
-            (json!({"scenario": simulated(draft, registry)?}), None)
+            (json!({"scenario": simulated(builder, registry)?}), None)
         }
         (Some(path), _) if path.is_dir() => open_result(path, registry)?,
         (Some(path), _) => {
-            let mut draft = registry.draft();
-            overlay(&mut draft, path)
+            let mut builder = registry.builder();
+            overlay(&mut builder, path)
                 .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
-            (json!({"scenario": simulated(draft, registry)?}), None)
+            (json!({"scenario": simulated(builder, registry)?}), None)
         }
     };
-    if asked.at.is_some() || asked.node.is_some() {
+    if args.at.is_some() || args.node.is_some() {
         let shown = match &kept {
             Some(kept) => read_text(&kept.directory.join(SCENARIO)).map_err(Error::BadInput)?,
             None => start["scenario"].as_str().unwrap_or_default().to_owned(),
         };
-        check_view(asked, &shown, registry)?;
+        check_view(args, &shown, registry)?;
     }
-    if let Some(at) = asked.at {
+    if let Some(at) = args.at {
         start["at_ms"] = json!(at.as_secs_f64() * 1e3);
     }
-    if let Some(node) = asked.node {
+    if let Some(node) = args.node {
         start["node"] = json!(node);
     }
     let tell = ask.clone();
@@ -244,30 +238,30 @@ fn routes(asked: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Resu
 }
 
 /// Checks that a run with this scenario has the time and the node of `--at` and `--node`.
-fn check_view(asked: &ViewArgs, scenario: &str, registry: &Registry) -> Result<(), Error> {
-    if asked.path.is_none() && asked.preset.is_none() {
+fn check_view(args: &ViewArgs, scenario: &str, registry: &Registry) -> Result<(), Error> {
+    if args.path.is_none() && args.preset.is_none() {
         let problem = "--at and --node need the directory of a run, a scenario file or a preset";
         return Err(Error::BadInput(problem.to_owned()));
     }
-    let mut draft = registry.draft();
-    draft.overlay(scenario)?;
-    let scenario = draft.finish()?;
+    let mut builder = registry.builder();
+    builder.overlay(scenario)?;
+    let scenario = builder.finish()?;
     let end = scenario.phases.measure + scenario.phases.cool_down;
-    if let Some(at) = asked.at.filter(|at| *at > end) {
+    if let Some(at) = args.at.filter(|at| *at > end) {
         let [at, end] = [at, end].map(format_duration);
         return Err(Error::BadInput(format!("--at {at}: the run ends after {end} at the latest")));
     }
     let last = scenario.nodes_ever() - 1;
-    match asked.node.filter(|node| *node as usize > last) {
+    match args.node.filter(|node| *node as usize > last) {
         Some(node) => Err(Error::BadInput(format!("--node {node}: the nodes have the numbers 0 to {last}"))),
         None => Ok(()),
     }
 }
 
 /// The text of a scenario that runs in virtual time.
-fn simulated(mut draft: Draft, registry: &Registry) -> Result<String, Error> {
-    draft.set("on=sim")?;
-    let text = draft.series()?.to_toml();
+fn simulated(mut builder: ScenarioBuilder, registry: &Registry) -> Result<String, Error> {
+    builder.set("on=sim")?;
+    let text = builder.series()?.to_toml();
     outline(&text, registry).map_err(Error::BadInput)?;
     Ok(text)
 }
@@ -294,7 +288,7 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
         ))
     };
     let (scenario, against) = compared(&directory.join(SCENARIO), &result, registry).map_err(again)?;
-    if !result.world.has_virtual_time() {
+    if !result.backend.has_virtual_time() {
         output::complain(
             "the page simulates this scenario; to see the real nodes, measure them again with --watch",
         );
@@ -304,19 +298,19 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
 
 /// The scenario of the first variant, and how the second one differs.
 fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(String, String), Error> {
-    let mut draft = registry.draft();
-    draft.overlay(&read_text(path).map_err(Error::BadInput)?)?;
+    let mut builder = registry.builder();
+    builder.overlay(&read_text(path).map_err(Error::BadInput)?)?;
     let mut other = String::new();
     if let [first, second, ..] = &result.variants[..] {
         if let Some(own) = again::own_setting(result, first) {
-            draft.set(&own)?;
+            builder.set(&own)?;
         }
         other = match again::own_setting(result, second) {
             Some(setting) if setting == format!("protocol={}", second.protocol) => second.protocol.clone(),
             setting => setting.unwrap_or_default(),
         };
     }
-    Ok((simulated(draft, registry)?, other))
+    Ok((simulated(builder, registry)?, other))
 }
 
 /// A result with the changes of its nodes.

@@ -78,7 +78,7 @@ fn ends_process(first_at: Instant, now: Instant) -> bool {
 
 /// Starts a thread that calls `heed` for each signal that asks the process to end.
 fn on_signal(heed: impl FnMut() + Send + 'static) -> Result<(), Error> {
-    start(heed).map_err(|error| Error::Undone(format!("cannot handle signals: {error}")))
+    start(heed).map_err(|error| Error::Failed(format!("cannot handle signals: {error}")))
 }
 
 fn start(mut heed: impl FnMut() + Send + 'static) -> io::Result<()> {

@@ -1,13 +1,13 @@
 use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, LoadMeter, Stamped, contacts, warm_boot};
+use rumormill_harness::{Action, Cluster, LoadMeter, TimedEvent, contacts, warm_boot};
 use rumormill_net::tls::real::{Authority, Seal};
 use rumormill_protocol::{IpVersion, NodeId, Time, WarmBoot};
-use rumormill_scenario::{Draft, Scenario};
+use rumormill_scenario::{Scenario, ScenarioBuilder};
 
 use super::{AgentClock, Hosting, Launch, address::own_address};
 use crate::{
-    form::{ActionsForm, CensusWriter, EVENTS_MAX, EventsForm, InspectionsForm},
+    form::{ActionsForm, EVENTS_MAX, EventsForm, InspectionsForm, SnapshotWriter},
     location::Location,
     message::{AgentRequest, Reply, Setup},
 };
@@ -22,7 +22,7 @@ pub(super) struct AgentServer<'a> {
     schedule: BTreeMap<(u64, u64), (NodeId, Action)>,
     arrived: u64,
     late_us_max: u64,
-    census: CensusWriter,
+    snapshot: SnapshotWriter,
     load: Option<LoadMeter>,
     /// The reason why an action failed. The next reply reports it.
     failure: Option<String>,
@@ -46,7 +46,7 @@ impl<'a> AgentServer<'a> {
             schedule: BTreeMap::new(),
             arrived: 0,
             late_us_max: 0,
-            census: CensusWriter::default(),
+            snapshot: SnapshotWriter::default(),
             load: None,
             failure: None,
         }
@@ -90,7 +90,7 @@ impl<'a> AgentServer<'a> {
                 Ok(vec![Reply::Load(self.load.take().map(LoadMeter::stop).unwrap_or_default())])
             }
             AgentRequest::Events => self.events(),
-            AgentRequest::Census => self.take_census().map(|reply| vec![reply]),
+            AgentRequest::CounterSnapshot => self.take_snapshot().map(|reply| vec![reply]),
             AgentRequest::SentBytes(ip) => self.sent_bytes(ip).map(|reply| vec![reply]),
             AgentRequest::Inspect { members, writers } => {
                 self.inspect(&members, &writers).map(|reply| vec![reply])
@@ -110,9 +110,9 @@ impl<'a> AgentServer<'a> {
     }
 
     fn prepare(&mut self, setup: Setup) -> Result<Reply, String> {
-        let mut draft = Draft::new(self.hosting.protocols().clone());
-        draft.overlay(&setup.scenario).map_err(|error| error.to_string())?;
-        let scenario = draft.finish().map_err(|error| error.to_string())?;
+        let mut builder = ScenarioBuilder::new(self.hosting.protocols().clone());
+        builder.overlay(&setup.scenario).map_err(|error| error.to_string())?;
+        let scenario = builder.finish().map_err(|error| error.to_string())?;
         let ip = scenario.network.ip;
         let address = if setup.loopback { ip.loopback() } else { own_address(ip)? };
         let addresses = self.hosting.prepare(&setup, &scenario, address)?;
@@ -126,14 +126,14 @@ impl<'a> AgentServer<'a> {
         let authority = Authority::from_seal(seal).map_err(|error| error.to_string())?;
         let warm = Arc::new(warm_boot(scenario, &contacts(book.iter().copied())));
         let cluster = self.hosting.launch(Launch { book, authority })?;
-        let equipment = cluster.equipment();
+        let capabilities = cluster.capabilities();
         self.running = Some(Running {
             origin_ns: origin_ns(cluster.as_ref(), self.clock),
             cluster,
             warm,
             nodes: setup.first..setup.first.saturating_add(setup.nodes),
         });
-        Ok(Reply::Launched(equipment))
+        Ok(Reply::Launched(capabilities))
     }
 
     fn take_actions(&mut self, form: ActionsForm) -> Result<Vec<Reply>, String> {
@@ -155,7 +155,7 @@ impl<'a> AgentServer<'a> {
         let running = self.running()?;
         let (origin, mut events) = (Duration::from_nanos(running.origin_ns), Vec::new());
         running.cluster.drain_events(&mut |event| {
-            events.push(Stamped { at: event.at + origin, ..event });
+            events.push(TimedEvent { at: event.at + origin, ..event });
         });
         let mut replies = Vec::new();
         loop {
@@ -170,12 +170,12 @@ impl<'a> AgentServer<'a> {
         }
     }
 
-    fn take_census(&mut self) -> Result<Reply, String> {
+    fn take_snapshot(&mut self) -> Result<Reply, String> {
         let running = self.running()?;
-        let mut census = running.cluster.census().map_err(|error| error.to_string())?;
+        let mut snapshot = running.cluster.snapshot().map_err(|error| error.to_string())?;
         let origin = Duration::from_nanos(running.origin_ns);
-        census.stalls.iter_mut().for_each(|stall| stall.began += origin);
-        Ok(Reply::Census { census: self.census.write(census), late_us_max: self.late_us_max })
+        snapshot.stalls.iter_mut().for_each(|stall| stall.began += origin);
+        Ok(Reply::CounterSnapshot { snapshot: self.snapshot.write(snapshot), late_us_max: self.late_us_max })
     }
 
     fn sent_bytes(&mut self, ip: IpVersion) -> Result<Reply, String> {

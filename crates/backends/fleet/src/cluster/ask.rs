@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_harness::{ClusterError, NodeCensus};
+use rumormill_harness::{ClusterError, NodeSnapshot};
 
 use super::{FleetCluster, OnLoss, link::AgentLink};
 use crate::message::{AgentRequest, Reply};
@@ -71,12 +71,12 @@ impl FleetCluster {
         link.lost = true;
         link.connection.end();
         link.connection.cut();
-        for node in &mut link.census.last.nodes {
-            *node = NodeCensus {
-                ledger: std::mem::take(&mut node.ledger),
+        for node in &mut link.snapshot.last.nodes {
+            *node = NodeSnapshot {
+                traffic_counters: std::mem::take(&mut node.traffic_counters),
                 messages_dropped: node.messages_dropped,
                 crashed: true,
-                ..NodeCensus::default()
+                ..NodeSnapshot::default()
             };
         }
         let name = link.name.clone();

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, Equipment, Pulse};
+use rumormill_harness::{Capabilities, ClusterError, Pulse};
 use rumormill_net::tls::real;
 use rumormill_protocol::Time;
 
@@ -69,7 +69,7 @@ impl FleetCluster {
             addresses: Vec::new(),
             agents,
             on_loss: OnLoss::End,
-            equipment: Equipment { real_time: true, ..Equipment::default() },
+            capabilities: Capabilities { real_time: true, ..Capabilities::default() },
             lead: LEAD,
             pulse,
             failed: None,
@@ -82,8 +82,8 @@ impl FleetCluster {
             .map_err(|error| ClusterError::system("make the nodes' certificate authority", error))?;
         let replies = fleet.ask(|_| AgentRequest::Launch { book: book.clone(), seal: seal.clone() })?;
         for (number, reply) in replies {
-            let Reply::Launched(equipment) = reply else { return Err(fleet.nonsense(number)) };
-            fleet.equipment = equipment;
+            let Reply::Launched(capabilities) = reply else { return Err(fleet.nonsense(number)) };
+            fleet.capabilities = capabilities;
         }
         fleet.synchronise()?;
         fleet.on_loss = spec.on_loss;

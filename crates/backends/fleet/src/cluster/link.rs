@@ -7,7 +7,7 @@ use rumormill_protocol::Time;
 use super::connection::Connection;
 use crate::{
     clock::OffsetEstimate,
-    form::{Actions, CensusReader},
+    form::{Actions, SnapshotReader},
     location::Location,
 };
 
@@ -20,7 +20,7 @@ pub(super) struct AgentLink {
     pub(super) connection: Connection,
     pub(super) nodes: Range<usize>,
     pub(super) actions: Actions,
-    pub(super) census: CensusReader,
+    pub(super) snapshot: SnapshotReader,
     pub(super) late_us_max: u64,
     pub(super) offsets: Vec<ClockOffset>,
     /// The largest possible error of an offset that was used.
@@ -37,7 +37,7 @@ impl AgentLink {
             location: Location::default(),
             address: String::new(),
             connection,
-            census: CensusReader::new(nodes.len()),
+            snapshot: SnapshotReader::new(nodes.len()),
             nodes,
             actions: Actions::default(),
             late_us_max: 0,
@@ -73,7 +73,7 @@ impl AgentLink {
     /// The stalls of the agent's node threads and of its machine, in the time of this run.
     pub(super) fn stalls(&mut self, now_ns: u64) -> Vec<Stall> {
         let offset_ns = self.offset_ns(now_ns);
-        let of_threads = self.census.last.stalls.iter().map(|stall| Stall {
+        let of_threads = self.snapshot.last.stalls.iter().map(|stall| Stall {
             began: Time(stall.began.nanos().saturating_add_signed(offset_ns.saturating_neg())),
             ..*stall
         });

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_harness::Census;
+use rumormill_harness::CounterSnapshot;
 use rumormill_metrics::LoadReport;
 
 use super::FleetCluster;
@@ -8,17 +8,17 @@ use super::FleetCluster;
 impl FleetCluster {
     /// Reads the kernel's counters once for each network namespace, because its agents have the same. Between hosts, the interfaces
     /// also carry the connections to the agents, so they do not count the nodes alone.
-    pub(super) fn sum_up(&self, census: &mut Census) {
+    pub(super) fn sum_up(&self, snapshot: &mut CounterSnapshot) {
         let mut drops = BTreeMap::<&str, u64>::new();
         for link in &self.agents {
             let seen = drops.entry(&link.location.network).or_default();
-            *seen = (*seen).max(link.census.last.kernel_drops);
+            *seen = (*seen).max(link.snapshot.last.kernel_drops);
         }
-        census.kernel_drops = drops.values().sum();
+        snapshot.kernel_drops = drops.values().sum();
         if drops.len() == 1 {
             // The counters of a lost agent are outdated.
             let link = self.agents.iter().find(|link| !link.lost);
-            census.interface = link.and_then(|link| link.census.last.interface.clone());
+            snapshot.interface = link.and_then(|link| link.snapshot.last.interface.clone());
         }
     }
 }

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use rumormill_harness::Stamped;
+use rumormill_harness::TimedEvent;
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::{Deserialize, Serialize};
 
@@ -26,14 +26,14 @@ struct NodeEvents {
 pub(crate) const EVENTS_MAX: usize = 1 << 18;
 
 impl EventsForm {
-    pub(crate) fn from_events(mut events: Vec<Stamped>) -> Self {
+    pub(crate) fn from_events(mut events: Vec<TimedEvent>) -> Self {
         let begin_us = events.iter().map(|event| event.at.micros()).min().unwrap_or(0);
         // The sort is stable, so the events of each node stay in order.
         events.sort_by_key(|event| event.node);
         let (mut kinds, mut places) = (Vec::new(), BTreeMap::new());
         let (mut runs, mut last) = (Vec::<NodeEvents>::new(), None);
         let mut before_us = begin_us;
-        for Stamped { at, node, event, .. } in events {
+        for TimedEvent { at, node, event, .. } in events {
             if last != Some(node) {
                 let gap = node.0 - last.map_or(0, |last: NodeId| last.0);
                 runs.push(NodeEvents { gap, events: Vec::new() });
@@ -53,7 +53,7 @@ impl EventsForm {
     }
 
     /// The events. `None` if the form is not valid.
-    pub(crate) fn read(&self) -> Option<Vec<Stamped>> {
+    pub(crate) fn read(&self) -> Option<Vec<TimedEvent>> {
         if self.runs.iter().map(|run| run.events.len()).sum::<usize>() > EVENTS_MAX {
             return None;
         }
@@ -65,7 +65,7 @@ impl EventsForm {
             for &(index, since) in &run.events {
                 at_us = at_us.checked_add(since)?;
                 let event = *self.kinds.get(index as usize)?;
-                events.push(Stamped {
+                events.push(TimedEvent {
                     at: Time(at_us.checked_mul(1_000)?),
                     node: NodeId(node),
                     event,
@@ -83,11 +83,11 @@ mod tests {
 
     use super::*;
 
-    fn stamped(us: u64, node: u32, event: Event) -> Stamped {
-        Stamped { at: Time(us * 1_000), node: NodeId(node), event, delivery: None }
+    fn timed(us: u64, node: u32, event: Event) -> TimedEvent {
+        TimedEvent { at: Time(us * 1_000), node: NodeId(node), event, delivery: None }
     }
 
-    fn travel(events: Vec<Stamped>) -> (usize, Vec<Stamped>) {
+    fn travel(events: Vec<TimedEvent>) -> (usize, Vec<TimedEvent>) {
         let bytes = postcard::to_stdvec(&EventsForm::from_events(events)).expect("plain data");
         let form: EventsForm = postcard::from_bytes(&bytes).expect("written above");
         (bytes.len(), form.read().expect("written above"))
@@ -113,8 +113,8 @@ mod tests {
             Event::Refused { number: 4, refusal: Refusal::TooManyWaiting },
         ];
         let mut events: Vec<_> =
-            at_seven.iter().enumerate().map(|(at, &event)| stamped(5 + at as u64 / 3, 7, event)).collect();
-        events.insert(4, stamped(2, 3, Event::LeaderLost));
+            at_seven.iter().enumerate().map(|(at, &event)| timed(5 + at as u64 / 3, 7, event)).collect();
+        events.insert(4, timed(2, 3, Event::LeaderLost));
         let mut by_node = events.clone();
         by_node.sort_by_key(|event| event.node);
         assert_eq!(travel(events).1, by_node);
@@ -130,7 +130,7 @@ mod tests {
             for victim in 0..100 {
                 // Ten events per packet, with some ten milliseconds between packets.
                 let us = u64::from(node * 37 % 20_000 + victim / 10 * 12_345);
-                events.push(stamped(us, node * 4, Event::DeclaredDead(NodeId(victim * 97))));
+                events.push(timed(us, node * 4, Event::DeclaredDead(NodeId(victim * 97))));
             }
         }
         let (bytes, count) = (travel(events.clone()).0, events.len());

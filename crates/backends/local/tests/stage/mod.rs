@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Census, Cluster};
+use rumormill_harness::{Action, Cluster, CounterSnapshot};
 use rumormill_local::{LocalCluster, LocalSpec};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot, make_nodes};
@@ -35,8 +35,8 @@ pub(crate) fn warm(cluster: &mut LocalCluster) {
     command_all(cluster, &Command::Warm(Arc::new(boot)));
 }
 
-pub(crate) fn census(cluster: &mut LocalCluster) -> Census {
-    cluster.census().expect("the cluster runs")
+pub(crate) fn snapshot(cluster: &mut LocalCluster) -> CounterSnapshot {
+    cluster.snapshot().expect("the cluster runs")
 }
 
 /// Runs the cluster until `done`. Fails after 60 s.

@@ -1,7 +1,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::TransitTimes;
-use rumormill_net::{CloseReason, Generation, Ledger, NetworkConfig};
+use rumormill_net::{CloseReason, Generation, NetworkConfig, TrafficCounters};
 use rumormill_protocol::{BoxedMessage, Event, Later, LinkConfig, MakeNode, NodeId, Time};
 
 use super::{
@@ -76,10 +76,10 @@ impl QuicModel {
 
     /// Counts a packet that contains only acknowledgements. It is not simulated, so it counts as received
     /// immediately.
-    fn count_ack(&self, ledger: &mut Ledger, to: NodeId, bytes: usize) {
-        self.network.count(ledger, to, 1, bytes as u64);
-        ledger.packets_received += 1;
-        ledger.ack_bytes += bytes as u64;
+    fn count_ack(&self, traffic_counters: &mut TrafficCounters, to: NodeId, bytes: usize) {
+        self.network.count(traffic_counters, to, 1, bytes as u64);
+        traffic_counters.packets_received += 1;
+        traffic_counters.ack_bytes += bytes as u64;
     }
 }
 
@@ -152,8 +152,8 @@ impl ConnectionModel for QuicMessages {
             end.says_done = true;
         }
         let (packets, bytes) = cost::DONE;
-        node.model.shortcut.send(&mut node.ledger, from, packets as u64, bytes as u64);
-        node.ledger.handshake_bytes += bytes as u64;
+        node.model.shortcut.send(&mut node.traffic_counters, from, packets as u64, bytes as u64);
+        node.traffic_counters.handshake_bytes += bytes as u64;
         node.wake_by(now + node.model.idle_timeout);
     }
 
@@ -169,7 +169,7 @@ impl ConnectionModel for QuicMessages {
         }
     }
 
-    fn count_in(node: &MessageNode, now: Time, sent: &mut Ledger) {
+    fn count_in(node: &MessageNode, now: Time, sent: &mut TrafficCounters) {
         for end in node.ends.values() {
             end.overdue(now).into_iter().for_each(|bytes| node.model.count_ack(sent, end.peer, bytes));
         }
@@ -220,7 +220,7 @@ impl Simulated for MessageNode {
     }
 
     fn handle_packet(&mut self, now: Time, from: NodeId, flight: Self::Packet) {
-        self.ledger.packets_received += flight.content.packets() as u64;
+        self.traffic_counters.packets_received += flight.content.packets() as u64;
         let name = flight.name;
         match flight.content {
             // No node listens at the address of the previous generation.

@@ -43,10 +43,10 @@ impl MessageNode {
         self.transport.dirty = dirty;
         for (to, bytes) in self.transport.acks.drain(..) {
             if outbox.occupy(to, bytes) {
-                self.ledger.packets += 1;
-                self.ledger.packets_received += 1;
-                self.ledger.quic_bytes += bytes as u64;
-                self.ledger.ack_bytes += bytes as u64;
+                self.traffic_counters.packets += 1;
+                self.traffic_counters.packets_received += 1;
+                self.traffic_counters.quic_bytes += bytes as u64;
+                self.traffic_counters.ack_bytes += bytes as u64;
                 self.model.shortcut.receive(to, 1, bytes as u64);
             }
         }
@@ -84,8 +84,8 @@ impl MessageNode {
         end.lost_bytes -= bytes as usize;
         end.number += 1;
         end.sends(now);
-        self.ledger.packets += u64::from(packets);
-        self.ledger.quic_bytes += u64::from(bytes);
+        self.traffic_counters.packets += u64::from(packets);
+        self.traffic_counters.quic_bytes += u64::from(bytes);
         let number = end.number;
         let content =
             FlightContent::Data { number, packets, datagrams: 0, sequence, failures, delayed, messages };
@@ -143,13 +143,13 @@ impl MessageNode {
             }
         };
         let sent = bytes as u64;
-        self.ledger.packets += packets as u64;
-        self.ledger.quic_bytes += sent;
+        self.traffic_counters.packets += packets as u64;
+        self.traffic_counters.quic_bytes += sent;
         if is_handshake {
-            self.ledger.handshake_bytes +=
+            self.traffic_counters.handshake_bytes +=
                 if answer == Control::Confirm { cost::CONFIRM_HANDSHAKE_BYTES as u64 } else { sent };
         } else {
-            self.ledger.close_bytes += sent;
+            self.traffic_counters.close_bytes += sent;
         }
         // The client repeats lost handshake packets after a timeout.
         let _ = outbox.send(to, packets, bytes, MessageFlight { name, content });
@@ -222,7 +222,7 @@ impl MessageNode {
         end.number += 1;
         end.offset += flush.stream_bytes() as u64;
         for queued in &flush.letters {
-            self.ledger.message(queued.cause, queued.sizes);
+            self.traffic_counters.message(queued.cause, queued.sizes);
         }
         let datagrams = flush.datagrams;
         let has_stream = datagrams < flush.letters.len();
@@ -236,16 +236,16 @@ impl MessageNode {
             delayed: Duration::ZERO,
             messages: flush.letters.into_iter().map(|queued| queued.message).collect(),
         };
-        self.ledger.packets += packets as u64;
-        self.ledger.quic_bytes += bytes as u64;
+        self.traffic_counters.packets += packets as u64;
+        self.traffic_counters.quic_bytes += bytes as u64;
         let sent = outbox.send(end.peer, packets, bytes, MessageFlight { name, content });
         let Err(Undelivered { lost, crowded_out, flight }) = sent else { return };
         let again_at = now + self.model.timeouts(self.me, end.peer).probe_timeout;
         // If the rate limit dropped the packets, it would also drop probes.
         let probes = ((lost - crowded_out) * cost::PACKETS_A_LOSS) as u64;
-        self.ledger.packets_received += probes;
+        self.traffic_counters.packets_received += probes;
         let bytes_of_probes = probes * cost::PROBE_PACKET_BYTES as u64;
-        self.model.shortcut.send(&mut self.ledger, end.peer, probes, bytes_of_probes);
+        self.model.shortcut.send(&mut self.traffic_counters, end.peer, probes, bytes_of_probes);
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
         if !has_stream {
             return;
@@ -285,8 +285,8 @@ impl MessageNode {
             return true;
         }
         let (packets, bytes) = stall.lost;
-        self.ledger.packets += packets as u64;
-        self.ledger.quic_bytes += bytes as u64;
+        self.traffic_counters.packets += packets as u64;
+        self.traffic_counters.quic_bytes += bytes as u64;
         end.number += 1;
         end.sends(now);
         let content = FlightContent::Data {

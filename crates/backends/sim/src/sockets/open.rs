@@ -39,7 +39,7 @@ impl SocketNode {
 
     pub(super) fn dial(&mut self, now: Time, peer: NodeId) {
         self.dials += 1;
-        self.ledger.dials += 1;
+        self.traffic_counters.dials += 1;
         let name = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
         self.open.entry(peer).or_default().dial = Some(name);
         self.push_segments(now, peer, FlightContent::Hello(name), 1, tcp::HELLO_BYTES);
@@ -53,10 +53,10 @@ impl SocketNode {
         }
         let link = if let Some(life) = life {
             open.connection.receiver = life;
-            tcp::count_segments(&self.shortcut, &mut self.ledger, peer, tcp::CONFIRM);
+            tcp::count_segments(&self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
             LinkEvent::Up
         } else {
-            self.ledger.handshakes_failed += 1;
+            self.traffic_counters.handshakes_failed += 1;
             LinkEvent::DialFailed
         };
         self.protocol.handle_link(now, peer, link);

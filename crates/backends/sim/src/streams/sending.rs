@@ -107,7 +107,7 @@ impl StreamNode {
             let queued = end.next()?;
             let framed = varint_len(queued.sizes.compressed as u64) + queued.sizes.compressed;
             let bytes = framed + framed.div_ceil(FRAME_BYTES) * FRAME_OVERHEAD_BYTES;
-            self.ledger.begin_message(queued.cause, queued.sizes);
+            self.traffic_counters.begin_message(queued.cause, queued.sizes);
             let (segments, uncounted) = (bytes.div_ceil(tcp::SEGMENT_BYTES), queued.sizes.compressed);
             end.partial = Some(Partial { queued, segments, bytes, uncounted });
         }
@@ -117,7 +117,7 @@ impl StreamNode {
         let payload = partial.bytes.min(packets * tcp::SEGMENT_BYTES);
         let message_bytes = partial.uncounted.min(payload);
         partial.uncounted -= message_bytes;
-        self.ledger.message_part(partial.queued.cause, message_bytes);
+        self.traffic_counters.message_part(partial.queued.cause, message_bytes);
         let (packets, message) = if packets < partial.segments {
             partial.segments -= packets;
             partial.bytes -= payload;
@@ -166,11 +166,11 @@ impl StreamNode {
         if !matches!(segments.content, Content::Close) && !self.ends.contains_key(&segments.name) {
             return;
         }
-        self.ledger.packets += packets as u64;
-        self.ledger.quic_bytes += bytes as u64;
-        self.ledger.tcp_packets += packets as u64;
-        self.ledger.tcp_bytes += bytes as u64;
-        self.ledger.tcp_overhead_bytes += (bytes - message_bytes) as u64;
+        self.traffic_counters.packets += packets as u64;
+        self.traffic_counters.quic_bytes += bytes as u64;
+        self.traffic_counters.tcp_packets += packets as u64;
+        self.traffic_counters.tcp_bytes += bytes as u64;
+        self.traffic_counters.tcp_overhead_bytes += (bytes - message_bytes) as u64;
         let sent = outbox.send_over(Carrier::Tcp, to, packets, bytes, segments);
         if let Err(Undelivered { lost, flight, .. }) = sent {
             self.repeat(now, to, flight, (lost, lost * (bytes / packets)), packets, tries);

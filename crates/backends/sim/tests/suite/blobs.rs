@@ -5,10 +5,10 @@ use rumormill_metrics::VariantResult;
 use crate::simulated::{registry, simulate};
 
 fn measure(text: &str) -> VariantResult {
-    let mut draft = registry().draft();
-    draft.overlay(text).expect("valid keys");
-    draft.set("on=sim").expect("a world");
-    simulate(draft).variants.remove(0)
+    let mut builder = registry().builder();
+    builder.overlay(text).expect("valid keys");
+    builder.set("on=sim").expect("a backend");
+    simulate(builder).variants.remove(0)
 }
 
 /// 12 blobs of 128 KiB for each of 8 peers are 101 Mbit, which take 4.03 s at 25 Mbit/s.

@@ -13,13 +13,13 @@ const NODES: u32 = 6;
 /// Runs a small cluster with these settings and changes.
 fn run(settings: &[&str], changes: &[Change]) -> measure::VariantResult {
     let registry = registry();
-    let mut draft = registry.draft();
+    let mut builder = registry.builder();
     let nodes = format!("cluster.nodes={NODES}");
     let common = ["protocol=memberlist", &nodes, "phases.measure=30s", "phases.cool_down=10s"];
     for setting in common.iter().chain(settings) {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    let scenario = draft.finish().expect("a valid scenario");
+    let scenario = builder.finish().expect("a valid scenario");
     let experiment = simulated(scenario, &registry).expect("it can run");
     experiment.variants[0].changed(changes).measure(&mut Silent).expect("it runs").variant
 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Census, Cluster};
+use rumormill_harness::{Action, Cluster, CounterSnapshot};
 use rumormill_net::{
     NetworkConfig, QuicTemplate,
     tls::null,
@@ -56,7 +56,7 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
 }
 
 /// Runs a cluster for 20 s, with boot, joins, writes, crashes and a restart.
-fn live(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Census {
+fn live(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> CounterSnapshot {
     let cluster = &mut *cluster(crypto, seed, shards, loss);
     let warm = Arc::new(WarmBoot::new(cluster.contacts()[..NODES - 1].to_vec(), Vec::new()));
     for node in 0..NODES - 1 {
@@ -80,7 +80,7 @@ fn live(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Census {
     act(cluster, 7, Action::Restart { moves: 0 });
     act(cluster, 7, Action::Command(Command::Join { seeds }));
     advance(cluster, 5);
-    cluster.census().expect("a simulation cannot fail")
+    cluster.snapshot().expect("a simulation cannot fail")
 }
 
 fn act(cluster: &mut dyn Cluster, node: usize, action: Action) {
@@ -93,10 +93,10 @@ fn advance(cluster: &mut dyn Cluster, seconds: u64) {
 }
 
 /// The hashes of all packets and of all events.
-fn hashes(census: &Census) -> (&str, &str) {
+fn hashes(snapshot: &CounterSnapshot) -> (&str, &str) {
     let hash = |hash: &'static str| move || panic!("no {hash} hash");
-    let packets = census.packet_hash.as_deref().unwrap_or_else(hash("packet"));
-    (packets, census.event_hash.as_deref().unwrap_or_else(hash("event")))
+    let packets = snapshot.packet_hash.as_deref().unwrap_or_else(hash("packet"));
+    (packets, snapshot.event_hash.as_deref().unwrap_or_else(hash("event")))
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn the_length_of_steps_does_not_change_the_run() {
 }
 
 #[test]
-fn a_look_equals_the_sum_of_a_census() {
+fn a_look_equals_the_sum_of_a_snapshot() {
     for fidelity in [Fidelity::Message, Fidelity::Quic] {
         let mut cluster = Plan { shards: 3, ..rough_plan(fidelity) }.boot();
         let cluster = cluster.as_mut();
@@ -101,11 +101,11 @@ fn a_look_equals_the_sum_of_a_census() {
         act(cluster, 3, Action::Restart { moves: 0 });
         // Some acknowledgements are in flight, and some are overdue.
         live(cluster, 1.013);
-        let (look, census) = (
+        let (look, snapshot) = (
             cluster.look().expect("a simulation cannot fail"),
-            cluster.census().expect("a simulation cannot fail"),
+            cluster.snapshot().expect("a simulation cannot fail"),
         );
-        let summed = Look::from(census);
+        let summed = Look::from(snapshot);
         assert_eq!((&look.sent, &look.nodes), (&summed.sent, &summed.nodes), "{fidelity:?}");
         assert!(look.nodes[1].crashed && look.nodes[0].alive > 0 && look.sent.packets > 0);
     }

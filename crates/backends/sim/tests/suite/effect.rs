@@ -39,14 +39,14 @@ const CHANGES: [&str; 17] = [
     "phases.head_start=1s",
 ];
 
-/// The figures that depend on the scenario, and the warnings.
+/// The metrics that depend on the scenario, and the warnings.
 fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<String>) {
-    let mut draft = registry().draft();
+    let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     for setting in COMMON.into_iter().chain([&*protocol]).chain(change) {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    let mut result = simulate(draft);
+    let mut result = simulate(builder);
     let variant = result.variants.remove(0);
     let (load, verdict) = (LoadReport::default(), Verdict::default());
     (VariantResult { load, verdict, fidelity: None, ..variant }, result.verdict.warnings)
@@ -69,11 +69,11 @@ fn no_key_is_ignored_silently() {
 fn only_a_protocol_with_consensus_accepts_proposals() {
     let registry = registry();
     for protocol in registry.names() {
-        let mut draft = registry.draft();
+        let mut builder = registry.builder();
         for setting in ["on=sim", "workload.proposals_per_second=1", &format!("protocol={protocol}")] {
-            draft.set(setting).expect("a valid setting");
+            builder.set(setting).expect("a valid setting");
         }
-        let refused = simulated(draft.finish().expect("a valid scenario"), &registry).err();
+        let refused = simulated(builder.finish().expect("a valid scenario"), &registry).err();
         assert_eq!(refused.is_none(), protocol == "rumormill", "{protocol}: {refused:?}");
     }
 }

@@ -2,9 +2,9 @@
 
 use std::{fmt, sync::Arc};
 
-use rumormill_harness::{Backend, Error, Experiment, MeasuredVariant, Observer, Silent, Variant};
+use rumormill_harness::{Backend, Error, Experiment, MeasuredVariant, Progress, Silent, Variant};
 use rumormill_metrics::{Record, RunResult};
-use rumormill_scenario::{WorldKind, presets};
+use rumormill_scenario::{BackendKind, presets};
 use rumormill_sim::Sim;
 
 use crate::simulated::registry;
@@ -19,32 +19,32 @@ impl fmt::Display for Broken {
 }
 
 impl Backend for Broken {
-    fn name(&self) -> WorldKind {
-        WorldKind::Sim
+    fn name(&self) -> BackendKind {
+        BackendKind::Sim
     }
 
-    fn run(&self, _: &Variant, _: &mut dyn Observer) -> Result<MeasuredVariant, Error> {
-        Err(Error::Undone("no cluster".to_owned()))
+    fn run(&self, _: &Variant, _: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+        Err(Error::Failed("no cluster".to_owned()))
     }
 }
 
 /// Runs one variant for each protocol. Those in `broken` cannot start.
 fn run(protocols: &[&'static str], broken: &[&str]) -> Result<(RunResult, Vec<Record>), Error> {
     let registry = registry();
-    let mut draft = registry.draft();
+    let mut builder = registry.builder();
     for setting in ["on=sim", "cluster.nodes=5", "phases.measure=3s"] {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    let scenario = draft.finish().expect("a valid scenario");
+    let scenario = builder.finish().expect("a valid scenario");
     let mut variants = Vec::new();
     for &protocol in protocols {
         let scenario = scenario.with_protocol(protocol, registry.protocols()).expect("a protocol");
-        let world: Arc<dyn Backend> = match broken.contains(&protocol) {
+        let backend: Arc<dyn Backend> = match broken.contains(&protocol) {
             true => Arc::new(Broken),
             false => Arc::new(Sim::from_settings(&scenario.run)),
         };
         let factory = registry.named("protocol", protocol)?;
-        variants.push(Variant { name: protocol, ..Variant::new(scenario, factory, world) });
+        variants.push(Variant { name: protocol, ..Variant::new(scenario, factory, backend) });
     }
     Experiment::new(scenario, variants)?.run(&registry, &mut Silent)
 }
@@ -63,16 +63,16 @@ fn finished_variants_survive_the_failure_of_a_later_one() {
         assert!(reasons.iter().any(|reason| reason.starts_with(&missing)), "{reasons:?}");
     }
     let nothing = run(&["foca", "central"], &["central"]);
-    assert_eq!(nothing.err(), Some(Error::Undone("no cluster".to_owned())));
+    assert_eq!(nothing.err(), Some(Error::Failed("no cluster".to_owned())));
 }
 
 #[test]
 fn presets_set_nothing_without_effect() {
     let registry = registry();
     for preset in presets() {
-        let mut draft = registry.draft();
-        draft.lay_preset(preset).expect("a preset");
-        for cell in draft.series().expect("a valid scenario").cells {
+        let mut builder = registry.builder();
+        builder.lay_preset(preset).expect("a preset");
+        for cell in builder.series().expect("a valid scenario").cells {
             let factory = registry.named("protocol", &cell.scenario.protocol).expect("a protocol");
             let sim = Arc::new(Sim::from_settings(&cell.scenario.run));
             let idle = Variant::new(cell.scenario, factory, sim).settings_without_effect(&registry);

@@ -2,14 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, Impairment, Pace, Stamped};
+use rumormill_harness::{Action, Cluster, Impairment, Pace, TimedEvent};
 use rumormill_protocol::{Command, Event, NodeId, NodeSet, Status};
 
 use crate::stage::{Fidelity, Plan, act, live};
 
 const BOTH: [Fidelity; 2] = [Fidelity::Message, Fidelity::Quic];
 
-fn deaths_of(events: &[Stamped], member: u32) -> usize {
+fn deaths_of(events: &[TimedEvent], member: u32) -> usize {
     events.iter().filter(|seen| seen.event == Event::DeclaredDead(NodeId(member))).count()
 }
 
@@ -84,7 +84,7 @@ fn packets_of_a_blocked_node_wait_in_both_directions() {
             let put = Command::Put { number: 1, key: "key".into(), value: [7; 100].as_slice().into() };
             act(cluster, writer, Action::Command(put));
         }
-        let applied = |events: &[Stamped], node: u32, writer: u32| {
+        let applied = |events: &[TimedEvent], node: u32, writer: u32| {
             let of = |event| matches!(event, Event::Applied(dot) if dot.writer == NodeId(writer));
             events.iter().find(|seen| seen.node == NodeId(node) && of(seen.event)).map(|seen| seen.at)
         };
@@ -168,8 +168,8 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
         let cluster = cluster.as_mut();
         live(cluster, 3.0);
         let checks = |cluster: &mut dyn Cluster| -> Vec<u64> {
-            let census = cluster.census().expect("a simulation cannot fail");
-            census.nodes.iter().map(|node| node.ledger.checks).collect()
+            let snapshot = cluster.snapshot().expect("a simulation cannot fail");
+            snapshot.nodes.iter().map(|node| node.traffic_counters.checks).collect()
         };
         for (node, pace) in [(1, 2.0), (2, 0.5), (3, 0.1), (4, 1.25)] {
             act(cluster, node, Action::Pace(Pace::from_share(pace)));
@@ -182,7 +182,7 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
             assert!(probes[node].abs_diff(expected) <= 1, "{fidelity:?}: {probes:?}");
         }
         // A node with a slow clock does not answer later.
-        let wrong = |seen: &&Stamped| matches!(seen.event, Event::Suspected(_) | Event::DeclaredDead(_));
+        let wrong = |seen: &&TimedEvent| matches!(seen.event, Event::Suspected(_) | Event::DeclaredDead(_));
         assert_eq!(events.iter().filter(wrong).count(), 0, "{fidelity:?}");
         (1..5).for_each(|node| act(cluster, node, Action::Pace(Pace::from_share(1.0))));
         let before = checks(cluster);

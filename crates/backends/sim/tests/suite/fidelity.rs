@@ -4,22 +4,22 @@ use std::time::Duration;
 
 use rand::RngExt;
 use rumormill_harness::{Action, Cluster};
-use rumormill_net::{Ledger, NetworkConfig};
+use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_node::{Config, Peers, StateTransfer};
 use rumormill_protocol::{Command, Event, IpVersion, Time, generator};
 
 use crate::stage::{Fidelity, Plan, act, live};
 
 /// The traffic of all nodes together.
-fn sent(cluster: &mut dyn Cluster) -> Ledger {
-    let census = cluster.census().expect("a simulation cannot fail");
-    let mut sum = Ledger::default();
-    census.nodes.iter().for_each(|node| sum.add(&node.ledger));
+fn sent(cluster: &mut dyn Cluster) -> TrafficCounters {
+    let snapshot = cluster.snapshot().expect("a simulation cannot fail");
+    let mut sum = TrafficCounters::default();
+    snapshot.nodes.iter().for_each(|node| sum.add(&node.traffic_counters));
     sum
 }
 
 /// The traffic of a cluster during its boot, and in a following minute with two writes per second.
-fn minute(plan: &Plan) -> (Ledger, Ledger) {
+fn minute(plan: &Plan) -> (TrafficCounters, TrafficCounters) {
     let mut cluster = plan.boot();
     let cluster = cluster.as_mut();
     live(cluster, 5.0);
@@ -85,8 +85,8 @@ fn with_full_state() {
 
 /// The wire bytes that each node has sent.
 fn sent_by_each(cluster: &mut dyn Cluster) -> Vec<u64> {
-    let census = cluster.census().expect("a simulation cannot fail");
-    census.nodes.iter().map(|node| node.ledger.wire_bytes(IpVersion::V4)).collect()
+    let snapshot = cluster.snapshot().expect("a simulation cannot fail");
+    snapshot.nodes.iter().map(|node| node.traffic_counters.wire_bytes(IpVersion::V4)).collect()
 }
 
 #[test]

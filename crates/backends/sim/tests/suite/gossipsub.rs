@@ -6,12 +6,12 @@ use crate::simulated::{registry, simulate};
 
 /// Measures gossipsub nodes with links of 50 ms.
 fn measure(settings: &[&str]) -> VariantResult {
-    let mut draft = registry().draft();
+    let mut builder = registry().builder();
     let common = ["on=sim", "protocol=gossipsub", "network.latency=50ms", "phases.warm_up=5s"];
     for setting in common.iter().chain(settings) {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    simulate(draft).variants.remove(0)
+    simulate(builder).variants.remove(0)
 }
 
 /// Copies per node of 40 messages, as the mean of three seeds.

@@ -10,13 +10,13 @@ fn measure(protocol: &str, fault: &str) -> VariantResult {
 }
 
 fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
-    let mut draft = registry().draft();
+    let mut builder = registry().builder();
     let (protocol, fault) = (format!("protocol={protocol}"), format!("fault=[{{at = \"5s\", {fault}}}]"));
     let usual = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];
     for setting in usual.iter().chain(settings) {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    simulate(draft).variants.remove(0)
+    simulate(builder).variants.remove(0)
 }
 
 /// A Serf agent that says goodbye is no failure, and becomes a member again when it joins.

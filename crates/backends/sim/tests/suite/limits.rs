@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use rumormill_models::{Post, Rpc};
 use rumormill_protocol::{Dot, LinkConfig, NodeId, Wire};
-use rumormill_scenario::{Scenario, WorldKind};
+use rumormill_scenario::{BackendKind, Scenario};
 
 use crate::simulated::registry;
 
-fn limits(scenario: &Scenario, backend: WorldKind) -> LinkConfig {
+fn limits(scenario: &Scenario, backend: BackendKind) -> LinkConfig {
     let registry = registry();
     let factory = registry.named("protocol", &scenario.protocol).expect("a protocol");
     factory.limits(scenario, backend).expect("any number of nodes fits")
@@ -18,22 +18,22 @@ fn limits(scenario: &Scenario, backend: WorldKind) -> LinkConfig {
 fn connections_stay_open_between_two_probes() {
     // With the preset "wan", a node probes each of its 8 partners once in 40 s.
     for (preset, linger) in [("lan", LinkConfig::default().linger), ("wan", Duration::from_secs(80))] {
-        let mut draft = registry().draft();
-        draft.set(&format!("node.preset={preset}")).expect("a valid setting");
-        let scenario = draft.finish().expect("a valid scenario");
-        let links = limits(&scenario, WorldKind::Local);
+        let mut builder = registry().builder();
+        builder.set(&format!("node.preset={preset}")).expect("a valid setting");
+        let scenario = builder.finish().expect("a valid scenario");
+        let links = limits(&scenario, BackendKind::Local);
         assert_eq!(links.linger, linger, "{preset}");
     }
 }
 
 #[test]
 fn the_longest_write_of_gossipsub_fits_into_a_message() {
-    let mut draft = registry().draft();
-    draft.set("protocol=gossipsub").expect("a protocol");
-    let scenario = draft.finish().expect("a valid scenario");
+    let mut builder = registry().builder();
+    builder.set("protocol=gossipsub").expect("a protocol");
+    let scenario = builder.finish().expect("a valid scenario");
     let id = Dot { writer: NodeId(1), counter: 1 };
     let bytes = scenario.node.traits.write_bytes_max.expect("it has a limit") as u32;
     let longest = Rpc::Publish(Post { id, topic: 0, bytes }).sizes().payload;
-    let links = limits(&scenario, WorldKind::Sim);
+    let links = limits(&scenario, BackendKind::Sim);
     assert!((10 << 20..=links.message_bytes).contains(&longest));
 }

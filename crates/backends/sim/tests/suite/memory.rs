@@ -11,9 +11,9 @@ fn factory(protocol: &str) -> NodeFactory {
 }
 
 fn scenario(settings: &[&str]) -> (Scenario, Sim) {
-    let mut draft = registry().draft();
-    settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-    let scenario = draft.finish().expect("a valid scenario");
+    let mut builder = registry().builder();
+    settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+    let scenario = builder.finish().expect("a valid scenario");
     let sim = Sim::from_settings(&scenario.run);
     (scenario, sim)
 }

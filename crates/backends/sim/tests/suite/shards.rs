@@ -6,12 +6,12 @@ use rumormill_report::{Detail, comparison};
 use crate::simulated::{registry, simulate};
 
 fn measure(settings: &[&str]) -> RunResult {
-    let mut draft = registry().draft();
+    let mut builder = registry().builder();
     let usual = ["on=sim", "cluster.nodes=6", "phases.measure=40s", "phases.cool_down=1m"];
     for setting in usual.iter().chain(settings) {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    simulate(draft)
+    simulate(builder)
 }
 
 fn shards(settings: &[&str]) -> Shards {

@@ -2,7 +2,7 @@
 
 use rumormill_harness::{Registry, Silent};
 use rumormill_metrics::RunResult;
-use rumormill_scenario::Draft;
+use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulated;
 
 /// The built-in protocols.
@@ -11,9 +11,9 @@ pub(crate) fn registry() -> Registry {
 }
 
 /// Simulates a scenario of one variant.
-pub(crate) fn simulate(draft: Draft) -> RunResult {
+pub(crate) fn simulate(builder: ScenarioBuilder) -> RunResult {
     let registry = registry();
-    let scenario = draft.finish().expect("a valid scenario");
+    let scenario = builder.finish().expect("a valid scenario");
     let experiment = simulated(scenario, &registry).expect("the protocol can run it");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("the run ends");
     result

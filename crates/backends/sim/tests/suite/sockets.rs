@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use rumormill_harness::{Action, Cluster};
 use rumormill_metrics::wire_bytes_by_cause;
 use rumormill_models::{Memberlist, MemberlistConfig, MemberlistSettings};
-use rumormill_net::{Ledger, NetworkConfig};
+use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{
     Cause, Command, Event, IpVersion, LinkConfig, NodeId, Status, WarmBoot, make_nodes,
 };
@@ -35,7 +35,7 @@ fn boot_with(
     cluster
 }
 
-fn sent(cluster: &mut dyn Cluster) -> Ledger {
+fn sent(cluster: &mut dyn Cluster) -> TrafficCounters {
     cluster.look().expect("a simulation cannot fail").sent
 }
 
@@ -49,25 +49,28 @@ fn a_datagram_costs_28_bytes_and_an_exchange_over_tcp_nine_segments() {
         let mut cluster = boot(10, 1, &NetworkConfig { ip, ..near() });
         let events = live(cluster.as_mut(), 300.5);
         assert!(events.is_empty(), "{events:?}");
-        let ledger = sent(cluster.as_mut());
-        let bytes = |cause: Cause| ledger.compressed[cause.index()];
-        let messages = |cause: Cause| ledger.messages[cause.index()];
+        let traffic_counters = sent(cluster.as_mut());
+        let bytes = |cause: Cause| traffic_counters.compressed[cause.index()];
+        let messages = |cause: Cause| traffic_counters.messages[cause.index()];
         // Each node sends a ping and an ack per second.
         let datagrams = messages(Cause::Probe) + messages(Cause::Ack);
         assert!(datagrams.abs_diff(2 * 10 * 300) <= 20, "{datagrams}");
         let udp_bytes = bytes(Cause::Probe) + bytes(Cause::Ack) + headers * datagrams;
         // Each node makes ten push/pulls in 300 s. Serf's push/pulls take 9.1 segments on Linux. The first
         // segment of each end has additional options.
-        let exchanges = ledger.dials;
+        let exchanges = traffic_counters.dials;
         assert_eq!((exchanges, messages(Cause::Members)), (100, 200));
         let tcp_bytes = bytes(Cause::Members) + exchanges * (9 * (headers + 24) + 2 * 8);
-        assert_eq!((ledger.tcp_packets, ledger.tcp_wire_bytes(ip)), (9 * exchanges, tcp_bytes));
         assert_eq!(
-            (ledger.packets, ledger.wire_bytes(ip)),
+            (traffic_counters.tcp_packets, traffic_counters.tcp_wire_bytes(ip)),
+            (9 * exchanges, tcp_bytes)
+        );
+        assert_eq!(
+            (traffic_counters.packets, traffic_counters.wire_bytes(ip)),
             (datagrams + 9 * exchanges, udp_bytes + tcp_bytes)
         );
-        let by_cause: i128 = wire_bytes_by_cause(&ledger, ip).map(|(_, bytes)| bytes).sum();
-        assert_eq!(by_cause, i128::from(ledger.wire_bytes(ip)));
+        let by_cause: i128 = wire_bytes_by_cause(&traffic_counters, ip).map(|(_, bytes)| bytes).sum();
+        assert_eq!(by_cause, i128::from(traffic_counters.wire_bytes(ip)));
     }
 }
 
@@ -76,10 +79,11 @@ fn a_message_to_a_dead_node_counts_only_if_it_was_sent() {
     let mut cluster = boot(10, 1, &near());
     (0..4).for_each(|node| act(cluster.as_mut(), node, Action::Crash));
     live(cluster.as_mut(), 60.0);
-    let ledger = sent(cluster.as_mut());
-    assert!(ledger.handshakes_failed > 0);
+    let traffic_counters = sent(cluster.as_mut());
+    assert!(traffic_counters.handshakes_failed > 0);
     // memberlist has no QUIC, so nothing is left for its overhead.
-    let rest = wire_bytes_by_cause(&ledger, IpVersion::V4).find(|&(cause, _)| cause == "quic-overhead");
+    let rest =
+        wire_bytes_by_cause(&traffic_counters, IpVersion::V4).find(|&(cause, _)| cause == "quic-overhead");
     assert_eq!(rest, Some(("quic-overhead", 0)));
 }
 
@@ -88,10 +92,10 @@ fn loss_delays_tcp_without_false_deaths() {
     let mut cluster = boot(50, 1, &NetworkConfig { loss: 0.05, ..near() });
     let events = live(cluster.as_mut(), 120.0);
     assert!(!events.iter().any(|event| matches!(event.event, Event::DeclaredDead(_))));
-    let ledger = sent(cluster.as_mut());
+    let traffic_counters = sent(cluster.as_mut());
     // Each of 50 nodes exchanges its table once in 60 s, and nearly all exchanges succeed.
-    let tables = ledger.messages[Cause::Members.index()];
-    assert!(tables >= 2 * 100 - 4 && ledger.handshakes_failed == 0, "{tables}");
+    let tables = traffic_counters.messages[Cause::Members.index()];
+    assert!(tables >= 2 * 100 - 4 && traffic_counters.handshakes_failed == 0, "{tables}");
 }
 
 /// Each sender has its own random numbers. So the number of lost packets has a binomial distribution over the nodes, and its variance is 90 %
@@ -100,8 +104,8 @@ fn loss_delays_tcp_without_false_deaths() {
 fn different_senders_lose_different_packets() {
     let mut cluster = boot(100, 1, &NetworkConfig { loss: 0.1, ..near() });
     live(cluster.as_mut(), 100.0);
-    let nodes = cluster.census().expect("a simulation cannot fail").nodes;
-    let lost: Vec<f64> = nodes.iter().map(|node| node.ledger.lost_packets as f64).collect();
+    let nodes = cluster.snapshot().expect("a simulation cannot fail").nodes;
+    let lost: Vec<f64> = nodes.iter().map(|node| node.traffic_counters.lost_packets as f64).collect();
     let mean = lost.iter().sum::<f64>() / 100.0;
     let variance = lost.iter().map(|lost| (lost - mean).powi(2)).sum::<f64>() / 99.0;
     assert!((0.5..2.0).contains(&(variance / mean)), "a variance of {variance} and a mean of {mean}");

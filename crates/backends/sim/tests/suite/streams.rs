@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use rumormill_harness::{Action, Cluster};
 use rumormill_metrics::wire_bytes_by_cause;
 use rumormill_models::{Gossipsub, GossipsubConfig, GossipsubSettings};
-use rumormill_net::{Access, Impairment, Ledger, NetworkConfig};
+use rumormill_net::{Access, Impairment, NetworkConfig, TrafficCounters};
 use rumormill_protocol::{
     Cause, Command, Event, IpVersion, LinkConfig, NodeId, Topics, WarmBoot, make_nodes,
 };
@@ -37,7 +37,7 @@ fn boot_with(
     cluster
 }
 
-fn sent(cluster: &mut dyn Cluster) -> Ledger {
+fn sent(cluster: &mut dyn Cluster) -> TrafficCounters {
     cluster.look().expect("a simulation cannot fail").sent
 }
 
@@ -121,13 +121,17 @@ fn the_causes_add_up_to_all_bytes() {
     live(cluster.as_mut(), 20.0);
     (0..20).for_each(|node| put(cluster.as_mut(), node, 1_000 * node + 100));
     live(cluster.as_mut(), 20.0);
-    let ledger = sent(cluster.as_mut());
-    let by_cause: i128 = wire_bytes_by_cause(&ledger, IpVersion::V4).map(|(_, bytes)| bytes).sum();
-    assert_eq!(by_cause, i128::from(ledger.wire_bytes(IpVersion::V4)));
-    assert_eq!((ledger.tcp_packets, ledger.tcp_bytes), (ledger.packets, ledger.quic_bytes));
-    let rest = wire_bytes_by_cause(&ledger, IpVersion::V4).find(|&(cause, _)| cause == "quic-overhead");
+    let traffic_counters = sent(cluster.as_mut());
+    let by_cause: i128 = wire_bytes_by_cause(&traffic_counters, IpVersion::V4).map(|(_, bytes)| bytes).sum();
+    assert_eq!(by_cause, i128::from(traffic_counters.wire_bytes(IpVersion::V4)));
+    assert_eq!(
+        (traffic_counters.tcp_packets, traffic_counters.tcp_bytes),
+        (traffic_counters.packets, traffic_counters.quic_bytes)
+    );
+    let rest =
+        wire_bytes_by_cause(&traffic_counters, IpVersion::V4).find(|&(cause, _)| cause == "quic-overhead");
     assert_eq!(rest, Some(("quic-overhead", 0)));
-    assert!(ledger.messages[Cause::Delta.index()] >= 20 * 29);
+    assert!(traffic_counters.messages[Cause::Delta.index()] >= 20 * 29);
 }
 
 /// At 1 Mbit/s, a message of 62,500 bytes takes half a second. The connection takes 256 KiB immediately, which are 5 messages. With the

@@ -66,9 +66,9 @@ fn bytes_between_zones(is_aware: bool) -> u64 {
     let mut plan = Plan { node, ..Plan::new(of.len(), Fidelity::Message) };
     plan.network.zones = Some(Arc::new(Zones::new(of.clone(), vec![vec![path; 3]; 3])));
     let sent = |cluster: &mut dyn Cluster| -> u64 {
-        let nodes = cluster.census().expect("a simulation cannot fail").nodes;
+        let nodes = cluster.snapshot().expect("a simulation cannot fail").nodes;
         let to_others = |(node, zone): (usize, &u8)| {
-            let to_zones = &nodes[node].ledger.wire_bytes_to_zones;
+            let to_zones = &nodes[node].traffic_counters.wire_bytes_to_zones;
             to_zones.iter().sum::<u64>() - to_zones[usize::from(*zone)]
         };
         of.iter().enumerate().map(to_others).sum()

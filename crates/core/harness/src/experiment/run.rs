@@ -8,7 +8,7 @@ use rumormill_metrics::{
 use rumormill_protocol::units;
 use rumormill_scenario::changed;
 
-use crate::{Equipment, Error, Experiment, MeasuredVariant, Observer, Registry, busy_share, environment};
+use crate::{Capabilities, Error, Experiment, MeasuredVariant, Progress, Registry, busy_share, environment};
 
 /// Share of the CPU that other programs can use before the start without a warning.
 const BUSY_BEFORE_START_SHARE: f64 = 0.25;
@@ -23,23 +23,23 @@ impl Experiment {
     pub fn run(
         &self,
         registry: &Registry,
-        observer: &mut dyn Observer,
+        progress: &mut dyn Progress,
     ) -> Result<(RunResult, Vec<Record>), Error> {
-        self.announce(registry, observer);
+        self.announce(registry, progress);
         let mut measured = Vec::new();
         // Run the variants in reverse order, because the last one uses the least memory. The allocator may keep
         // memory of one variant, which would count in the peak of the next one.
         for (at, variant) in self.variants.iter().rev().enumerate() {
-            if observer.interrupted() {
+            if progress.interrupted() {
                 break;
             }
-            observer.begin(variant.name, at + 1, self.variants.len());
-            match variant.measure(observer) {
+            progress.begin(variant.name, at + 1, self.variants.len());
+            match variant.measure(progress) {
                 Ok(one) => measured.push(one),
                 Err(failure) if measured.is_empty() => return Err(failure),
                 // Keep the finished variants, which may have taken hours.
                 Err(failure) => {
-                    observer.failed(variant.name, &failure.to_string());
+                    progress.failed(variant.name, &failure.to_string());
                     break;
                 }
             }
@@ -49,25 +49,25 @@ impl Experiment {
     }
 
     /// Says what will run, which settings have no effect, and whether the machine is busy.
-    pub fn announce(&self, registry: &Registry, observer: &mut dyn Observer) {
+    pub fn announce(&self, registry: &Registry, progress: &mut dyn Progress) {
         let name = &self.scenario.name;
         let nodes = self.scenario.cluster.nodes;
         if let Some(epidemic) = &self.scenario.epidemic {
-            return observer
+            return progress
                 .say(&format!("{name}: {} repetitions among {nodes} nodes", epidemic.repetitions));
         }
-        let place = match self.crosses_worlds() {
-            true => "in several worlds".to_owned(),
-            false => format!("on {}", self.variants[0].world.name()),
+        let place = match self.crosses_backends() {
+            true => "in several backends".to_owned(),
+            false => format!("on {}", self.variants[0].backend.name()),
         };
         let most = format_duration(self.duration_max());
-        observer.say(&format!("{name}: {nodes} nodes {place}, at most {most} besides booting and settling"));
+        progress.say(&format!("{name}: {nodes} nodes {place}, at most {most} besides booting and settling"));
         if let Some(Problem { text, .. }) = self.idle_settings(registry) {
-            observer.say(&format!("{name}: {text}"));
+            progress.say(&format!("{name}: {text}"));
         }
-        let has_real_nodes = self.variants.iter().any(|variant| !variant.world.name().has_virtual_time());
+        let has_real_nodes = self.variants.iter().any(|variant| !variant.backend.name().has_virtual_time());
         if has_real_nodes && let Some(share) = busy_share().filter(|&share| share > BUSY_BEFORE_START_SHARE) {
-            observer.say(&format!(
+            progress.say(&format!(
                 "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. Stop them, or use --on sim.",
                 units::percent(share)
             ));
@@ -86,14 +86,14 @@ impl Experiment {
     pub fn result(&self, registry: &Registry, measured: Vec<MeasuredVariant>) -> (RunResult, Vec<Record>) {
         let idle = self.idle_settings(registry).filter(|_| self.scenario.epidemic.is_none());
         let (mut variants, mut records, mut environment) = (Vec::new(), Vec::new(), environment());
-        for MeasuredVariant { mut variant, record, equipment } in measured {
+        for MeasuredVariant { mut variant, record, capabilities } in measured {
             idle.iter().cloned().for_each(|problem| variant.verdict.add(problem));
-            add_equipment(&mut environment, equipment);
+            add_capabilities(&mut environment, capabilities);
             variants.push(variant);
             records.push(record);
         }
         let gossip_interval_us = self.scenario.node.traits.gossip_interval.as_micros() as u64;
-        let differences = match self.crosses_worlds() && self.has_one_protocol() {
+        let differences = match self.crosses_backends() && self.has_one_protocol() {
             true => differences(&variants, gossip_interval_us),
             false => Vec::new(),
         };
@@ -103,7 +103,7 @@ impl Experiment {
             method_version: METHOD_VERSION,
             tool: concat!("rumormill ", env!("CARGO_PKG_VERSION")).to_owned(),
             seed: self.scenario.run.seed,
-            world: self.variants[0].world.name(),
+            backend: self.variants[0].backend.name(),
             scenario: self.scenario.name.clone(),
             changed_settings: Some(changed(&scenario_toml, registry.protocols())),
             scenario_toml: Some(scenario_toml),
@@ -131,8 +131,9 @@ impl Experiment {
 }
 
 /// Adds the properties of a variant's cluster. Simulated clusters have none.
-fn add_equipment(environment: &mut Environment, equipment: Equipment) {
-    let Equipment { socket_receive_buffer_bytes, socket_send_buffer_bytes, crypto_provider, .. } = equipment;
+fn add_capabilities(environment: &mut Environment, capabilities: Capabilities) {
+    let Capabilities { socket_receive_buffer_bytes, socket_send_buffer_bytes, crypto_provider, .. } =
+        capabilities;
     let of = environment;
     of.socket_receive_buffer_bytes = socket_receive_buffer_bytes.or(of.socket_receive_buffer_bytes);
     of.socket_send_buffer_bytes = socket_send_buffer_bytes.or(of.socket_send_buffer_bytes);

@@ -1,4 +1,4 @@
-//! A cluster with fixed delays, so that a test can compute every figure.
+//! A cluster with fixed delays, so that a test can compute every metric.
 
 use std::{
     cell::Cell,
@@ -10,7 +10,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Census, Cluster, ClusterError, Equipment, Impairment, Inspection, NodeCensus, Stall, Stamped,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Impairment, Inspection, NodeSnapshot,
+    Stall, TimedEvent,
 };
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Sizes, Status, Time};
 
@@ -57,7 +58,7 @@ pub(crate) struct Clockwork {
     impaired: BTreeMap<(NodeId, u32), Impairment>,
     /// The time since which an observer gets no packets from a member.
     silent: BTreeMap<(NodeId, NodeId), Time>,
-    to_come: Vec<Stamped>,
+    to_come: Vec<TimedEvent>,
 }
 
 impl Clockwork {
@@ -105,7 +106,7 @@ impl Clockwork {
 
     fn at_all(&mut self, nodes: &[NodeId], after: Duration, event: Event) {
         let at = self.now() + after;
-        self.to_come.extend(nodes.iter().map(|&node| Stamped { at, node, event, delivery: None }));
+        self.to_come.extend(nodes.iter().map(|&node| TimedEvent { at, node, event, delivery: None }));
     }
 
     fn fall_silent(&mut self, member: NodeId, observers: &[NodeId]) {
@@ -141,7 +142,7 @@ impl Clockwork {
     fn learn(&mut self, node: NodeId) {
         for (&writer, &counter) in &self.written {
             let event = Event::Applied(Dot { writer, counter });
-            self.to_come.push(Stamped { at: self.clock.get() + HEARD, node, event, delivery: None });
+            self.to_come.push(TimedEvent { at: self.clock.get() + HEARD, node, event, delivery: None });
         }
     }
 
@@ -204,8 +205,8 @@ impl Cluster for Clockwork {
         self.ids().map(|id| SocketAddr::from((Ipv4Addr::LOCALHOST, id.0 as u16 + 1))).collect()
     }
 
-    fn equipment(&self) -> Equipment {
-        Equipment { real_time: self.stall.is_some(), ..Equipment::default() }
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { real_time: self.stall.is_some(), ..Capabilities::default() }
     }
 
     fn now(&self) -> Time {
@@ -266,42 +267,42 @@ impl Cluster for Clockwork {
         Ok(())
     }
 
-    fn drain_events(&mut self, into: &mut dyn FnMut(Stamped)) {
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         let (now, paused) = (self.now(), &self.paused);
-        let due = |event: &mut Stamped| event.at <= now && !paused.contains(&event.node);
+        let due = |event: &mut TimedEvent| event.at <= now && !paused.contains(&event.node);
         self.to_come.extract_if(.., due).for_each(into);
     }
 
-    fn census(&mut self) -> Result<Census, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let moment = self.now().nanos() / 200_000_000;
         let changes_partner = |id: NodeId| self.rotates && moment % u64::from(self.nodes) == u64::from(id.0);
         let node = |id: NodeId| {
             let crashed = self.crashed.get(&id);
             if self.absent.contains(&id) {
-                return NodeCensus { alive: 1, ..NodeCensus::default() };
+                return NodeSnapshot { alive: 1, ..NodeSnapshot::default() };
             }
-            let mut node = NodeCensus {
+            let mut node = NodeSnapshot {
                 links_up: 2,
                 links_pending: usize::from(!self.boots && id.0 == 0 || changes_partner(id)),
                 alive: self.neighbours.map_or(self.nodes as usize - self.absent.len(), |others| 1 + others),
                 crashed: crashed.is_some(),
-                ..NodeCensus::default()
+                ..NodeSnapshot::default()
             };
             let seconds = crashed.unwrap_or(&self.now()).nanos() / 1_000_000_000;
             for _ in 0..seconds {
-                node.ledger.checks += 1;
-                node.ledger.message(Cause::Probe, Sizes { payload: 10, compressed: 10 });
-                node.ledger.packets += 1;
-                node.ledger.quic_bytes += 10;
+                node.traffic_counters.checks += 1;
+                node.traffic_counters.message(Cause::Probe, Sizes { payload: 10, compressed: 10 });
+                node.traffic_counters.packets += 1;
+                node.traffic_counters.quic_bytes += 10;
             }
             if self.grows {
-                node.ledger.quic_bytes += (100.0 * 1.2f64.powf(seconds as f64)) as u64;
+                node.traffic_counters.quic_bytes += (100.0 * 1.2f64.powf(seconds as f64)) as u64;
             }
             node
         };
         let is_over = |stall: &Stall| stall.began + stall.lasted <= self.now();
         let stalls = self.stall.into_iter().filter(is_over).collect();
-        Ok(Census { nodes: self.ids().map(node).collect(), stalls, ..Census::default() })
+        Ok(CounterSnapshot { nodes: self.ids().map(node).collect(), stalls, ..CounterSnapshot::default() })
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Cause, Meshes, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use super::{Bandwidth, PER_SECOND};
 use crate::{
-    Census, FaultReport, Part,
+    CounterSnapshot, FaultReport, Part,
     collector::{Details, End},
     noise,
     statistics::BATCHES,
@@ -21,20 +21,23 @@ const UNDISTURBED_SECONDS_MIN: f64 = 10.0;
 /// Computes the block. `faults` are those that began, and `writes` is the number of writes.
 pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details: &mut Details) -> Bandwidth {
     let traffic = end.traffic;
-    let Traffic { scenario, ledgers, .. } = traffic;
-    let mut bandwidth = Bandwidth::from_ledgers(ledgers, &traffic.live_seconds, scenario.network.ip);
+    let Traffic { scenario, counters_by_node, .. } = traffic;
+    let mut bandwidth =
+        Bandwidth::from_counters_by_node(counters_by_node, &traffic.live_seconds, scenario.network.ip);
     let seconds = traffic.seconds();
     bandwidth.cluster_wire_bytes_per_second =
         (seconds > 0.0).then(|| bandwidth.reported_wire_bytes as f64 / seconds);
     let undisturbed = undisturbed(traffic, faults);
     if let Some((parts, _)) = undisturbed.as_ref().filter(|_| !faults.is_empty()) {
-        let bytes: u64 = parts.iter().map(|part| part.ledger.wire_bytes(scenario.network.ip)).sum();
+        let bytes: u64 = parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip)).sum();
         let node_seconds: f64 = parts.iter().map(|part| part.node_seconds).sum();
         bandwidth.undisturbed_wire_bytes_per_node_per_second = Some(bytes as f64 / node_seconds);
     }
     let zones = &end.truth.zones;
     if !zones.names().is_empty() {
-        let nodes = (0..).zip(ledgers).filter_map(|(id, ledger)| Some((zones.name(NodeId(id))?, ledger)));
+        let nodes = (0..)
+            .zip(counters_by_node)
+            .filter_map(|(id, traffic_counters)| Some((zones.name(NodeId(id))?, traffic_counters)));
         bandwidth.add_zones(zones.names(), nodes);
         let across = match (&undisturbed, bandwidth.across_zones_wire_bytes) {
             (_, Some(bytes)) if faults.is_empty() => (bytes, traffic.seconds()),
@@ -43,7 +46,7 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
         };
         bandwidth.add_cost(scenario.run.price_per_gb, across, !faults.is_empty());
     }
-    match kernel_wire_bytes(&traffic.before.census, &traffic.after.census, end.equipment.real_time) {
+    match kernel_wire_bytes(&traffic.before.snapshot, &traffic.after.snapshot, end.capabilities.real_time) {
         Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes),
         Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why),
     }
@@ -52,8 +55,8 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
         let control: u64 = CONTROL.iter().map(|cause| traffic.messages(*cause)).sum();
         control as f64 / writes as f64
     });
-    let mut total = Ledger::default();
-    ledgers.iter().for_each(|ledger| total.add(ledger));
+    let mut total = TrafficCounters::default();
+    counters_by_node.iter().for_each(|traffic_counters| total.add(traffic_counters));
     if scenario.node.traits.uses_zstd && bandwidth.reported_wire_bytes > 0 {
         let saved = total.departed().saved_bytes as f64;
         bandwidth.zstd_saved_share = Some(saved / (bandwidth.reported_wire_bytes as f64 + saved));
@@ -89,7 +92,7 @@ fn written_bytes(traffic: &Traffic<'_>, writes: u64) -> f64 {
 /// The mean size of a mesh at the end of the phase. `None` if the protocol has no meshes.
 fn mesh_peers(traffic: &Traffic<'_>) -> Option<f64> {
     let mut all = Meshes::default();
-    for meshes in traffic.after.census.nodes.iter().filter_map(|node| node.meshes) {
+    for meshes in traffic.after.snapshot.nodes.iter().filter_map(|node| node.meshes) {
         all.count += meshes.count;
         all.peers += meshes.peers;
     }
@@ -140,7 +143,7 @@ pub(crate) fn seed_differences(traffic: &Traffic<'_>, false_suspicions: u64) -> 
     }
     let error = noise::error_of_count(false_suspicions);
     noise::seed_differences(
-        &traffic.ledgers,
+        &traffic.counters_by_node,
         &traffic.live_seconds,
         &traffic.parts,
         error,
@@ -148,8 +151,12 @@ pub(crate) fn seed_differences(traffic: &Traffic<'_>, false_suspicions: u64) -> 
     )
 }
 
-/// The bytes that the kernel counted between two censuses, or the reason why there is no such count.
-fn kernel_wire_bytes(before: &Census, after: &Census, real_time: bool) -> Result<u64, String> {
+/// The bytes that the kernel counted between two snapshots, or the reason why there is no such count.
+fn kernel_wire_bytes(
+    before: &CounterSnapshot,
+    after: &CounterSnapshot,
+    real_time: bool,
+) -> Result<u64, String> {
     let (Some(before), Some(after)) = (&before.interface, &after.interface) else {
         let why = if real_time {
             "the kernel has no counter for these nodes alone"
@@ -180,14 +187,14 @@ mod tests {
 
     #[test]
     fn the_kernel_counts_for_this_cluster_only_when_nobody_else_used_its_interface() {
-        let census = |wire_bytes, others: Option<&str>| {
+        let snapshot = |wire_bytes, others: Option<&str>| {
             let interface = Interface { wire_bytes, packets: 1, others: others.map(str::to_owned) };
-            Census { interface: Some(interface), ..Census::default() }
+            CounterSnapshot { interface: Some(interface), ..CounterSnapshot::default() }
         };
-        assert_eq!(kernel_wire_bytes(&census(100, None), &census(350, None), true), Ok(250));
-        let why = kernel_wire_bytes(&census(100, None), &census(350, Some("2 sockets")), true);
+        assert_eq!(kernel_wire_bytes(&snapshot(100, None), &snapshot(350, None), true), Ok(250));
+        let why = kernel_wire_bytes(&snapshot(100, None), &snapshot(350, Some("2 sockets")), true);
         assert!(why.is_err_and(|why| why.starts_with("2 sockets may have used the nodes' interface too")));
-        let none = Census::default();
+        let none = CounterSnapshot::default();
         assert!(kernel_wire_bytes(&none, &none, false).is_err_and(|why| why.contains("no kernel")));
     }
 }

@@ -4,7 +4,7 @@ use rumormill_protocol::{Cause, Event, NodeId, Time};
 
 use super::{ConsensusResult, OpenReason, OpenSlots};
 use crate::{
-    Awaited,
+    CensoredHistogram,
     collector::{Collector, Details, End, Observation},
     truth::GroundTruth,
 };
@@ -69,12 +69,12 @@ impl ConsensusCollector {
         proposed.all(|(slot, intended)| slot.last(intended, up_since).is_some())
     }
 
-    /// Computes the figures of a run that ended at `end`. `None` if nothing was proposed. `up_since` holds
+    /// Computes the metrics of a run that ended at `end`. `None` if nothing was proposed. `up_since` holds
     /// the time since which each node has been up without a restart.
     fn report(&self, end: Time, up_since: &[Option<Time>]) -> Option<ConsensusResult> {
         let mut open = BTreeMap::<OpenReason, Vec<u64>>::new();
-        let mut all = Awaited::default();
-        let mut first = Awaited::default();
+        let mut all = CensoredHistogram::default();
+        let mut first = CensoredHistogram::default();
         let mut proposals = 0;
         for (&number, slot) in &self.slots {
             let Some(intended) = slot.intended else { continue };

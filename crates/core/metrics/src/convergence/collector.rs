@@ -2,7 +2,7 @@ use rumormill_protocol::{Cause, NodeId, Time};
 
 use super::{Convergence, spread::WriteSpread};
 use crate::{
-    Concern, ConcernKind,
+    Anomaly, AnomalyKind,
     collector::{Collector, Details, End},
     time::micros_between,
     truth::{GroundTruth, Receivers, Writes},
@@ -28,14 +28,14 @@ impl Collector for ConvergenceCollector {
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Convergence {
         let GroundTruth { writes, disappeared, lives, zones, measured, .. } = end.truth;
         let receivers = lives.receivers();
-        details.concerns.extend(concerns(writes, measured.start, &receivers));
-        details.concerns.extend(disappeared.concern(measured.start, |write| writes.asked(write)));
+        details.anomalies.extend(anomalies(writes, measured.start, &receivers));
+        details.anomalies.extend(disappeared.anomaly(measured.start, |write| writes.asked(write)));
         let spread = WriteSpread::from_writes(writes, end.at, &receivers, zones);
         // If all writes of the run share the same tree paths, the spread between writes underestimates the error.
         if !(end.scenario.node.traits.shares_paths && end.traffic.has(Cause::Announce)) {
             spread.add_errors(&mut details.standard_errors);
         }
-        let reports_losses = end.equipment.reports_losses;
+        let reports_losses = end.capabilities.reports_losses;
         let mut convergence = Convergence {
             missed_by_new_nodes: missed_by_new(writes, &receivers),
             refused_writes: writes.count_refused(),
@@ -69,14 +69,14 @@ fn missed_by_new(writes: &Writes, receivers: &Receivers) -> Option<u64> {
 }
 
 /// The first writes that a live node lacked at the end, and the write that took longest. The measured phase began at `start`.
-fn concerns(writes: &Writes, start: Time, receivers: &Receivers) -> Vec<Concern> {
-    let mut concerns = Vec::new();
+fn anomalies(writes: &Writes, start: Time, receivers: &Receivers) -> Vec<Anomaly> {
+    let mut anomalies = Vec::new();
     let mut slowest = None;
     writes.all(receivers, |reach| {
         if reach.was_lost_with_writer() {
             return true;
         }
-        let concern = |kind, first: NodeId, nodes| Concern {
+        let anomaly = |kind, first: NodeId, nodes| Anomaly {
             kind,
             at_us: micros_between(start, reach.intended),
             node: reach.dot.writer.0,
@@ -86,19 +86,19 @@ fn concerns(writes: &Writes, start: Time, receivers: &Receivers) -> Vec<Concern>
         };
         let mut lacking = reach.awaited_nodes().filter(|(_, had)| had.is_none()).map(|(node, _)| node);
         if let Some(first) = lacking.next() {
-            concerns.push(concern(ConcernKind::MissingWrite, first, 1 + lacking.count() as u64));
+            anomalies.push(anomaly(AnomalyKind::MissingWrite, first, 1 + lacking.count() as u64));
         } else if let Some((at, last)) =
             reach.awaited_nodes().filter_map(|(node, had)| Some((had?, node))).max()
         {
             let took = at.since(reach.intended);
             if slowest.as_ref().is_none_or(|(longest, _)| took > *longest) {
-                slowest = Some((took, concern(ConcernKind::SlowestWrite, last, 1)));
+                slowest = Some((took, anomaly(AnomalyKind::SlowestWrite, last, 1)));
             }
         }
         true
     });
-    concerns.sort_by_key(|concern| concern.at_us);
-    concerns.truncate(MISSING_MAX);
-    concerns.extend(slowest.map(|(_, concern)| concern));
-    concerns
+    anomalies.sort_by_key(|anomaly| anomaly.at_us);
+    anomalies.truncate(MISSING_MAX);
+    anomalies.extend(slowest.map(|(_, anomaly)| anomaly));
+    anomalies
 }

@@ -69,7 +69,7 @@ impl LastDeliveries {
         (self.count > 0).then(|| self.hops as f64 / self.count as f64)
     }
 
-    /// The mean times. `None` if the world does not know them.
+    /// The mean times. `None` if the backend does not know them.
     pub(super) fn times(&self) -> Option<LastTimes> {
         let sums = self.times;
         (sums.distance_us > 0).then(|| LastTimes {

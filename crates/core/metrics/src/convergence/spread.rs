@@ -8,7 +8,7 @@ use super::{
     over_time::OverTime,
 };
 use crate::{
-    Awaited, Histograms, time_errors,
+    CensoredHistogram, Histograms, time_errors,
     truth::{Reach, Receivers, Writes, ZoneMap},
     zone_times::ZoneTimes,
 };
@@ -23,9 +23,9 @@ pub(super) struct WriteSpread<'a> {
     writes: u64,
     unconverged_writes: u64,
     awaited_pairs: u64,
-    pairs: Awaited,
+    pairs: CensoredHistogram,
     /// In the order of [`SHARES`].
-    shares: [Awaited; 5],
+    shares: [CensoredHistogram; 5],
     last: LastDeliveries,
     over_time: OverTime,
     by_zone: ZoneTimes<'a>,
@@ -39,8 +39,8 @@ impl<'a> WriteSpread<'a> {
             writes: 0,
             unconverged_writes: 0,
             awaited_pairs: 0,
-            pairs: Awaited::default(),
-            shares: SHARES.map(|_| Awaited::default()),
+            pairs: CensoredHistogram::default(),
+            shares: SHARES.map(|_| CensoredHistogram::default()),
             last: LastDeliveries::default(),
             over_time: OverTime::new(writes.counted()),
             by_zone: ZoneTimes::new(zones),

@@ -7,7 +7,7 @@ use super::{
     Detection, failures::Failures, false_deaths::FalseDeaths, misjudged::Misjudged, sightings::Sightings,
 };
 use crate::{
-    ConcernKind, FaultReport, alarm_errors,
+    AnomalyKind, FaultReport, alarm_errors,
     collector::{Collector, Departure, DepartureKind, Details, End, Observation},
     time::micros,
     traffic::AlarmCounts,
@@ -68,7 +68,7 @@ impl Collector for DetectionCollector {
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Detection {
         let GroundTruth { lives, zones, measured, .. } = end.truth;
-        details.concerns.extend(self.sightings.concerns(measured.start));
+        details.anomalies.extend(self.sightings.anomalies(measured.start));
         details.standard_errors.extend(alarm_errors(&end.traffic.parts));
         if end.truth.has_partial_views {
             return Detection { failures: self.failures.count(), ..Detection::default() };
@@ -137,7 +137,7 @@ impl DetectionCollector {
 
     fn false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
         let kind = self.false_deaths.declared(at, pair, &truth.faults, &truth.zones);
-        if kind != ConcernKind::DeathByPartition {
+        if kind != AnomalyKind::DeathByPartition {
             let is_healthy = !truth.faults.hit(pair.member, pair.observer);
             self.misjudged.declared(at, pair, is_healthy, truth.faults.latest_outage());
         }
@@ -151,13 +151,13 @@ impl DetectionCollector {
         if let Some(restarted) = truth.lives.restarted(member)
             && (is_gone || status != Status::Unknown && life < truth.lives.life(member))
         {
-            self.sightings.note(ConcernKind::RestartUnknown, member, restarted, observer);
+            self.sightings.note(AnomalyKind::RestartUnknown, member, restarted, observer);
         }
         if status == Status::Unknown
             && !truth.has_partial_views
             && let Some(joined) = truth.lives.joined(member).filter(|joined| *joined + JOINS_WITHIN < at)
         {
-            self.sightings.note(ConcernKind::JoinUnknown, member, joined, observer);
+            self.sightings.note(AnomalyKind::JoinUnknown, member, joined, observer);
         }
         if is_gone && !truth.faults.separate_now(observer, member) {
             self.misjudged.persists(member);
@@ -173,7 +173,7 @@ impl DetectionCollector {
             && !has_forgotten
             && let Some(crashed) = self.failures.missed(member)
         {
-            self.sightings.note(ConcernKind::CrashUnnoticed, member, crashed, observer);
+            self.sightings.note(AnomalyKind::CrashUnnoticed, member, crashed, observer);
         }
     }
 }

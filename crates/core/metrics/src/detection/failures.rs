@@ -4,7 +4,8 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PAIRS};
 use crate::{
-    Awaited, FEW_FAILURES, Histograms, time::micros, time_errors, truth::ZoneMap, zone_times::ZoneTimes,
+    CensoredHistogram, FEW_FAILURES, Histograms, time::micros, time_errors, truth::ZoneMap,
+    zone_times::ZoneTimes,
 };
 
 const NEVER: Time = Time(u64::MAX);
@@ -96,7 +97,7 @@ impl Failures {
         times
     }
 
-    /// Computes the figures about real failures in a run that ended at `end`. Stores histograms in `kept` and
+    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in `kept` and
     /// standard errors in `errors`.
     pub(super) fn detection(
         &self,
@@ -106,12 +107,12 @@ impl Failures {
         errors: &mut BTreeMap<String, f64>,
     ) -> Detection {
         let nodes = live.iter().filter(|&&live| live).count();
-        let mut first_suspect = Awaited::default();
-        let mut first_dead = Awaited::default();
-        let mut half_dead = Awaited::default();
-        let mut most_dead = Awaited::default();
-        let mut all_dead = Awaited::default();
-        let mut pairs = Awaited::default();
+        let mut first_suspect = CensoredHistogram::default();
+        let mut first_dead = CensoredHistogram::default();
+        let mut half_dead = CensoredHistogram::default();
+        let mut most_dead = CensoredHistogram::default();
+        let mut all_dead = CensoredHistogram::default();
+        let mut pairs = CensoredHistogram::default();
         let mut each = Vec::new();
         for (node, crash) in &self.crashes {
             let waited = end - crash.at;

@@ -4,7 +4,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{Detection, FalseDeathSpan};
 use crate::{
-    ConcernKind,
+    AnomalyKind,
     time::micros,
     truth::{Faults, Pair, ZoneMap},
 };
@@ -49,21 +49,21 @@ impl FalseDeaths {
     }
 
     /// An observer declares a live member dead, or considers it dead when the measured phase begins. Returns what kind
-    /// of concern this is.
+    /// of anomaly this is.
     pub(super) fn declared(
         &mut self,
         at: Time,
         Pair { observer, member }: Pair,
         faults: &Faults,
         zones: &ZoneMap,
-    ) -> ConcernKind {
+    ) -> AnomalyKind {
         let healthy = !faults.disturb(observer, member, at);
         let is_in_reach = !faults.separate_now(observer, member);
         let death = self.pairs.entry((observer, member)).or_default();
         death.at_healthy |= healthy;
         death.is_in_reach = is_in_reach;
         if !is_in_reach {
-            return ConcernKind::DeathByPartition;
+            return AnomalyKind::DeathByPartition;
         }
         let is_healthy = !faults.hit(member, observer);
         let are_both_healthy = is_healthy && !faults.hit(observer, member);
@@ -71,7 +71,7 @@ impl FalseDeaths {
         self.unprovoked_at_healthy += u64::from(are_both_healthy);
         self.extend_span(at, Pair { observer, member }, zones);
         let is_by_fault = !healthy || faults.disturb(member, observer, at);
-        if is_by_fault { ConcernKind::DeathByFault } else { ConcernKind::FalseDeath }
+        if is_by_fault { AnomalyKind::DeathByFault } else { AnomalyKind::FalseDeath }
     }
 
     /// An observer gives up a false death.
@@ -111,7 +111,7 @@ impl FalseDeaths {
         self.unprovoked
     }
 
-    /// Fills in the figures about pairs and about members without faults.
+    /// Fills in the metrics about pairs and about members without faults.
     pub(super) fn detection(&self, zones: &ZoneMap, detection: &mut Detection) {
         detection.false_deaths_of_healthy = self.unprovoked;
         detection.false_deaths_of_healthy_at_healthy = self.unprovoked_at_healthy;

@@ -86,7 +86,7 @@ impl Misjudged {
         self.declared.len() as u64
     }
 
-    /// Fills in the figures of a run that ended at `end` with `up` live nodes, and whose measured phase began at `start`.
+    /// Fills in the metrics of a run that ended at `end` with `up` live nodes, and whose measured phase began at `start`.
     pub(super) fn detection(&self, start: Time, end: Time, up: usize, detection: &mut Detection) {
         let declared = self.declared.iter().map(|(member, of_member)| (member, of_member.observers_max));
         let mut observers: BTreeMap<_, _> =

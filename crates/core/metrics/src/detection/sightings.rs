@@ -2,14 +2,14 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
-use crate::{Concern, ConcernKind, time::micros_between};
+use crate::{Anomaly, AnomalyKind, time::micros_between};
 
-/// Maximum number of members whose concerns are kept. In a broken cluster, every pair of nodes can have one.
+/// Maximum number of members whose anomalies are kept. In a broken cluster, every pair of nodes can have one.
 const MEMBERS_MAX: usize = 100;
 
 /// The members of which other nodes had a wrong opinion.
 #[derive(Debug, Default)]
-pub(super) struct Sightings(BTreeMap<(ConcernKind, NodeId), Sighting>);
+pub(super) struct Sightings(BTreeMap<(AnomalyKind, NodeId), Sighting>);
 
 #[derive(Debug)]
 struct Sighting {
@@ -21,10 +21,10 @@ struct Sighting {
 
 impl Sightings {
     /// `observer` has a wrong opinion of `member`. `at` is the time when the first node had it, or of the event that it missed.
-    pub(super) fn note(&mut self, kind: ConcernKind, member: NodeId, at: Time, observer: NodeId) {
+    pub(super) fn note(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
         let is_full = match kind {
             // A partition separates many pairs, and all have the same reason.
-            ConcernKind::DeathByPartition => self.0.keys().any(|(known, _)| *known == kind),
+            AnomalyKind::DeathByPartition => self.0.keys().any(|(known, _)| *known == kind),
             _ => self.0.len() >= MEMBERS_MAX,
         };
         if is_full && !self.0.contains_key(&(kind, member)) {
@@ -38,9 +38,9 @@ impl Sightings {
         }
     }
 
-    /// One concern for each member and kind. The measured phase began at `start`.
-    pub(super) fn concerns(&self, start: Time) -> impl Iterator<Item = Concern> {
-        self.0.iter().map(move |(&(kind, member), sighting)| Concern {
+    /// One anomaly for each member and kind. The measured phase began at `start`.
+    pub(super) fn anomalies(&self, start: Time) -> impl Iterator<Item = Anomaly> {
+        self.0.iter().map(move |(&(kind, member), sighting)| Anomaly {
             kind,
             at_us: micros_between(start, sighting.at),
             node: member.0,

@@ -158,7 +158,7 @@ impl ElectionCollector {
         self.first_several
     }
 
-    /// The figures of the time until the last event, or until [`pass`](Self::pass).
+    /// The metrics of the time until the last event, or until [`pass`](Self::pass).
     fn report(&self) -> ElectionResult {
         // A paused node can still consider itself the leader, so the term with the most followers counts.
         let terms = self.leading.iter().filter_map(|leader| self.followed[leader.index()]);
@@ -241,7 +241,7 @@ mod tests {
         Time::ZERO + Duration::from_secs(seconds)
     }
 
-    /// The figures of a run that ended at `end`.
+    /// The metrics of a run that ended at `end`.
     fn report(leaders: &mut ElectionCollector, end: Time) -> ElectionResult {
         leaders.pass(end);
         leaders.report()

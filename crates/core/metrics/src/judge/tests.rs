@@ -317,7 +317,7 @@ fn the_machine_does_not_matter_in_virtual_time() {
 }
 
 #[test]
-fn messages_have_figures_and_advice() {
+fn messages_have_metrics_and_advice() {
     let verdict = with(|of, _| of.transport.kernel_drops = 1_234);
     assert!(verdict.reasons[0].contains("1,234 of 100,000 packets"), "{:?}", verdict.reasons);
     assert!(verdict.reasons[0].contains("net.core.rmem_max"), "{:?}", verdict.reasons);

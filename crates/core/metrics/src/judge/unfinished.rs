@@ -6,13 +6,12 @@ use super::Conditions;
 use crate::{ConsensusResult, OpenReason, Problem, Summary, VariantResult, Verdict};
 
 pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let VariantResult { turnover, election, consensus, .. } = of;
+    let VariantResult { turnover: churn, election, consensus, .. } = of;
     let (writes, unmade) = (of.convergence.unconverged_writes, of.convergence.unmade_writes);
     let failures = of.detection.undetected;
     // A join also counts if the new node did not know all nodes.
-    let passages =
-        missing(&turnover.known_us).max(missing(&turnover.knows_us)) + missing(&turnover.missed_us);
-    let (absent, without_data) = (missing(&turnover.restart_missing_us), missing(&turnover.data_us));
+    let passages = missing(&churn.known_us).max(missing(&churn.knows_us)) + missing(&churn.missed_us);
+    let (absent, without_data) = (missing(&churn.restart_missing_us), missing(&churn.data_us));
     let slots = consensus.as_ref().map_or(0, |consensus| missing(&consensus.agreement_us));
     // Without any leader, no node could follow one.
     let has_led = seen.leaderless.is_none();

@@ -2,7 +2,7 @@ use rumormill_protocol::{Queues, Time};
 
 use super::{QueueDepth, QueueDepths};
 use crate::{
-    Census,
+    CounterSnapshot,
     collector::{Collector, Details, End, Observation},
     truth::GroundTruth,
 };
@@ -50,8 +50,8 @@ impl Collector for QueuesCollector {
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<QueueDepths> {
-        let before = &end.traffic.before.census;
-        let after = &end.traffic.after.census;
+        let before = &end.traffic.before.snapshot;
+        let after = &end.traffic.after.snapshot;
         (self.count > 0).then(|| QueueDepths {
             members: self.members.depth(self.count),
             intents: self.intents.depth(self.count),
@@ -62,8 +62,8 @@ impl Collector for QueuesCollector {
     }
 }
 
-/// How much a counter of all nodes grew between two censuses.
-fn since(before: &Census, after: &Census, counter: fn(&Queues) -> u64) -> u64 {
+/// How much a counter of all nodes grew between two snapshots.
+fn since(before: &CounterSnapshot, after: &CounterSnapshot, counter: fn(&Queues) -> u64) -> u64 {
     let mut sum = 0;
     for (later, earlier) in after.nodes.iter().zip(&before.nodes) {
         let later = later.queues.as_ref().map_or(0, counter);

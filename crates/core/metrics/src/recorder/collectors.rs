@@ -5,6 +5,7 @@ use rumormill_scenario::Scenario;
 
 use crate::{
     Opinions, VariantResult, bandwidth,
+    churn::ChurnCollector,
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
     consensus::ConsensusCollector,
@@ -18,7 +19,6 @@ use crate::{
     shards::ShardsCollector,
     traffic::checks_per_period,
     truth::GroundTruth,
-    turnover::TurnoverCollector,
 };
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub(super) struct Collectors {
     consensus: ConsensusCollector,
     shards: ShardsCollector,
     conflicts: ConflictsCollector,
-    turnover: TurnoverCollector,
+    churn: ChurnCollector,
     membership: MembershipCollector,
     queues: QueuesCollector,
     pub(super) recovery: RecoveryCollector,
@@ -48,7 +48,7 @@ impl Collectors {
             consensus: ConsensusCollector::default(),
             shards: ShardsCollector::new(start),
             conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),
-            turnover: TurnoverCollector::default(),
+            churn: ChurnCollector::default(),
             membership: MembershipCollector::default(),
             queues: QueuesCollector::default(),
             recovery: RecoveryCollector::new(truth),
@@ -65,7 +65,7 @@ impl Collectors {
         self.consensus.observe(at, observation, truth);
         self.shards.observe(at, observation, truth);
         self.conflicts.observe(at, observation, truth);
-        self.turnover.observe(at, observation, truth);
+        self.churn.observe(at, observation, truth);
         self.membership.observe(at, observation, truth);
         self.queues.observe(at, observation, truth);
         self.recovery.observe(at, observation, truth);
@@ -81,7 +81,7 @@ impl Collectors {
             && self.consensus.is_settled(truth)
             && self.shards.is_settled(truth)
             && self.conflicts.is_settled(truth)
-            && self.turnover.is_settled(truth)
+            && self.churn.is_settled(truth)
             && self.membership.is_settled(truth)
             && self.queues.is_settled(truth)
             && self.recovery.is_settled(truth)
@@ -96,13 +96,13 @@ impl Collectors {
         let faults = self.recovery.finish(end, details);
         let detection = self.detection.finish(end, details).with_recovery(&faults, end);
         let convergence = self.convergence.finish(end, details);
-        let lag = traffic.after.census.lag.since(&traffic.before.census.lag);
+        let lag = traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag);
         VariantResult {
             election: self.election.finish(end, details),
             consensus: self.consensus.finish(end, details),
             shards: self.shards.finish(end, details),
             conflicts: self.conflicts.finish(end, details),
-            turnover: self.turnover.finish(end, details),
+            turnover: self.churn.finish(end, details),
             membership: self.membership.finish(end, details),
             queues: self.queues.finish(end, details),
             staleness: self.staleness.finish(end, details),
@@ -111,7 +111,7 @@ impl Collectors {
             seed_differences: bandwidth::seed_differences(traffic, detection.false_suspicions),
             transport: traffic.transport(),
             checks_per_period: checks_per_period(
-                &traffic.ledgers,
+                &traffic.counters_by_node,
                 traffic.seconds(),
                 end.scenario.node.traits.period,
             ),

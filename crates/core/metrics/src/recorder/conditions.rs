@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Cause, IpVersion, NodeId, connections_kept};
 use rumormill_scenario::{PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
 use crate::{
-    Census, Conditions, Handshaking, Leaderless, Learning, Part, Phase, ProbeTimeoutTooShort, RealTime,
-    Split, StallEffect, TransportCounts, Turnover, VariantResult, is_member, mean,
+    Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, Part, Phase, ProbeTimeoutTooShort,
+    RealTime, Split, StallEffect, TransportCounts, VariantResult, is_member, mean,
     stall::{self, Stall, longest_stall},
     time::micros,
     traffic::{Traffic, changes_traffic},
@@ -39,24 +39,25 @@ impl Recorder<'_> {
     ) -> Conditions {
         let scenario = self.scenario;
         let election = &self.collectors.election;
-        let last = &ending.census.census;
+        let last = &ending.snapshot.snapshot;
         let is_leaderless = variant.election.is_some() && !election.any_led(traffic.after.at);
         let several_led_at = election.first_several().map_or(Duration::MAX, |at| at - traffic.before.at);
         // Faults begin in the order of the plan.
         let began = &scenario.plan.faults[..variant.faults.len()];
         Conditions {
-            booted: variant.boot.nodes_up.max(complete(&traffic.before.census, scenario)),
+            booted: variant.boot.nodes_up.max(complete(&traffic.before.snapshot, scenario)),
             lost: self.lost(last),
             interrupted: ending.is_interrupted,
             held_up: began.iter().any(|fault| fault.kind.holds_up()),
             cut_off: began.iter().any(|fault| fault.kind.cuts_off()),
             writes_asked: scenario.has_writes(),
             can_be_silent: !scenario.has_writes()
-                && (ending.equipment.has_partial_views(scenario)
+                && (ending.capabilities.has_partial_views(scenario)
                     || scenario.node.traits.is_silent_without_writes),
             writes_due: self.writes_due,
             refusal: self.truth.writes.refusal(),
-            leaderless: is_leaderless.then(|| leaderless(scenario, &traffic.after.census, &variant.turnover)),
+            leaderless: is_leaderless
+                .then(|| leaderless(scenario, &traffic.after.snapshot, &variant.turnover)),
             two_leaders: split(
                 began,
                 &variant.turnover,
@@ -71,7 +72,7 @@ impl Recorder<'_> {
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
             learning: self.learning(ending),
             replaced_seeds: scenario.replaced_seeds(),
-            real_time: ending.equipment.real_time.then(|| RealTime {
+            real_time: ending.capabilities.real_time.then(|| RealTime {
                 boot_stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase < Phase::WarmUp),
                 stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
                 stall_effects: self.stall_effects(&stall::merged(last.stalls.clone())),
@@ -81,7 +82,7 @@ impl Recorder<'_> {
     }
 
     /// Nodes that ended without a fault.
-    fn lost(&self, last: &Census) -> u64 {
+    fn lost(&self, last: &CounterSnapshot) -> u64 {
         let ended = (0..).map(NodeId).zip(&last.nodes).filter(|(_, node)| node.crashed);
         ended.filter(|&(id, _)| self.is_up(id)).count() as u64
     }
@@ -115,10 +116,10 @@ impl Recorder<'_> {
 }
 
 /// The reason why no node leads at the end of the measured phase. Nodes that joined late vote too.
-fn leaderless(scenario: &Scenario, end: &Census, turnover: &Turnover) -> Leaderless {
+fn leaderless(scenario: &Scenario, end: &CounterSnapshot, churn: &Churn) -> Leaderless {
     let lease = scenario.node.traits.election_lease.unwrap_or_default();
     let needed = LEASE_LATENCIES * scenario.latency_max();
-    let members = (scenario.cluster.nodes as u64 + turnover.joined).saturating_sub(turnover.left);
+    let members = (scenario.cluster.nodes as u64 + churn.joined).saturating_sub(churn.left);
     let up = members.saturating_sub(end.nodes.iter().filter(|node| node.crashed).count() as u64);
     if lease < needed {
         Leaderless::ShortLease { lease_us: micros(lease), needed_us: micros(needed) }
@@ -131,20 +132,20 @@ fn leaderless(scenario: &Scenario, end: &Census, turnover: &Turnover) -> Leaderl
 
 /// Finds faults that can explain two leaders, or two values for one slot. Faults that began after `at` do not count. `at` counts
 /// from the same time as those of the faults.
-fn split(faults: &[PlannedFault], turnover: &Turnover, at: Duration) -> Split {
+fn split(faults: &[PlannedFault], churn: &Churn, at: Duration) -> Split {
     let mut split = Split::default();
     for fault in faults.iter().filter(|fault| fault.at <= at) {
         split.skewed |= fault.kind.concerns_clocks();
-        split.grew_apart |= turnover.joined > 0 && fault.kind.divides();
+        split.grew_apart |= churn.joined > 0 && fault.kind.divides();
     }
     split
 }
 
 /// Number of nodes of the boot that are up, have joined the cluster and have all wanted connections.
-fn complete(census: &Census, scenario: &Scenario) -> u64 {
+fn complete(snapshot: &CounterSnapshot, scenario: &Scenario) -> u64 {
     let nodes = scenario.cluster.nodes;
     let traits = &scenario.node.traits;
-    let of_boot = census.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
+    let of_boot = snapshot.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
     of_boot.filter(|node| is_member(traits, node.alive, nodes)).count() as u64
 }
 
@@ -161,9 +162,9 @@ fn handshaking(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64
     }
     let dials = transport.dials;
     let failed = transport.handshakes_failed;
-    let half = traffic.half.as_ref().unwrap_or(&traffic.before.census);
-    let first = handshakes(&half.ledgers_since(&traffic.before.census));
-    let second = handshakes(&traffic.after.census.ledgers_since(half));
+    let half = traffic.half.as_ref().unwrap_or(&traffic.before.snapshot);
+    let first = handshakes(&half.counters_by_node_since(&traffic.before.snapshot));
+    let second = handshakes(&traffic.after.snapshot.counters_by_node_since(half));
     Some(if failures > 0 && failed as f64 >= dials as f64 * DIALS_TO_THE_DEAD {
         Handshaking::ToTheDead { dials, failed }
     } else if second < first * MEETING_FALL || keeps_new_connections(traffic, dials.saturating_sub(failed)) {
@@ -178,15 +179,16 @@ fn handshaking(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64
 fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
     let nodes = traffic.scenario.nodes_ever();
     // Both ends of a connection count it.
-    let open = |census: &Census| census.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
-    let kept = open(&traffic.after.census).saturating_sub(open(&traffic.before.census));
+    let open =
+        |snapshot: &CounterSnapshot| snapshot.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
+    let kept = open(&traffic.after.snapshot).saturating_sub(open(&traffic.before.snapshot));
     connections_kept(nodes) + 1 >= nodes && 2 * kept > opened
 }
 
 /// Packets that these nodes received but did not send to each other.
 fn strange_packets(traffic: &Traffic<'_>) -> u64 {
-    let mut total = Ledger::default();
-    traffic.ledgers.iter().for_each(|ledger| total.add(ledger));
+    let mut total = TrafficCounters::default();
+    traffic.counters_by_node.iter().for_each(|traffic_counters| total.add(traffic_counters));
     let arrived_at_most = (total.packets + total.copied_packets).saturating_sub(total.lost_packets);
     total.packets_received.saturating_sub(arrived_at_most)
 }
@@ -203,7 +205,7 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
     // Heartbeats get no answers, so their protocols have no probe timeout.
     if probes == 0
         || of_strangers
-            && (2 * round_trip < timeout || handshakes(&traffic.ledgers) < HANDSHAKES_OF_STRANGERS)
+            && (2 * round_trip < timeout || handshakes(&traffic.counters_by_node) < HANDSHAKES_OF_STRANGERS)
     {
         return None;
     }
@@ -216,9 +218,10 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
 }
 
 /// The share of handshakes in all QUIC bytes.
-fn handshakes(ledgers: &[Ledger]) -> f64 {
-    let handshakes: u64 = ledgers.iter().map(|ledger| ledger.handshake_bytes).sum();
-    let all: u64 = ledgers.iter().map(|ledger| ledger.quic_bytes).sum();
+fn handshakes(counters_by_node: &[TrafficCounters]) -> f64 {
+    let handshakes: u64 =
+        counters_by_node.iter().map(|traffic_counters| traffic_counters.handshake_bytes).sum();
+    let all: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.quic_bytes).sum();
     handshakes as f64 / all.max(1) as f64
 }
 
@@ -229,7 +232,7 @@ fn drift(parts: &[Part], ip: IpVersion) -> Option<f64> {
         // One value per half has no standard error.
         return None;
     }
-    let bytes: Vec<f64> = parts.iter().map(|part| part.ledger.wire_bytes(ip) as f64).collect();
+    let bytes: Vec<f64> = parts.iter().map(|part| part.traffic_counters.wire_bytes(ip) as f64).collect();
     let (first, second) = bytes.split_at(bytes.len() / 2);
     let (before, before_error) = mean(first);
     let (after, after_error) = mean(second);
@@ -240,20 +243,21 @@ fn drift(parts: &[Part], ip: IpVersion) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_net::NodeCensus;
+    use rumormill_net::NodeSnapshot;
 
     use super::*;
 
     #[test]
     fn nodes_that_joined_late_vote_until_they_leave() {
-        let mut draft = crate::recorder::tests::draft();
-        draft.set("cluster.nodes=4").expect("a valid setting");
-        let mut scenario = draft.finish().expect("a valid scenario");
+        let mut builder = crate::recorder::tests::builder();
+        builder.set("cluster.nodes=4").expect("a valid setting");
+        let mut scenario = builder.finish().expect("a valid scenario");
         scenario.node.traits.election_lease = Some(Duration::from_secs(60));
         let reason = |crashed: usize, joined, left| {
-            let mut end = Census { nodes: vec![NodeCensus::default(); 8], ..Census::default() };
+            let mut end =
+                CounterSnapshot { nodes: vec![NodeSnapshot::default(); 8], ..CounterSnapshot::default() };
             end.nodes[..crashed].iter_mut().for_each(|node| node.crashed = true);
-            leaderless(&scenario, &end, &Turnover { joined, left, ..Turnover::default() })
+            leaderless(&scenario, &end, &Churn { joined, left, ..Churn::default() })
         };
         assert_eq!(reason(1, 4, 4), Leaderless::Unexplained);
         assert_eq!(reason(2, 4, 4), Leaderless::NoMajority { up: 2, members: 4 });
@@ -264,7 +268,7 @@ mod tests {
     fn drift_is_a_change_that_exceeds_the_noise() {
         let parts = |bytes: [u64; 8]| {
             bytes.map(|quic_bytes| Part {
-                ledger: Ledger { quic_bytes, ..Ledger::default() },
+                traffic_counters: TrafficCounters { quic_bytes, ..TrafficCounters::default() },
                 ..Part::default()
             })
         };

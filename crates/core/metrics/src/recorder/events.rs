@@ -4,7 +4,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use super::Recorder;
 use crate::{
-    INITIAL_WRITE, Stamped,
+    INITIAL_WRITE, TimedEvent,
     collector::Observation,
     truth::{Arrival, Pair},
 };
@@ -12,7 +12,7 @@ use crate::{
 impl Recorder<'_> {
     /// Records an event. Events of one node must be in order, and events of different nodes roughly in order. Events of a node that is down
     /// do not count.
-    pub fn event(&mut self, Stamped { at, node, event, delivery }: Stamped) {
+    pub fn event(&mut self, TimedEvent { at, node, event, delivery }: TimedEvent) {
         self.applied += u64::from(matches!(event, Event::Applied(_) | Event::Received(_)));
         if !self.truth.lives.is_up(node, at) {
             return;

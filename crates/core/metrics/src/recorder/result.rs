@@ -4,16 +4,16 @@ use rumormill_protocol::Time;
 
 use super::Recorder;
 use crate::{
-    BootResult, Concern, ConcernKind, Equipment, FleetResult, Gap, LoadReport, Phase, Recording, TimeSeries,
-    TimedCensus, VariantResult,
+    Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, Gap, LoadReport, Phase, Recording,
+    TimeSeries, TimedSnapshot, VariantResult,
     collector::{Details, End, Observation},
     judge,
     time::micros,
     traffic::Traffic,
 };
 
-/// Maximum number of concerns in a result.
-const CONCERNS_MAX: usize = 10;
+/// Maximum number of anomalies in a result.
+const ANOMALIES_MAX: usize = 10;
 
 /// The facts about a run that only its driver knows.
 #[derive(Debug, Default)]
@@ -28,10 +28,10 @@ pub struct Ending {
     pub is_steady: bool,
     /// Whether the user interrupted the run.
     pub is_interrupted: bool,
-    /// The last census. Its time is the end of the run.
-    pub census: TimedCensus,
+    /// The last snapshot. Its time is the end of the run.
+    pub snapshot: TimedSnapshot,
     /// The properties of the cluster at the end.
-    pub equipment: Equipment,
+    pub capabilities: Capabilities,
     /// The load of the machine in the measured phase.
     pub load: LoadReport,
     /// The agents that ran the nodes. The recorder fills in their bytes and the negative latencies.
@@ -45,7 +45,7 @@ impl Recorder<'_> {
     ///
     /// An interrupted run ends its measured phase now. If the interruption came before the measured phase, that phase is empty.
     pub fn finish(mut self, ending: &Ending, series: TimeSeries) -> (VariantResult, Recording) {
-        let last = &ending.census;
+        let last = &ending.snapshot;
         self.observe(last.at, Observation::RunEnded);
         let traffic = match self.meter.take() {
             Some(meter) => meter.finish(self.scenario, &self.truth, last),
@@ -72,21 +72,26 @@ impl Recorder<'_> {
     ) -> VariantResult {
         let scenario = self.scenario;
         let traits = &scenario.node.traits;
-        let end =
-            End { at: ending.census.at, scenario, equipment: &ending.equipment, truth: &self.truth, traffic };
+        let end = End {
+            at: ending.snapshot.at,
+            scenario,
+            capabilities: &ending.capabilities,
+            truth: &self.truth,
+            traffic,
+        };
         let blocks = self.collectors.finish(&end, details);
-        let has_partial_views = ending.equipment.has_partial_views(scenario);
-        let mut concerns = std::mem::take(&mut details.concerns);
-        concerns.sort_by_key(|concern| (concern.kind, concern.at_us, concern.node));
-        concerns.truncate(CONCERNS_MAX);
+        let has_partial_views = ending.capabilities.has_partial_views(scenario);
+        let mut anomalies = std::mem::take(&mut details.anomalies);
+        anomalies.sort_by_key(|anomaly| (anomaly.kind, anomaly.at_us, anomaly.node));
+        anomalies.truncate(ANOMALIES_MAX);
         // Some protocols send nothing between two writes.
         if !has_partial_views
             && !traits.is_silent_without_writes
             && let Some(silence) = silence(traffic)
         {
-            concerns.insert(0, silence);
+            anomalies.insert(0, silence);
         }
-        let unreported = ending.equipment.unreported.iter().copied().flat_map(Gap::for_unreported);
+        let unreported = ending.capabilities.unreported.iter().copied().flat_map(Gap::for_unreported);
         let mut unsupported: Vec<_> = unreported.collect();
         if has_partial_views {
             unsupported.extend(Gap::for_partial_views());
@@ -100,11 +105,11 @@ impl Recorder<'_> {
             nodes: scenario.cluster.nodes as u64,
             measured_seconds: traffic.seconds(),
             boot: ending.boot.clone(),
-            concerns,
+            anomalies,
             load: ending.load,
             standard_errors: std::mem::take(&mut details.standard_errors),
-            event_hash: ending.census.census.event_hash.clone(),
-            packet_hash: ending.census.census.packet_hash.clone(),
+            event_hash: ending.snapshot.snapshot.event_hash.clone(),
+            packet_hash: ending.snapshot.snapshot.packet_hash.clone(),
             unsupported,
             fleet: ending.fleet.clone().map(|fleet| {
                 let negative_latencies = self.truth.writes.negative_latencies(&self.truth.lives.receivers());
@@ -115,9 +120,9 @@ impl Recorder<'_> {
     }
 }
 
-/// The concern about a cluster that has stopped to send.
-fn silence(traffic: &Traffic<'_>) -> Option<Concern> {
+/// The anomaly about a cluster that has stopped to send.
+fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
     let at_us = micros(traffic.silent_since()?) as i64;
-    let nodes = traffic.after.census.nodes.iter().filter(|node| !node.crashed).count() as u64;
-    Some(Concern { kind: ConcernKind::Silence, at_us, node: 0, first: 0, nodes, write: None })
+    let nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count() as u64;
+    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first: 0, nodes, write: None })
 }

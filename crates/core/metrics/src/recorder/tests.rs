@@ -1,36 +1,36 @@
+mod churn;
 mod conflicts;
 mod detection;
 mod faults;
 mod restarts;
 mod staleness;
-mod turnover;
 mod writes;
 
 use std::{sync::LazyLock, time::Duration};
 
-use rumormill_net::{Inspection, NodeCensus};
+use rumormill_net::{Inspection, NodeSnapshot};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Event, Refusal, Status};
-use rumormill_scenario::{Draft, FaultSettings, PlannedFault, Protocols, RUMORMILL};
+use rumormill_scenario::{FaultSettings, PlannedFault, Protocols, RUMORMILL, ScenarioBuilder};
 
 use super::*;
 use crate::{
-    Census, ConcernKind, Convergence, Delivery, Detection, INITIAL_WRITE, Stamped, TransitTimes,
+    AnomalyKind, Convergence, CounterSnapshot, Delivery, Detection, INITIAL_WRITE, TimedEvent, TransitTimes,
     VariantResult, collector::Details, traffic::Traffic,
 };
 
 type Recorder = super::Recorder<'static>;
 
 /// A scenario with the settings of rumormill's own node.
-pub(super) fn draft() -> Draft {
+pub(super) fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    Draft::new(protocols)
+    ScenarioBuilder::new(protocols)
 }
 
 /// The tests set nodes, times and faults themselves. The scenario only turns on the collector of conflicts.
 static SCENARIO: LazyLock<Scenario> = LazyLock::new(|| {
-    let mut scenario = draft().finish().expect("a valid scenario");
+    let mut scenario = builder().finish().expect("a valid scenario");
     scenario.workload.hot_keys = 1;
     scenario
 });
@@ -76,7 +76,7 @@ fn cluster(residents: usize, newcomers: usize, faults: Vec<PlannedFault>) -> Rec
 
 fn feed(recorder: &mut Recorder, events: &[(u64, u32, Event)]) {
     for &(at, node, event) in events {
-        recorder.event(Stamped { at: ms(at), node: NodeId(node), event, delivery: None });
+        recorder.event(TimedEvent { at: ms(at), node: NodeId(node), event, delivery: None });
     }
 }
 
@@ -110,11 +110,13 @@ fn inspect_lives(recorder: &mut Recorder, node: u32, statuses: [Status; 3], live
 
 /// The result if the run ends at [`END`] without further events.
 fn result(recorder: &Recorder) -> VariantResult {
-    let census =
-        Census { nodes: vec![NodeCensus::default(); recorder.truth.lives.nodes()], ..Census::default() };
-    let before = TimedCensus { at: ms(1_000), census: census.clone() };
-    let ending = Ending { census: TimedCensus { at: END, census }, ..Ending::default() };
-    let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, ending.census.clone());
+    let snapshot = CounterSnapshot {
+        nodes: vec![NodeSnapshot::default(); recorder.truth.lives.nodes()],
+        ..CounterSnapshot::default()
+    };
+    let before = TimedSnapshot { at: ms(1_000), snapshot: snapshot.clone() };
+    let ending = Ending { snapshot: TimedSnapshot { at: END, snapshot }, ..Ending::default() };
+    let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, ending.snapshot.clone());
     recorder.variant(&ending, &traffic, &mut Details::default())
 }
 

@@ -57,7 +57,7 @@ fn unlike(old: &RunResult, new: &RunResult) -> Vec<String> {
     let mut facts = vec![
         ("schema_version".to_owned(), [old, new].map(|run| run.schema_version.to_string())),
         ("method_version".to_owned(), [old, new].map(|run| run.method_version.to_string())),
-        ("the world".to_owned(), [old, new].map(|run| run.world.to_string())),
+        ("the backend".to_owned(), [old, new].map(|run| run.backend.to_string())),
     ];
     for variant in &old.variants {
         let Some(other) = new.variants.iter().find(|other| other.name == variant.name) else { continue };
@@ -70,13 +70,13 @@ fn unlike(old: &RunResult, new: &RunResult) -> Vec<String> {
     lines.chain(only(old, new, "OLD")).chain(only(new, old, "NEW")).collect()
 }
 
-/// The conditions of an experiment that change its figures.
+/// The conditions of an experiment that change its metrics.
 fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
     let interval = variant.bandwidth.reduction.map(|reduction| reduction.used_interval_us.to_string());
     [
         ("the number of nodes", variant.nodes.to_string()),
         ("the protocol", variant.protocol.clone()),
-        ("the world", variant.world.map_or("none".into(), |world| world.to_string())),
+        ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),
         ("the fidelity", variant.fidelity.clone().unwrap_or("none".into())),
         ("the version of IP", u8::from(variant.ip).to_string()),
         ("the measured phase in seconds", format!("{:.0}", variant.measured_seconds)),

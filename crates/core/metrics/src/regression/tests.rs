@@ -1,10 +1,10 @@
 use std::time::Duration;
 
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
 use super::*;
 use crate::{
-    Awaited, Environment, FaultReport, METHOD_VERSION, SCHEMA_VERSION, Staleness, Summary, Verdict,
+    CensoredHistogram, Environment, FaultReport, METHOD_VERSION, SCHEMA_VERSION, Staleness, Summary, Verdict,
     VerdictStatus,
     bandwidth::{PACKETS, cause_path},
 };
@@ -34,7 +34,7 @@ fn run(seed: u64, delta: f64, probe: f64, error: f64, applied: u64) -> RunResult
         method_version: METHOD_VERSION,
         tool: "rumormill".into(),
         seed,
-        world: WorldKind::Sim,
+        backend: BackendKind::Sim,
         scenario: "writes".into(),
         scenario_toml: None,
         changed_settings: None,
@@ -56,11 +56,11 @@ fn done(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Di
     }
 }
 
-fn find<'a>(diff: &'a Diff, figure: &str) -> &'a ComparedMetric {
+fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
     diff.rows
         .iter()
-        .find(|row| row.figure.path == figure)
-        .unwrap_or_else(|| panic!("{figure} in {:#?}", diff.rows))
+        .find(|row| row.metric.path == metric)
+        .unwrap_or_else(|| panic!("{metric} in {:#?}", diff.rows))
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn one_more_byte_is_a_regression_only_with_the_same_seed() {
     let mut new = run(1, 501.0, 100.0, 5.0, 900);
     let exact = done(vec![old.clone()], vec![new.clone()], None);
     assert_eq!(exact.method, Method::Exact);
-    let worse: Vec<_> = exact.regressions().map(|row| row.figure.path.as_str()).collect();
+    let worse: Vec<_> = exact.regressions().map(|row| row.metric.path.as_str()).collect();
     assert_eq!(worse, [WIRE.path(), cause_path("delta")]);
     let lenient = done(vec![old.clone()], vec![new.clone()], Some(0.01));
     assert_eq!(find(&lenient, &cause_path("delta")).finding, Finding::Small);
@@ -136,7 +136,7 @@ fn causes_with_a_tiny_share_are_not_compared() {
     let (old, mut new) = (run(1, 500.0, 100.0, 2.0, 900), run(2, 500.0, 100.0, 2.0, 900));
     new.variants[0].bandwidth.by_cause_bytes_per_node_per_second.insert("news".into(), 1.0);
     let diff = done(vec![old], vec![new], None);
-    assert!(diff.rows.iter().all(|row| !row.figure.path.ends_with(".news")), "it has 0.2 % of the bytes");
+    assert!(diff.rows.iter().all(|row| !row.metric.path.ends_with(".news")), "it has 0.2 % of the bytes");
 }
 
 #[test]
@@ -296,7 +296,7 @@ fn growth_of_one_cause_is_no_regression_if_the_total_went_down() {
 /// the end of the run.
 fn with_failure(seed: u64, declared: Option<u64>) -> RunResult {
     let mut result = run(seed, 500.0, 100.0, 5.0, 900);
-    let mut times = Awaited::default();
+    let mut times = CensoredHistogram::default();
     match declared {
         Some(after) => times.came(Duration::from_secs(after)),
         None => times.missing(Duration::from_secs(60)),

@@ -1,6 +1,6 @@
 //! Decides whether a new version of a program is worse than the old one, while both are measured again and again.
 //!
-//! The test of each figure is that of [`diff`](super::diff). Each look at the runs has its own share of the false-alarm rate, so the
+//! The test of each metric is that of [`diff`](super::diff). Each look at the runs has its own share of the false-alarm rate, so the
 //! caller can stop after any run.
 
 use rumormill_protocol::Unit;
@@ -10,20 +10,20 @@ use super::{
     is_once_per_run, rows, same_course,
 };
 use crate::{
-    Figure, FigureSpec, LAG_SATURATED_US, Limit, MetricValue, RunResult, Statistic::P50, VariantResult,
-    VerdictStatus, bandwidth, convergence, detection, turnover,
+    LAG_SATURATED_US, Limit, Metric, MetricSpec, MetricValue, RunResult, Statistic::P50, VariantResult,
+    VerdictStatus, bandwidth, churn, convergence, detection,
 };
 
 /// A time does not count if the nodes woke up late (p99) by more than this share of it.
 const LAG_SHARE_MAX: f64 = 0.05;
 
-/// The figures that count unless the user chooses others.
-const COUNTED: [FigureSpec; 8] = [
+/// The metrics that count unless the user chooses others.
+const COUNTED: [MetricSpec; 8] = [
     bandwidth::WIRE,
     convergence::T100.at(P50),
     detection::ALL_DEAD.at(P50),
     detection::NO_FALSE_DEATH,
-    turnover::KNOWN.at(P50),
+    churn::KNOWN.at(P50),
     convergence::UNCONVERGED,
     detection::UNDETECTED,
     detection::FALSE_POSITIVES,
@@ -38,22 +38,22 @@ const GROWTH_OF_ONE_NOTICED: f64 = 1.0;
 /// The p-value up to which more events in the new version, such as false deaths, need more runs. It assumes independent events.
 const SUSPICIOUS: f64 = 0.2;
 
-/// The figures that count, with their limits.
+/// The metrics that count, with their limits.
 #[derive(Clone, Debug)]
 pub struct CountedRuns {
-    figure: Figure,
+    metric: Metric,
     /// The growth that the user allows.
     limit: Option<f64>,
 }
 
-/// One figure of both versions.
+/// One metric of both versions.
 #[derive(Clone, Debug)]
 pub struct Growth {
-    /// The figure.
-    pub figure: Figure,
+    /// The metric.
+    pub metric: Metric,
     /// The growth that is allowed, as a share of the old value.
     pub limit: f64,
-    /// The medians of the old and of the new version, or the means of counts. `None` if no usable run has the figure.
+    /// The medians of the old and of the new version, or the means of counts. `None` if no usable run has the metric.
     pub values: [Option<MetricValue>; 2],
     /// The growth, as a share of the old value.
     pub growth: Option<f64>,
@@ -63,7 +63,7 @@ pub struct Growth {
     pub answer: VersionAnswer,
 }
 
-/// Whether a figure of the new version is worse.
+/// Whether a metric of the new version is worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VersionAnswer {
     /// It grew by more than its limit, and not by chance.
@@ -79,54 +79,54 @@ pub enum VersionAnswer {
 }
 
 impl CountedRuns {
-    /// The figures that count. Without `only`, these are the usual ones and those of `limits`.
-    pub fn new(limits: &[Limit], only: &[Figure]) -> Vec<Self> {
-        let usual = COUNTED.into_iter().map(FigureSpec::figure);
-        let mut figures: Vec<Figure> = if only.is_empty() { usual.collect() } else { only.to_vec() };
+    /// The metrics that count. Without `only`, these are the usual ones and those of `limits`.
+    pub fn new(limits: &[Limit], only: &[Metric]) -> Vec<Self> {
+        let usual = COUNTED.into_iter().map(MetricSpec::metric);
+        let mut metrics: Vec<Metric> = if only.is_empty() { usual.collect() } else { only.to_vec() };
         for limit in limits {
-            figures.retain(|figure| figure != limit.figure());
+            metrics.retain(|metric| metric != limit.metric());
         }
         let mut counted: Vec<Self> = Vec::new();
         for limit in limits {
             if let Some(allowed) = limit.allowed_growth() {
-                counted.push(Self { figure: limit.figure().clone(), limit: Some(allowed) });
+                counted.push(Self { metric: limit.metric().clone(), limit: Some(allowed) });
             }
         }
-        counted.extend(figures.into_iter().map(|figure| Self { figure, limit: None }));
+        counted.extend(metrics.into_iter().map(|metric| Self { metric, limit: None }));
         counted
     }
 
-    /// The figure, if the user set no limit for it.
-    pub const fn without_limit(&self) -> Option<&Figure> {
-        if self.limit.is_none() { Some(&self.figure) } else { None }
+    /// The metric, if the user set no limit for it.
+    pub const fn without_limit(&self) -> Option<&Metric> {
+        if self.limit.is_none() { Some(&self.metric) } else { None }
     }
 
     /// The growth that the runs must be able to notice.
     fn noticed(&self) -> f64 {
-        self.limit.unwrap_or(match self.figure.unit {
-            Unit::Micros if is_once_per_run(&self.figure) => GROWTH_OF_ONE_NOTICED,
+        self.limit.unwrap_or(match self.metric.unit {
+            Unit::Micros if is_once_per_run(&self.metric) => GROWTH_OF_ONE_NOTICED,
             Unit::Micros => TIME_GROWTH_NOTICED,
             _ => MIN_EFFECT,
         })
     }
 }
 
-/// Compares all runs so far, each with one variant. `look` counts the calls for these versions, from 1. Leaves out figures that no
+/// Compares all runs so far, each with one variant. `look` counts the calls for these versions, from 1. Leaves out metrics that no
 /// run has.
 pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], look: usize) -> Vec<Growth> {
     let method = if same_course(old, new) { Method::Exact } else { Method::Statistical };
-    let allowed = |figure: &Figure| {
-        let limits = counted.iter().filter(|one| one.figure == *figure).filter_map(|one| one.limit);
+    let allowed = |metric: &Metric| {
+        let limits = counted.iter().filter(|one| one.metric == *metric).filter_map(|one| one.limit);
         limits.min_by(f64::total_cmp).unwrap_or(MIN_EFFECT)
     };
     let (mut growths, mut places, mut tests) = (Vec::new(), Vec::new(), Vec::new());
-    for CountedRuns { figure, .. } in counted {
-        if !old.iter().chain(new).any(|run| with_figure(figure, run).is_some()) {
+    for CountedRuns { metric, .. } in counted {
+        if !old.iter().chain(new).any(|run| with_metric(metric, run).is_some()) {
             continue;
         }
-        let sides = usable(figure, [old, new]);
+        let sides = usable(metric, [old, new]);
         let has_runs = sides.iter().all(|side| !side.is_empty());
-        let samples = has_runs.then(|| Samples::new(figure.clone(), sides.each_ref().map(Vec::as_slice)));
+        let samples = has_runs.then(|| Samples::new(metric.clone(), sides.each_ref().map(Vec::as_slice)));
         if let Some(samples) = samples.flatten() {
             let is_suspicious =
                 matches!(&samples.kind, Kind::Count(cases) if independent(cases) <= SUSPICIOUS);
@@ -134,8 +134,8 @@ pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], lo
             tests.push(Test::new(["", ""], samples));
         }
         growths.push(Growth {
-            figure: figure.clone(),
-            limit: allowed(figure),
+            metric: metric.clone(),
+            limit: allowed(metric),
             values: [None; 2],
             growth: None,
             noise: None,
@@ -147,15 +147,15 @@ pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], lo
     let rows = rows(tests, &rules, [old.len(), new.len()]);
     for ((place, is_suspicious), row) in places.into_iter().zip(rows) {
         let noticed =
-            counted.iter().find(|one| one.figure == row.figure).map_or(MIN_EFFECT, CountedRuns::noticed);
+            counted.iter().find(|one| one.metric == row.metric).map_or(MIN_EFFECT, CountedRuns::noticed);
         growths[place].fill(&row, noticed, is_suspicious);
     }
     growths
 }
 
-/// Whether the runs have an answer for any figure, and measured any time. A busy machine can prevent both.
+/// Whether the runs have an answer for any metric, and measured any time. A busy machine can prevent both.
 pub fn can_answer(growths: &[Growth]) -> bool {
-    let mut times = growths.iter().filter(|growth| growth.figure.unit == Unit::Micros).peekable();
+    let mut times = growths.iter().filter(|growth| growth.metric.unit == Unit::Micros).peekable();
     let has_times = times.peek().is_none() || times.any(|time| time.answer != VersionAnswer::NotMeasured);
     has_times
         && growths.iter().any(|growth| {
@@ -170,7 +170,7 @@ impl Growth {
         (self.growth, self.noise) = (row.change, row.noise);
         let would_be_noticed = match row.change.zip(row.noise) {
             Some((change, noise)) => change + noise <= noticed,
-            None => row.new <= row.old || self.figure.unit == Unit::Count && !is_suspicious,
+            None => row.new <= row.old || self.metric.unit == Unit::Count && !is_suspicious,
         };
         self.answer = match row.finding {
             Finding::Worse => VersionAnswer::Worse,
@@ -183,14 +183,14 @@ impl Growth {
     }
 }
 
-/// The runs that count for a figure. If all runs have different seeds, a run counts only with its counterpart.
-fn usable<'a>(figure: &Figure, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResult, &'a VariantResult)>; 2] {
+/// The runs that count for a metric. If all runs have different seeds, a run counts only with its counterpart.
+fn usable<'a>(metric: &Metric, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResult, &'a VariantResult)>; 2] {
     let in_pairs = runs[0].windows(2).any(|runs| runs[0].seed != runs[1].seed);
     let mut sides = [Vec::new(), Vec::new()];
     for index in 0..runs[0].len().max(runs[1].len()) {
         let pair = runs.map(|runs| {
             let run = runs.get(index)?;
-            Some((run, with_figure(figure, run).filter(|variant| !is_disturbed(figure, variant))?))
+            Some((run, with_metric(metric, run).filter(|variant| !is_disturbed(metric, variant))?))
         });
         if in_pairs && pair.iter().any(Option::is_none) {
             continue;
@@ -202,18 +202,18 @@ fn usable<'a>(figure: &Figure, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResul
     sides
 }
 
-/// The variant of a valid run, if it has the figure.
-fn with_figure<'a>(figure: &Figure, run: &'a RunResult) -> Option<&'a VariantResult> {
+/// The variant of a valid run, if it has the metric.
+fn with_metric<'a>(metric: &Metric, run: &'a RunResult) -> Option<&'a VariantResult> {
     let is_valid = run.verdict.status != VerdictStatus::Invalid;
-    run.variants.first().filter(|variant| is_valid && figure.get(variant).is_some())
+    run.variants.first().filter(|variant| is_valid && metric.get(variant).is_some())
 }
 
-/// Whether a busy machine may have changed the figure. It hardly changes bytes, lost writes and unnoticed crashes.
-fn is_disturbed(figure: &Figure, variant: &VariantResult) -> bool {
+/// Whether a busy machine may have changed the metric. It hardly changes bytes, lost writes and unnoticed crashes.
+fn is_disturbed(metric: &Metric, variant: &VariantResult) -> bool {
     let lag = variant.scheduler_lag_us.p99;
-    match figure.unit {
-        Unit::Micros => figure.value(variant).is_some_and(|time| lag as f64 > LAG_SHARE_MAX * time),
-        _ => figure.is_false_alarm() && lag > LAG_SATURATED_US,
+    match metric.unit {
+        Unit::Micros => metric.value(variant).is_some_and(|time| lag as f64 > LAG_SHARE_MAX * time),
+        _ => metric.is_false_alarm() && lag > LAG_SATURATED_US,
     }
 }
 

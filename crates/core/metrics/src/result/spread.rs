@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-/// The distribution of a figure over nodes. All values are 0 without nodes.
+/// The distribution of a metric over nodes. All values are 0 without nodes.
 ///
 /// Percentiles use the nearest rank: percentile q of n ascending values is the value at position ⌈q·n⌉,
 /// counted from 1. So each percentile is the value of a real node.
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_values_all_figures_are_0() {
+    fn without_values_all_metrics_are_0() {
         assert_eq!(SpreadResult::over(Vec::new()), SpreadResult::default());
     }
 

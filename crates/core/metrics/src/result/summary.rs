@@ -62,8 +62,8 @@ impl Summary {
     }
 
     /// Whether this percentile is only a lower bound.
-    pub fn is_bound(&self, figure_us: u64) -> bool {
-        self.at_least.is_some_and(|all| figure_us >= all.from)
+    pub fn is_bound(&self, metric_us: u64) -> bool {
+        self.at_least.is_some_and(|all| metric_us >= all.from)
     }
 }
 
@@ -120,8 +120,8 @@ mod tests {
         let us = 7_654_321;
         let Summary { count, min, mean, p50, p90, p99, p999, max, .. } = recorded([us]).summary();
         assert_eq!(count, 1);
-        for figure in [min, mean, p50, p90, p99, p999, max] {
-            assert!(figure.abs_diff(us) * 1_000 <= us, "{figure} is not {us} to 3 digits");
+        for metric in [min, mean, p50, p90, p99, p999, max] {
+            assert!(metric.abs_diff(us) * 1_000 <= us, "{metric} is not {us} to 3 digits");
         }
         assert!(min <= us && us <= p50 && p50 == max);
     }

@@ -1,4 +1,4 @@
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use serde::{Deserialize, Serialize};
 
 /// Connections and packets of the whole cluster in the measured phase.
@@ -36,10 +36,14 @@ pub struct TransportCounts {
 
 impl TransportCounts {
     /// Adds the counts of all nodes. The kernel's drops and the dropped messages are counted elsewhere.
-    pub fn from_ledgers(per_node: &[Ledger], kernel_drops: u64, messages_dropped: u64) -> Self {
-        let mut total = Ledger::default();
-        for ledger in per_node {
-            total.add(ledger);
+    pub fn from_counters_by_node(
+        per_node: &[TrafficCounters],
+        kernel_drops: u64,
+        messages_dropped: u64,
+    ) -> Self {
+        let mut total = TrafficCounters::default();
+        for traffic_counters in per_node {
+            total.add(traffic_counters);
         }
         Self {
             dials: total.dials,

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Problem, VariantResult};
 
-/// Whether figures can be trusted, and why not. A result that is not valid passes no check and cannot be a
+/// Whether metrics can be trusted, and why not. A result that is not valid passes no check and cannot be a
 /// baseline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -13,7 +13,7 @@ pub struct Verdict {
     pub status: VerdictStatus,
     /// The reasons if the status is not valid. Empty otherwise.
     pub reasons: Vec<String>,
-    /// Problems that the reader of the figures should know, but that do not make them invalid.
+    /// Problems that the reader of the metrics should know, but that do not make them invalid.
     #[serde(default)]
     pub warnings: Vec<String>,
     /// Whether the run ended before everything was measured. Missing if it finished.
@@ -24,29 +24,29 @@ pub struct Verdict {
     pub only_times: bool,
 }
 
-/// How far figures can be trusted, from good to bad.
+/// How far metrics can be trusted, from good to bad.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Display, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "snake_case")]
 pub enum VerdictStatus {
-    /// The figures describe the protocol.
+    /// The metrics describe the protocol.
     #[default]
     Valid,
-    /// The machine was overloaded, so the figures describe the machine.
+    /// The machine was overloaded, so the metrics describe the machine.
     Saturated,
-    /// Data is missing, so the figures have no meaning.
+    /// Data is missing, so the metrics have no meaning.
     Invalid,
 }
 
 impl VerdictStatus {
-    /// Whether the figures may be compared with those of other runs.
+    /// Whether the metrics may be compared with those of other runs.
     pub fn is_valid(self) -> bool {
         self == Self::Valid
     }
 }
 
-/// The kind of measurement behind a figure. An overloaded machine does not affect all kinds alike.
+/// The kind of measurement behind a metric. An overloaded machine does not affect all kinds alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Basis {
     /// Counts of sent bytes and packets.
@@ -58,7 +58,7 @@ pub enum Basis {
 }
 
 impl Basis {
-    /// Whether figures with this basis can be trusted. The arguments are those of a [`Verdict`].
+    /// Whether metrics with this basis can be trusted. The arguments are those of a [`Verdict`].
     pub const fn is_valid(self, status: VerdictStatus, only_times: bool) -> bool {
         match (status, self) {
             (VerdictStatus::Valid, _) | (VerdictStatus::Saturated, Self::Facts) => true,
@@ -84,7 +84,7 @@ impl Verdict {
         if status.is_valid() { &mut self.warnings } else { &mut self.reasons }.push(text);
     }
 
-    /// Whether figures with this basis can be trusted.
+    /// Whether metrics with this basis can be trusted.
     pub const fn trusts(&self, basis: Basis) -> bool {
         basis.is_valid(self.status, self.only_times)
     }

@@ -7,7 +7,7 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use super::{Shards, UnservedAt, cut_off::CutOff};
 use crate::{
-    Awaited,
+    CensoredHistogram,
     collector::{Collector, Details, End, Observation},
     time::micros,
     truth::GroundTruth,
@@ -33,10 +33,10 @@ pub(crate) struct ShardsCollector {
     refused_since: Option<Time>,
     refused: Duration,
     failovers: u64,
-    waits: Awaited,
+    waits: CensoredHistogram,
     /// When a node first suspected a stopped primary, while shards lack one.
     suspected: Option<Time>,
-    recoveries: Awaited,
+    recoveries: CensoredHistogram,
     changes: Vec<UnservedAt>,
 }
 
@@ -100,9 +100,9 @@ impl ShardsCollector {
             refused_since: None,
             refused: Duration::ZERO,
             failovers: 0,
-            waits: Awaited::default(),
+            waits: CensoredHistogram::default(),
             suspected: None,
-            recoveries: Awaited::default(),
+            recoveries: CensoredHistogram::default(),
             changes: Vec::new(),
         }
     }
@@ -207,7 +207,7 @@ impl ShardsCollector {
         self.shards.values().filter(|shard| shard.lost.is_some() && !shard.members.is_empty()).count() as u64
     }
 
-    /// The figures of a run that ended at `end`. `None` if nodes serve no shards.
+    /// The metrics of a run that ended at `end`. `None` if nodes serve no shards.
     fn report(&self, end: Time) -> Option<Shards> {
         let mut waits = self.waits.clone();
         let mut recoveries = self.recoveries.clone();
@@ -216,7 +216,7 @@ impl ShardsCollector {
             .filter_map(|shard| shard.lost)
             .for_each(|lost| waits.missing(end - lost.max(self.start)));
         self.suspected.into_iter().for_each(|at| recoveries.missing(end - at));
-        let mut refused = Awaited::default();
+        let mut refused = CensoredHistogram::default();
         match self.refused_since {
             Some(since) => refused.missing(self.refused + (end - since.max(self.start))),
             None => refused.came(self.refused),

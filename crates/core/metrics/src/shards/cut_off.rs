@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::Awaited;
+use crate::CensoredHistogram;
 
 /// The nodes that a partition separates from most primaries. A cut-off primary accepts writes until it notices the partition. If another node
 /// replaces it, these writes are lost.
@@ -10,7 +10,7 @@ use crate::Awaited;
 pub(super) struct CutOff {
     nodes: BTreeMap<NodeId, CutOffNode>,
     /// How long the replaced primaries of earlier partitions accepted writes.
-    earlier: Awaited,
+    earlier: CensoredHistogram,
 }
 
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl CutOff {
     }
 
     /// For each cut-off primary that was replaced, how long it accepted writes, in a run that ended at `end`.
-    pub(super) fn lost_writes(&self, end: Time) -> Awaited {
+    pub(super) fn lost_writes(&self, end: Time) -> CensoredHistogram {
         let mut all = self.earlier.clone();
         self.nodes.values().for_each(|node| node.add_to(&mut all, end));
         all
@@ -70,7 +70,7 @@ impl CutOff {
 }
 
 impl CutOffNode {
-    fn add_to(&self, times: &mut Awaited, end: Time) {
+    fn add_to(&self, times: &mut CensoredHistogram, end: Time) {
         match self.until {
             _ if !self.is_replaced => {}
             Some(until) if until > self.since => times.came(until - self.since),

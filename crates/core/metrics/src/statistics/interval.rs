@@ -5,7 +5,7 @@ use super::student_quantile;
 pub struct Interval {
     /// The mean.
     pub mean: f64,
-    /// Lower end of the interval. At least 0, because a figure with an interval cannot be negative.
+    /// Lower end of the interval. At least 0, because a metric with an interval cannot be negative.
     pub low: f64,
     /// Upper end of the interval.
     pub high: f64,

@@ -31,7 +31,7 @@ pub struct Moderated {
 }
 
 impl Moderated {
-    /// Estimates how much one figure varies by chance, from its values in the runs of both sides. `own` is the
+    /// Estimates how much one metric varies by chance, from its values in the runs of both sides. `own` is the
     /// variance that each single run estimated, with its degrees of freedom. `None` if there is neither such an
     /// estimate nor a repetition.
     pub fn new(sides: [&[f64]; 2], own: Option<(f64, f64)>) -> Option<Self> {

@@ -1,23 +1,23 @@
 use std::ops::Range;
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 
 use super::{Traffic, samples::BandwidthSamples};
 use crate::{
-    Census, Part, TimedCensus,
+    CounterSnapshot, Part, TimedSnapshot,
     statistics::BATCHES,
     truth::{GroundTruth, ZoneMap},
 };
 
-/// Takes the readings of the measured phase: a census after each of its parts, and the sent bytes after each second.
+/// Takes the readings of the measured phase: a snapshot after each of its parts, and the sent bytes after each second.
 #[derive(Debug)]
 pub(crate) struct Meter {
-    /// Censuses at the start, in the middle and at the end of the phase.
-    before: TimedCensus,
-    half: Option<Census>,
-    after: Option<TimedCensus>,
+    /// Snapshots at the start, in the middle and at the end of the phase.
+    before: TimedSnapshot,
+    half: Option<CounterSnapshot>,
+    after: Option<TimedSnapshot>,
     parts: Vec<Part>,
     samples: BandwidthSamples,
     /// The totals at the start of the present part.
@@ -27,7 +27,7 @@ pub(crate) struct Meter {
 /// Counts since the run began.
 #[derive(Debug)]
 struct Totals {
-    ledger: Ledger,
+    traffic_counters: TrafficCounters,
     across_zones_bytes: u64,
     applied: u64,
     alarms: AlarmCounts,
@@ -43,17 +43,17 @@ pub(crate) struct AlarmCounts {
 
 impl Meter {
     /// Begins the phase. `applied` is the number of writes that nodes have applied until now.
-    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth, before: TimedCensus, applied: u64) -> Self {
+    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth, before: TimedSnapshot, applied: u64) -> Self {
         Self {
             half: None,
             after: None,
             parts: Vec::new(),
             samples: BandwidthSamples::new(
                 truth.measured.start,
-                before.census.sent_wire_bytes(scenario.network.ip),
+                before.snapshot.sent_wire_bytes(scenario.network.ip),
             ),
             // Alarms that exist when the phase begins belong to its first part.
-            totals: Totals::new(&before.census, &truth.zones, applied, AlarmCounts::default()),
+            totals: Totals::new(&before.snapshot, &truth.zones, applied, AlarmCounts::default()),
             before,
         }
     }
@@ -78,14 +78,14 @@ impl Meter {
         &mut self,
         truth: &GroundTruth,
         time: &Range<Time>,
-        reading: TimedCensus,
+        reading: TimedSnapshot,
         applied: u64,
         alarms: AlarmCounts,
     ) {
-        let now = Totals::new(&reading.census, &truth.zones, applied, alarms);
+        let now = Totals::new(&reading.snapshot, &truth.zones, applied, alarms);
         let before = &self.totals;
         self.parts.push(Part {
-            ledger: now.ledger.since(&before.ledger),
+            traffic_counters: now.traffic_counters.since(&before.traffic_counters),
             across_zones_bytes: now.across_zones_bytes - before.across_zones_bytes,
             node_seconds: truth.lives.seconds(time).iter().sum(),
             applied: applied - before.applied,
@@ -95,24 +95,24 @@ impl Meter {
         });
         self.totals = now;
         if self.parts.len() == BATCHES / 2 {
-            self.half = Some(reading.census);
+            self.half = Some(reading.snapshot);
         } else if self.parts.len() == BATCHES {
             self.after = Some(reading);
         }
     }
 
-    /// The traffic of the phase. An interrupted phase ends with `last`, the last census of the run.
+    /// The traffic of the phase. An interrupted phase ends with `last`, the last snapshot of the run.
     pub(crate) fn finish<'a>(
         mut self,
         scenario: &'a Scenario,
         truth: &GroundTruth,
-        last: &TimedCensus,
+        last: &TimedSnapshot,
     ) -> Traffic<'a> {
         let after = self.after.unwrap_or_else(|| last.clone());
-        // The last census ends the last second, so that the samples add up to the bytes of the phase.
+        // The last snapshot ends the last second, so that the samples add up to the bytes of the phase.
         let second = self.samples.second();
         let live_seconds = truth.lives.seconds(&(second.start..after.at.min(second.end)));
-        self.samples.end_second(&after.census.sent_wire_bytes(scenario.network.ip), &live_seconds);
+        self.samples.end_second(&after.snapshot.sent_wire_bytes(scenario.network.ip), &live_seconds);
         Traffic {
             half: self.half,
             parts: self.parts,
@@ -123,14 +123,18 @@ impl Meter {
 }
 
 impl Totals {
-    fn new(census: &Census, zones: &ZoneMap, applied: u64, alarms: AlarmCounts) -> Self {
+    fn new(snapshot: &CounterSnapshot, zones: &ZoneMap, applied: u64, alarms: AlarmCounts) -> Self {
         let mut across_zones_bytes = 0;
-        for (id, node) in (0..).zip(&census.nodes) {
+        for (id, node) in (0..).zip(&snapshot.nodes) {
             let own = zones.number(NodeId(id)).map(usize::from);
-            let to_others =
-                node.ledger.wire_bytes_to_zones.iter().enumerate().filter(|(zone, _)| Some(*zone) != own);
+            let to_others = node
+                .traffic_counters
+                .wire_bytes_to_zones
+                .iter()
+                .enumerate()
+                .filter(|(zone, _)| Some(*zone) != own);
             across_zones_bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
         }
-        Self { ledger: census.total(), across_zones_bytes, applied, alarms }
+        Self { traffic_counters: snapshot.total(), across_zones_bytes, applied, alarms }
     }
 }

@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use crate::{Concern, ConcernKind, time::micros_between};
+use crate::{Anomaly, AnomalyKind, time::micros_between};
 
 /// Writes that live nodes had, and do not have any more.
 #[derive(Debug, Default)]
@@ -40,11 +40,11 @@ impl Disappeared {
     }
 
     /// The first write of a healthy node that disappeared at healthy nodes. `asked` returns the number and the scheduled time of a write.
-    pub(crate) fn concern(&self, start: Time, asked: impl Fn(Dot) -> Option<(u64, Time)>) -> Option<Concern> {
+    pub(crate) fn anomaly(&self, start: Time, asked: impl Fn(Dot) -> Option<(u64, Time)>) -> Option<Anomaly> {
         let (write, losses) = self.healthy.iter().min_by_key(|(_, losses)| losses.first())?;
         let ((_, first), (number, intended)) = (losses.first()?, asked(*write)?);
-        Some(Concern {
-            kind: ConcernKind::LostWrite,
+        Some(Anomaly {
+            kind: AnomalyKind::LostWrite,
             at_us: micros_between(start, intended),
             node: write.writer.0,
             first: first.0,

@@ -6,7 +6,7 @@ use super::{
     pending::Pending,
     receivers::{Receiver, Receivers},
 };
-use crate::Awaited;
+use crate::CensoredHistogram;
 
 /// The times at which each node is up. A node of the boot can go down and restart several times. A node that
 /// joins later has one life, which can end.
@@ -252,8 +252,8 @@ impl Lives {
 
     /// The times from each restart or late join until the node had all data that others had then, in a run that
     /// ended at `end`. Leaves out nodes that went down before.
-    pub(crate) fn data_times(&self, end: Time) -> Awaited {
-        let mut times = Awaited::default();
+    pub(crate) fn data_times(&self, end: Time) -> CensoredHistogram {
+        let mut times = CensoredHistogram::default();
         let later = self.passing.values().flat_map(Passing::later);
         for life in later.filter(|life| life.needs_data) {
             match life.caught_up {

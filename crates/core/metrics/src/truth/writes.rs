@@ -68,7 +68,7 @@ struct Made {
 pub(crate) struct Arrival {
     pub(crate) node: NodeId,
     pub(crate) at: Time,
-    /// `None` if the world does not know how it came.
+    /// `None` if the backend does not know how it came.
     pub(crate) delivery: Option<Delivery>,
 }
 

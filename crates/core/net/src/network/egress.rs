@@ -3,7 +3,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{Carrier, Impairment, NetworkConfig, Uplink};
-use crate::Ledger;
+use crate::TrafficCounters;
 
 /// Maximum number of packets in flight per sender, including duplicates. They take up to 20 MB. Further
 /// packets are lost.
@@ -79,8 +79,8 @@ impl<P: Clone> Egress<P> {
     }
 
     /// See [`Uplink::count_in`].
-    pub fn count_in(&self, now: Time, ledger: &mut Ledger) {
-        self.uplink.count_in(now, ledger);
+    pub fn count_in(&self, now: Time, traffic_counters: &mut TrafficCounters) {
+        self.uplink.count_in(now, traffic_counters);
     }
 
     /// Puts a packet in flight until `arrival`. Returns whether there was room for it.

@@ -3,7 +3,7 @@ use std::{sync::Arc, time::Duration};
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 
 use super::{Carrier, Egress, Impairment, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
-use crate::Ledger;
+use crate::TrafficCounters;
 
 const PEER: Option<NodeId> = Some(NodeId(1));
 
@@ -40,11 +40,12 @@ fn network(config: NetworkConfig) -> Egress<usize> {
     Egress::new(config, NodeId(0), 7)
 }
 
-/// The ledger of a node that counted this many packets of 1,000 bytes as sent.
-fn sent(egress: &Egress<usize>, now: Time, packets: u64) -> Ledger {
-    let mut ledger = Ledger { packets, quic_bytes: 1_000 * packets, ..Ledger::default() };
-    egress.count_in(now, &mut ledger);
-    ledger
+/// The traffic counters of a node that counted this many packets of 1,000 bytes as sent.
+fn sent(egress: &Egress<usize>, now: Time, packets: u64) -> TrafficCounters {
+    let mut traffic_counters =
+        TrafficCounters { packets, quic_bytes: 1_000 * packets, ..TrafficCounters::default() };
+    egress.count_in(now, &mut traffic_counters);
+    traffic_counters
 }
 
 /// For each packet, whether it is missing.
@@ -178,9 +179,12 @@ fn duplicates_are_counted() {
     let copies = arrived.len() - 10_000;
     // The standard deviation is √(10,000 · 0.25 · 0.75) = 43.
     assert!((copies as f64 - 2_500.0).abs() < 5.0 * 43.0, "{copies}");
-    let ledger = sent(&egress, Time(u64::MAX), 0);
-    assert_eq!((ledger.copied_packets, ledger.copied_quic_bytes), (copies as u64, 1_000 * copies as u64));
-    assert_eq!(ledger.lost_packets, 0);
+    let traffic_counters = sent(&egress, Time(u64::MAX), 0);
+    assert_eq!(
+        (traffic_counters.copied_packets, traffic_counters.copied_quic_bytes),
+        (copies as u64, 1_000 * copies as u64)
+    );
+    assert_eq!(traffic_counters.lost_packets, 0);
 }
 
 #[test]

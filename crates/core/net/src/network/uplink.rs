@@ -10,7 +10,7 @@ use super::{
     line::RateLimit,
     loss::{Bursts, chance},
 };
-use crate::Ledger;
+use crate::TrafficCounters;
 
 /// Minimum additional delay of a packet that later packets can overtake.
 const HOLD_BACK_MIN: Duration = Duration::from_millis(1);
@@ -47,7 +47,7 @@ struct Route {
     wire_bytes: u64,
 }
 
-/// Counters for [`Ledger`]. They take much less memory than a complete ledger.
+/// Counters for [`TrafficCounters`]. They take much less memory than a complete traffic counters.
 #[derive(Debug, Default)]
 struct LossCounters {
     lost_packets: u64,
@@ -311,12 +311,13 @@ impl Uplink {
         }
     }
 
-    /// Corrects the ledger of this sender, which has all packets that the sender offered. Packets that never left the sender or still wait
+    /// Corrects the traffic counters of this sender, which has all packets that the sender offered. Packets that never left the sender or still wait
     /// for its rate limit do not count as sent.
-    pub fn count_in(&self, now: Time, ledger: &mut Ledger) {
-        (ledger.offered_packets, ledger.offered_quic_bytes) = (ledger.packets, ledger.quic_bytes);
+    pub fn count_in(&self, now: Time, traffic_counters: &mut TrafficCounters) {
+        (traffic_counters.offered_packets, traffic_counters.offered_quic_bytes) =
+            (traffic_counters.packets, traffic_counters.quic_bytes);
         for (zone, route) in self.routes.iter().enumerate() {
-            *ledger.to_zone(zone) += route.wire_bytes;
+            *traffic_counters.to_zone(zone) += route.wire_bytes;
         }
         let (mut packets, mut quic_bytes) = (0, 0);
         let lines = self.routes.iter().filter_map(|route| route.line.as_ref()).chain(&self.line);
@@ -324,17 +325,19 @@ impl Uplink {
             packets += 1;
             quic_bytes += bytes;
             if !self.routes.is_empty() {
-                *ledger.to_zone(zone) -= bytes + self.config.ip.header_bytes();
+                *traffic_counters.to_zone(zone) -= bytes + self.config.ip.header_bytes();
             }
         }
-        ledger.packets = ledger.packets.saturating_sub(self.counters.withdrawn_packets + packets);
-        ledger.quic_bytes = ledger.quic_bytes.saturating_sub(self.counters.withdrawn_quic_bytes + quic_bytes);
-        ledger.lost_packets += self.counters.lost_packets;
-        ledger.lost_quic_bytes += self.counters.lost_quic_bytes;
-        ledger.crowded_out += self.counters.crowded_out;
-        ledger.copied_packets += self.counters.copied_packets;
-        ledger.copied_quic_bytes += self.counters.copied_quic_bytes;
-        ledger.send_refused += self.counters.send_refused;
+        traffic_counters.packets =
+            traffic_counters.packets.saturating_sub(self.counters.withdrawn_packets + packets);
+        traffic_counters.quic_bytes =
+            traffic_counters.quic_bytes.saturating_sub(self.counters.withdrawn_quic_bytes + quic_bytes);
+        traffic_counters.lost_packets += self.counters.lost_packets;
+        traffic_counters.lost_quic_bytes += self.counters.lost_quic_bytes;
+        traffic_counters.crowded_out += self.counters.crowded_out;
+        traffic_counters.copied_packets += self.counters.copied_packets;
+        traffic_counters.copied_quic_bytes += self.counters.copied_quic_bytes;
+        traffic_counters.send_refused += self.counters.send_refused;
     }
 
     /// The zone of a receiver. Unknown receivers count as nodes of the sender's zone.

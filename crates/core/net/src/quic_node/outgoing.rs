@@ -68,7 +68,7 @@ impl QuicNode {
 
     fn dispatch(&mut self, now: Time, to: NodeId, queued: QueuedMessage<&[u8]>) {
         let QueuedMessage { channel, cause, sizes, body } = queued;
-        self.ledger.checks += u64::from(cause == Cause::Probe);
+        self.traffic_counters.checks += u64::from(cause == Cause::Probe);
         assert!(body.len() <= self.links.config().message_bytes, "a protocol must split larger data");
         assert!(to != self.me, "a protocol must not send to itself");
         if let Some(handle) = self.links.route(now, to) {
@@ -98,7 +98,7 @@ impl QuicNode {
         queued: &QueuedMessage<B>,
     ) {
         let Some(connection) = self.connections.at(handle) else { return };
-        self.ledger.begin_message(queued.cause, queued.sizes);
+        self.traffic_counters.begin_message(queued.cause, queued.sizes);
         let sent = connection.send(queued.channel, queued.cause, queued.body.as_ref());
         self.connections.mark(handle);
         if let Err(reason) = sent {
@@ -116,7 +116,7 @@ impl QuicNode {
             self.links.dial_failed(now, peer);
             return;
         };
-        self.ledger.dials += 1;
+        self.traffic_counters.dials += 1;
         self.connections.insert(handle, Connection::new(quic, Stage::Dialling(peer), self.links.config()));
         self.links.dialling(peer, handle);
     }
@@ -124,7 +124,7 @@ impl QuicNode {
     /// Closes an established connection because of an error, and tells the connection policy.
     pub(super) fn abandon(&mut self, now: Time, peer: NodeId, handle: ConnectionHandle, reason: CloseReason) {
         if reason == CloseReason::Overflow {
-            self.ledger.overflows += 1;
+            self.traffic_counters.overflows += 1;
         }
         self.close(now, handle, reason);
         self.links.lost(now, peer, handle);
@@ -134,7 +134,7 @@ impl QuicNode {
     pub(super) fn close(&mut self, now: Time, handle: ConnectionHandle, reason: CloseReason) {
         let Some(connection) = self.connections.at(handle) else { return };
         if matches!(connection.stage, Stage::Dialling(_) | Stage::Accepting(_)) {
-            self.ledger.handshakes_failed += 1;
+            self.traffic_counters.handshakes_failed += 1;
         }
         connection.close(self.clock.instant(now), reason);
         self.connections.mark(handle);

@@ -111,7 +111,7 @@ impl QuicNode {
         match stage {
             Stage::Up(peer) => self.links.lost(now, peer, handle),
             Stage::Dialling(_) | Stage::Accepting(_) => {
-                self.ledger.handshakes_failed += 1;
+                self.traffic_counters.handshakes_failed += 1;
                 self.dial_failed(now, stage);
             }
             Stage::Closed => {}
@@ -128,10 +128,10 @@ impl QuicNode {
     fn receive(&mut self, now: Time, handle: ConnectionHandle) {
         let Some(connection) = self.connections.at(handle) else { return };
         let Stage::Up(peer) = connection.stage else { return };
-        let (protocol, ledger) = (&mut self.protocol, &mut self.ledger);
+        let (protocol, traffic_counters) = (&mut self.protocol, &mut self.traffic_counters);
         let outcome = connection.receive(|bytes| {
             let message = protocol.decode(&bytes);
-            ledger.garbage_messages += u64::from(message.is_err());
+            traffic_counters.garbage_messages += u64::from(message.is_err());
             message.map(|message| protocol.handle_message(now, peer, message)).is_ok()
         });
         match outcome {

@@ -31,10 +31,10 @@ fn both_ends_report_a_connection_once() {
         assert_eq!(world.heard_link(node, peer, LinkEvent::Up), 1);
         assert_eq!(world.heard_link(node, peer, LinkEvent::Down), 0);
         assert_eq!(world.hosts[node].links_up(), 1);
-        assert_eq!(world.hosts[node].ledger().handshakes_failed, 0);
+        assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }
     assert_eq!(world.hosts[0].links_pending(), 0);
-    assert_eq!((world.hosts[0].ledger().dials, world.hosts[1].ledger().dials), (1, 0));
+    assert_eq!((world.hosts[0].traffic_counters().dials, world.hosts[1].traffic_counters().dials), (1, 0));
 }
 
 #[test]
@@ -52,12 +52,12 @@ fn a_message_without_a_connection_dials_and_arrives() {
 #[test]
 fn two_simultaneous_dials_leave_one_connection() {
     let mut world = pair();
-    assert_eq!((world.hosts[0].ledger().dials, world.hosts[1].ledger().dials), (1, 1));
+    assert_eq!((world.hosts[0].traffic_counters().dials, world.hosts[1].traffic_counters().dials), (1, 1));
     for (node, peer) in [(0, 1), (1, 0)] {
         let (ups, downs) =
             (world.heard_link(node, peer, LinkEvent::Up), world.heard_link(node, peer, LinkEvent::Down));
         assert_eq!(ups, downs + 1);
-        assert_eq!(world.hosts[node].ledger().handshakes_failed, 0);
+        assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }
     world.want(0, [send(1, Channel::Stream, vec![1])]);
     world.want(1, [send(0, Channel::Stream, vec![2])]);
@@ -86,7 +86,7 @@ fn a_dial_without_an_answer_fails_after_three_seconds() {
     assert_eq!(world.heard_link(0, 1, LinkEvent::DialFailed), 0);
     world.run_until(at(3.01));
     assert_eq!(world.heard_link(0, 1, LinkEvent::DialFailed), 1);
-    assert_eq!(world.hosts[0].ledger().handshakes_failed, 1);
+    assert_eq!(world.hosts[0].traffic_counters().handshakes_failed, 1);
     assert_eq!(world.hosts[0].messages_dropped(), 1);
     world.run_until(at(60.0));
     assert_eq!(
@@ -94,7 +94,7 @@ fn a_dial_without_an_answer_fails_after_three_seconds() {
         1,
         "the protocol did not request another attempt"
     );
-    assert_eq!(world.hosts[0].ledger().messages[Cause::Other.index()], 0);
+    assert_eq!(world.hosts[0].traffic_counters().messages[Cause::Other.index()], 0);
 }
 
 #[test]
@@ -136,10 +136,10 @@ fn a_connection_is_closed_if_the_peer_does_not_keep_up() {
     world.deaf.insert(1);
     let megabyte = || send(1, Channel::Stream, vec![1; MAX_MESSAGE_BYTES]);
     world.want(0, (0..16).map(|_| megabyte()));
-    assert_eq!(world.hosts[0].ledger().overflows, 0);
+    assert_eq!(world.hosts[0].traffic_counters().overflows, 0);
     world.want(0, (0..2).map(|_| megabyte()));
-    assert_eq!(world.hosts[0].ledger().overflows, 1);
-    assert!(world.hosts[0].ledger().close_bytes > 0, "the close packet must be counted");
+    assert_eq!(world.hosts[0].traffic_counters().overflows, 1);
+    assert!(world.hosts[0].traffic_counters().close_bytes > 0, "the close packet must be counted");
     assert_eq!(world.heard_link(0, 1, LinkEvent::Down), downs + 1);
 }
 
@@ -150,11 +150,11 @@ fn a_stream_delivers_large_messages_in_order() {
     world.want(0, notes.iter().map(|note| send(1, Channel::Stream, note.clone())));
     world.run_until(world.now + Duration::from_secs(60));
     assert!(world.heard_notes(1, 0) == notes);
-    assert_eq!(world.hosts[0].ledger().messages[Cause::Other.index()], 40);
+    assert_eq!(world.hosts[0].traffic_counters().messages[Cause::Other.index()], 40);
 }
 
 #[test]
-fn the_ledger_counts_every_byte_once_at_its_sender() {
+fn the_traffic_counters_counts_every_byte_once_at_its_sender() {
     let mut world = World::new(3);
     world.want(0, [connect(1), connect(2)]);
     for round in 0..20 {
@@ -166,19 +166,25 @@ fn the_ledger_counts_every_byte_once_at_its_sender() {
     let mut received = (0, 0);
     let mut sent = (0, 0);
     for node in 0..3 {
-        let ledger = world.hosts[node].ledger();
-        assert_eq!((ledger.quic_bytes, ledger.packets), world.sent(node));
-        assert!(ledger.handshake_bytes > 2_000);
-        assert!(ledger.handshake_bytes + ledger.ack_bytes + ledger.close_bytes <= ledger.quic_bytes);
-        sent = (sent.0 + ledger.wire_bytes(IpVersion::V4), sent.1 + ledger.packets);
-        received = (received.0 + ledger.wire_bytes_received, received.1 + ledger.packets_received);
-        assert_eq!(ledger.garbage_packets, 0);
+        let traffic_counters = world.hosts[node].traffic_counters();
+        assert_eq!((traffic_counters.quic_bytes, traffic_counters.packets), world.sent(node));
+        assert!(traffic_counters.handshake_bytes > 2_000);
+        assert!(
+            traffic_counters.handshake_bytes + traffic_counters.ack_bytes + traffic_counters.close_bytes
+                <= traffic_counters.quic_bytes
+        );
+        sent = (sent.0 + traffic_counters.wire_bytes(IpVersion::V4), sent.1 + traffic_counters.packets);
+        received = (
+            received.0 + traffic_counters.wire_bytes_received,
+            received.1 + traffic_counters.packets_received,
+        );
+        assert_eq!(traffic_counters.garbage_packets, 0);
     }
     assert_eq!(sent, received, "no packet was lost");
-    assert!(world.hosts[1].ledger().ack_bytes > 0);
-    let ledger = world.hosts[0].ledger();
-    assert_eq!(ledger.messages[Cause::Other.index()], 40);
-    assert_eq!(ledger.compressed[Cause::Other.index()], 20 * 3_300);
+    assert!(world.hosts[1].traffic_counters().ack_bytes > 0);
+    let traffic_counters = world.hosts[0].traffic_counters();
+    assert_eq!(traffic_counters.messages[Cause::Other.index()], 40);
+    assert_eq!(traffic_counters.compressed[Cause::Other.index()], 20 * 3_300);
 }
 
 #[test]
@@ -187,7 +193,7 @@ fn invalid_messages_are_counted_and_too_many_close_the_connection() {
     let before = world.strings[1].heard().len();
     world.inject(1, &[0; 50]);
     world.inject(1, &[0xc3; 1_300]);
-    assert_eq!(world.hosts[1].ledger().garbage_packets, 2);
+    assert_eq!(world.hosts[1].traffic_counters().garbage_packets, 2);
     assert_eq!(world.strings[1].heard().len(), before);
     for (round, downs) in [(50, 0), (50, 0), (1, 1)] {
         let before = world.heard_link(1, 0, LinkEvent::Down);
@@ -195,7 +201,7 @@ fn invalid_messages_are_counted_and_too_many_close_the_connection() {
         world.run_until(world.now + Duration::from_millis(500));
         assert_eq!(world.heard_link(1, 0, LinkEvent::Down) - before, downs);
     }
-    assert_eq!(world.hosts[1].ledger().garbage_messages, 101);
+    assert_eq!(world.hosts[1].traffic_counters().garbage_messages, 101);
 }
 
 #[test]
@@ -205,8 +211,8 @@ fn a_node_at_the_address_of_another_is_rejected() {
     world.want(0, [Output::Introduce { id: NodeId(1), address }, connect(1)]);
     world.run_until(at(0.5));
     assert_eq!(world.heard_link(0, 1, LinkEvent::DialFailed), 1);
-    assert_eq!(world.hosts[0].ledger().handshakes_failed, 1);
-    assert_eq!(world.hosts[2].ledger().handshakes_failed, 1);
+    assert_eq!(world.hosts[0].traffic_counters().handshakes_failed, 1);
+    assert_eq!(world.hosts[2].traffic_counters().handshakes_failed, 1);
     assert!(world.strings[2].heard().is_empty());
 }
 
@@ -229,8 +235,8 @@ fn checks_count_when_requested_and_messages_when_sent() {
         message: Note(vec![1]),
     };
     world.want(0, [probe(), probe(), send(88, Channel::Datagram, vec![1])]);
-    let ledger = world.hosts[0].ledger();
-    assert_eq!((ledger.checks, ledger.messages), (2, [0; Cause::ALL.len()]));
+    let traffic_counters = world.hosts[0].traffic_counters();
+    assert_eq!((traffic_counters.checks, traffic_counters.messages), (2, [0; Cause::ALL.len()]));
 }
 
 #[test]
@@ -241,10 +247,10 @@ fn a_full_host_neither_dials_nor_accepts() {
     world.want(0, [connect(2)]);
     world.want(3, [connect(1)]);
     world.run_until(at(1.0));
-    assert_eq!((world.hosts[0].links_up(), world.hosts[0].ledger().dials), (1, 1));
+    assert_eq!((world.hosts[0].links_up(), world.hosts[0].traffic_counters().dials), (1, 1));
     assert_eq!(
         (world.heard_link(0, 2, LinkEvent::DialFailed), world.heard_link(3, 1, LinkEvent::Up)),
         (1, 0)
     );
-    assert_eq!((world.hosts[1].links_up(), world.hosts[3].ledger().dials), (1, 1));
+    assert_eq!((world.hosts[1].links_up(), world.hosts[3].traffic_counters().dials), (1, 1));
 }

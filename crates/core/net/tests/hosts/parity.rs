@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use rumormill_net::Ledger;
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Channel, LinkConfig, LinkEvent, NodeId, Output, Time};
 
 use crate::world::{Crypto, Heard, Strings, World, address, connect, send};
@@ -11,7 +11,7 @@ use crate::world::{Crypto, Heard, Strings, World, address, connect, send};
 struct Record {
     packets: Vec<(Time, usize, SocketAddr, usize)>,
     heard: Vec<Vec<(Time, Heard)>>,
-    ledgers: Vec<Ledger>,
+    counters_by_node: Vec<TrafficCounters>,
 }
 
 /// A sequence with all kinds of connection events. Node 3 never starts, so it refuses connections.
@@ -61,15 +61,16 @@ fn record(crypto: Crypto, seed: u64, loss_percent: u64) -> Record {
     let mut world = World::idle(4, &LinkConfig::default(), crypto, seed, loss_percent);
     play(&mut world);
     let heard = world.strings.iter().map(Strings::heard).collect();
-    let ledgers = world.hosts.iter().map(|host| comparable(host.ledger().clone())).collect();
-    Record { packets: world.packets, heard, ledgers }
+    let counters_by_node =
+        world.hosts.iter().map(|host| comparable(host.traffic_counters().clone())).collect();
+    Record { packets: world.packets, heard, counters_by_node }
 }
 
 /// Removes counters that can differ. A late packet of a cancelled handshake may look like a new connection by
 /// chance, because TLS output is random.
-fn comparable(mut ledger: Ledger) -> Ledger {
-    ledger.garbage_packets += std::mem::take(&mut ledger.handshakes_failed);
-    ledger
+fn comparable(mut traffic_counters: TrafficCounters) -> TrafficCounters {
+    traffic_counters.garbage_packets += std::mem::take(&mut traffic_counters.handshakes_failed);
+    traffic_counters
 }
 
 fn assert_same(seed: u64, loss_percent: u64) -> Record {
@@ -80,7 +81,10 @@ fn assert_same(seed: u64, loss_percent: u64) -> Record {
     }
     assert_eq!(null.packets.len(), real.packets.len(), "packets of seed {seed} at {loss_percent} % loss");
     assert!(null.heard == real.heard, "connections and messages of seed {seed} at {loss_percent} % loss");
-    assert_eq!(null.ledgers, real.ledgers, "ledgers of seed {seed} at {loss_percent} % loss");
+    assert_eq!(
+        null.counters_by_node, real.counters_by_node,
+        "counters_by_node of seed {seed} at {loss_percent} % loss"
+    );
     null
 }
 

@@ -33,7 +33,7 @@ pub fn better(results: &[RunResult]) -> Option<String> {
         growths.iter().filter(|growth| matches!(growth.answer, VersionAnswer::Fine | VersionAnswer::Open));
     let unsure: Vec<_> = unsure
         .filter(|growth| growth.growth.is_some_and(|growth| growth < -LARGE))
-        .map(|growth| format!("\"{}\"", growth.figure.label))
+        .map(|growth| format!("\"{}\"", growth.metric.label))
         .collect();
     let mut sentence = match (better.is_empty(), worse.is_empty()) {
         (false, true) => {

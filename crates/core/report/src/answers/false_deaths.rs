@@ -19,7 +19,7 @@ pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
     if is_free && faults.is_empty() {
         return None;
     }
-    let figure = match &detecting[..] {
+    let metric = match &detecting[..] {
         [only] => units::count(described_nodes(only)),
         _ => range(&bars)?,
     };
@@ -33,8 +33,8 @@ pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
         variant.detection.deaths_in_reach.is_some_and(|deaths| deaths.nodes == deaths.lasting)
     };
     let is_told = variants.len() == 1 && detecting.iter().all(is_lasting);
-    let sentence = (!is_free && !is_told).then(|| format!("{figure} {meaning}"));
-    Some(Answer { question: "False deaths", figure, meaning, sentence, shown })
+    let sentence = (!is_free && !is_told).then(|| format!("{metric} {meaning}"));
+    Some(Answer { question: "False deaths", metric, meaning, sentence, shown })
 }
 
 /// The number of live nodes that nodes in reach declared dead. Results of earlier versions only have all false deaths.
@@ -137,7 +137,7 @@ fn by_believers(variant: &VariantResult) -> Vec<Bar> {
     bars.into()
 }
 
-/// Leaves out a picture if only one bar has a value.
+/// Leaves out a chart if only one bar has a value.
 fn informative_parts(bars: Vec<Bar>) -> Shown {
     let values = bars.iter().filter(|bar| bar.value > 0.0).count();
     if values < 2 { Shown::Nothing } else { Shown::Bars(bars) }

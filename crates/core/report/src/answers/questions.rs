@@ -1,32 +1,32 @@
-//! The questions about times, with the figures that answer them.
+//! The questions about times, with the metrics that answer them.
 
 use rumormill_metrics::{
-    FigureSpec, MetricValue,
+    MetricSpec, MetricValue,
     Statistic::{Max, P50, P99},
-    VariantResult, boot, consensus, convergence, detection, election, epidemic, shards, turnover,
+    VariantResult, boot, churn, consensus, convergence, detection, election, epidemic, shards,
 };
 
 use super::{measured, missed, text};
 
-/// A question about times. The picture of a single variant has a bar for each step, and the last one is the answer.
+/// A question about times. The chart of a single variant has a bar for each step, and the last one is the answer.
 pub(super) struct Times {
     pub(super) question: &'static str,
     pub(super) meaning: &'static str,
-    /// The same as a sentence, with `{}` for the figure.
+    /// The same as a sentence, with `{}` for the metric.
     pub(super) sentence: &'static str,
-    /// The sentence if the run ended before the event, with `{}` for the time until then. `None` if the figure is never a lower bound.
+    /// The sentence if the run ended before the event, with `{}` for the time until then. `None` if the metric is never a lower bound.
     pub(super) unfinished: Option<&'static str>,
     /// A better sentence about events that never happened. It returns `None` if all happened.
     pub(super) missed: Option<fn(&VariantResult) -> Option<String>>,
-    /// Names with their figures. There is at least one.
-    pub(super) steps: &'static [(&'static str, FigureSpec)],
-    /// Another sentence, with the figure that replaces `{}`.
-    pub(super) also: Option<(&'static str, FigureSpec)>,
+    /// Names with their metrics. There is at least one.
+    pub(super) steps: &'static [(&'static str, MetricSpec)],
+    /// Another sentence, with the metric that replaces `{}`.
+    pub(super) also: Option<(&'static str, MetricSpec)>,
 }
 
 impl Times {
-    /// The figure that answers the question.
-    pub(super) const fn main(&self) -> FigureSpec {
+    /// The metric that answers the question.
+    pub(super) const fn main(&self) -> MetricSpec {
         self.steps[self.steps.len() - 1].1
     }
 
@@ -134,11 +134,11 @@ pub(super) const OTHERS: [Times; 6] = [
         unfinished: Some("Some node did not know a new one {} after its join"),
         missed: None,
         steps: &[
-            ("the new node knows all", turnover::KNOWS.at(P50)),
-            ("it has all data", turnover::DATA.at(P50)),
-            ("all nodes know it", turnover::KNOWN.at(P50)),
+            ("the new node knows all", churn::KNOWS.at(P50)),
+            ("it has all data", churn::DATA.at(P50)),
+            ("all nodes know it", churn::KNOWN.at(P50)),
         ],
-        also: Some(("The slowest needs {}", turnover::KNOWN.at(Max))),
+        also: Some(("The slowest needs {}", churn::KNOWN.at(Max))),
     },
     Times {
         question: "Nodes that leave",
@@ -146,8 +146,8 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes know that a node left after {}",
         unfinished: Some("Some node did not know {} later that a node had left"),
         missed: None,
-        steps: &[("all nodes know", turnover::MISSED.at(P50))],
-        also: Some(("The slowest needs {}", turnover::MISSED.at(Max))),
+        steps: &[("all nodes know", churn::MISSED.at(P50))],
+        also: Some(("The slowest needs {}", churn::MISSED.at(Max))),
     },
     Times {
         question: "Restarted nodes",
@@ -156,10 +156,10 @@ pub(super) const OTHERS: [Times; 6] = [
         unfinished: Some("Restarted nodes were still missing at the end, after {}"),
         missed: None,
         steps: &[
-            ("declared dead after", turnover::RESTART_DEAD.at(P50)),
-            ("missing for", turnover::RESTART_MISSING.at(P50)),
+            ("declared dead after", churn::RESTART_DEAD.at(P50)),
+            ("missing for", churn::RESTART_MISSING.at(P50)),
         ],
-        also: Some(("The longest time is {}", turnover::RESTART_MISSING.at(Max))),
+        also: Some(("The longest time is {}", churn::RESTART_MISSING.at(Max))),
     },
     Times {
         question: "Leader",

@@ -1,4 +1,4 @@
-//! The pictures beside the main figures of a run. Each value has its label, so they need no axes and no legends.
+//! The charts beside the main metrics of a run. Each value has its label, so they need no axes and no legends.
 
 use rumormill_metrics::{Record, RunResult, Span, VariantResult};
 use rumormill_protocol::units;
@@ -15,7 +15,7 @@ use crate::{
     story::duration,
 };
 
-/// Width of the picture of an answer.
+/// Width of the chart of an answer.
 pub(super) const WIDTH: f64 = 420.0;
 
 /// Distance of two bars.
@@ -24,7 +24,7 @@ const BAR: f64 = 14.0;
 /// Names leave at least this width for the bars.
 const BARS: f64 = 80.0;
 
-/// The picture of an answer. `None` if it would contain only the main figure.
+/// The chart of an answer. `None` if it would contain only the main metric.
 pub(crate) fn answer(answer: &Answer, result: &RunResult, records: &[Record]) -> Option<Svg> {
     match (&answer.shown, &result.variants[..], records) {
         (Shown::Bars(all), ..) => Some(bars(WIDTH, all)),

@@ -6,7 +6,7 @@ use rumormill_scenario::import::SettingsChange;
 
 use super::{
     answer::{WIDTH, bars},
-    picture::{ChartSection, page},
+    standalone::{ChartSection, page},
     svg::{Anchor, Svg},
 };
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
 const LINE: f64 = 19.0;
 
 /// Both results of an incident as one SVG file, with the changed settings. `None` without results.
-pub fn before_after_picture(
+pub fn before_after_chart(
     before: &[RunResult],
     after: &[RunResult],
     change: &SettingsChange,
@@ -46,7 +46,7 @@ pub fn before_after_picture(
     if !change.values.is_empty() {
         sections.push(ChartSection {
             question: "Change",
-            figure: Some(change.settings()),
+            metric: Some(change.settings()),
             meaning: change.replaced(),
             picture: Some(code(change)),
         });
@@ -54,7 +54,7 @@ pub fn before_after_picture(
     Some(page(after.first()?, &words, None, &sections, "", &words))
 }
 
-/// A figure with both settings.
+/// A metric with both settings.
 fn compared(
     question: &'static str,
     meaning: &str,
@@ -65,7 +65,7 @@ fn compared(
     both[1].is_main = true;
     ChartSection {
         question,
-        figure: Some(format!("{} → {}", show(now), show(then))),
+        metric: Some(format!("{} → {}", show(now), show(then))),
         meaning: meaning.to_owned(),
         picture: Some(bars(WIDTH, &both)),
     }

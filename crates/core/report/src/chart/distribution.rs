@@ -1,7 +1,7 @@
 //! The large chart of one of the three histograms. Each variant has a row, and all rows have the same axis.
 
 use rumormill_metrics::{
-    Figure, Histogram, Record, Statistic, VariantResult, bandwidth, convergence, detection,
+    Histogram, Metric, Record, Statistic, VariantResult, bandwidth, convergence, detection,
 };
 use rumormill_protocol::{Unit, units};
 
@@ -15,7 +15,7 @@ use super::{
 use crate::{
     Distribution,
     distribution::{bins, log_scale, range},
-    figures::shown,
+    metrics::shown,
 };
 
 /// Height of a row, if there are several and if there is one.
@@ -31,9 +31,9 @@ const TICK: f64 = 80.0;
 /// Distance of two texts in a row.
 const GAP: f64 = 14.0;
 
-/// The figure that stands for a distribution, and that a vertical line marks.
+/// The metric that stands for a distribution, and that a vertical line marks.
 struct Headline {
-    figure: Figure,
+    metric: Metric,
     /// Words before the value.
     words: &'static str,
     caption: &'static str,
@@ -58,7 +58,7 @@ impl Headline {
                 "One sample for each pair of a live and a dead node. At the vertical line, all nodes know of all deaths.",
             ),
         };
-        Self { figure: row.figure(), words, caption }
+        Self { metric: row.metric(), words, caption }
     }
 }
 
@@ -137,17 +137,17 @@ impl Plot {
             self.bars(base, row, histogram);
         }
         self.svg.line("axis", (0.0, base), (self.svg.width(), base));
-        if let Some(measured) = self.headline.figure.get(row.variant).filter(|measured| !measured.is_bound) {
+        if let Some(measured) = self.headline.metric.get(row.variant).filter(|measured| !measured.is_bound) {
             let x = self.x(measured.value);
             self.svg.line("interval", (x, top + TEXTS - 2.0), (x, base));
         }
     }
 
-    /// The name and the main figure on the left. The percentiles follow on the right if there is room.
+    /// The name and the main metric on the left. The percentiles follow on the right if there is room.
     fn texts(&mut self, y: f64, row: &Row<'_>) {
         let width = self.svg.width();
-        let figure = format!("{} {}", self.headline.words, shown(row.variant, &self.headline.figure));
-        let left = format!("{}: {figure}", cut(&row.variant.name, width / BOLD - text_width(&figure) - GAP));
+        let metric = format!("{} {}", self.headline.words, shown(row.variant, &self.headline.metric));
+        let left = format!("{}: {metric}", cut(&row.variant.name, width / BOLD - text_width(&metric) - GAP));
         self.svg.text("label", Anchor::Start, (0.0, y), &left);
         let mut right = row.percentiles.join(", ");
         let missing = self.distribution.missing(row.variant);

@@ -1,4 +1,4 @@
-//! The picture of a comparison of two versions: the change of each figure, and the range that chance can explain.
+//! The chart of a comparison of two versions: the change of each metric, and the range that chance can explain.
 
 use rumormill_metrics::{Growth, VersionAnswer};
 use rumormill_protocol::units;
@@ -21,7 +21,7 @@ const FOOT: f64 = 44.0;
 const CHANGE_MAX: f64 = 2.0;
 
 /// The comparison as an SVG file. `title` is its first line.
-pub(crate) fn growths_picture(growths: &[Growth], title: &str) -> String {
+pub(crate) fn growths_chart(growths: &[Growth], title: &str) -> String {
     let mut drawn = Vec::new();
     let mut largest: f64 = 0.1;
     for growth in growths {
@@ -48,7 +48,7 @@ pub(crate) fn growths_picture(growths: &[Growth], title: &str) -> String {
             [change - noise, change, change + noise].map(|at| left + scale.position(at) * (right - left));
         let is_worse = growth.answer == VersionAnswer::Worse;
         let (words, text) = (if is_worse { "doubt" } else { "words" }, units::change(change));
-        svg.text("step", Anchor::Start, (MARGIN, y + 4.0), &growth.figure.label);
+        svg.text("step", Anchor::Start, (MARGIN, y + 4.0), &growth.metric.label);
         svg.interval("interval", (low, y), (high, y));
         svg.dot(if is_worse { "dot s1" } else { "dot s0" }, (middle, y), &text, "");
         svg.text(words, Anchor::Start, (right + 20.0, y + 4.0), &text);

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use rumormill_metrics::{Figure, statistics::Interval};
+use rumormill_metrics::{Metric, statistics::Interval};
 use rumormill_protocol::Unit;
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::estimates::{Estimate, VariantRuns};
 
-/// From this ratio of the largest to the smallest value on, the axis of a figure is logarithmic.
+/// From this ratio of the largest to the smallest value on, the axis of a metric is logarithmic.
 const FAR_APART: f64 = 100.0;
 
 /// The meaning of an open mark with an arrow.
@@ -30,7 +30,7 @@ const CLEAR: f64 = 38.0;
 /// Up to this number of values, the axis has a label for each of them.
 const TICKS_MAX: usize = 8;
 
-/// With more lines, a picture has a panel for each value of another key.
+/// With more lines, a chart has a panel for each value of another key.
 const LINES_MAX: usize = 4;
 
 /// The common horizontal axis and the lines of all charts of a matrix.
@@ -129,12 +129,12 @@ impl<'a> Lines<'a> {
         self.lines.iter().take(VARIANTS_MAX).enumerate()
     }
 
-    /// The values of a figure. `None` if it is missing or 0 in all valid runs.
-    pub(crate) fn range(&self, figure: &Figure) -> Option<ValueRange> {
-        let (factor, _) = in_unit(figure.unit);
+    /// The values of a metric. `None` if it is missing or 0 in all valid runs.
+    pub(crate) fn range(&self, metric: &Metric) -> Option<ValueRange> {
+        let (factor, _) = in_unit(metric.unit);
         let (mut least, mut most, mut has_bounds) = (f64::INFINITY, 0.0, false);
         for (_, row) in self.drawn().flat_map(|(_, line)| &line.rows).filter(|(_, row)| row.is_valid()) {
-            let Some(estimate) = row.estimate(&figure.path) else { continue };
+            let Some(estimate) = row.estimate(&metric.path) else { continue };
             least = (estimate.interval.mean * factor).min(least);
             most = (estimate.interval.high * factor).max(most);
             has_bounds |= estimate.is_bound;
@@ -142,14 +142,14 @@ impl<'a> Lines<'a> {
         (most > 0.0).then_some(ValueRange { least, most, has_bounds })
     }
 
-    /// The chart of a figure over the valid runs. `None` if it is missing or 0 in all of them.
-    pub(crate) fn chart(&self, figure: &Figure) -> Option<Chart> {
-        Some(self.chart_within(figure, self.range(figure)?, ""))
+    /// The chart of a metric over the valid runs. `None` if it is missing or 0 in all of them.
+    pub(crate) fn chart(&self, metric: &Metric) -> Option<Chart> {
+        Some(self.chart_within(metric, self.range(metric)?, ""))
     }
 
-    /// The chart of a figure with an axis for this range. `panel` stands above the axis.
-    pub(crate) fn chart_within(&self, figure: &Figure, range: ValueRange, panel: &str) -> Chart {
-        let (factor, label) = in_unit(figure.unit);
+    /// The chart of a metric with an axis for this range. `panel` stands above the axis.
+    pub(crate) fn chart_within(&self, metric: &Metric, range: ValueRange, panel: &str) -> Chart {
+        let (factor, label) = in_unit(metric.unit);
         let by_factors = Scale::by_factors(range.least, range.most, FAR_APART);
         let scale = by_factors.unwrap_or_else(|| Scale::up_to(range.most));
         let scale = if range.has_bounds { scale.with_room_above() } else { scale };
@@ -165,7 +165,7 @@ impl<'a> Lines<'a> {
         for (index, line) in self.drawn() {
             let mut points = Vec::new();
             for &(at, row) in line.rows.iter().filter(|(_, row)| row.is_valid()) {
-                points.extend(row.estimate(&figure.path).map(|estimate| (at, estimate, row)));
+                points.extend(row.estimate(&metric.path).map(|estimate| (at, estimate, row)));
             }
             let colour = colour(index);
             let means = points.iter().map(|(at, estimate, _)| (*at, estimate.interval.mean * factor));
@@ -176,21 +176,21 @@ impl<'a> Lines<'a> {
                 if low < high {
                     frame.svg.interval(&format!("range {colour}"), bottom, top);
                 }
-                let value = estimate.shown(figure.unit);
+                let value = estimate.shown(metric.unit);
                 let title = format!("{}, {} {}: {value}", line.name, self.title, (self.label)(at));
-                frame.svg.marker(index, is_bound, middle, &title, &row.data(&figure.path, mean));
+                frame.svg.marker(index, is_bound, middle, &title, &row.data(&metric.path, mean));
                 if is_bound {
                     bounds.push((colour.clone(), middle, value));
                 }
             }
         }
         add_bounds(&mut frame.svg, bounds);
-        let (title, caption) = (figure.label.clone(), String::new());
+        let (title, caption) = (metric.label.clone(), String::new());
         Chart { kind: "matrix", title, caption, legend: Vec::new(), picture: frame.svg }
     }
 }
 
-/// The values of a figure in several charts, in the unit of their axis.
+/// The values of a metric in several charts, in the unit of their axis.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ValueRange {
     /// The smallest mean.
@@ -270,7 +270,7 @@ fn numbers(rows: &[&VariantRuns<'_>], key: usize) -> Option<Vec<f64>> {
     (numbers.len() > 1).then_some(numbers)
 }
 
-/// The factor from a figure to the unit of its axis, and the format for the axis.
+/// The factor from a metric to the unit of its axis, and the format for the axis.
 pub(super) const fn in_unit(unit: Unit) -> (f64, PlacedTitle) {
     match unit {
         Unit::Bytes => (1.0, bytes),

@@ -26,7 +26,7 @@ pub(crate) fn percentiles(
     let smallest =
         lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
-    let figure = metric.at(Statistic::P50).figure();
+    let median = metric.at(Statistic::P50).metric();
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, 20.0), label: time, name: "at most" };
     let mut frame = Frame::new(&x, &y);
@@ -58,7 +58,7 @@ pub(crate) fn percentiles(
     }
     Some(Chart {
         kind: "percentiles",
-        title: figure.label.replace("p50", "by percentile"),
+        title: median.label.replace("p50", "by percentile"),
         caption: "Dots: p50, p90, p99 and p99.9 of the result. The highest percentiles depend on few events."
             .into(),
         legend: legend(&lines),

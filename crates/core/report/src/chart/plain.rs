@@ -1,4 +1,4 @@
-//! Replaces the CSS classes of a picture by plain attributes, so that every program draws a file in the same way. Lines
+//! Replaces the CSS classes of a chart by plain attributes, so that every program draws a file in the same way. Lines
 //! differ by their dashes and lightness too, because papers are often printed without colours.
 
 /// Fonts of a file. The last name works everywhere.
@@ -55,7 +55,7 @@ const OF_VARIANTS: [(&str, &str); 4] = [
     ("range", r#"stroke="COLOUR" stroke-width="1""#),
 ];
 
-/// The picture with attributes instead of classes.
+/// The chart with attributes instead of classes.
 pub(super) fn plain(picture: &str) -> String {
     let mut plain = String::with_capacity(picture.len());
     let mut rest = picture;

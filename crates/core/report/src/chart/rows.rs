@@ -62,11 +62,11 @@ pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'sta
 /// Width of bold letters relative to other labels.
 pub(super) const BOLD: f64 = 1.25;
 
-/// A name on the left, and a figure on the right.
-pub(super) fn words(svg: &mut Svg, top: f64, name: &str, figure: &str) {
-    let room = (svg.width() - 12.0) / BOLD - text_width(figure);
+/// A name on the left, and a metric on the right.
+pub(super) fn words(svg: &mut Svg, top: f64, name: &str, metric: &str) {
+    let room = (svg.width() - 12.0) / BOLD - text_width(metric);
     svg.text("label", Anchor::Start, (0.0, top + 14.0), &cut(name, room));
-    svg.text("label", Anchor::End, (svg.width(), top + 14.0), figure);
+    svg.text("label", Anchor::End, (svg.width(), top + 14.0), metric);
 }
 
 /// Shortens a name that is too long.

@@ -25,7 +25,7 @@ const SHAPES: [&[(f64, f64)]; 8] = [
     &[(-4.0, -4.0), (0.0, -1.4), (4.0, -4.0), (1.4, 0.0), (4.0, 4.0), (0.0, 1.4), (-4.0, 4.0), (-1.4, 0.0)],
 ];
 
-/// An SVG picture. It contains only numbers and escaped texts.
+/// An SVG chart. It contains only numbers and escaped texts.
 #[derive(Clone, Debug)]
 pub(crate) struct Svg {
     width: f64,
@@ -54,7 +54,7 @@ impl Svg {
         self.height
     }
 
-    /// Fills the whole picture.
+    /// Fills the whole chart.
     pub(super) fn background(&mut self, class: &str) {
         self.rect(class, (0.0, 0.0), (self.width, self.height), "");
     }
@@ -108,7 +108,7 @@ impl Svg {
         }
     }
 
-    /// A point that represents a figure of a result.
+    /// A point that represents a metric of a result.
     pub(super) fn dot(&mut self, class: &str, at: (f64, f64), title: &str, data: &str) {
         let ([x, y], title) = ([at.0, at.1].map(px), escape(title));
         self.put(&format!(
@@ -116,7 +116,7 @@ impl Svg {
         ));
     }
 
-    /// The mean of a variant in a chart. Each variant has its own shape, because pictures are often printed without colours. Lower bounds are
+    /// The mean of a variant in a chart. Each variant has its own shape, because charts are often printed without colours. Lower bounds are
     /// open shapes.
     pub(super) fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
         let class = format!("{} {}", if is_bound { "dot" } else { "spot" }, colour(variant));
@@ -129,7 +129,7 @@ impl Svg {
         self.put(&format!(r#"<path class="{class}" d="{path}Z" {data}><title>{title}</title></path>"#));
     }
 
-    /// A label. If it would exceed a side of the picture, it is moved inwards, but never beyond the left side.
+    /// A label. If it would exceed a side of the chart, it is moved inwards, but never beyond the left side.
     pub(super) fn text(&mut self, class: &str, anchor: Anchor, at: (f64, f64), text: &str) {
         let (left, right) = extent(anchor, at.0, text);
         let inwards = (right - self.width).clamp(0.0, left.max(0.0));
@@ -154,19 +154,19 @@ impl Svg {
         }
     }
 
-    /// Inserts another picture.
+    /// Inserts another chart.
     pub(super) fn nest(&mut self, at: (f64, f64), picture: &Self) {
         let ([x, y], inside) = ([at.0, at.1].map(px), &picture.body);
         self.put(&format!(r#"<g transform="translate({x} {y})">{inside}</g>"#));
     }
 
-    /// The picture as a file.
+    /// The chart as a file.
     pub(super) fn finish_alone(&self, label: &str, fonts: &str) -> String {
         let root = format!(r#"<svg xmlns="http://www.w3.org/2000/svg" font-family="{fonts}" "#);
         self.finish(label).replacen("<svg ", &root, 1) + "\n"
     }
 
-    /// The finished picture. `label` describes it for screen readers.
+    /// The finished chart. `label` describes it for screen readers.
     pub(crate) fn finish(&self, label: &str) -> String {
         let (width, height, label) = (px(self.width), px(self.height), escape(label));
         format!(

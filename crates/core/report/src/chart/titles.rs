@@ -1,4 +1,4 @@
-//! Names and units of a scenario's keys for pictures.
+//! Names and units of a scenario's keys for charts.
 
 use rumormill_scenario::Rate;
 

@@ -37,8 +37,8 @@ pub(crate) fn tradeoff(page: &Tradeoff) -> Chart {
     frame.path("line s0", page.tried.iter().map(|one| (one.detection_seconds, cost(one))));
     for one in &page.tried {
         let at = frame.at((one.detection_seconds, cost(one)));
-        let figures = [units::bytes_per_second(one.wire_bytes_per_second), deaths(one.false_deaths)];
-        let title = format!("{}: {} per node, {} false deaths", one.settings, figures[0], figures[1]);
+        let metrics = [units::bytes_per_second(one.wire_bytes_per_second), deaths(one.false_deaths)];
+        let title = format!("{}: {} per node, {} false deaths", one.settings, metrics[0], metrics[1]);
         let Some(role) = one.role else {
             frame.svg.dot("dot s0", at, &title, "");
             continue;

@@ -1,9 +1,9 @@
 //! `index.html`: all cells of a matrix, with links to the reports of their runs.
 
-use rumormill_metrics::{Figure, Level, VerdictStatus, statistics::Interval};
+use rumormill_metrics::{Level, Metric, VerdictStatus, statistics::Interval};
 use rumormill_protocol::units;
 
-use super::{figure, head, legend, page, section_of, verdict::stated};
+use super::{head, legend, metric, page, section_of, verdict::stated};
 use crate::{
     Index,
     answers::summarise_index,
@@ -40,7 +40,7 @@ fn verdict(index: &Index) -> String {
     let mut said = String::new();
     if other > 0 {
         said += &format!(
-            "<p>This applies to {other} of {all} runs. Their figures are marked !, and their reports explain why.</p>\n"
+            "<p>This applies to {other} of {all} runs. Their metrics are marked !, and their reports explain why.</p>\n"
         );
     }
     if finished.len() < all {
@@ -55,7 +55,7 @@ fn verdict(index: &Index) -> String {
 /// The rows of `summary.txt` with the range over the repetitions, and links to the reports.
 fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
     let columns = columns(index, cells);
-    let names = columns.iter().map(|figure| figure.name.as_str());
+    let names = columns.iter().map(|metric| metric.name.as_str());
     let headings = keys(index).chain(names).chain(["verdict", "reports"]);
     let head: String =
         headings.map(|heading| format!("<th scope=\"col\">{}</th>", escape(heading))).collect();
@@ -70,13 +70,13 @@ fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
     )
 }
 
-fn line(row: &VariantRuns<'_>, columns: &[Figure]) -> String {
+fn line(row: &VariantRuns<'_>, columns: &[Metric]) -> String {
     let mut cells = String::new();
     for (_, value) in row.cell_settings() {
         cells += &format!("<td>{}</td>", escape(value));
     }
-    for figure in columns {
-        cells += &cell(row, figure);
+    for metric in columns {
+        cells += &cell(row, metric);
     }
     let mut links = Vec::new();
     for (run, outline) in &row.runs {
@@ -92,14 +92,14 @@ fn line(row: &VariantRuns<'_>, columns: &[Figure]) -> String {
     )
 }
 
-fn cell(row: &VariantRuns<'_>, figure: &Figure) -> String {
-    let Figure { path, unit, .. } = figure;
+fn cell(row: &VariantRuns<'_>, metric: &Metric) -> String {
+    let Metric { path, unit, .. } = metric;
     let Some(estimate) = row.estimate(path) else { return "<td>–</td>".to_owned() };
     let Interval { mean, low, high } = estimate.interval;
-    let shown = escape(&(estimate.shown(*unit) + &row.worst_shown(figure)));
+    let shown = escape(&(estimate.shown(*unit) + &row.worst_shown(metric)));
     let [low, high] = [low, high].map(|value| escape(&unit.show(value)));
     let around = if low == high { String::new() } else { format!("<small>{low} to {high}</small>") };
-    let (data, mark) = (row.data(path, mean), mark(row.trusts(figure)));
+    let (data, mark) = (row.data(path, mean), mark(row.trusts(metric)));
     format!("<td {data}>{shown}{mark}{around}</td>")
 }
 
@@ -109,13 +109,13 @@ const fn mark(is_valid: bool) -> &'static str {
 
 /// The charts. Empty if no key of the matrix has numeric values.
 fn pictures(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
-    let figures = index.figures(Level::Compared).filter(|figure| figure.is_compared());
+    let metrics = index.metrics(Level::Compared).filter(|metric| metric.is_compared());
     let (heading, count, what, legends, charts) = if let Some(lines) = Lines::from_cells(cells) {
-        let charts: Vec<_> = figures.filter_map(|of| lines.chart(of)).collect();
+        let charts: Vec<_> = metrics.filter_map(|of| lines.chart(of)).collect();
         (format!("Over {}", lines.key()), lines.count(), "lines", legend(&lines.legend()), charts)
     } else {
         let count = cells.iter().flatten().count();
-        let charts = figures.filter_map(|of| interval_bars(cells, of)).collect();
+        let charts = metrics.filter_map(|of| interval_bars(cells, of)).collect();
         ("Charts".to_owned(), count, "bars", String::new(), charts)
     };
     if charts.is_empty() {
@@ -127,15 +127,15 @@ fn pictures(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
         String::new()
     };
     let inside = format!(
-        "<p class=\"note\">Means of the valid runs. The thin lines are 95 % confidence intervals. Figures that are 0 everywhere \
+        "<p class=\"note\">Means of the valid runs. The thin lines are 95 % confidence intervals. Metrics that are 0 everywhere \
          are left out. An open mark with an arrow is a {BOUND}.{few}</p>\n{legends}<div class=\"charts\">\n{}</div>\n",
-        charts.iter().map(figure).collect::<String>()
+        charts.iter().map(metric).collect::<String>()
     );
     section_of(&heading, "pictures", &inside)
 }
 
 fn footer() -> String {
-    "<footer>\n<p>The main figures of each run are in <a href=\"./figures.csv\">figures.csv</a> for spreadsheets and in <a \
+    "<footer>\n<p>The main metrics of each run are in <a href=\"./figures.csv\">figures.csv</a> for spreadsheets and in <a \
      href=\"./index.json\">index.json</a> for scripts. <a href=\"./intervals.csv\">intervals.csv</a> has means with \
      confidence intervals. <a href=\"./scenario.toml\">scenario.toml</a> repeats all runs. <code>rumormill report DIR</code> \
      creates this page again from the results.</p>\n</footer>\n"

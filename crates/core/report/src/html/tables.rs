@@ -1,14 +1,14 @@
-use rumormill_metrics::{Figure, Section, VariantResult};
+use rumormill_metrics::{Metric, Section, VariantResult};
 
 use crate::{
     chart::escape,
-    figures::{MARK, shown},
+    metrics::{MARK, shown},
 };
 
-/// A table with figures in rows and one column per variant. Each cell has the path of its figure in
+/// A table with metrics in rows and one column per variant. Each cell has the path of its metric in
 /// `result.json`.
-pub(super) fn key(figures: &[Figure], variants: &[VariantResult]) -> String {
-    table("key", variants, &format!("<tbody>\n{}</tbody>\n", rows(figures, variants)))
+pub(super) fn key(metrics: &[Metric], variants: &[VariantResult]) -> String {
+    table("key", variants, &format!("<tbody>\n{}</tbody>\n", rows(metrics, variants)))
 }
 
 /// A table like that of [`key`], with a heading for each section.
@@ -20,7 +20,7 @@ pub(super) fn all(sections: &[Section], variants: &[VariantResult]) -> String {
                 "<tbody>\n<tr><th scope=\"rowgroup\" colspan=\"{}\">{}</th></tr>\n{}</tbody>\n",
                 variants.len() + 1,
                 escape(section.title),
-                rows(&section.figures, variants)
+                rows(&section.metrics, variants)
             )
         })
         .collect();
@@ -35,21 +35,21 @@ fn table(class: &str, variants: &[VariantResult], bodies: &str) -> String {
     )
 }
 
-fn rows(figures: &[Figure], variants: &[VariantResult]) -> String {
+fn rows(metrics: &[Metric], variants: &[VariantResult]) -> String {
     let mut rows = String::new();
-    for figure in figures {
+    for metric in metrics {
         let cells: String =
-            (0..).zip(variants).map(|(index, variant)| cell(figure, index, variant)).collect();
-        rows += &format!("<tr><th scope=\"row\">{}</th>{cells}</tr>\n", escape(&figure.label));
+            (0..).zip(variants).map(|(index, variant)| cell(metric, index, variant)).collect();
+        rows += &format!("<tr><th scope=\"row\">{}</th>{cells}</tr>\n", escape(&metric.label));
     }
     rows
 }
 
-fn cell(figure: &Figure, index: usize, variant: &VariantResult) -> String {
-    let text = escape(&shown(variant, figure)).replace(MARK, "<span class=\"mark\"> !</span>");
-    let Some(measured) = figure.get(variant) else { return format!("<td>{text}</td>") };
-    let path = if measured.is_of_all { figure.path_of_all() } else { figure.path.clone() };
-    let (path, unit, value) = (escape(&path), format!("{:?}", figure.unit).to_lowercase(), measured.value);
+fn cell(metric: &Metric, index: usize, variant: &VariantResult) -> String {
+    let text = escape(&shown(variant, metric)).replace(MARK, "<span class=\"mark\"> !</span>");
+    let Some(measured) = metric.get(variant) else { return format!("<td>{text}</td>") };
+    let path = if measured.is_of_all { metric.path_of_all() } else { metric.path.clone() };
+    let (path, unit, value) = (escape(&path), format!("{:?}", metric.unit).to_lowercase(), measured.value);
     format!(
         "<td data-variant=\"{index}\" data-path=\"{path}\" data-unit=\"{unit}\" data-value=\"{value}\">{text}</td>"
     )

@@ -7,7 +7,7 @@ pub(super) fn verdict(result: &RunResult) -> String {
     let verdict = &result.verdict;
     let reasons = sentences("Reasons", "reason", &said_once(&verdict.reasons, &result.variants));
     if verdict.only_times {
-        let meaning = "The machine was busy. The bytes are valid, but figures marked ! describe the machine and not the protocol.";
+        let meaning = "The machine was busy. The bytes are valid, but metrics marked ! describe the machine and not the protocol.";
         return section(verdict.status, "Times not valid: saturated", meaning, &reasons);
     }
     stated(verdict.status, &reasons)
@@ -22,13 +22,13 @@ pub(super) fn warnings(result: &RunResult) -> String {
 /// The explanation of a status, followed by `more`.
 pub(super) fn stated(status: VerdictStatus, more: &str) -> String {
     let (heading, meaning) = match status {
-        VerdictStatus::Valid => ("Valid", "The figures describe the protocol."),
+        VerdictStatus::Valid => ("Valid", "The metrics describe the protocol."),
         VerdictStatus::Saturated => (
             "Not valid: saturated",
-            "The machine was overloaded, so the figures describe the machine and not the protocol.",
+            "The machine was overloaded, so the metrics describe the machine and not the protocol.",
         ),
         VerdictStatus::Invalid => {
-            ("Not valid: invalid", "Data is missing, so the figures say nothing about the protocol.")
+            ("Not valid: invalid", "Data is missing, so the metrics say nothing about the protocol.")
         }
     };
     section(status, heading, meaning, more)

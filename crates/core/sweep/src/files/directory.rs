@@ -159,7 +159,7 @@ impl RunDirectory {
     }
 
     fn try_writing(&self) -> io::Result<()> {
-        let trial = draft(&self.path.join("trial"));
+        let trial = builder(&self.path.join("trial"));
         File::create(&trial)?;
         fs::remove_file(&trial)
     }
@@ -209,19 +209,19 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
         return fs::write(path, content);
     }
-    let draft = draft(path);
-    let written = File::create(&draft)
+    let builder = builder(path);
+    let written = File::create(&builder)
         .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_all()))
-        .and_then(|()| fs::rename(&draft, path));
+        .and_then(|()| fs::rename(&builder, path));
     if written.is_err() {
         // Report the first error, not one from the clean-up.
-        let _ = fs::remove_file(&draft);
+        let _ = fs::remove_file(&builder);
     }
     written
 }
 
 /// The temporary path of a file while it is written.
-fn draft(path: &Path) -> PathBuf {
+fn builder(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.{}", process::id()))
 }

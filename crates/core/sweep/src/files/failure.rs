@@ -11,7 +11,7 @@ fn is_full(error: &io::Error) -> bool {
 /// The error of a command that has started.
 pub fn failed(what: &str, error: &io::Error) -> Error {
     let why = if is_full(error) { "the disk is full".to_owned() } else { error.to_string() };
-    Error::Undone(format!("{what}: {why}"))
+    Error::Failed(format!("{what}: {why}"))
 }
 
 /// The error for a path that the user has to correct. A full disk is no wrong input.

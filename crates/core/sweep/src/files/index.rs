@@ -37,7 +37,7 @@ pub fn read(directory: &Path) -> Result<Option<Index>, String> {
         if !is_below(directory, &run.directory) {
             return Err(format!("{name} names \"{}\", which is not below it", run.directory));
         }
-        // Two paths can lead to one directory. Kept figures of `reproduce` have no directories.
+        // Two paths can lead to one directory. Kept metrics of `reproduce` have no directories.
         let is_again = directory.join(&run.directory).canonicalize().is_ok_and(|real| !named.insert(real));
         if is_again {
             return Err(format!("{name} names \"{}\" more than once", run.directory));

@@ -5,14 +5,14 @@ use rumormill_harness::Error;
 use super::{Existing, RunDirectory};
 
 /// The name of the directory with files that are not complete.
-const DRAFT: &str = ".unfinished-answer";
+const BUILDER: &str = ".unfinished-answer";
 
 /// A new directory for the answer of a command. Its files appear all together at the end. After an error or an interruption, none is left,
 /// and the same directory can be used again.
 pub struct NewDirectory {
     home: RunDirectory,
     /// The place of the files until the end.
-    pub draft: RunDirectory,
+    pub builder: RunDirectory,
 }
 
 impl NewDirectory {
@@ -23,13 +23,13 @@ impl NewDirectory {
     pub fn claim(asked: Option<&Path>, command: &str) -> Result<Self, Error> {
         let home = RunDirectory::claim(asked, Existing::Overwrite, command)?;
         // A command that was killed can have left one. It does not run any more, because the directory is locked.
-        let _ = fs::remove_dir_all(home.path().join(DRAFT));
+        let _ = fs::remove_dir_all(home.path().join(BUILDER));
         if !home.is_empty().is_ok_and(|empty| empty) {
             let directory = home.path().display();
             return Err(Error::BadInput(format!("--out {directory} is not empty: choose another directory")));
         }
-        let draft = home.within(DRAFT)?;
-        Ok(Self { home, draft })
+        let builder = home.within(BUILDER)?;
+        Ok(Self { home, builder })
     }
 
     /// The place of the files after the end.
@@ -42,14 +42,14 @@ impl NewDirectory {
     /// # Errors
     /// If a file cannot be moved.
     pub fn finish(&self) -> Result<(), Error> {
-        self.draft.move_into(&self.home)
+        self.builder.move_into(&self.home)
     }
 }
 
 impl Drop for NewDirectory {
     fn drop(&mut self) {
         // After `finish`, it does not exist.
-        let _ = fs::remove_dir_all(self.draft.path());
+        let _ = fs::remove_dir_all(self.builder.path());
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
         let asked = home.path().join("answer");
         let write = || {
             let answer = NewDirectory::claim(Some(&asked), "tune").expect("it is empty");
-            answer.draft.within("now").and_then(|now| now.write("result.json", b"{}")).expect("writable");
+            answer.builder.within("now").and_then(|now| now.write("result.json", b"{}")).expect("writable");
             assert!(!asked.join("now").exists());
             answer
         };

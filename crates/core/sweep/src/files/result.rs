@@ -36,5 +36,5 @@ pub fn read(path: &Path) -> Result<RunResult, String> {
 pub fn json(result: &RunResult) -> Result<String, Error> {
     serde_json::to_string_pretty(result)
         .map(|text| text + "\n")
-        .map_err(|error| Error::Undone(format!("the result cannot be written as JSON: {error}")))
+        .map_err(|error| Error::Failed(format!("the result cannot be written as JSON: {error}")))
 }

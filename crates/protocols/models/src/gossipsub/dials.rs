@@ -1,4 +1,4 @@
-//! The members that a node dials. Real nodes find them with a discovery service, such as discv5. Here the world names some members from time
+//! The members that a node dials. Real nodes find them with a discovery service, such as discv5. Here the backend names some members from time
 //! to time, and the node draws from them.
 
 use std::time::Duration;

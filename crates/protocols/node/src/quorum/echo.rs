@@ -31,7 +31,7 @@ pub(crate) struct Echo<T> {
 #[derive(Debug)]
 enum Answer<T> {
     /// The node waits for it.
-    Awaited,
+    CensoredHistogram,
     /// The node does not wait for it.
     Missing,
     Given(T),
@@ -42,7 +42,7 @@ impl<T: Tally> Echo<T> {
     pub(crate) fn new(parent: Option<NodeId>, own: T, asked: &[(NodeId, bool)], report_at: Time) -> Self {
         let mut answers = PeerMap::new();
         for &(peer, expected) in asked {
-            answers.insert(peer, if expected { Answer::Awaited } else { Answer::Missing });
+            answers.insert(peer, if expected { Answer::CensoredHistogram } else { Answer::Missing });
         }
         Self { parent, own, asked: answers, said: None, report_at: Some(report_at) }
     }
@@ -87,7 +87,7 @@ impl<T: Tally> Echo<T> {
     /// The parent and the report for it, if all peers have answered or it is time.
     pub(crate) fn report(&mut self, now: Time) -> Option<(NodeId, T)> {
         let at = self.report_at?;
-        let complete = !self.asked.iter().any(|(_, answer)| matches!(answer, Answer::Awaited));
+        let complete = !self.asked.iter().any(|(_, answer)| matches!(answer, Answer::CensoredHistogram));
         if !complete && now < at {
             return None;
         }

@@ -25,7 +25,7 @@ use super::{
     echo::Echo,
     electorate,
     messages::{Ballot, Promises, Proposal, ProposalBody},
-    recall::{CENSUS, RECALL, is_recall, recollection},
+    recall::{RECALL, SNAPSHOT, is_recall, recollection},
     receivers,
 };
 use crate::{
@@ -77,7 +77,7 @@ struct Slot {
     heard: u64,
     accepted: Option<(Ballot, Value)>,
     settled: Option<Settled>,
-    campaign: Option<Campaign>,
+    sweep: Option<Sweep>,
     wave: Option<(PaxosPhase, Echo<Promises>)>,
 }
 
@@ -102,7 +102,7 @@ type Generations = u32;
 
 /// This node's own attempts to settle a slot.
 #[derive(Debug)]
-struct Campaign {
+struct Sweep {
     value: Value,
     /// The present wave. `None` during a rest.
     wave: Option<PaxosPhase>,
@@ -114,7 +114,7 @@ struct Campaign {
     unanswered: u32,
 }
 
-impl Campaign {
+impl Sweep {
     const fn new(value: Value, until: Time) -> Self {
         Self { value, wave: None, generations: 0, until, attempts: 0, unanswered: 0 }
     }
@@ -128,7 +128,7 @@ impl Campaign {
 impl Slot {
     fn deadline(&self) -> Option<Time> {
         let echo = self.wave.as_ref().and_then(|(_, echo)| echo.deadline());
-        earliest([self.campaign.as_ref().map(|campaign| campaign.until), echo])
+        earliest([self.sweep.as_ref().map(|sweep| sweep.until), echo])
     }
 }
 
@@ -192,8 +192,8 @@ impl Consensus {
             self.recall(cx);
         }
         let Some(slot) = self.slot(number) else { return };
-        if slot.settled.is_none() && slot.campaign.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
-            slot.campaign = Some(Campaign::new(value, cx.now));
+        if slot.settled.is_none() && slot.sweep.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
+            slot.sweep = Some(Sweep::new(value, cx.now));
             self.advance(cx, number);
         }
     }
@@ -201,7 +201,7 @@ impl Consensus {
     /// Asks for the greatest slot, if this node needs to know it and has not asked yet.
     fn recall(&mut self, cx: &mut Context) {
         if !self.votes(u64::MAX) {
-            for slot in [RECALL, CENSUS] {
+            for slot in [RECALL, SNAPSHOT] {
                 self.propose(cx, slot, Arc::from([]));
             }
         }
@@ -216,42 +216,42 @@ impl Consensus {
         }
     }
 
-    /// The time of a campaign is over. After a failed ballot comes a rest, and after a rest the next ballot.
+    /// The time of a sweep is over. After a failed ballot comes a rest, and after a rest the next ballot.
     fn advance(&mut self, cx: &mut Context, number: u64) {
         let interval = cx.config.gossip_interval;
         let has_recalled = is_recall(number) && self.votes(number);
         let Some(slot) = self.open_slot(number) else { return };
-        // A campaign with earlier attempts always draws a random number here, even if it is not used.
-        let draw = match slot.campaign.as_ref().map_or(0, |campaign| campaign.attempts) {
+        // A sweep with earlier attempts always draws a random number here, even if it is not used.
+        let draw = match slot.sweep.as_ref().map_or(0, |sweep| sweep.attempts) {
             0 => 0.0,
             attempts => cx.random[NodePart::Quorum]
                 .random_range(0.0..f64::from(1u32 << attempts.min(REST_DOUBLINGS_MAX))),
         };
         if has_recalled {
-            slot.campaign = None;
+            slot.sweep = None;
         }
-        let Some(campaign) = slot.campaign.as_mut().filter(|campaign| campaign.until <= cx.now) else {
+        let Some(sweep) = slot.sweep.as_mut().filter(|sweep| sweep.until <= cx.now) else {
             return;
         };
-        if let Some(wave) = campaign.wave {
+        if let Some(wave) = sweep.wave {
             let answers = slot.wave.as_ref().filter(|(present, _)| *present == wave);
             let any = answers.is_some_and(|(_, echo)| echo.any_answered());
-            campaign.unanswered = if any { 0 } else { campaign.unanswered + 1 };
+            sweep.unanswered = if any { 0 } else { sweep.unanswered + 1 };
         }
         // A node that has not joined yet would be a majority of its own.
-        if campaign.wave.take().is_some() || cx.stage != Stage::Running {
-            campaign.until = cx.now + (interval * REST_INTERVALS).mul_f64(1.0 + draw);
+        if sweep.wave.take().is_some() || cx.stage != Stage::Running {
+            sweep.until = cx.now + (interval * REST_INTERVALS).mul_f64(1.0 + draw);
             return;
         }
         let Some(next) = slot.heard.max(slot.promised.number).checked_add(1) else {
-            slot.campaign = None;
+            slot.sweep = None;
             return;
         };
         let wave = PaxosPhase { ballot: Ballot { number: next, by: cx.start.me }, accept: false };
         let (electorate, generations) = (electorate(cx), cx.members.generations());
-        (campaign.wave, campaign.generations) = (Some(wave), generations);
-        campaign.attempts += 1;
-        campaign.until = cx.now + campaign.patience(interval);
+        (sweep.wave, sweep.generations) = (Some(wave), generations);
+        sweep.attempts += 1;
+        sweep.until = cx.now + sweep.patience(interval);
         slot.promised = wave.ballot;
         self.begin_wave(cx, None, number, wave, &ProposalBody::Prepare { electorate, generations });
         self.count(cx, number);
@@ -267,7 +267,7 @@ impl Consensus {
         said: &ProposalBody,
     ) {
         let peers = receivers(cx, parent);
-        let votes = self.votes(number) || number == CENSUS;
+        let votes = self.votes(number) || number == SNAPSHOT;
         let recalled = is_recall(number).then(|| recollection(self.latest));
         let Some(slot) = self.open_slot(number) else { return };
         let own = Promises {
@@ -366,10 +366,10 @@ impl Consensus {
             let before = echo.total().count;
             // Late answers within this time are reported together.
             echo.answered(cx.now, from, tally, interval / 4);
-            if let Some(campaign) = slot.campaign.as_mut().filter(|campaign| campaign.wave == Some(wave))
+            if let Some(sweep) = slot.sweep.as_mut().filter(|sweep| sweep.wave == Some(wave))
                 && echo.total().count > before
             {
-                campaign.until = campaign.until.max(cx.now + campaign.patience(interval));
+                sweep.until = sweep.until.max(cx.now + sweep.patience(interval));
             }
             self.report(cx, number);
             self.count(cx, number);
@@ -391,11 +391,11 @@ impl Consensus {
     fn count(&mut self, cx: &mut Context, number: u64) {
         let (electorate, generations) = (cx.members.electorate(), cx.members.generations());
         let Some(slot) = self.open_slot(number) else { return };
-        let (Some(campaign), Some((wave, echo))) = (&mut slot.campaign, &slot.wave) else { return };
+        let (Some(sweep), Some((wave, echo))) = (&mut slot.sweep, &slot.wave) else { return };
         let wave = *wave;
         let promises = echo.total();
-        let enough = if number == CENSUS { electorate } else { electorate / 2 + 1 };
-        if campaign.wave != Some(wave) || (promises.count as usize) < enough {
+        let enough = if number == SNAPSHOT { electorate } else { electorate / 2 + 1 };
+        if sweep.wave != Some(wave) || (promises.count as usize) < enough {
             return;
         }
         if wave.accept {
@@ -404,15 +404,15 @@ impl Consensus {
             }
             return;
         }
-        if campaign.generations != generations {
+        if sweep.generations != generations {
             // This node has heard of a restart since. Its own vote would not count.
             return;
         }
         // A value that any node accepted may be settled already.
-        let value = promises.accepted.map_or_else(|| campaign.value.clone(), |(_, value)| value);
+        let value = promises.accepted.map_or_else(|| sweep.value.clone(), |(_, value)| value);
         let wave = PaxosPhase { accept: true, ..wave };
-        campaign.wave = Some(wave);
-        campaign.until = cx.now + campaign.patience(cx.config.gossip_interval);
+        sweep.wave = Some(wave);
+        sweep.until = cx.now + sweep.patience(cx.config.gossip_interval);
         if is_recall(number) {
             self.recalled(&value);
         } else {
@@ -425,7 +425,7 @@ impl Consensus {
     fn settle(&mut self, cx: &mut Context, number: u64, from: Option<NodeId>, value: &Value) {
         let Some(slot) = self.open_slot(number) else { return };
         let ballot = slot.promised;
-        (slot.campaign, slot.wave, slot.accepted) = (None, None, None);
+        (slot.sweep, slot.wave, slot.accepted) = (None, None, None);
         let name = mix_bytes(value);
         slot.settled = Some(Settled { value: value.clone(), hash: mix2(number, name) });
         self.open.remove(&number);
@@ -453,10 +453,10 @@ impl Consensus {
 fn give_way(cx: &mut Context, slot: &mut Slot, round: Duration) {
     let patience = (cx.config.gossip_interval * PATIENCE_INTERVALS).max(2 * round);
     let until = cx.now + patience + patience.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));
-    if let Some(campaign) = &mut slot.campaign {
-        (campaign.wave, campaign.until) = (None, until);
+    if let Some(sweep) = &mut slot.sweep {
+        (sweep.wave, sweep.until) = (None, until);
     } else if let Some((_, value)) = &slot.accepted {
-        slot.campaign = Some(Campaign::new(value.clone(), until));
+        slot.sweep = Some(Sweep::new(value.clone(), until));
     }
 }
 

@@ -29,7 +29,7 @@ const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3_600);
 pub(super) fn variants(
     strategies: &[Strategy],
     scenario: &Scenario,
-    world: &Arc<dyn Backend>,
+    backend: &Arc<dyn Backend>,
     registry: &Registry,
 ) -> Result<Vec<Variant>, Error> {
     refuse_own_strategy(scenario)?;
@@ -38,7 +38,7 @@ pub(super) fn variants(
     let mut reductions = Vec::new();
     for &strategy in strategies {
         let scenario = with_strategy(scenario, strategy, asked_interval, registry)?;
-        reductions.extend(world.reduction(&Variant::new(scenario, factory, Arc::clone(world))));
+        reductions.extend(backend.reduction(&Variant::new(scenario, factory, Arc::clone(backend))));
     }
     // Without a possible interval, the check of the backend refuses the cluster and says why.
     reductions.retain(|reduction| Duration::from_micros(reduction.used_interval_us) <= INTERVAL_MAX);
@@ -53,7 +53,7 @@ pub(super) fn variants(
             name: strategy.name(),
             reduction,
             warnings: reduction.iter().map(Reduction::problem).collect(),
-            ..Variant::new(scenario, factory, Arc::clone(world))
+            ..Variant::new(scenario, factory, Arc::clone(backend))
         };
         lengthen_warm_up(&mut variant, strategy);
         variant.replication = Some(replication(strategy, &variant.scenario));
@@ -68,7 +68,7 @@ fn lengthen_warm_up(variant: &mut Variant, strategy: Strategy) {
     *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
     if *warm_up < needed {
         variant.warnings.push(Problem::warning(format!(
-            "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the figures can be too low. Set \
+            "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the metrics can be too low. Set \
              phases.warm_up to that time, or use --on sim.",
             format_duration(*warm_up),
             format_duration(needed)

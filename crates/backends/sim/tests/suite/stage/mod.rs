@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Cluster, NodeCensus, Stamped};
+use rumormill_harness::{Action, Cluster, NodeSnapshot, TimedEvent};
 use rumormill_net::{NetworkConfig, Path, QuicTemplate, Zones, tls::null, transport};
 use rumormill_node::{Config, Node, Pool};
 use rumormill_protocol::{Command, IpVersion, LinkConfig, NodeId, WarmBoot, make_nodes};
@@ -84,12 +84,12 @@ pub(crate) fn act(cluster: &mut dyn Cluster, node: usize, action: Action) {
 }
 
 /// Runs the cluster for this many seconds, and returns its events.
-pub(crate) fn live(cluster: &mut dyn Cluster, seconds: f64) -> Vec<Stamped> {
+pub(crate) fn live(cluster: &mut dyn Cluster, seconds: f64) -> Vec<TimedEvent> {
     let until = cluster.now() + Duration::from_secs_f64(seconds);
     cluster.advance_to(until).expect("a simulation cannot fail");
     let mut events = Vec::new();
     cluster.drain_events(&mut |event| events.push(event));
-    events.sort_by_key(|event: &Stamped| (event.at, event.node));
+    events.sort_by_key(|event: &TimedEvent| (event.at, event.node));
     events
 }
 
@@ -114,14 +114,14 @@ pub(crate) fn zones(nodes: usize) -> Arc<Zones> {
 /// Checks that the bytes to all zones add up to all bytes on the wire.
 pub(crate) fn bytes_to_all_zones_are_all_bytes(cluster: &mut dyn Cluster, ip: IpVersion) {
     let mut to_zones = [0; 2];
-    for NodeCensus { ledger, .. } in cluster.census().expect("simulated clusters go on").nodes {
-        assert_eq!(ledger.wire_bytes_to_zones.iter().sum::<u64>(), ledger.wire_bytes(ip));
-        to_zones.iter_mut().zip(&ledger.wire_bytes_to_zones).for_each(|(all, bytes)| *all += bytes);
+    for NodeSnapshot { traffic_counters, .. } in cluster.snapshot().expect("simulated clusters go on").nodes {
+        assert_eq!(traffic_counters.wire_bytes_to_zones.iter().sum::<u64>(), traffic_counters.wire_bytes(ip));
+        to_zones.iter_mut().zip(&traffic_counters.wire_bytes_to_zones).for_each(|(all, bytes)| *all += bytes);
     }
     assert!(to_zones.iter().all(|bytes| *bytes > 0));
 }
 
 /// The hash of all events.
 pub(crate) fn event_hash(cluster: &mut dyn Cluster) -> String {
-    cluster.census().expect("a simulation cannot fail").event_hash.expect("simulated runs have a hash")
+    cluster.snapshot().expect("a simulation cannot fail").event_hash.expect("simulated runs have a hash")
 }

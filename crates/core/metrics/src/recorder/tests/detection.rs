@@ -69,15 +69,15 @@ fn a_false_death_after_the_measured_phase_counts_too() {
         events.extend(until.map(|until| (until, 0, Event::Alive(NodeId(1)))));
         let (early, late): (Vec<_>, Vec<_>) = events.into_iter().partition(|(at, ..)| *at < 1_000);
         let mut recorder = recorder(&early);
-        recorder.begin_measured(TimedCensus::default());
+        recorder.begin_measured(TimedSnapshot::default());
         feed(&mut recorder, &late);
         let held = if until.is_some() { Status::Alive } else { Status::Dead };
         inspect(&mut recorder, 0, [Status::Alive, held, Status::Alive], 0);
         let detection = detected(&recorder);
         // The sentence, the table and `explain` have the same cases.
-        let concerns =
-            result(&recorder).concerns.iter().filter(|one| one.kind == ConcernKind::FalseDeath).count();
-        let counts = [detection.deaths_in_reach.map_or(0, |deaths| deaths.nodes), concerns as u64];
+        let anomalies =
+            result(&recorder).anomalies.iter().filter(|one| one.kind == AnomalyKind::FalseDeath).count();
+        let counts = [detection.deaths_in_reach.map_or(0, |deaths| deaths.nodes), anomalies as u64];
         assert_eq!(counts, [detection.false_positives; 2]);
         detection.false_positives
     };
@@ -126,7 +126,7 @@ fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it(
         if let Some(at) = until.filter(|&at| at < 1_000) {
             feed(&mut recorder, &end(at));
         }
-        recorder.begin_measured(TimedCensus::default());
+        recorder.begin_measured(TimedSnapshot::default());
         if let Some(at) = until.filter(|&at| at >= 1_000) {
             feed(&mut recorder, &end(at));
         }

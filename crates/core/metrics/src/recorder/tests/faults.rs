@@ -76,10 +76,10 @@ fn an_observer_in_a_fault_is_not_healthy() {
 
 /// A recorder for a scenario with this fault, which begins with the measured phase.
 fn recurring(fault: &str) -> Recorder {
-    let mut draft = draft();
-    draft.set("cluster.nodes=3").expect("a valid setting");
-    draft.set(&format!("fault=[{fault}]")).expect("a valid fault");
-    let faults = draft.finish().expect("a valid scenario").plan.faults;
+    let mut builder = builder();
+    builder.set("cluster.nodes=3").expect("a valid setting");
+    builder.set(&format!("fault=[{fault}]")).expect("a valid fault");
+    let faults = builder.finish().expect("a valid scenario").plan.faults;
     let mut recorder = cluster(3, 0, faults);
     recorder.begin(0, ms(1_000));
     recorder

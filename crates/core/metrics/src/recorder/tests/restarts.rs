@@ -171,11 +171,11 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
     let bound = result(&recorder).turnover.restart_missing_us.at_least.expect("node 0 still misses it");
     assert!(bound.missing == 1 && near(bound.max, 8_000_000), "{bound:?}");
     feed(&mut recorder, &[knows(7_500, 0, 2)]);
-    let turnover = result(&recorder).turnover;
-    assert_eq!((turnover.restarts, turnover.restarts_declared_dead), (1, 1));
-    assert!(near(turnover.restart_dead_us.max, 1_000_000), "{turnover:?}");
-    assert!(near(turnover.restart_missing_us.max, 4_500_000), "{turnover:?}");
-    assert_eq!((turnover.restart_missing_us.count, turnover.restart_missing_us.at_least), (1, None));
+    let churn = result(&recorder).turnover;
+    assert_eq!((churn.restarts, churn.restarts_declared_dead), (1, 1));
+    assert!(near(churn.restart_dead_us.max, 1_000_000), "{churn:?}");
+    assert!(near(churn.restart_missing_us.max, 4_500_000), "{churn:?}");
+    assert_eq!((churn.restart_missing_us.count, churn.restart_missing_us.at_least), (1, None));
 }
 
 #[test]
@@ -186,10 +186,10 @@ fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
     feed(&mut recorder, &[0, 1].map(|observer| (2_000, observer, Event::Left(NodeId(2)))));
     recorder.end(0, ms(7_000));
     feed(&mut recorder, &[0, 1].map(|observer| knows(7_000, observer, 2)));
-    let turnover = result(&recorder).turnover;
-    assert_eq!((turnover.left, turnover.restarts, turnover.restarts_declared_dead), (0, 1, 0));
-    assert_eq!((turnover.restart_dead_us.count, turnover.restart_dead_us.at_least), (0, None));
-    assert!(near(turnover.restart_missing_us.max, 5_000_000), "{turnover:?}");
+    let churn = result(&recorder).turnover;
+    assert_eq!((churn.left, churn.restarts, churn.restarts_declared_dead), (0, 1, 0));
+    assert_eq!((churn.restart_dead_us.count, churn.restart_dead_us.at_least), (0, None));
+    assert!(near(churn.restart_missing_us.max, 5_000_000), "{churn:?}");
 }
 
 /// Node 2 stops twice. Nobody notices the first time. The second time, node 1 declares it dead after it has started again.
@@ -208,10 +208,10 @@ fn each_stop_that_others_notice_is_an_absence() {
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
     feed(&mut recorder, &[knows(6_100, 0, 2), dead(6_500, 1), knows(6_700, 1, 2)]);
-    let turnover = result(&recorder).turnover;
-    assert_eq!((turnover.restarts, turnover.restarts_declared_dead), (2, 1));
-    assert!(near(turnover.restart_dead_us.max, 1_500_000), "{turnover:?}");
-    assert!(near(turnover.restart_missing_us.max, 200_000), "{turnover:?}");
+    let churn = result(&recorder).turnover;
+    assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
+    assert!(near(churn.restart_dead_us.max, 1_500_000), "{churn:?}");
+    assert!(near(churn.restart_missing_us.max, 200_000), "{churn:?}");
 }
 
 /// Node 2 stops again before node 0 knows its new life.
@@ -224,9 +224,9 @@ fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
     feed(&mut recorder, &[knows(7_000, 0, 2)]);
-    let turnover = result(&recorder).turnover;
-    assert_eq!((turnover.restarts, turnover.restarts_declared_dead), (2, 1));
-    assert!(near(turnover.restart_missing_us.max, 4_000_000), "{turnover:?}");
+    let churn = result(&recorder).turnover;
+    assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
+    assert!(near(churn.restart_missing_us.max, 4_000_000), "{churn:?}");
 }
 
 #[test]
@@ -236,8 +236,8 @@ fn a_run_that_ends_before_the_restart_gives_lower_bounds() {
     let bound = result(&recorder).turnover.restart_dead_us.at_least.expect("nobody has noticed the stop");
     assert!(near(bound.max, 9_000_000), "{bound:?}");
     feed(&mut recorder, &[dead(4_000, 0)]);
-    let turnover = result(&recorder).turnover;
-    assert_eq!((turnover.restarts_declared_dead, turnover.restart_dead_us.at_least), (1, None));
-    let bound = turnover.restart_missing_us.at_least.expect("it is still down");
+    let churn = result(&recorder).turnover;
+    assert_eq!((churn.restarts_declared_dead, churn.restart_dead_us.at_least), (1, None));
+    let bound = churn.restart_missing_us.at_least.expect("it is still down");
     assert!(near(bound.max, 7_000_000), "{bound:?}");
 }

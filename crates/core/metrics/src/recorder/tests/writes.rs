@@ -166,7 +166,7 @@ fn the_last_delivery_is_followed_back_to_the_writer() {
     for (at, node, from, links_us) in [(2_010, 1, 0, 0), (2_100, 2, 1, 40_000)] {
         let times = TransitTimes { distance_us: 10_000, links_us, ..TransitTimes::default() };
         let delivery = Some(Delivery { from: NodeId(from), times });
-        recorder.event(Stamped {
+        recorder.event(TimedEvent {
             at: ms(at),
             node: NodeId(node),
             event: Event::Received(dot(0, 1)),

@@ -1,6 +1,6 @@
 use rand::RngExt;
 use rumormill_protocol::{Random, generator};
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
 use super::*;
 use crate::{Environment, METHOD_VERSION, RecoveryAtLeast, SCHEMA_VERSION, Summary, Verdict};
@@ -9,7 +9,7 @@ use crate::{Environment, METHOD_VERSION, RecoveryAtLeast, SCHEMA_VERSION, Summar
 const WIRE_NOISE: f64 = 0.01;
 const DETECT_NOISE: f64 = 0.03;
 
-/// A run whose figures are those of the old version times these factors.
+/// A run whose metrics are those of the old version times these factors.
 fn run(wire: f64, detect: f64, chance: &mut Random) -> RunResult {
     let mut variant =
         VariantResult { name: "one".into(), nodes: 20, measured_seconds: 10.0, ..VariantResult::default() };
@@ -23,7 +23,7 @@ fn run(wire: f64, detect: f64, chance: &mut Random) -> RunResult {
         method_version: METHOD_VERSION,
         tool: "rumormill".into(),
         seed: 1,
-        world: WorldKind::Programs,
+        backend: BackendKind::Programs,
         scenario: "versions".into(),
         scenario_toml: None,
         changed_settings: None,
@@ -39,7 +39,7 @@ fn normal(chance: &mut Random) -> f64 {
     (0..12).map(|_| chance.random::<f64>()).sum::<f64>() - 6.0
 }
 
-/// Repeats both versions until all figures are decided, at most 10 times. Returns the answers and the number of runs.
+/// Repeats both versions until all metrics are decided, at most 10 times. Returns the answers and the number of runs.
 fn decide(wire: f64, detect: f64, counted: &[CountedRuns], seed: u64) -> (Vec<VersionAnswer>, usize) {
     let mut chance = generator(seed);
     let (mut old, mut new) = (Vec::new(), Vec::new());
@@ -104,11 +104,11 @@ fn fewer_bytes_are_better() {
 }
 
 #[test]
-fn a_limit_excuses_only_its_own_figure() {
+fn a_limit_excuses_only_its_own_metric() {
     let counted = CountedRuns::new(&[limit("bandwidth <= +30%")], &[]);
     assert!(!decide(1.1, 1.0, &counted, 1).0.contains(&VersionAnswer::Worse));
     assert!(decide(1.1, 2.0, &counted, 1).0.contains(&VersionAnswer::Worse));
-    let only = CountedRuns::new(&[], &[Figure::find("bandwidth").expect("a figure")]);
+    let only = CountedRuns::new(&[], &[Metric::find("bandwidth").expect("a metric")]);
     assert_eq!(decide(1.0, 2.0, &only, 1).0, [VersionAnswer::Fine]);
 }
 
@@ -125,7 +125,7 @@ fn runs_on_a_busy_machine_count_only_for_bytes() {
         }
     }
     let found = growths(&usual(), &sides[0], &sides[1], 1);
-    let answers: Vec<_> = found.iter().map(|growth| (growth.figure.name.as_str(), growth.answer)).collect();
+    let answers: Vec<_> = found.iter().map(|growth| (growth.metric.name.as_str(), growth.answer)).collect();
     assert!(
         answers.contains(&("bandwidth", VersionAnswer::Worse))
             && answers.contains(&("detection", VersionAnswer::NotMeasured)),
@@ -148,7 +148,7 @@ fn runs_with_the_same_seed_are_compared_in_pairs() {
         }
     }
     let found = growths(&usual(), &old, &new, 1);
-    let wire = found.iter().find(|growth| growth.figure.name == "bandwidth").expect("it is counted");
+    let wire = found.iter().find(|growth| growth.metric.name == "bandwidth").expect("it is counted");
     assert_eq!(wire.answer, VersionAnswer::Worse, "{wire:?}");
 }
 
@@ -166,7 +166,7 @@ fn a_run_counts_only_with_its_counterpart() {
     old[1].verdict.status = VerdictStatus::Invalid;
     new[4].verdict.status = VerdictStatus::Invalid;
     let found = growths(&usual(), &old, &new, 1);
-    let wire = found.iter().find(|growth| growth.figure.name == "bandwidth").expect("it is counted");
+    let wire = found.iter().find(|growth| growth.metric.name == "bandwidth").expect("it is counted");
     assert!(wire.growth.is_some_and(|growth| (growth - 0.1).abs() < 0.05), "{wire:?}");
 }
 
@@ -183,7 +183,7 @@ fn a_burst_of_false_deaths_needs_more_runs() {
         }
     }
     let found = growths(&usual(), &sides[0], &sides[1], 1);
-    let deaths = found.iter().find(|growth| growth.figure.name == "false-dead").expect("it is counted");
+    let deaths = found.iter().find(|growth| growth.metric.name == "false-dead").expect("it is counted");
     assert_eq!(deaths.answer, VersionAnswer::Open, "{deaths:?}");
 }
 
@@ -207,7 +207,7 @@ fn a_fault_that_never_heals_and_lost_writes_are_found() {
     }
     let found = growths(&usual(), &old, &new, 1);
     for name in ["recovery", "missing"] {
-        let growth = found.iter().find(|growth| growth.figure.name == name).expect("it is counted");
+        let growth = found.iter().find(|growth| growth.metric.name == name).expect("it is counted");
         assert_eq!(growth.answer, VersionAnswer::Worse, "{growth:?}");
     }
 }

@@ -71,10 +71,10 @@ pub(super) fn election(reader: &mut Reader<'_>) -> Result<ElectionMessage, Decod
     let by = name(reader)?;
     let candidacy = Candidacy { term: reader.varint()?, epoch: reader.varint()?, by };
     let number = reader.varint()?;
-    let figure = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
+    let metric = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
     let said = match number & 1 {
-        0 => ElectionBody::Wave { electorate: figure },
-        _ => ElectionBody::Echo(Votes { count: figure, term: reader.varint()? }),
+        0 => ElectionBody::Wave { electorate: metric },
+        _ => ElectionBody::Echo(Votes { count: metric, term: reader.varint()? }),
     };
     Ok(ElectionMessage { candidacy, said })
 }

@@ -195,8 +195,8 @@ fn results_do_not_depend_on_shards() {
         for shards in numbers {
             let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--shards", shards]);
             hashes.push(variant["event_hash"].clone());
-            let (turnover, membership) = (&variant["turnover"], &variant["membership"]);
-            assert!(count(&turnover["joined"]) > 15 && count(&turnover["left"]) > 3, "{turnover}");
+            let (churn, membership) = (&variant["turnover"], &variant["membership"]);
+            assert!(count(&churn["joined"]) > 15 && count(&churn["left"]) > 3, "{churn}");
             assert_eq!(count(&membership["unknown_pairs"]) + count(&membership["phantom_pairs"]), 0);
             assert_eq!(
                 count(&membership["alive_pairs"]),
@@ -221,12 +221,12 @@ fn a_join_storm_heals_with_both_fidelities() {
                  at = \"2s\"\nkind = \"join_storm\"\nnodes = 30\n";
     let healed = ["message", "quic"].map(|fidelity| {
         let variant = run(home.path(), storm, &["--fidelity", fidelity]);
-        let turnover = &variant["turnover"];
-        assert_eq!((count(&turnover["known_us"]["count"]), count(&turnover["knows_us"]["count"])), (30, 30));
+        let churn = &variant["turnover"];
+        assert_eq!((count(&churn["known_us"]["count"]), count(&churn["knows_us"]["count"])), (30, 30));
         assert_eq!(count(&variant["membership"]["alive_pairs"]), 3_600);
         let healed = count(&variant["faults"][0]["healed_us"]);
         // Old and new nodes must know each other.
-        assert!(healed >= count(&turnover["known_us"]["max"]).saturating_sub(1_000), "{turnover}");
+        assert!(healed >= count(&churn["known_us"]["max"]).saturating_sub(1_000), "{churn}");
         healed
     });
     assert!(healed.iter().all(|&us| us < 15_000_000), "{healed:?}");
@@ -305,21 +305,21 @@ nodes = 4
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
     for protocol in ["consul", "rumormill", "foca", "chitchat", "all-to-all"] {
-        let turnover = run(home.path(), SCENARIO, &["--protocol", protocol])["turnover"].clone();
-        let of = |path: &str| count(turnover.pointer(path).expect("a figure"));
-        assert_eq!((of("/restarts"), of("/restarts_declared_dead")), (4, 4), "{protocol}: {turnover}");
+        let churn = run(home.path(), SCENARIO, &["--protocol", protocol])["turnover"].clone();
+        let of = |path: &str| count(churn.pointer(path).expect("a metric"));
+        assert_eq!((of("/restarts"), of("/restarts_declared_dead")), (4, 4), "{protocol}: {churn}");
         let (first, last) = (of("/restart_dead_us/min"), of("/restart_dead_us/max"));
-        assert!(first > 500_000 && last < 60_000_000, "{protocol}: {turnover}");
+        assert!(first > 500_000 && last < 60_000_000, "{protocol}: {churn}");
         // Both times add up to the 2 minutes, and some seconds until all know the node again.
         let least = of("/restart_missing_us/min") + last;
         let most = of("/restart_missing_us/max") + first;
-        assert!(least >= 119_900_000 && most < 130_000_000, "{protocol}: {turnover}");
+        assert!(least >= 119_900_000 && most < 130_000_000, "{protocol}: {churn}");
     }
     let leave = ["--protocol", "consul", "--set", "fault.kind=leave"];
-    let turnover = run(home.path(), SCENARIO, &leave)["turnover"].clone();
-    assert_eq!(count(&turnover["restarts_declared_dead"]), 0, "they said goodbye: {turnover}");
-    let missing = ["min", "max"].map(|key| count(&turnover["restart_missing_us"][key]));
-    assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{turnover}");
+    let churn = run(home.path(), SCENARIO, &leave)["turnover"].clone();
+    assert_eq!(count(&churn["restarts_declared_dead"]), 0, "they said goodbye: {churn}");
+    let missing = ["min", "max"].map(|key| count(&churn["restart_missing_us"][key]));
+    assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn}");
 }
 
 /// docker/libnetwork#2134: all seed nodes restart together, and find only each other.

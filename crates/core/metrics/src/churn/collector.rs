@@ -2,9 +2,9 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{Event, NodeId, Time};
 
-use super::{Turnover, restarts::Restarts};
+use super::{Churn, restarts::Restarts};
 use crate::{
-    Awaited,
+    CensoredHistogram,
     collector::{Collector, Departure, DepartureKind, Details, End, Observation},
     truth::{GroundTruth, Lives, Pair, Pending},
 };
@@ -13,7 +13,7 @@ use crate::{
 ///
 /// The times have no standard errors, because nodes that join at the same time are not independent.
 #[derive(Debug, Default)]
-pub(crate) struct TurnoverCollector {
+pub(crate) struct ChurnCollector {
     leaves: BTreeMap<NodeId, PendingLeave>,
     restarts: Restarts,
 }
@@ -25,8 +25,8 @@ struct PendingLeave {
     missed: Pending,
 }
 
-impl Collector for TurnoverCollector {
-    type Block = Turnover;
+impl Collector for ChurnCollector {
+    type Block = Churn;
 
     #[inline]
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
@@ -56,19 +56,16 @@ impl Collector for TurnoverCollector {
                 && self.leaves.values().all(|leave| leave.missed.complete().is_some())
     }
 
-    fn finish(&self, end: &End<'_>, details: &mut Details) -> Turnover {
+    fn finish(&self, end: &End<'_>, details: &mut Details) -> Churn {
         let GroundTruth { joins, lives, measured, .. } = end.truth;
-        details.concerns.extend(self.restarts.concern(measured.start));
-        let mut turnover = Turnover {
-            joined: joins.all().len() as u64,
-            left: self.leaves.len() as u64,
-            ..Turnover::default()
-        };
+        details.anomalies.extend(self.restarts.anomaly(measured.start));
+        let mut churn =
+            Churn { joined: joins.all().len() as u64, left: self.leaves.len() as u64, ..Churn::default() };
         if end.truth.has_partial_views {
-            return turnover;
+            return churn;
         }
-        let mut known = Awaited::default();
-        let mut knows = Awaited::default();
+        let mut known = CensoredHistogram::default();
+        let mut knows = CensoredHistogram::default();
         for (&node, join) in joins.all() {
             for (times, at) in [(&mut known, lives.known_again_at(node)), (&mut knows, join.knows.complete())]
             {
@@ -79,23 +76,23 @@ impl Collector for TurnoverCollector {
                 }
             }
         }
-        let mut missed = Awaited::default();
+        let mut missed = CensoredHistogram::default();
         for leave in self.leaves.values() {
             match leave.missed.complete() {
                 Some(at) => missed.came(at - leave.at),
                 None => missed.missing(end.at - leave.at),
             }
         }
-        turnover.known_us = known.summary();
-        turnover.knows_us = knows.summary();
-        turnover.missed_us = missed.summary();
-        turnover.data_us = lives.data_times(end.at).summary();
-        self.restarts.report(end.at, &mut turnover);
-        turnover
+        churn.known_us = known.summary();
+        churn.knows_us = knows.summary();
+        churn.missed_us = missed.summary();
+        churn.data_us = lives.data_times(end.at).summary();
+        self.restarts.report(end.at, &mut churn);
+        churn
     }
 }
 
-impl TurnoverCollector {
+impl ChurnCollector {
     fn gone(&mut self, at: Time, departure: &Departure, lives: &Lives) {
         let node = departure.node;
         if departure.was_throughout {

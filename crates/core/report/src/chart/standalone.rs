@@ -1,6 +1,6 @@
-//! Pictures as files, for slides and papers.
+//! Charts as files, for slides and papers.
 
-use rumormill_metrics::{Basis, Figure, Level, Record, RunResult, VerdictStatus};
+use rumormill_metrics::{Basis, Level, Metric, Record, RunResult, VerdictStatus};
 
 use super::{
     BOUND, Chart, Lines, WIDTH as CHART, answer, distribution, interval_bars,
@@ -20,9 +20,9 @@ use crate::{
 const MARGIN: f64 = 28.0;
 const GAP: f64 = 40.0;
 
-/// Width of the picture of a run, and of the column with the main figures.
+/// Width of the chart of a run, and of the column with the main metrics.
 const WIDTH: f64 = 900.0;
-const FIGURES: f64 = WIDTH - 2.0 * MARGIN - GAP - answer::WIDTH;
+const METRICS: f64 = WIDTH - 2.0 * MARGIN - GAP - answer::WIDTH;
 /// Width of a single chart for a slide.
 const SLIDE_WIDTH: f64 = 800.0;
 /// Height of a line of words.
@@ -33,11 +33,11 @@ const TITLE: f64 = 32.0;
 /// Room above the first row for the heading, and for each line of the legend.
 const LINE: f64 = 20.0;
 
-/// A question with its answer, and a picture beside it.
+/// A question with its answer, and a chart beside it.
 pub(super) struct ChartSection {
     pub(super) question: &'static str,
-    /// The figure in large letters, if one answers the question.
-    pub(super) figure: Option<String>,
+    /// The metric in large letters, if one answers the question.
+    pub(super) metric: Option<String>,
     pub(super) meaning: String,
     pub(super) picture: Option<Svg>,
 }
@@ -45,11 +45,11 @@ pub(super) struct ChartSection {
 impl ChartSection {
     /// The distance from the top to the first line of the meaning.
     const fn meaning_top(&self) -> f64 {
-        if self.figure.is_some() { 73.0 } else { 45.0 }
+        if self.metric.is_some() { 73.0 } else { 45.0 }
     }
 
     fn height(&self) -> f64 {
-        let text = self.meaning_top() - 11.0 + WORDS * lines(&self.meaning, FIGURES).len() as f64;
+        let text = self.meaning_top() - 11.0 + WORDS * lines(&self.meaning, METRICS).len() as f64;
         text.max(self.picture.as_ref().map_or(0.0, Svg::height) + 16.0) + 18.0
     }
 }
@@ -61,9 +61,9 @@ pub fn picture(result: &RunResult, records: &[Record]) -> Option<String> {
     let colour = strong_colour(&answers);
     for answer in answers {
         let picture = answer::answer(&answer, result, records);
-        let figure = answer.headline().map(str::to_owned);
+        let metric = answer.headline().map(str::to_owned);
         let Answer { question, meaning, .. } = answer;
-        sections.push(ChartSection { question, figure, meaning, picture });
+        sections.push(ChartSection { question, metric, meaning, picture });
     }
     let label = format!("{}: {}. {}", result.scenario, facts(result).join(", "), in_words(result));
     let introduction = strategies::answer(result).unwrap_or_else(|| story(result));
@@ -72,7 +72,7 @@ pub fn picture(result: &RunResult, records: &[Record]) -> Option<String> {
 
 /// The warning about a result that is not valid.
 fn doubt(result: &RunResult) -> Option<String> {
-    let which = if result.verdict.trusts(Basis::Bytes) { "times" } else { "figures" };
+    let which = if result.verdict.trusts(Basis::Bytes) { "times" } else { "metrics" };
     match result.verdict.status {
         VerdictStatus::Valid => None,
         status => Some(format!("The {which} are not valid: the run is {status}.")),
@@ -80,7 +80,7 @@ fn doubt(result: &RunResult) -> Option<String> {
 }
 
 /// One of the three histograms as an SVG file for a slide. `None` if the run has no samples of it.
-pub fn distribution_picture(which: Distribution, result: &RunResult, records: &[Record]) -> Option<String> {
+pub fn distribution_chart(which: Distribution, result: &RunResult, records: &[Record]) -> Option<String> {
     let inner = SLIDE_WIDTH - 2.0 * MARGIN;
     let chart = distribution(which, &result.variants, records, inner)?;
     let mut above: Vec<_> = lines(&story(result), inner).into_iter().map(|line| ("words", line)).collect();
@@ -126,10 +126,10 @@ pub(super) fn page(
     for section in sections {
         svg.line("grid", (MARGIN, top), (WIDTH - MARGIN, top));
         svg.text("question", Anchor::Start, (MARGIN, top + 24.0), section.question);
-        if let Some(figure) = &section.figure {
-            svg.text("figure", Anchor::Start, (MARGIN, top + 52.0), figure);
+        if let Some(metric) = &section.metric {
+            svg.text("figure", Anchor::Start, (MARGIN, top + 52.0), metric);
         }
-        for (line, text) in lines(&section.meaning, FIGURES).iter().enumerate() {
+        for (line, text) in lines(&section.meaning, METRICS).iter().enumerate() {
             svg.text(
                 "words",
                 Anchor::Start,
@@ -138,7 +138,7 @@ pub(super) fn page(
             );
         }
         if let Some(picture) = &section.picture {
-            svg.nest((MARGIN + FIGURES + GAP, top + 16.0), picture);
+            svg.nest((MARGIN + METRICS + GAP, top + 16.0), picture);
         }
         top += section.height();
     }
@@ -162,26 +162,26 @@ fn lines(text: &str, width: f64) -> Vec<String> {
     lines
 }
 
-/// Figures of a matrix as one SVG file. Without `wanted`, these are the main ones. `None` if no valid run has them.
-pub fn matrix_picture(index: &Index, wanted: &[Figure]) -> Option<String> {
+/// Metrics of a matrix as one SVG file. Without `wanted`, these are the main ones. `None` if no valid run has them.
+pub fn matrix_chart(index: &Index, wanted: &[Metric]) -> Option<String> {
     let cells = cells(index);
-    let mut figures = wanted.to_vec();
-    if figures.is_empty() {
-        figures.extend(index.figures(Level::Matrix).filter(|figure| figure.is_compared()).cloned());
+    let mut metrics = wanted.to_vec();
+    if metrics.is_empty() {
+        metrics.extend(index.metrics(Level::Matrix).filter(|metric| metric.is_compared()).cloned());
     }
     let panels = Lines::panels(&cells);
-    // The charts of each figure are one row.
+    // The charts of each metric are one row.
     let mut rows: Vec<Vec<Chart>> = Vec::new();
-    for figure in &figures {
+    for metric in &metrics {
         let mut ranges = Vec::new();
         for (_, lines) in &panels {
-            ranges.extend(lines.range(figure));
+            ranges.extend(lines.range(metric));
         }
         // All panels have the same axis, so that they can be compared.
         let mut row: Vec<Chart> = Vec::new();
         if let Some(range) = ranges.into_iter().reduce(ValueRange::with) {
             for (title, lines) in &panels {
-                let mut chart = lines.chart_within(figure, range, title);
+                let mut chart = lines.chart_within(metric, range, title);
                 if !row.is_empty() {
                     chart.title.clear();
                 }
@@ -189,7 +189,7 @@ pub fn matrix_picture(index: &Index, wanted: &[Figure]) -> Option<String> {
             }
         }
         if panels.is_empty() {
-            row.extend(interval_bars(&cells, figure));
+            row.extend(interval_bars(&cells, metric));
         }
         if !row.is_empty() {
             rows.push(row);
@@ -203,7 +203,7 @@ pub fn matrix_picture(index: &Index, wanted: &[Figure]) -> Option<String> {
         // Single charts fill two columns.
         rows = rows.concat().chunks(2).map(<[Chart]>::to_vec).collect();
     }
-    let has_bounds = index.has_bounds(&figures);
+    let has_bounds = index.has_bounds(&metrics);
     (!rows.is_empty()).then(|| arrange(&heading, &summarise_index(index), &legend, has_bounds, &rows))
 }
 

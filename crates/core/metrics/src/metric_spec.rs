@@ -5,9 +5,9 @@ use std::sync::Arc;
 use rumormill_protocol::Unit;
 
 use crate::{
-    Basis, Better, Family, Figure, Gap, Item, Level, MetricValue, Statistic, Summary, VariantResult,
+    Basis, Better, Family, Gap, Item, Level, Metric, MetricValue, Statistic, Summary, VariantResult,
     field::Field,
-    figure::{Cases, ErrorEstimate},
+    metric::{Cases, ErrorEstimate},
 };
 
 /// The properties that several rows of a family share.
@@ -16,7 +16,7 @@ pub(crate) struct MetricGroup {
     pub(crate) family: Family,
     pub(crate) basis: Basis,
     pub(crate) cases: Cases,
-    /// Whether the variant has the figures. Otherwise their fields only have defaults.
+    /// Whether the variant has the metrics. Otherwise their fields only have defaults.
     pub(crate) is_measured: fn(&VariantResult) -> bool,
 }
 
@@ -25,7 +25,7 @@ impl MetricGroup {
         Self { family, basis, cases, is_measured: |_| true }
     }
 
-    /// A row with one figure. `name` is for command lines, and `label` is for tables.
+    /// A row with one metric. `name` is for command lines, and `label` is for tables.
     pub(crate) const fn one(
         self,
         field: Field,
@@ -34,9 +34,9 @@ impl MetricGroup {
         unit: Unit,
         better: Better,
         level: Level,
-    ) -> FigureSpec {
+    ) -> MetricSpec {
         let error = ErrorEstimate::Recorded;
-        FigureSpec { group: self, field, name, label, suffix: Suffix::None, unit, better, level, error }
+        MetricSpec { group: self, field, name, label, suffix: Suffix::None, unit, better, level, error }
     }
 
     /// A row with the percentiles of times, and the levels of the median and of the 99th percentile. The short name alone means the median.
@@ -54,9 +54,9 @@ impl MetricGroup {
     }
 }
 
-/// The row of one figure, such as [`bandwidth::WIRE`](crate::bandwidth::WIRE).
+/// The row of one metric, such as [`bandwidth::WIRE`](crate::bandwidth::WIRE).
 #[derive(Clone, Copy, Debug)]
-pub struct FigureSpec {
+pub struct MetricSpec {
     group: MetricGroup,
     field: Field,
     name: &'static str,
@@ -68,7 +68,7 @@ pub struct FigureSpec {
     error: ErrorEstimate,
 }
 
-/// The texts of a figure that end with the key of its statistic.
+/// The texts of a metric that end with the key of its statistic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Suffix {
     None,
@@ -76,7 +76,7 @@ enum Suffix {
     NameAndLabel,
 }
 
-impl FigureSpec {
+impl MetricSpec {
     /// The path in a variant of `result.json`.
     pub fn path(self) -> String {
         match self.field.statistic {
@@ -85,11 +85,11 @@ impl FigureSpec {
         }
     }
 
-    /// The figure.
-    pub fn figure(self) -> Figure {
+    /// The metric.
+    pub fn metric(self) -> Metric {
         let Self { group, field, name, label, suffix, unit, better, level, error } = self;
         let key = field.statistic.map_or("", Statistic::key);
-        Figure {
+        Metric {
             path: self.path(),
             name: if suffix == Suffix::NameAndLabel { format!("{name}-{key}") } else { name.to_owned() },
             label: if suffix == Suffix::None { label.to_owned() } else { format!("{label}, {key}") },
@@ -108,7 +108,7 @@ impl FigureSpec {
         }
     }
 
-    /// The gap of nodes that do not report the figure.
+    /// The gap of nodes that do not report the metric.
     pub fn gap(self) -> Gap {
         Gap::Field(self.field.path.to_owned())
     }
@@ -136,9 +136,9 @@ impl FigureSpec {
     }
 }
 
-impl Figure {
-    /// Whether this is the figure of a row.
-    pub fn is(&self, row: FigureSpec) -> bool {
+impl Metric {
+    /// Whether this is the metric of a row.
+    pub fn is(&self, row: MetricSpec) -> bool {
         self.field == row.field.path && self.statistic == row.field.statistic
     }
 
@@ -148,16 +148,16 @@ impl Figure {
     }
 }
 
-impl From<FigureSpec> for Vec<Figure> {
-    fn from(row: FigureSpec) -> Self {
-        vec![row.figure()]
+impl From<MetricSpec> for Vec<Metric> {
+    fn from(row: MetricSpec) -> Self {
+        vec![row.metric()]
     }
 }
 
 /// The row of the percentiles of a [`Summary`], such as [`detection::ALL_DEAD`](crate::detection::ALL_DEAD).
 #[derive(Clone, Copy, Debug)]
 pub struct Percentiles {
-    median: FigureSpec,
+    median: MetricSpec,
     p99: Level,
     max: Level,
     has_histogram: bool,
@@ -186,7 +186,7 @@ impl Percentiles {
     }
 
     /// The row of one percentile.
-    pub const fn at(self, statistic: Statistic) -> FigureSpec {
+    pub const fn at(self, statistic: Statistic) -> MetricSpec {
         let level = match statistic {
             Statistic::P50 => return self.median,
             Statistic::P99 => self.p99,
@@ -194,7 +194,7 @@ impl Percentiles {
             Statistic::Mean | Statistic::P90 | Statistic::P999 => Level::Exported,
         };
         let field = self.median.field.at(statistic);
-        FigureSpec { field, suffix: Suffix::NameAndLabel, level, ..self.median }
+        MetricSpec { field, suffix: Suffix::NameAndLabel, level, ..self.median }
     }
 
     /// The gap of nodes that do not report these times.
@@ -231,16 +231,16 @@ impl Percentiles {
     }
 }
 
-impl From<Percentiles> for Vec<Figure> {
+impl From<Percentiles> for Vec<Metric> {
     fn from(row: Percentiles) -> Self {
         let all = [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::P999, Statistic::Max];
-        let mut figures = Self::from(all.map(|statistic| row.at(statistic).figure()));
-        figures[0].histogram = row.has_histogram.then_some(row);
-        figures
+        let mut metrics = Self::from(all.map(|statistic| row.at(statistic).metric()));
+        metrics[0].histogram = row.has_histogram.then_some(row);
+        metrics
     }
 }
 
-/// The row of a figure that results have once for each item, such as each cause of bytes.
+/// The row of a metric that results have once for each item, such as each cause of bytes.
 pub(crate) struct ItemSpec {
     pub(crate) item: Item,
     /// The path of the list or map of all items.
@@ -255,14 +255,14 @@ pub(crate) struct ItemSpec {
 }
 
 impl ItemSpec {
-    /// The figure, which `read` finds in a variant.
-    pub(crate) fn figure(
+    /// The metric, which `read` finds in a variant.
+    pub(crate) fn metric(
         self,
         group: MetricGroup,
         read: impl Fn(&VariantResult) -> Option<MetricValue> + Send + Sync + 'static,
-    ) -> Figure {
+    ) -> Metric {
         let Self { item, field, key, name, label, unit, better, level } = self;
-        Figure {
+        Metric {
             path: format!("{field}.{key}"),
             name,
             label,

@@ -91,9 +91,9 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
     let one_by_one = output(home, "run many.toml --on sim --out one --json --quiet --jobs 1");
     assert_eq!(one_by_one.status.code(), Some(0), "{}", String::from_utf8_lossy(&one_by_one.stderr));
     assert_eq!(
-        figures(&home.join("one")),
-        figures(&home.join("out")),
-        "simultaneous runs give the same figures"
+        metrics(&home.join("one")),
+        metrics(&home.join("out")),
+        "simultaneous runs give the same metrics"
     );
 
     let (noted, whole) = (of(&runs[0], "directory"), of(&runs[3], "directory"));
@@ -104,7 +104,7 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
     assert!(there("result.json") && there(&format!("{noted}/notes")), "other files remain");
     let left =
         ["index.json", "summary.txt", "figures.csv", "index.html", &whole, &format!("{noted}/result.json")];
-    assert!(!left.into_iter().any(there), "nothing of the campaign is left");
+    assert!(!left.into_iter().any(there), "nothing of the sweep is left");
 }
 
 /// The summary files match the results, link to existing reports, and can be regenerated from the results
@@ -145,7 +145,7 @@ fn check_the_summary_files(home: &Path, runs: &[Value]) {
     let deleted = runs[1]["directory"].as_str().expect("a text");
     fs::remove_dir_all(out.join(deleted)).expect("it is there");
     assert_eq!(output(home, "report out").status.code(), Some(0));
-    assert!(read() == made, "the summary keeps the figures of a deleted run");
+    assert!(read() == made, "the summary keeps the metrics of a deleted run");
 }
 
 #[test]
@@ -193,8 +193,8 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     assert!(said.contains("left in all"), "{said}");
     let all = results(home);
     assert_eq!(all.len(), 8);
-    let figures = fs::read_to_string(home.join("out/figures.csv")).expect("it is there");
-    assert_eq!(figures.lines().count(), 1 + 8, "{figures}");
+    let metrics = fs::read_to_string(home.join("out/figures.csv")).expect("it is there");
+    assert_eq!(metrics.lines().count(), 1 + 8, "{metrics}");
     assert!(finished.iter().all(|(directory, result)| all[directory] == *result), "what was finished stays");
 
     // Builds with uncommitted changes have the same commit, so only the time tells that another one made a result.
@@ -241,9 +241,9 @@ fn an_exceeded_limit_causes_exit_code_1() {
     );
 }
 
-/// The figures of all runs, without those about the machine.
-fn figures(directory: &Path) -> Vec<Vec<String>> {
-    let table = fs::read_to_string(directory.join("figures.csv")).expect("there are figures");
+/// The metrics of all runs, without those about the machine.
+fn metrics(directory: &Path) -> Vec<Vec<String>> {
+    let table = fs::read_to_string(directory.join("figures.csv")).expect("there are metrics");
     let rows: Vec<Vec<_>> = table.lines().map(|line| line.split(',').map(str::to_owned).collect()).collect();
     let of_machine = ["cpu_seconds", "peak_rss_bytes"];
     let kept: Vec<_> =

@@ -12,12 +12,12 @@ const PRECISION: f64 = 0.01;
 ///
 /// Without the missing events, a slow protocol would look fast, because only its quickest times would count.
 #[derive(Clone, Debug, Default)]
-pub struct Awaited {
+pub struct CensoredHistogram {
     came: Histogram,
     waited: Histogram,
 }
 
-impl Awaited {
+impl CensoredHistogram {
     /// Records an event that happened after this time.
     pub fn came(&mut self, after: Duration) {
         self.came.record(after);
@@ -68,7 +68,7 @@ impl Awaited {
     }
 }
 
-impl From<Histogram> for Awaited {
+impl From<Histogram> for CensoredHistogram {
     fn from(came: Histogram) -> Self {
         Self { came, waited: Histogram::default() }
     }
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn missing_events_count_with_their_waiting_time() {
-        let mut awaited = Awaited::default();
+        let mut awaited = CensoredHistogram::default();
         for after in 1..=4 {
             awaited.came(s(after));
         }
@@ -101,13 +101,13 @@ mod tests {
         assert_eq!(
             Summary { at_least: None, ..summary },
             came,
-            "the other figures are those of the kept histogram"
+            "the other metrics are those of the kept histogram"
         );
     }
 
     #[test]
     fn missing_events_do_not_change_lower_percentiles() {
-        let mut awaited = Awaited::default();
+        let mut awaited = CensoredHistogram::default();
         (1..=9).for_each(|after| awaited.came(s(after)));
         awaited.missing(s(20));
         let all = awaited.summary().including_missing();
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn one_missing_event_of_many_does_not_change_the_median() {
-        let mut awaited = Awaited::default();
+        let mut awaited = CensoredHistogram::default();
         (1..=1_000).for_each(|after| awaited.came(Duration::from_millis(after)));
         awaited.missing(Duration::from_millis(5));
         let all = awaited.summary().including_missing();
@@ -128,7 +128,7 @@ mod tests {
     fn without_missing_events_the_summary_is_that_of_the_histogram() {
         let mut all = Histogram::default();
         (1..=100).for_each(|after| all.record(s(after)));
-        assert_eq!(Awaited::from(all.clone()).summary(), all.summary());
-        assert_eq!(Awaited::default().summary(), Summary::default());
+        assert_eq!(CensoredHistogram::from(all.clone()).summary(), all.summary());
+        assert_eq!(CensoredHistogram::default().summary(), Summary::default());
     }
 }

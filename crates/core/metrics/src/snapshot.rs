@@ -1,6 +1,6 @@
 //! The counters and properties of a cluster, as a backend reads them.
 
-use rumormill_net::{Ledger, NodeCensus, NodeLook};
+use rumormill_net::{NodeLook, NodeSnapshot, TrafficCounters};
 use rumormill_protocol::{IpVersion, Time, Unreported};
 use rumormill_scenario::Scenario;
 use serde::{Deserialize, Serialize};
@@ -9,9 +9,9 @@ use crate::{Histogram, Stall};
 
 /// The counters of a cluster at one moment.
 #[derive(Clone, Debug, Default)]
-pub struct Census {
-    /// By node number. The ledger of a crashed node does not change.
-    pub nodes: Vec<NodeCensus>,
+pub struct CounterSnapshot {
+    /// By node number. The traffic counters of a crashed node does not change.
+    pub nodes: Vec<NodeSnapshot>,
     /// How late nodes woke up for their timeouts, for all nodes since the run began.
     pub lag: Histogram,
     /// Stalls of the threads and processes that run the nodes. Empty in virtual time.
@@ -28,43 +28,43 @@ pub struct Census {
     pub packet_hash: Option<String>,
 }
 
-impl Census {
+impl CounterSnapshot {
     /// The traffic of all nodes together.
-    pub(crate) fn total(&self) -> Ledger {
-        let mut total = Ledger::default();
-        self.nodes.iter().for_each(|node| total.add(&node.ledger));
+    pub(crate) fn total(&self) -> TrafficCounters {
+        let mut total = TrafficCounters::default();
+        self.nodes.iter().for_each(|node| total.add(&node.traffic_counters));
         total
     }
 
-    /// The traffic of each node since an earlier census.
-    pub(crate) fn ledgers_since(&self, earlier: &Self) -> Vec<Ledger> {
+    /// The traffic of each node since an earlier snapshot.
+    pub(crate) fn counters_by_node_since(&self, earlier: &Self) -> Vec<TrafficCounters> {
         self.nodes
             .iter()
             .zip(&earlier.nodes)
-            .map(|(later, earlier)| later.ledger.since(&earlier.ledger))
+            .map(|(later, earlier)| later.traffic_counters.since(&earlier.traffic_counters))
             .collect()
     }
 
     /// The bytes that each node has sent, with the headers of this IP version.
     pub fn sent_wire_bytes(&self, ip: IpVersion) -> Vec<u64> {
-        self.nodes.iter().map(|node| node.ledger.wire_bytes(ip)).collect()
+        self.nodes.iter().map(|node| node.traffic_counters.wire_bytes(ip)).collect()
     }
 }
 
-/// A census with its time.
+/// A snapshot with its time.
 #[derive(Clone, Debug, Default)]
-pub struct TimedCensus {
+pub struct TimedSnapshot {
     /// The time at which the reading began.
     pub at: Time,
     /// The counters.
-    pub census: Census,
+    pub snapshot: CounterSnapshot,
 }
 
 /// The state of a cluster at one moment, for progress reports.
 #[derive(Clone, Debug, Default)]
 pub struct Look {
     /// Traffic that all nodes sent since the run began.
-    pub sent: Ledger,
+    pub sent: TrafficCounters,
     /// By node number.
     pub nodes: Vec<NodeLook>,
     /// How late nodes woke up for their timeouts, for all nodes since the run began.
@@ -73,11 +73,11 @@ pub struct Look {
     pub kernel_drops: u64,
 }
 
-impl From<Census> for Look {
-    fn from(census: Census) -> Self {
-        let sent = census.total();
-        let nodes = census.nodes.iter().map(NodeCensus::look).collect();
-        Self { sent, nodes, lag: census.lag, kernel_drops: census.kernel_drops }
+impl From<CounterSnapshot> for Look {
+    fn from(snapshot: CounterSnapshot) -> Self {
+        let sent = snapshot.total();
+        let nodes = snapshot.nodes.iter().map(NodeSnapshot::look).collect();
+        Self { sent, nodes, lag: snapshot.lag, kernel_drops: snapshot.kernel_drops }
     }
 }
 
@@ -95,7 +95,7 @@ pub struct Interface {
 
 /// Properties of a cluster that the result reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Equipment {
+pub struct Capabilities {
     /// Whether the nodes run in real time. If so, a busy machine delays them.
     pub real_time: bool,
     /// Whether the nodes run only on the thread that calls the cluster. Several clusters can then share a process.
@@ -115,7 +115,7 @@ pub struct Equipment {
     pub crypto_provider: Option<String>,
 }
 
-impl Equipment {
+impl Capabilities {
     /// Whether the nodes of this scenario do not know which members are alive.
     pub fn has_partial_views(&self, scenario: &Scenario) -> bool {
         scenario.node.traits.has_partial_view || self.unreported.contains(&Unreported::Deaths)

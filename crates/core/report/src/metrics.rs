@@ -1,46 +1,46 @@
-//! Selects the figures for the tables of one result, and formats them.
+//! Selects the metrics for the tables of one result, and formats them.
 
 use rumormill_metrics::{
-    Family, Figure, FigureSpec, Item, Level, Section, SpreadResult,
+    Family, Item, Level, Metric, MetricSpec, Section, SpreadResult,
     Statistic::{Max, P50, P90, P99, P999},
     Summary, VariantResult, bandwidth, convergence, detection,
 };
 use rumormill_protocol::Unreported;
 
-/// Marks a figure that is not valid.
+/// Marks a metric that is not valid.
 pub const MARK: &str = " !";
 
 /// Marks a lower bound, because the run ended before the event.
 pub(crate) const LONGER: &str = "> ";
 
 /// The longest time until all nodes knew of a dead node.
-const SLOWEST: FigureSpec = detection::ALL_DEAD.at(Max);
+const SLOWEST: MetricSpec = detection::ALL_DEAD.at(Max);
 
 /// The longest times until half and 99 % of the nodes knew of a dead node. They replace the medians if there were few failures.
-const SLOWEST_SHARES: [FigureSpec; 2] = [detection::HALF_DEAD.at(Max), detection::MOST_DEAD.at(Max)];
+const SLOWEST_SHARES: [MetricSpec; 2] = [detection::HALF_DEAD.at(Max), detection::MOST_DEAD.at(Max)];
 
 /// The lowest share of nodes that writes reached. Only outages need a row.
-const OUTAGE: FigureSpec = convergence::LOWEST_RELIABILITY;
+const OUTAGE: MetricSpec = convergence::LOWEST_RELIABILITY;
 
 /// Parts of all false deaths, which have their own row.
-const OF_FALSE_DEATHS: [FigureSpec; 3] = [
+const OF_FALSE_DEATHS: [MetricSpec; 3] = [
     detection::FALSE_DEATHS_OF_HEALTHY,
     detection::FALSE_POSITIVES_BY_MAJORITY,
     detection::FALSE_POSITIVE_OBSERVERS_MAX,
 ];
 
-/// Further main figures in a comparison of full state with deltas.
-const OF_STRATEGIES: [FigureSpec; 4] =
+/// Further main metrics in a comparison of full state with deltas.
+const OF_STRATEGIES: [MetricSpec; 4] =
     [bandwidth::PER_SECOND.at(P99), bandwidth::CLUSTER, bandwidth::ZSTD_SAVED, SLOW_WRITES];
 
-/// A figure shows how much it can differ with another seed, if this is more than this share.
+/// A metric shows how much it can differ with another seed, if this is more than this share.
 const SMALL_DIFFERENCE: f64 = 0.05;
 
-/// Explains ± behind the figure of a single run.
+/// Explains ± behind the metric of a single run.
 pub(crate) const PLUS_MINUS: &str =
-    "± shows how much another seed can change a figure (95 % confidence). --repetitions 5 shows the mean.";
+    "± shows how much another seed can change a metric (95 % confidence). --repetitions 5 shows the mean.";
 
-/// The share by which another seed can change a figure, such as ` ±12 %`. Empty if it is small or unknown.
+/// The share by which another seed can change a metric, such as ` ±12 %`. Empty if it is small or unknown.
 pub(crate) fn plus_minus(share: Option<f64>) -> String {
     match share.filter(|&share| share > SMALL_DIFFERENCE) {
         Some(share) if share >= 1.0 => " ±100 % or more".to_owned(),
@@ -62,7 +62,7 @@ pub(crate) fn busiest(variant: &VariantResult) -> Option<f64> {
 }
 
 /// The time until 99 % of the writes have reached all nodes.
-pub(crate) const SLOW_WRITES: FigureSpec = convergence::T100.at(P99);
+pub(crate) const SLOW_WRITES: MetricSpec = convergence::T100.at(P99);
 
 /// Whether a few writes took much longer than the others.
 pub(crate) fn has_slow_writes(variant: &VariantResult) -> bool {
@@ -70,82 +70,82 @@ pub(crate) fn has_slow_writes(variant: &VariantResult) -> bool {
     p99 as f64 > UNEVEN * p50 as f64
 }
 
-/// Formats a figure. A variant without the figure has a dash.
-pub(crate) fn shown(variant: &VariantResult, figure: &Figure) -> String {
-    if figure.is_unreported(variant) {
-        let is_blind = figure.family == Family::Detection && variant.lacks(Unreported::Deaths);
+/// Formats a metric. A variant without the metric has a dash.
+pub(crate) fn shown(variant: &VariantResult, metric: &Metric) -> String {
+    if metric.is_unreported(variant) {
+        let is_blind = metric.family == Family::Detection && variant.lacks(Unreported::Deaths);
         return if is_blind { "does not detect" } else { "not reported" }.to_owned();
     }
-    let Some(measured) = figure.get(variant) else { return "–".to_owned() };
+    let Some(measured) = metric.get(variant) else { return "–".to_owned() };
     let bound = if measured.is_bound { LONGER } else { "" };
-    let mark = if variant.verdict.trusts(figure.basis) { "" } else { MARK };
-    format!("{bound}{}{mark}", figure.unit.show(measured.value))
+    let mark = if variant.verdict.trusts(metric.basis) { "" } else { MARK };
+    format!("{bound}{}{mark}", metric.unit.show(measured.value))
 }
 
-/// All figures by section. Results with few failures show the times of each failure instead of percentiles.
+/// All metrics by section. Results with few failures show the times of each failure instead of percentiles.
 pub(crate) fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let mut sections = rumormill_metrics::sections(variants);
-    let are_few = sections.iter().flat_map(|section| &section.figures).any(is_of_one_failure);
+    let are_few = sections.iter().flat_map(|section| &section.metrics).any(is_of_one_failure);
     for section in &mut sections {
-        section.figures.retain(|figure| {
-            let is_percentile = matches!(figure.statistic, Some(P50 | P90 | P99 | P999));
-            figure.level >= Level::Full && !(are_few && figure.family == Family::Detection && is_percentile)
+        section.metrics.retain(|metric| {
+            let is_percentile = matches!(metric.statistic, Some(P50 | P90 | P99 | P999));
+            metric.level >= Level::Full && !(are_few && metric.family == Family::Detection && is_percentile)
         });
     }
     sections
 }
 
-fn is_of_one_failure(figure: &Figure) -> bool {
-    figure.item == Some(Item::Failure)
+fn is_of_one_failure(metric: &Metric) -> bool {
+    metric.item == Some(Item::Failure)
 }
 
-fn is_among(figure: &Figure, rows: &[FigureSpec]) -> bool {
-    rows.iter().any(|row| figure.is(*row))
+fn is_among(metric: &Metric, rows: &[MetricSpec]) -> bool {
+    rows.iter().any(|row| metric.is(*row))
 }
 
-/// The main figures. Figures about writes, failures and false deaths are left out if there were none.
-pub(crate) fn key_figures(variants: &[VariantResult]) -> Vec<Figure> {
-    let mut figures: Vec<_> = sections(variants).into_iter().flat_map(|section| section.figures).collect();
-    let are_few = figures.iter().any(is_of_one_failure);
+/// The main metrics. Metrics about writes, failures and false deaths are left out if there were none.
+pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
+    let mut metrics: Vec<_> = sections(variants).into_iter().flat_map(|section| section.metrics).collect();
+    let are_few = metrics.iter().any(is_of_one_failure);
     if variants.len() > 1 {
-        figures.retain(|figure| !is_of_one_failure(figure));
+        metrics.retain(|metric| !is_of_one_failure(metric));
     }
-    for figure in &mut figures {
-        if are_few && (is_among(figure, &SLOWEST_SHARES) || figure.is(SLOWEST)) {
-            figure.level = Level::Main;
+    for metric in &mut metrics {
+        if are_few && (is_among(metric, &SLOWEST_SHARES) || metric.is(SLOWEST)) {
+            metric.level = Level::Main;
             if variants.iter().all(|variant| variant.detection.failures <= 1) {
-                figure.label = figure.label.replace(", max", "");
+                metric.label = metric.label.replace(", max", "");
             }
         }
     }
     // The first sentence of a result quotes these rows.
-    for figure in &mut figures {
-        let is_quoted = if figure.cause() == Some("quic-handshake") {
+    for metric in &mut metrics {
+        let is_quoted = if metric.cause() == Some("quic-handshake") {
             is_mostly_handshakes(variants)
-        } else if figure.is(bandwidth::BUSIEST_NODE) {
+        } else if metric.is(bandwidth::BUSIEST_NODE) {
             matches!(variants, [only] if busiest(only).is_some())
         } else {
-            is_among(figure, &OF_STRATEGIES) && variants.iter().any(|variant| variant.replication.is_some())
+            is_among(metric, &OF_STRATEGIES) && variants.iter().any(|variant| variant.replication.is_some())
         };
         if is_quoted {
-            figure.level = Level::Main;
+            metric.level = Level::Main;
         }
     }
-    if let ([only], Some(slow)) = (variants, figures.iter_mut().find(|figure| figure.is(SLOW_WRITES)))
+    if let ([only], Some(slow)) = (variants, metrics.iter_mut().find(|metric| metric.is(SLOW_WRITES)))
         && has_slow_writes(only)
     {
         slow.level = Level::Main;
     }
     if !variants.iter().any(|variant| variant.convergence.has_outage()) {
-        figures.retain(|figure| !figure.is(OUTAGE));
+        metrics.retain(|metric| !metric.is(OUTAGE));
     }
     let no_false_deaths = variants.iter().all(|variant| variant.detection.false_positives == 0);
-    figures.retain(|figure| {
-        let is_main = figure.level >= Level::Main || figure.level == Level::Subject;
-        let has_cases = variants.iter().any(|variant| figure.cases(variant).is_none_or(|cases| cases > 0.0));
-        is_main && has_cases && !(no_false_deaths && is_among(figure, &OF_FALSE_DEATHS))
+    metrics.retain(|metric| {
+        let is_main = metric.level >= Level::Main || metric.level == Level::Subject;
+        let has_cases = variants.iter().any(|variant| metric.cases(variant).is_none_or(|cases| cases > 0.0));
+        is_main && has_cases && !(no_false_deaths && is_among(metric, &OF_FALSE_DEATHS))
     });
-    figures
+    metrics
 }
 
 /// The largest share of bytes that set up connections in any variant.

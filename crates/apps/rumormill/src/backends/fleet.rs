@@ -16,7 +16,7 @@ use crate::terminal::output;
 pub(crate) const VERSION: &str =
     concat!("rumormill ", env!("CARGO_PKG_VERSION"), " of commit ", env!("RUMORMILL_COMMIT"));
 
-const OF_FLEET: &str = "Options of the world fleet";
+const OF_FLEET: &str = "Options of the backend fleet";
 
 /// The maximum number of agents in a run.
 const AGENTS_MAX: u16 = 1_024;

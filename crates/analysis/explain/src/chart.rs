@@ -2,7 +2,7 @@ use std::fmt::Write;
 
 use crate::{Step, Story};
 
-/// Maximum number of nodes in the picture. Steps of other nodes are left out.
+/// Maximum number of nodes in the chart. Steps of other nodes are left out.
 const NODES_MAX: usize = 8;
 
 const LINE: f64 = 15.0;

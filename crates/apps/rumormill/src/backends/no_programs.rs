@@ -1,7 +1,7 @@
 //! Refuses programs as nodes in a build without the crate `rumormill-programs`, for example on macOS.
 
 use rumormill_harness::{Error, Variant};
-use rumormill_scenario::{Scenario, WorldKind};
+use rumormill_scenario::{BackendKind, Scenario};
 
 use crate::options::Common;
 
@@ -31,7 +31,7 @@ pub(crate) const fn built_in() -> [&'static str; 0] {
 }
 
 pub(crate) fn set_options(common: &mut Common) {
-    common.on = Some(WorldKind::Programs.to_string());
+    common.on = Some(BackendKind::Programs.to_string());
 }
 
 /// The name of a recipe in a scenario. No protocol has such a name.

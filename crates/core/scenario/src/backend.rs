@@ -2,12 +2,12 @@ use derive_more::Display;
 use rumormill_protocol::{Range, SettingType, SettingValue, SettingValue::Name};
 use serde::{Deserialize, Serialize};
 
-/// A world in which nodes can run.
+/// A backend in which nodes can run.
 #[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "snake_case")]
-pub enum WorldKind {
+pub enum BackendKind {
     /// In the simulator, in virtual time.
     Sim,
     /// On this machine, with real sockets.
@@ -19,7 +19,7 @@ pub enum WorldKind {
     Programs,
 }
 
-impl WorldKind {
+impl BackendKind {
     /// Whether the nodes run in virtual time. Their network is then a model, and runs are repeatable.
     pub const fn has_virtual_time(self) -> bool {
         matches!(self, Self::Sim)
@@ -31,7 +31,7 @@ impl WorldKind {
     }
 }
 
-impl WorldKind {
+impl BackendKind {
     /// The names that a setting accepts.
     pub const RANGE: Range = Range::OneOf(&[
         ("local", "Real nodes on this machine."),
@@ -41,7 +41,7 @@ impl WorldKind {
     ]);
 }
 
-impl SettingType for WorldKind {
+impl SettingType for BackendKind {
     fn to_value(self) -> SettingValue {
         Name(match self {
             Self::Local => "local",

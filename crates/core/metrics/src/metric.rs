@@ -1,4 +1,4 @@
-//! A figure is a number that people compare. `figure_spec` has the rows from which figures are made.
+//! A metric is a number that people compare. `metric_spec` has the rows from which metrics are made.
 
 use std::sync::Arc;
 
@@ -12,10 +12,10 @@ use crate::{
 /// A number that the variants of a result may have.
 #[derive(Clone, Debug)]
 #[debug("{path}")]
-pub struct Figure {
+pub struct Metric {
     /// Its place in a variant of `result.json`: keys and positions with dots between them.
     pub path: String,
-    /// A short name for command lines and column heads. Figures of single nodes and faults have none.
+    /// A short name for command lines and column heads. Metrics of single nodes and faults have none.
     pub name: String,
     /// Its name in tables.
     pub label: String,
@@ -31,7 +31,7 @@ pub struct Figure {
     pub family: Family,
     /// The statistic that it is, if it describes many samples.
     pub statistic: Option<Statistic>,
-    /// The item that it is about, if results have one such figure for each item.
+    /// The item that it is about, if results have one such metric for each item.
     pub item: Option<Item>,
     /// The path without the statistic and the item.
     pub field: &'static str,
@@ -44,7 +44,7 @@ pub struct Figure {
 
 type Read = dyn Fn(&VariantResult) -> Option<MetricValue> + Send + Sync;
 
-/// One of several things in a result that have their own figures.
+/// One of several things in a result that have their own metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
     /// The cause of bytes with this name.
@@ -55,44 +55,44 @@ pub enum Item {
     Fault,
 }
 
-/// The direction in which a figure improves.
+/// The direction in which a metric improves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Better {
     /// Less is better.
     Lower,
     /// More is better.
     Higher,
-    /// The figure describes the run. Comparisons leave it out.
+    /// The metric describes the run. Comparisons leave it out.
     Neither,
 }
 
-/// The tables that show a figure: those of its level and of all lower levels.
+/// The tables that show a metric: those of its level and of all lower levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// `metrics.prom`.
     Exported,
-    /// The table with all figures: in the terminal, `report.html` and `result.md`.
+    /// The table with all metrics: in the terminal, `report.html` and `result.md`.
     Full,
-    /// The main table of a result that has the figure. Most results do not have it, and comparisons leave it out.
+    /// The main table of a result that has the metric. Most results do not have it, and comparisons leave it out.
     Subject,
-    /// `figures.csv`, `intervals.csv`, and pictures of a matrix on request.
+    /// `figures.csv`, `intervals.csv`, and charts of a matrix on request.
     Listed,
-    /// The charts of a matrix, and comparisons of results and of worlds.
+    /// The charts of a matrix, and comparisons of results and of backends.
     Compared,
     /// The main table of a result.
     Main,
-    /// The table of a matrix, which has one column per figure.
+    /// The table of a matrix, which has one column per metric.
     Matrix,
 }
 
-/// The number of independent cases behind a figure. Statistical tests need it.
+/// The number of independent cases behind a metric. Statistical tests need it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cases {
-    /// The figure does not consist of cases.
+    /// The metric does not consist of cases.
     None,
     /// The run has one case, for example because all nodes recover together.
     One,
-    /// The figure counts its cases.
+    /// The metric counts its cases.
     Itself,
     /// The function returns the number, such as that of writes or failures.
     Counted(fn(&VariantResult) -> Option<f64>),
@@ -102,7 +102,7 @@ pub(crate) enum Cases {
     PairSeconds,
 }
 
-/// The source of the standard error of a figure.
+/// The source of the standard error of a metric.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ErrorEstimate {
     /// [`VariantResult::standard_errors`], if the collector of the family estimates it.
@@ -111,36 +111,36 @@ pub(crate) enum ErrorEstimate {
     OfRepetitions(fn(&VariantResult) -> Option<f64>),
 }
 
-/// Figures under one heading.
+/// Metrics under one heading.
 #[derive(Clone, Debug)]
 pub struct Section {
     /// The heading.
     pub title: &'static str,
-    /// Its figures in the order of the tables.
-    pub figures: Vec<Figure>,
+    /// Its metrics in the order of the tables.
+    pub metrics: Vec<Metric>,
 }
 
 impl Section {
     pub(crate) const fn new(title: &'static str) -> Self {
-        Self { title, figures: Vec::new() }
+        Self { title, metrics: Vec::new() }
     }
 
-    /// Appends the figures of a row.
-    pub(crate) fn with(mut self, row: impl Into<Vec<Figure>>) -> Self {
-        self.figures.append(&mut row.into());
+    /// Appends the metrics of a row.
+    pub(crate) fn with(mut self, row: impl Into<Vec<Metric>>) -> Self {
+        self.metrics.append(&mut row.into());
         self
     }
 }
 
-/// Figures are equal if they have the same place in a result.
-impl PartialEq for Figure {
+/// Metrics are equal if they have the same place in a result.
+impl PartialEq for Metric {
     fn eq(&self, other: &Self) -> bool {
         self.path == other.path
     }
 }
 
-impl Figure {
-    /// Reads the figure. `None` if the variant does not have it.
+impl Metric {
+    /// Reads the metric. `None` if the variant does not have it.
     pub fn get(&self, of: &VariantResult) -> Option<MetricValue> {
         let fits = (self.family == Family::Epidemic) == of.epidemic.is_some();
         if !fits || self.is_unreported(of) || of.missing.contains(&self.path) {
@@ -150,7 +150,7 @@ impl Figure {
         }
     }
 
-    /// The number, if the variant has the figure.
+    /// The number, if the variant has the metric.
     pub fn value(&self, of: &VariantResult) -> Option<f64> {
         self.get(of).map(|measured| measured.value)
     }
@@ -161,7 +161,7 @@ impl Figure {
         format!("{block}.at_least.{key}")
     }
 
-    /// Whether the nodes of the variant do not report the figure.
+    /// Whether the nodes of the variant do not report the metric.
     pub fn is_unreported(&self, of: &VariantResult) -> bool {
         of.unsupported.iter().any(|gap| match gap {
             Gap::Family(family) => *family == self.family,
@@ -169,7 +169,7 @@ impl Figure {
         })
     }
 
-    /// The name of the cause, if the figure counts the bytes of one.
+    /// The name of the cause, if the metric counts the bytes of one.
     pub fn cause(&self) -> Option<&str> {
         match &self.item {
             Some(Item::Cause(cause)) => Some(cause),
@@ -187,18 +187,18 @@ impl Figure {
         self.level >= Level::Compared && self.better != Better::Neither
     }
 
-    /// Whether the figure is a cost of the machine, such as CPU time, and not of the protocol.
+    /// Whether the metric is a cost of the machine, such as CPU time, and not of the protocol.
     pub fn is_of_machine(&self) -> bool {
         self.family == Family::Machine
     }
 
-    /// Whether the figure counts false suspicions or false deaths.
+    /// Whether the metric counts false suspicions or false deaths.
     pub(crate) const fn is_false_alarm(&self) -> bool {
         matches!(self.cases, Cases::NodeSeconds | Cases::PairSeconds)
     }
 
-    /// The number of cases behind the figure, such as writes or failures. False alarms have as many cases as the run has
-    /// node-seconds. `None` for other figures.
+    /// The number of cases behind the metric, such as writes or failures. False alarms have as many cases as the run has
+    /// node-seconds. `None` for other metrics.
     pub fn cases(&self, of: &VariantResult) -> Option<f64> {
         let nodes = of.nodes as f64;
         match self.cases {
@@ -219,13 +219,13 @@ impl Figure {
         }
     }
 
-    /// The standard error of a mean over the repetitions of an epidemic. `None` for other figures, and for fewer than 10
+    /// The standard error of a mean over the repetitions of an epidemic. `None` for other metrics, and for fewer than 10
     /// repetitions, because the estimate is then too inaccurate.
     pub fn error_of_repetitions(&self, of: &VariantResult) -> Option<f64> {
         self.standard_error(of).filter(|_| self.family == Family::Epidemic)
     }
 
-    /// How much the figure can differ with another seed, as a share of it. `None` if the run does not show it.
+    /// How much the metric can differ with another seed, as a share of it. `None` if the run does not show it.
     pub fn seed_difference(&self, of: &VariantResult) -> Option<f64> {
         if let Some(share) = of.seed_differences.get(&self.path) {
             return Some(*share);

@@ -25,11 +25,11 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("join_storm", 2, 1_000_000));
     assert_eq!((report.until_us, report.healed_us, report.agreed_us), (None, Some(1_000_000), None));
-    let turnover = result(&recorder).turnover;
-    assert_eq!((turnover.joined, turnover.left, turnover.known_us.count), (2, 0, 2));
-    assert!(near(turnover.known_us.min, 700_000) && near(turnover.known_us.max, 1_000_000));
-    assert!(near(turnover.knows_us.min, 200_000) && near(turnover.knows_us.max, 400_000));
-    assert!(near(turnover.data_us.min, 800_000) && near(turnover.data_us.max, 900_000));
+    let churn = result(&recorder).turnover;
+    assert_eq!((churn.joined, churn.left, churn.known_us.count), (2, 0, 2));
+    assert!(near(churn.known_us.min, 700_000) && near(churn.known_us.max, 1_000_000));
+    assert!(near(churn.knows_us.min, 200_000) && near(churn.knows_us.max, 400_000));
+    assert!(near(churn.data_us.min, 800_000) && near(churn.data_us.max, 900_000));
     assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0, 9.0]);
     // The node is up and known, so a suspicion of it is false.
     feed(
@@ -56,11 +56,11 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     recorder.left(NodeId(3), ms(4_000));
     feed(&mut recorder, &[(4_600, 0, Event::DeclaredDead(NodeId(3)))]);
     assert!(recorder.settled());
-    let turnover = result(&recorder).turnover;
-    assert_eq!((turnover.joined, turnover.left), (2, 2));
-    assert_eq!((turnover.known_us.count, turnover.knows_us.count, turnover.missed_us.count), (2, 1, 2));
-    assert!(near(turnover.known_us.max, 1_000_000) && near(turnover.knows_us.max, 1_000_000));
-    assert!(near(turnover.missed_us.min, 400_000) && near(turnover.missed_us.max, 600_000));
+    let churn = result(&recorder).turnover;
+    assert_eq!((churn.joined, churn.left), (2, 2));
+    assert_eq!((churn.known_us.count, churn.knows_us.count, churn.missed_us.count), (2, 1, 2));
+    assert!(near(churn.known_us.max, 1_000_000) && near(churn.knows_us.max, 1_000_000));
+    assert!(near(churn.missed_us.min, 400_000) && near(churn.missed_us.max, 600_000));
     assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
     let detection = detected(&recorder);
     assert_eq!((detection.failures, detection.false_positives), (0, 0));

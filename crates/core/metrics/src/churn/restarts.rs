@@ -2,8 +2,8 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
-use super::Turnover;
-use crate::{Awaited, Concern, ConcernKind, time::micros_between};
+use super::Churn;
+use crate::{Anomaly, AnomalyKind, CensoredHistogram, time::micros_between};
 
 /// Tracks how long the other nodes miss a node that stops and starts again. An absence begins when the first
 /// live node considers the stopped node dead or gone. It ends when no live node does so any more after the
@@ -89,7 +89,7 @@ impl Restarts {
     }
 
     /// The longest absence that ended. The measured phase began at `start`.
-    pub(super) fn concern(&self, start: Time) -> Option<Concern> {
+    pub(super) fn anomaly(&self, start: Time) -> Option<Anomaly> {
         let stops = self.stops.iter().flat_map(|(node, stops)| stops.iter().map(move |stop| (*node, stop)));
         let absences = stops.filter_map(|(node, stop)| {
             let from = stop.missing_from?;
@@ -98,18 +98,18 @@ impl Restarts {
         });
         let (_, Reverse(from), node, last) = absences.max()?;
         let at_us = micros_between(start, from);
-        let kind = ConcernKind::RestartMissing;
-        Some(Concern { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None })
+        let kind = AnomalyKind::RestartMissing;
+        Some(Anomaly { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None })
     }
 
     fn latest(&mut self, node: NodeId) -> Option<&mut NodeStop> {
         self.stops.get_mut(&node).and_then(|stops| stops.last_mut())
     }
 
-    /// Fills in the figures of a run that ended at `end`.
-    pub(super) fn report(&self, end: Time, turnover: &mut Turnover) {
-        let mut dead = Awaited::default();
-        let mut missing = Awaited::default();
+    /// Fills in the metrics of a run that ended at `end`.
+    pub(super) fn report(&self, end: Time, churn: &mut Churn) {
+        let mut dead = CensoredHistogram::default();
+        let mut missing = CensoredHistogram::default();
         for stop in self.stops.values().flatten() {
             match stop.declared_dead {
                 Some(at) => dead.came(at - stop.at),
@@ -122,10 +122,10 @@ impl Restarts {
                 (None, _) => {}
             }
         }
-        turnover.restarts = self.count;
-        turnover.restarts_declared_dead = dead.count();
-        turnover.restart_dead_us = dead.summary();
-        turnover.restart_missing_us = missing.summary();
+        churn.restarts = self.count;
+        churn.restarts_declared_dead = dead.count();
+        churn.restart_dead_us = dead.summary();
+        churn.restart_missing_us = missing.summary();
     }
 }
 

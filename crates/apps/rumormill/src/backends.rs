@@ -4,7 +4,7 @@ pub(crate) mod fleet;
 #[cfg(all(feature = "programs", target_os = "linux"))]
 pub(crate) mod programs;
 #[cfg(not(all(feature = "programs", target_os = "linux")))]
-#[path = "worlds/no_programs.rs"]
+#[path = "backends/no_programs.rs"]
 pub(crate) mod programs;
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use rumormill_fleet::Processes;
 use rumormill_harness::{Backend, Error, Experiment, Registry, Variant};
 use rumormill_local::{Capacity, Local};
-use rumormill_scenario::{Crypto, Fidelity, Scenario, WorldKind as Name};
+use rumormill_scenario::{BackendKind as Name, Crypto, Fidelity, Scenario};
 use rumormill_sim::Sim;
 
 use crate::{options::Common, terminal::output};
@@ -39,11 +39,11 @@ pub(crate) fn variant(
         return programs::variant(scenario);
     }
     let factory = registry.named("protocol", &scenario.protocol)?;
-    Ok(Variant::new(scenario.clone(), factory, world(scenario, common, fleet)?))
+    Ok(Variant::new(scenario.clone(), factory, backend(scenario, common, fleet)?))
 }
 
 /// The backend that a scenario names, for nodes of this program.
-pub(crate) fn world(
+pub(crate) fn backend(
     scenario: &Scenario,
     common: &Common,
     fleet: Option<&FleetArguments>,
@@ -68,39 +68,39 @@ pub(crate) fn world(
     })
 }
 
-/// Returns an error if an option belongs to a world in which no variant runs.
+/// Returns an error if an option belongs to a backend in which no variant runs.
 pub(crate) fn refuse_stray_options(
     scenario: &Scenario,
     variants: &[Variant],
     common: &Common,
 ) -> Result<(), Error> {
-    let worlds: Vec<_> = variants.iter().map(|variant| variant.world.name()).collect();
-    if let Some(option) = common.option_of_sim().filter(|_| !worlds.contains(&Name::Sim)) {
-        return Err(Error::BadInput(format!("{option} is an option of the world sim: add --on sim")));
+    let backends: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
+    if let Some(option) = common.option_of_sim().filter(|_| !backends.contains(&Name::Sim)) {
+        return Err(Error::BadInput(format!("{option} is an option of the backend sim: add --on sim")));
     }
-    let has_packets = variants.iter().any(|variant| variant.world.fidelity() == Some(Fidelity::Quic));
+    let has_packets = variants.iter().any(|variant| variant.backend.fidelity() == Some(Fidelity::Quic));
     if scenario.run.crypto == Crypto::Real && !has_packets {
         let problem = "--crypto real needs --fidelity quic: messages alone are not encrypted";
         return Err(Error::BadInput(problem.into()));
     }
-    if common.processes.is_some() && !worlds.contains(&Name::Local) {
-        let problem = "--processes is an option of the world local: add --on local";
+    if common.processes.is_some() && !backends.contains(&Name::Local) {
+        let problem = "--processes is an option of the backend local: add --on local";
         return Err(Error::BadInput(problem.into()));
     }
     Ok(())
 }
 
-/// Returns an error if an option of fleets is given for another world.
-pub(crate) fn refuse_fleet_options(world: Name, fleet: &FleetArguments) -> Result<(), Error> {
-    match fleet.given().filter(|_| world != Name::Fleet) {
+/// Returns an error if an option of fleets is given for another backend.
+pub(crate) fn refuse_fleet_options(backend: Name, fleet: &FleetArguments) -> Result<(), Error> {
+    match fleet.given().filter(|_| backend != Name::Fleet) {
         Some(option) => {
-            Err(Error::BadInput(format!("{option} is an option of the world fleet: add --on fleet")))
+            Err(Error::BadInput(format!("{option} is an option of the backend fleet: add --on fleet")))
         }
         None => Ok(()),
     }
 }
 
-/// A world in the option `compare --worlds`.
+/// A backend in the option `compare --backends`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Place {
     /// Virtual time, with the fidelity of the scenario

@@ -24,7 +24,7 @@ const DEPTH_MAX: usize = 8;
 /// A scenario that is built from layers on top of the defaults. Each layer is checked key by key, so an error
 /// refers to the layer that caused it.
 #[derive(Clone, Debug)]
-pub struct Draft {
+pub struct ScenarioBuilder {
     pub(crate) protocols: Protocols,
     /// The protocols to compare. Empty if there is only one.
     pub(crate) compared: Vec<String>,
@@ -41,8 +41,8 @@ pub struct Draft {
 /// Reads a text file. The error is a sentence for users.
 pub type ReadText = fn(&Path) -> Result<String, String>;
 
-impl Draft {
-    /// A draft with the defaults and these protocols.
+impl ScenarioBuilder {
+    /// A builder with the defaults and these protocols.
     pub fn new(protocols: Protocols) -> Self {
         Self {
             protocols,
@@ -94,7 +94,7 @@ impl Draft {
         usize::try_from(bytes).ok()
     }
 
-    /// Shortens the writes of a preset, so that all protocols of the draft accept them.
+    /// Shortens the writes of a preset, so that all protocols of the builder accept them.
     pub(crate) fn shorten_usual_writes(&mut self) {
         let Some(bytes) = self.write_bytes().filter(|_| self.has_usual_writes) else { return };
         let Some((_, most, _)) = self.shortest_limit().filter(|(_, most, _)| *most < bytes) else { return };
@@ -124,7 +124,7 @@ impl Draft {
         shortest
     }
 
-    /// Refuses writes that are too long for a protocol of the draft.
+    /// Refuses writes that are too long for a protocol of the builder.
     fn refuse_long_writes(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
         let Some((key, bytes)) = scenario.longest_write() else { return Ok(()) };
         let Some((name, most, cause)) = self.shortest_limit().filter(|(_, most, _)| *most < bytes) else {
@@ -157,10 +157,10 @@ impl Draft {
     /// If the text is not valid TOML, a key is unknown, or a value is not allowed.
     pub fn overlay(&mut self, text: &str) -> Result<(), ScenarioError> {
         let layer: Table = toml::from_str(text).map_err(|error| syntax(text, &error))?;
-        self.lay(layer).map_err(|error| location::located(text, error, &self.protocols))
+        self.merge(layer).map_err(|error| location::located(text, error, &self.protocols))
     }
 
-    fn lay(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
+    fn merge(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
         // `rumormill reproduce` reads these tables. They do not change the runs.
         layer.remove("paper");
         // The commands that take a file read this table, so a kept result starts no program.
@@ -184,7 +184,7 @@ impl Draft {
         // A key with a single value is removed from the matrix.
         self.axes.retain(|axis| !axis.is_in(&layer));
         if let Some(matrix) = matrix {
-            matrix::lay(&mut self.axes, matrix, &self.protocols)?;
+            matrix::merge(&mut self.axes, matrix, &self.protocols)?;
         }
         if let Some(mut topology) = topology {
             layer.remove("topology");
@@ -230,7 +230,7 @@ impl Draft {
         if let Some((list, number, name)) = keys::in_list(path) {
             return self.change_table(path, (list, number, name), value);
         }
-        self.lay(nested(path, value))
+        self.merge(nested(path, value))
     }
 
     /// Replaces all faults.
@@ -396,7 +396,7 @@ impl Draft {
         &self.protocols
     }
 
-    /// Checks the draft and creates the scenario. The matrix is ignored.
+    /// Checks the builder and creates the scenario. The matrix is ignored.
     ///
     /// # Errors
     /// If two settings contradict each other.
@@ -414,7 +414,7 @@ impl Draft {
         Ok(scenario)
     }
 
-    /// Removes the number of repetitions from the draft and returns it. An epidemic keeps its own
+    /// Removes the number of repetitions from the builder and returns it. An epidemic keeps its own
     /// repetitions, and this returns 1.
     pub(crate) fn take_repetitions(&mut self) -> u64 {
         if self.asked.contains_key(epidemic::MARK) || self.axes.iter().any(Axis::makes_epidemics) {
@@ -521,5 +521,5 @@ fn unknown(path: String, value: &Value, protocols: &Protocols) -> ScenarioError 
 }
 
 #[cfg(test)]
-#[path = "draft_tests.rs"]
+#[path = "builder_tests.rs"]
 mod tests;

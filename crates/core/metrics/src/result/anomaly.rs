@@ -3,12 +3,12 @@ use std::fmt;
 use rumormill_protocol::units;
 use serde::{Deserialize, Serialize};
 
-/// Something that went wrong in a run, and the first nodes that it concerns.
+/// Something that went wrong in a run, and the first nodes that it affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Concern {
+pub struct Anomaly {
     /// What went wrong.
-    pub kind: ConcernKind,
+    pub kind: AnomalyKind,
     /// When it began, in microseconds since the start of the measured phase.
     pub at_us: i64,
     /// The number of the member, or of the writer.
@@ -22,11 +22,11 @@ pub struct Concern {
     pub write: Option<u64>,
 }
 
-/// The kinds of [`Concern`], the worst first.
+/// The kinds of [`Anomaly`], the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-pub enum ConcernKind {
+pub enum AnomalyKind {
     /// No node sends anything any more. `node` and `first` have no meaning.
     Silence,
     /// Live nodes consider a restarted node dead or gone at the end, or do not know that it has restarted.
@@ -51,21 +51,21 @@ pub enum ConcernKind {
     SlowestWrite,
 }
 
-impl Concern {
+impl Anomaly {
     /// Whether the cluster made a mistake that no fault of the scenario explains.
     pub fn is_bad(&self) -> bool {
-        self.kind < ConcernKind::DeathByFault
+        self.kind < AnomalyKind::DeathByFault
     }
 }
 
-impl ConcernKind {
+impl AnomalyKind {
     /// Whether a live node was declared dead.
     pub const fn is_death(self) -> bool {
         matches!(self, Self::FalseDeath | Self::DeathByFault | Self::DeathByPartition)
     }
 }
 
-impl fmt::Display for Concern {
+impl fmt::Display for Anomaly {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let &Self { kind, node, first, nodes, write, .. } = self;
         let write = write.unwrap_or_default();
@@ -74,28 +74,28 @@ impl fmt::Display for Concern {
             _ => format!("{} live nodes such as n{first}", units::count(nodes)),
         };
         match kind {
-            ConcernKind::Silence => write!(out, "No node sends messages any more"),
-            ConcernKind::RestartUnknown => {
+            AnomalyKind::Silence => write!(out, "No node sends messages any more"),
+            AnomalyKind::RestartUnknown => {
                 write!(out, "n{node} restarted, and {who} did not know it until the end")
             }
-            ConcernKind::JoinUnknown => {
+            AnomalyKind::JoinUnknown => {
                 write!(out, "n{node} joined, and {who} did not know it until the end")
             }
-            ConcernKind::FalseDeath | ConcernKind::DeathByFault => {
+            AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => {
                 write!(out, "n{node} was up, and {who} declared it dead")
             }
-            ConcernKind::DeathByPartition => {
+            AnomalyKind::DeathByPartition => {
                 write!(out, "n{node} was up, and {who} declared it dead during a partition")
             }
-            ConcernKind::MissingWrite => write!(out, "write {write} of n{node} never reached {who}"),
-            ConcernKind::LostWrite => write!(out, "write {write} of n{node} disappeared from {who}"),
-            ConcernKind::CrashUnnoticed => {
+            AnomalyKind::MissingWrite => write!(out, "write {write} of n{node} never reached {who}"),
+            AnomalyKind::LostWrite => write!(out, "write {write} of n{node} disappeared from {who}"),
+            AnomalyKind::CrashUnnoticed => {
                 write!(out, "n{node} crashed, and {who} did not know it until the end")
             }
-            ConcernKind::RestartMissing => {
+            AnomalyKind::RestartMissing => {
                 write!(out, "n{node} restarted, and was missing until n{first} knew it again")
             }
-            ConcernKind::SlowestWrite => {
+            AnomalyKind::SlowestWrite => {
                 write!(out, "write {write} of n{node} took longest, until n{first} had it")
             }
         }

@@ -11,13 +11,13 @@ fn node(scenario: &Scenario) -> NodeSettings {
 }
 
 fn refusal(layers: impl IntoIterator<Item = &'static str>) -> String {
-    let mut draft = testing::draft();
+    let mut builder = testing::builder();
     for setting in layers {
-        if let Err(error) = draft.set(setting) {
+        if let Err(error) = builder.set(setting) {
             return error.to_string();
         }
     }
-    draft.finish().expect_err("a refusal").to_string()
+    builder.finish().expect_err("a refusal").to_string()
 }
 
 #[test]
@@ -25,7 +25,7 @@ fn every_preset_reads_back_unchanged() {
     for name in presets() {
         let scenario = testing::preset(name).finish().expect("a preset is valid");
         assert_eq!(scenario.name, name);
-        let mut again = testing::draft();
+        let mut again = testing::builder();
         again.overlay(&scenario.to_toml()).expect("printed by to_toml");
         assert_eq!(again.finish(), Ok(scenario));
     }
@@ -49,14 +49,14 @@ const ALL_FAULTS: &str = r#"fault = [
 
 #[test]
 fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
-    let mut draft = testing::draft();
-    draft.set("topology=three-zones").expect("a topology");
+    let mut builder = testing::builder();
+    builder.set("topology=three-zones").expect("a topology");
     let faults = ALL_FAULTS.replace("nodes = 10}", "between = [\"zone:a\", \"zone:b\"]}");
-    draft.overlay(&faults).expect("valid faults");
-    draft.overlay("write = [{at = \"1s\", node = 3, count = 2, bytes = 9}]").expect("a valid write");
-    draft.lay_value(trace::KEY, "1,a,joins\n".into()).expect("a valid trace");
-    draft.set("on=sim").expect("a world");
-    let scenario = draft.finish().expect("a valid scenario");
+    builder.overlay(&faults).expect("valid faults");
+    builder.overlay("write = [{at = \"1s\", node = 3, count = 2, bytes = 9}]").expect("a valid write");
+    builder.lay_value(trace::KEY, "1,a,joins\n".into()).expect("a valid trace");
+    builder.set("on=sim").expect("a backend");
+    let scenario = builder.finish().expect("a valid scenario");
     let mut printed: Table = toml::from_str(&scenario.to_toml()).expect("TOML");
     let epidemic = testing::preset("epidemic").finish().expect("a preset is valid");
     let epidemic: Table = toml::from_str(&epidemic.to_toml()).expect("TOML");
@@ -94,9 +94,9 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
 
 #[test]
 fn every_kind_of_fault_reads_back_and_gets_its_defaults() {
-    let mut draft = testing::draft();
-    draft.overlay(ALL_FAULTS).expect("valid faults");
-    let scenario = draft.finish().expect("a valid scenario");
+    let mut builder = testing::builder();
+    builder.overlay(ALL_FAULTS).expect("valid faults");
+    let scenario = builder.finish().expect("a valid scenario");
     let kinds: Vec<_> = scenario.faults.iter().map(|fault| fault.kind.name()).collect();
     assert!(kinds.into_iter().eq(FaultKind::ALL.iter().map(|kind| kind.name())));
     let [restart, partition, loss] = [2, 5, 6].map(|at: usize| &scenario.faults[at]);
@@ -105,7 +105,7 @@ fn every_kind_of_fault_reads_back_and_gets_its_defaults() {
     assert_eq!(partition.lasts, Some(Duration::from_secs(20)));
     assert_eq!(partition.settings.direction, Direction::Both);
     assert_eq!((loss.settings.loss, loss.settings.direction), (1.0, Direction::In));
-    let mut again = testing::draft();
+    let mut again = testing::builder();
     again.overlay(&scenario.to_toml()).expect("printed by to_toml");
     assert_eq!(again.finish(), Ok(scenario));
 }
@@ -142,21 +142,21 @@ fn a_fault_accepts_only_the_keys_of_its_kind() {
         ),
     ] {
         let setting = format!("fault=[{{at=\"1s\",nodes=1,{fault}}}]");
-        let refused = testing::draft().set(&setting).expect_err("a refusal");
+        let refused = testing::builder().set(&setting).expect_err("a refusal");
         assert_eq!(refused.to_string(), sentence);
     }
 }
 
 #[test]
 fn later_layers_replace_only_their_own_keys() {
-    let mut draft = testing::preset("writes");
-    draft
+    let mut builder = testing::preset("writes");
+    builder
         .overlay("[node]\nfanout = 5\nprotocol_period = \"2s\"\n[workload]\nwrites_per_second = 3")
         .expect("valid");
-    draft.set("node.protocol_period = 1500ms").expect("valid");
-    draft.set("node={partners=4}").expect("valid");
-    draft.set("fault=[{at=\"1s\",kind=\"crash\",nodes=\"2.5%\"}]").expect("valid");
-    let scenario = draft.finish().expect("valid");
+    builder.set("node.protocol_period = 1500ms").expect("valid");
+    builder.set("node={partners=4}").expect("valid");
+    builder.set("fault=[{at=\"1s\",kind=\"crash\",nodes=\"2.5%\"}]").expect("valid");
+    let scenario = builder.finish().expect("valid");
     assert_eq!(node(&scenario).fanout, 5);
     assert_eq!(node(&scenario).partners, 4);
     assert_eq!(node(&scenario).protocol_period, Duration::from_millis(1500));
@@ -168,10 +168,10 @@ fn later_layers_replace_only_their_own_keys() {
 #[test]
 fn a_group_cannot_change_a_setting_of_the_whole_cluster() {
     let with_group = |protocol: &str, group: &str| {
-        let mut draft = testing::draft();
+        let mut builder = testing::builder();
         let text = format!("protocol = \"{protocol}\"\n[[group]]\nnodes = \"50%\"\n[group.node]\n{group}");
-        draft.overlay(&text).expect("valid keys");
-        draft.finish().map(|scenario| scenario.groups.len()).map_err(|error| error.to_string())
+        builder.overlay(&text).expect("valid keys");
+        builder.finish().map(|scenario| scenario.groups.len()).map_err(|error| error.to_string())
     };
     assert_eq!(
         with_group("consul", "encrypt = true"),
@@ -188,10 +188,12 @@ fn a_group_cannot_change_a_setting_of_the_whole_cluster() {
 #[test]
 fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_refused() {
     let bytes = |protocols: &[&str], settings: &[&str]| {
-        let mut draft = testing::preset("writes");
-        draft.compare(&protocols.iter().map(|&name| name.to_owned()).collect::<Vec<_>>()).expect("protocols");
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        let first = draft.series().map(|series| series.cells[0].scenario.workload.write_bytes);
+        let mut builder = testing::preset("writes");
+        builder
+            .compare(&protocols.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
+            .expect("protocols");
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        let first = builder.series().map(|series| series.cells[0].scenario.workload.write_bytes);
         first.map_err(|error| error.to_string())
     };
     assert_eq!(bytes(&["rumormill"], &[]), Ok(1_024));
@@ -213,8 +215,8 @@ fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_refused() {
 #[test]
 fn an_unknown_key_is_reported_with_the_most_similar_one() {
     for (meant, near) in [("fault", "faults"), ("matrix", "matrx")] {
-        let mut draft = testing::draft();
-        let error = draft.overlay(&format!("[[{near}]]\nat = \"1s\"")).expect_err("no such table");
+        let mut builder = testing::builder();
+        let error = builder.overlay(&format!("[[{near}]]\nat = \"1s\"")).expect_err("no such table");
         assert!(error.to_string().ends_with(&format!("the nearest is `{meant}`")), "{error}");
     }
     for (setting, key, nearest) in [
@@ -235,10 +237,10 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
     }
     let all = "; [network] has ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, congestion_control";
     assert!(refusal(["network.delay=1s"]).ends_with(all), "latency is not similar to delay");
-    let mut draft = testing::draft();
-    let error = draft.overlay("[net]\nloss = 0.1\nlatency = \"1ms\"").expect_err("no such table");
+    let mut builder = testing::builder();
+    let error = builder.overlay("[net]\nloss = 0.1\nlatency = \"1ms\"").expect_err("no such table");
     assert!(error.to_string().starts_with("line 1: unknown key `net`,"), "{error}");
-    let error = draft.overlay("\"node.fanout\" = 3").expect_err("a quoted path is one key");
+    let error = builder.overlay("\"node.fanout\" = 3").expect_err("a quoted path is one key");
     assert!(
         error.to_string().starts_with("line 1: unknown key `\"node.fanout\"`, the nearest is `node.fanout`"),
         "{error}"
@@ -314,9 +316,9 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
 #[test]
 fn the_default_probe_timeout_is_half_of_a_short_period() {
     let timeout = |settings: &[&str]| {
-        let mut draft = testing::preset("idle");
-        settings.iter().for_each(|setting| draft.set(setting).expect("it fits"));
-        draft.finish().map(|scenario| node(&scenario).probe_timeout.as_millis())
+        let mut builder = testing::preset("idle");
+        settings.iter().for_each(|setting| builder.set(setting).expect("it fits"));
+        builder.finish().map(|scenario| node(&scenario).probe_timeout.as_millis())
     };
     assert_eq!(timeout(&["node.protocol_period=100ms"]).ok(), Some(50));
     assert_eq!(timeout(&["node.protocol_period=3s"]).ok(), Some(500));
@@ -418,13 +420,13 @@ fn contradicting_settings_are_rejected() {
 
 #[test]
 fn syntax_errors_are_reported_with_their_line() {
-    let error = testing::draft().overlay("seed = 1\nname = \n").expect_err("a value is missing");
+    let error = testing::builder().overlay("seed = 1\nname = \n").expect_err("a value is missing");
     assert!(error.to_string().starts_with("line 2: "), "{error}");
     for setting in ["node.fanout", "=3", "node.=3", ".=", ""] {
-        assert!(matches!(testing::draft().set(setting), Err(ScenarioError::NotASetting(_))), "{setting}");
+        assert!(matches!(testing::builder().set(setting), Err(ScenarioError::NotASetting(_))), "{setting}");
     }
     assert!(
-        testing::draft()
+        testing::builder()
             .lay_preset("idel")
             .expect_err("a typo")
             .to_string()
@@ -440,7 +442,7 @@ fn former_settings_for_heartbeats_lead_to_chitchat() {
         "node.detector=heartbeat",
         "matrix={\"node.preset\"=[\"lan\",\"heartbeat-to-1\"]}",
     ] {
-        let sentence = testing::draft().set(setting).expect_err("a refusal").to_string();
+        let sentence = testing::builder().set(setting).expect_err("a refusal").to_string();
         assert!(sentence.ends_with("use --protocol chitchat, whose nodes send heartbeats"), "{sentence}");
     }
 }
@@ -448,12 +450,12 @@ fn former_settings_for_heartbeats_lead_to_chitchat() {
 /// The scenario of a result lists all settings, also those without effect.
 #[test]
 fn a_scenario_of_an_earlier_version_needs_no_heartbeats() {
-    let mut draft = testing::draft();
+    let mut builder = testing::builder();
     let earlier =
         "[node]\nfanout = 4\ndetector = \"swim\"\nphi = \"off\"\nphi_threshold = 8.0\nfail_after = \"20s\"\n";
-    draft.overlay(earlier).expect("known settings");
+    builder.overlay(earlier).expect("known settings");
     assert_eq!(
-        node(&draft.finish().expect("a valid scenario")),
+        node(&builder.finish().expect("a valid scenario")),
         NodeSettings { fanout: 4, ..NodeSettings::default() }
     );
 }
@@ -461,9 +463,9 @@ fn a_scenario_of_an_earlier_version_needs_no_heartbeats() {
 #[test]
 fn settings_override_the_node_preset_in_any_order() {
     let scenario = |settings: &[&str]| {
-        let mut draft = testing::preset("crash");
-        settings.iter().for_each(|setting| draft.set(setting).expect("a valid setting"));
-        draft.finish().expect("a valid scenario")
+        let mut builder = testing::preset("crash");
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        builder.finish().expect("a valid scenario")
     };
     let wan = node(&scenario(&["node.preset=memberlist-wan"]));
     assert_eq!((wan.fanout, wan.peers), (4, PeersMode::Uniform));
@@ -471,7 +473,7 @@ fn settings_override_the_node_preset_in_any_order() {
     let [preset, fanout] = ["node.preset=memberlist-wan", "node.fanout=3"];
     for order in [[preset, fanout], [fanout, preset]] {
         assert_eq!(node(&scenario(&order)), NodeSettings { fanout: 3, ..wan.clone() });
-        let mut again = testing::draft();
+        let mut again = testing::builder();
         again.overlay(&scenario(&order).to_toml()).expect("a scenario file");
         assert_eq!(again.finish().expect("a scenario"), scenario(&order), "the file gives the same scenario");
     }
@@ -481,14 +483,14 @@ fn settings_override_the_node_preset_in_any_order() {
 #[test]
 fn every_preset_of_a_protocol_is_valid() {
     for preset in NodeSettings::PRESETS {
-        let mut draft = testing::draft();
-        draft.set(&format!("node.preset={}", preset.name)).expect("a preset");
-        let scenario = draft.finish().expect("a valid scenario");
+        let mut builder = testing::builder();
+        builder.set(&format!("node.preset={}", preset.name)).expect("a preset");
+        let scenario = builder.finish().expect("a valid scenario");
         for (key, value) in preset.values {
             let written = values::written(*value);
             let own = scenario.node.keys().find(|(name, _)| name == key).map(|(_, value)| value);
             assert_eq!(own, Some(written.clone()), "{key}");
-            testing::draft()
+            testing::builder()
                 .set(&format!("node.{key}={written}"))
                 .expect("each value is allowed for its key");
         }
@@ -498,10 +500,10 @@ fn every_preset_of_a_protocol_is_valid() {
 #[test]
 fn a_protocol_accepts_only_its_own_settings() {
     let foca = |setting: &str| {
-        let mut draft = testing::preset("idle");
-        draft.set("protocol=foca").expect("a protocol");
-        draft.set(setting).expect("a setting of some protocol");
-        draft.finish().map(|scenario| scenario.to_toml())
+        let mut builder = testing::preset("idle");
+        builder.set("protocol=foca").expect("a protocol");
+        builder.set(setting).expect("a setting of some protocol");
+        builder.finish().map(|scenario| scenario.to_toml())
     };
     assert!(foca("node.gossip_members=5").expect("its own").contains("gossip_members = 5\n"));
     let sentence = foca("node.fanout=5").expect_err("a setting of our own node").to_string();
@@ -510,11 +512,11 @@ fn a_protocol_accepts_only_its_own_settings() {
     let sentence =
         foca("group=[{nodes = 1, node = {fanout = 5}}]").expect_err("the same in a group").to_string();
     assert!(sentence.starts_with("group.node.fanout is not a setting of the protocol foca: "), "{sentence}");
-    let mut draft = testing::preset("idle");
-    draft.compare(&["rumormill".to_owned(), "foca".to_owned()]).expect("protocols");
-    draft.set("node.gossip_members=5").expect("a setting of one of them");
-    draft.set("node.retransmit_mult=7").expect("a setting of both");
-    let scenario = draft.finish().expect("each setting belongs to one of the protocols");
+    let mut builder = testing::preset("idle");
+    builder.compare(&["rumormill".to_owned(), "foca".to_owned()]).expect("protocols");
+    builder.set("node.gossip_members=5").expect("a setting of one of them");
+    builder.set("node.retransmit_mult=7").expect("a setting of both");
+    let scenario = builder.finish().expect("each setting belongs to one of the protocols");
     let foca = scenario.with_protocol("foca", &testing::protocols()).expect("a protocol").to_toml();
     assert!(foca.contains("gossip_members = 5\n") && foca.contains("retransmit_mult = 7\n"), "{foca}");
     assert_eq!(node(&scenario).retransmit_mult, 7);
@@ -522,19 +524,19 @@ fn a_protocol_accepts_only_its_own_settings() {
 
 #[test]
 fn a_single_fault_can_be_changed_by_its_keys() {
-    let mut draft = testing::preset("crash");
-    draft.set("fault.nodes=20").expect("there is one fault");
-    draft.set("fault.at=7s").expect("there is one fault");
-    let scenario = draft.finish().expect("a valid scenario");
+    let mut builder = testing::preset("crash");
+    builder.set("fault.nodes=20").expect("there is one fault");
+    builder.set("fault.at=7s").expect("there is one fault");
+    let scenario = builder.finish().expect("a valid scenario");
     assert_eq!((scenario.faults.len(), &scenario.faults[0].nodes), (1, &Victims::Count(20)));
-    let sentence = testing::draft().set("fault.nodes=20").expect_err("there is none").to_string();
+    let sentence = testing::builder().set("fault.nodes=20").expect_err("there is none").to_string();
     assert!(sentence.starts_with("fault.nodes changes the only fault, but there are 0: "), "{sentence}");
 }
 
 #[test]
 fn a_recurring_fault_needs_an_interval_and_a_duration() {
     let fault = |keys: &str, kind: &str| {
-        testing::draft().set(&format!(r#"fault=[{{at="1s",kind="{kind}",for="1s",nodes=2{keys}}}]"#))
+        testing::builder().set(&format!(r#"fault=[{{at="1s",kind="{kind}",for="1s",nodes=2{keys}}}]"#))
     };
     let sentence = |keys, kind| fault(keys, kind).expect_err("an incomplete fault").to_string();
     assert!(sentence(r#",every="5s""#, "pause").starts_with("fault.during is missing"));
@@ -546,10 +548,10 @@ fn a_recurring_fault_needs_an_interval_and_a_duration() {
     assert!(
         sentence(r#",every="5s",during="9s",over="3s""#, "restart").starts_with("fault.over has no effect")
     );
-    let mut draft = testing::draft();
-    draft
+    let mut builder = testing::builder();
+    builder
         .set(r#"fault=[{at="1s",kind="block",for="1s",nodes=2,every="5s",during="9s"}]"#)
         .expect("a valid fault");
-    let scenario = draft.finish().expect("a valid scenario");
+    let scenario = builder.finish().expect("a valid scenario");
     assert!(scenario.to_toml().contains("timing = \"apart\""));
 }

@@ -1,6 +1,6 @@
 use std::fmt;
 
-use rumormill_metrics::{ConcernKind, Limit, VariantResult};
+use rumormill_metrics::{AnomalyKind, Limit, VariantResult};
 use rumormill_protocol::Unreported;
 
 use crate::{
@@ -13,7 +13,7 @@ const PARTS: u64 = 50;
 
 /// Something that users expect from a cluster, even if a few of its nodes have a fault.
 #[derive(Clone, Debug)]
-pub enum Promise {
+pub enum Invariant {
     /// The nodes do not stop sending messages for good.
     Messages,
     /// All live nodes notice a crash after the fault.
@@ -28,12 +28,12 @@ pub enum Promise {
     Values,
     /// Nodes that no fault hits never declare each other dead.
     NoFalseDeaths,
-    /// A figure of the run keeps a limit of the user.
+    /// A metric of the run keeps a limit of the user.
     Limit(Limit),
 }
 
-impl Promise {
-    /// The promises that users expect from each protocol, and their names. The most important ones come first.
+impl Invariant {
+    /// The invariants that users expect from each protocol, and their names. The most important ones come first.
     pub const USUAL: [(&str, Self); 7] = [
         ("messages", Self::Messages),
         ("crashes", Self::Crashes),
@@ -44,12 +44,12 @@ impl Promise {
         ("false-deaths", Self::NoFalseDeaths),
     ];
 
-    /// All usual promises.
+    /// All usual invariants.
     pub fn usual() -> Vec<Self> {
-        Self::USUAL.map(|(_, promise)| promise).into()
+        Self::USUAL.map(|(_, invariant)| invariant).into()
     }
 
-    /// Whether the protocol of a run makes this promise. Nodes without a failure detector can be silent.
+    /// Whether the protocol of a run makes this invariant. Nodes without a failure detector can be silent.
     pub fn applies(&self, run: &VariantResult) -> bool {
         match self {
             Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalseDeaths => {
@@ -62,12 +62,12 @@ impl Promise {
         }
     }
 
-    /// Whether a run with these writes breaks the promise.
+    /// Whether a run with these writes breaks the invariant.
     pub fn is_broken(&self, run: &VariantResult, written: Written) -> bool {
         let members = &run.membership;
         self.applies(run)
             && match self {
-                Self::Messages => run.concerns.iter().any(|concern| concern.kind == ConcernKind::Silence),
+                Self::Messages => run.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Silence),
                 Self::NoFalseDeaths => run.detection.false_deaths_of_healthy_at_healthy > 0,
                 Self::Values => run.convergence.disappeared_of_healthy > Some(0),
                 Self::Writes => {
@@ -89,12 +89,12 @@ impl Promise {
                 }
                 // A run without a fault has no recovery, for example.
                 Self::Limit(limit) => {
-                    limit.figure().get(run).is_some() && limit.broken_by(run, None).is_some()
+                    limit.metric().get(run).is_some() && limit.broken_by(run, None).is_some()
                 }
             }
     }
 
-    /// The checks with which an attempt can break the promise. A search uses the first ones that are enough.
+    /// The checks with which an attempt can break the invariant. A search uses the first ones that are enough.
     pub(crate) const fn checks(&self) -> [Checks; 3] {
         match self {
             Self::Writes => [Checks::WRITE_AFTER, Checks::WRITE_DURING, Checks::ALL],
@@ -103,7 +103,7 @@ impl Promise {
         }
     }
 
-    /// Whether one of these checks is not about the promise.
+    /// Whether one of these checks is not about the invariant.
     pub(crate) fn needs_more(&self, checks: Checks) -> bool {
         match self {
             Self::Writes => checks.crash,
@@ -112,7 +112,7 @@ impl Promise {
         }
     }
 
-    /// The consequence of an attempt that breaks the promise.
+    /// The consequence of an attempt that breaks the invariant.
     pub(crate) fn broken(&self, attempt: &Attempt) -> String {
         match self {
             Self::Messages => "all nodes fall silent for good".to_owned(),
@@ -129,8 +129,8 @@ impl Promise {
     }
 }
 
-/// The fact that holds as long as the promise is kept.
-impl fmt::Display for Promise {
+/// The fact that holds as long as the invariant is kept.
+impl fmt::Display for Invariant {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Messages => out.write_str("no cluster fell silent"),
@@ -150,8 +150,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_keeps_a_limit_of_a_figure_that_it_does_not_have() {
+    fn a_run_keeps_a_limit_of_a_metric_that_it_does_not_have() {
         let limit = Limit::parse("recovery <= 300s", false).expect("a limit");
-        assert!(!Promise::Limit(limit).is_broken(&VariantResult::default(), Written::default()));
+        assert!(!Invariant::Limit(limit).is_broken(&VariantResult::default(), Written::default()));
     }
 }

@@ -7,7 +7,7 @@ const CAUSES: usize = Cause::ALL.len();
 ///
 /// Layers from the inside to the outside: messages → quic → wire.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Ledger {
+pub struct TrafficCounters {
     /// Messages by cause, in the order of [`Cause::ALL`].
     pub messages: [u64; CAUSES],
     /// Direct liveness checks that the protocol requested. Unlike `messages`, this includes checks that
@@ -85,11 +85,11 @@ pub struct Ledger {
     pub wire_bytes_to_zones: Vec<u64>,
 }
 
-/// The counts of a ledger: arrays by cause, single counts, those of the protocol, and those by zone.
+/// The counts of a traffic counters: arrays by cause, single counts, those of the protocol, and those by zone.
 macro_rules! parts {
-    ($ledger:expr) => {
+    ($traffic_counters:expr) => {
         parts!(
-            $ledger,
+            $traffic_counters,
             checks,
             saved_bytes,
             quic_bytes,
@@ -120,13 +120,13 @@ macro_rules! parts {
             missing_header_bytes
         )
     };
-    ($ledger:expr, $($single:ident),+) => {{
-        let Ledger { messages, compressed, counters, wire_bytes_to_zones, is_of_program: _, $($single),+ } = $ledger;
+    ($traffic_counters:expr, $($single:ident),+) => {{
+        let TrafficCounters { messages, compressed, counters, wire_bytes_to_zones, is_of_program: _, $($single),+ } = $traffic_counters;
         ([messages, compressed], [$($single),+], counters, wire_bytes_to_zones)
     }};
 }
 
-impl Ledger {
+impl TrafficCounters {
     /// Counts a message that leaves in one step.
     pub fn message(&mut self, cause: Cause, sizes: Sizes) {
         self.begin_message(cause, sizes);
@@ -156,7 +156,7 @@ impl Ledger {
         self.counters[counter as usize]
     }
 
-    /// The ledger with all parts reduced to what has left the uplink. Packets that wait or found no room have the usual mix of parts.
+    /// The traffic counters with all parts reduced to what has left the uplink. Packets that wait or found no room have the usual mix of parts.
     #[must_use]
     pub fn departed(&self) -> Self {
         let mut departed = self.clone();
@@ -219,7 +219,7 @@ impl Ledger {
         }
     }
 
-    /// The counts since `earlier`, which is a copy of this ledger.
+    /// The counts since `earlier`, which is a copy of this traffic counters.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut gone = self.clone();
@@ -227,12 +227,12 @@ impl Ledger {
         gone
     }
 
-    /// Adds the counts of another ledger.
+    /// Adds the counts of another traffic counters.
     pub fn add(&mut self, other: &Self) {
         self.combine(other, |one, two| one + two);
     }
 
-    /// All counts in a fixed order. This is the form in which ledgers are sent between processes.
+    /// All counts in a fixed order. This is the form in which traffic counters are sent between processes.
     pub fn counts(&self) -> Vec<u64> {
         let (by_cause, single, counters, zones) = parts!(self);
         by_cause.into_iter().flatten().chain(single).chain(counters).chain(zones).copied().collect()
@@ -276,8 +276,8 @@ impl Ledger {
 mod tests {
     use super::*;
 
-    fn ledger(scale: u64) -> Ledger {
-        let mut ledger = Ledger {
+    fn traffic_counters(scale: u64) -> TrafficCounters {
+        let mut traffic_counters = TrafficCounters {
             checks: 9 * scale,
             quic_bytes: 1_000 * scale,
             packets: 10 * scale,
@@ -303,54 +303,58 @@ mod tests {
             counters: Counter::ALL.map(|_| 33 * scale),
             overflows: 20 * scale,
             handshakes_failed: 21 * scale,
-            ..Ledger::default()
+            ..TrafficCounters::default()
         };
-        *ledger.to_zone(2) += 31 * scale;
+        *traffic_counters.to_zone(2) += 31 * scale;
         for cause in Cause::ALL {
             for _ in 0..scale {
                 let payload = 100 + cause.index();
-                ledger.message(cause, Sizes { payload, compressed: payload / 2 });
+                traffic_counters.message(cause, Sizes { payload, compressed: payload / 2 });
             }
         }
-        ledger
+        traffic_counters
     }
 
     #[test]
     fn every_packet_adds_28_bytes_to_the_wire_on_ipv4_and_48_on_ipv6() {
-        assert_eq!(ledger(1).wire_bytes(IpVersion::V4), 1_000 + 28 * 10);
-        assert_eq!(ledger(1).wire_bytes(IpVersion::V6), 1_000 + 48 * 10);
-        assert_eq!(Ledger { packets: 3, ..Ledger::default() }.kernel_bytes(IpVersion::V6), 144);
+        assert_eq!(traffic_counters(1).wire_bytes(IpVersion::V4), 1_000 + 28 * 10);
+        assert_eq!(traffic_counters(1).wire_bytes(IpVersion::V6), 1_000 + 48 * 10);
+        assert_eq!(
+            TrafficCounters { packets: 3, ..TrafficCounters::default() }.kernel_bytes(IpVersion::V6),
+            144
+        );
     }
 
     #[test]
     fn a_phase_is_the_difference_of_two_copies() {
-        assert_eq!(ledger(7).since(&ledger(3)), ledger(4));
-        assert_eq!(ledger(7).since(&ledger(7)).counts().iter().sum::<u64>(), 0);
+        assert_eq!(traffic_counters(7).since(&traffic_counters(3)), traffic_counters(4));
+        assert_eq!(traffic_counters(7).since(&traffic_counters(7)).counts().iter().sum::<u64>(), 0);
     }
 
     #[test]
     fn parts_shrink_with_the_packets_that_wait_for_the_uplink() {
-        let ledger = Ledger { offered_packets: 40, offered_quic_bytes: 4_000, ..ledger(1) };
-        let departed = ledger.departed();
+        let traffic_counters =
+            TrafficCounters { offered_packets: 40, offered_quic_bytes: 4_000, ..traffic_counters(1) };
+        let departed = traffic_counters.departed();
         assert_eq!((departed.packets, departed.quic_bytes), (10, 1_000));
         // A quarter of 11, 13 and 27.
         assert_eq!((departed.handshake_bytes, departed.close_bytes, departed.tcp_packets), (2, 3, 6));
         assert_eq!(departed.departed(), departed);
-        assert_eq!(Ledger::default().departed(), Ledger::default());
+        assert_eq!(TrafficCounters::default().departed(), TrafficCounters::default());
     }
 
     #[test]
-    fn counts_sent_by_position_rebuild_the_ledger() {
-        let mut there = ledger(3);
-        let more = ledger(7).since(&there).counts();
+    fn counts_sent_by_position_rebuild_the_traffic_counters() {
+        let mut there = traffic_counters(3);
+        let more = traffic_counters(7).since(&there).counts();
         there.add_counts(more.into_iter().enumerate().chain([(1_000, 5)]));
-        assert_eq!(there, ledger(7));
+        assert_eq!(there, traffic_counters(7));
     }
 
     #[test]
     fn a_phase_added_to_its_start_gives_its_end() {
-        let mut sum = ledger(3);
-        sum.add(&ledger(4));
-        assert_eq!(sum, ledger(7));
+        let mut sum = traffic_counters(3);
+        sum.add(&traffic_counters(4));
+        assert_eq!(sum, traffic_counters(7));
     }
 }

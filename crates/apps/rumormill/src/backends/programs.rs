@@ -5,7 +5,7 @@ mod examine;
 
 use rumormill_harness::Error;
 use rumormill_programs::{ProgramError, Recipe};
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
 use crate::options::Common;
 
@@ -19,7 +19,7 @@ pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
         ProgramError::Refused { .. } | ProgramError::CongestionControl { .. } => {
             Error::BadInput(error.to_string())
         }
-        ProgramError::System { .. } | ProgramError::Killed(_) => Error::Undone(error.to_string()),
+        ProgramError::System { .. } | ProgramError::Killed(_) => Error::Failed(error.to_string()),
     })
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
 
 /// Sets the options of a run with programs as nodes.
 pub(crate) fn set_options(common: &mut Common) {
-    common.on = Some(WorldKind::Programs.to_string());
+    common.on = Some(BackendKind::Programs.to_string());
     // A program joins through one seed node, unless the user sets others.
     common.set.splice(0..0, ["cluster.boot=join", "cluster.seeds=1"].map(str::to_owned));
 }

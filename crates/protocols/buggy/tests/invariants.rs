@@ -1,13 +1,13 @@
-//! The correct protocol keeps its promises under each fault, and each planted bug breaks one.
+//! The correct protocol keeps its invariants under each fault, and each planted bug breaks one.
 
 use rumormill_buggy::Bug;
 use rumormill_harness::{Registry, Silent};
-use rumormill_metrics::Concern;
+use rumormill_metrics::Anomaly;
 
-/// Simulates 8 nodes with these faults. Returns the broken promises.
+/// Simulates 8 nodes with these faults. Returns the broken invariants.
 fn broken(bug: Bug, faults: &str) -> Vec<String> {
     let registry = Registry::new([rumormill_buggy::all()]);
-    let mut draft = registry.draft();
+    let mut builder = registry.builder();
     let settings = [
         "protocol=heartbeats",
         "cluster.nodes=8",
@@ -20,14 +20,14 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
         &format!("fault=[{faults}]"),
     ];
     for setting in settings {
-        draft.set(setting).expect("a valid setting");
+        builder.set(setting).expect("a valid setting");
     }
-    let scenario = draft.finish().expect("a valid scenario");
+    let scenario = builder.finish().expect("a valid scenario");
     let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     let mut broken: Vec<String> =
-        variant.concerns.iter().filter(|concern| concern.is_bad()).map(Concern::to_string).collect();
+        variant.anomalies.iter().filter(|anomaly| anomaly.is_bad()).map(Anomaly::to_string).collect();
     let views = &variant.membership;
     for (pairs, problem) in [
         (variant.detection.false_deaths_of_healthy_at_healthy, "false deaths between nodes without a fault"),
@@ -67,7 +67,7 @@ fn the_correct_protocol_recovers_from_each_fault() {
 }
 
 #[test]
-fn each_bug_breaks_a_promise_under_its_fault() {
+fn each_bug_breaks_an_invariant_under_its_fault() {
     const CRASH: &str = r#"{at = "15s", kind = "crash", nodes = [6]}"#;
     const RESTART: &str = r#"{at = "95s", kind = "restart", for = "5s", nodes = [6]}"#;
     const JOIN: &str = r#"{at = "15s", kind = "join_storm", nodes = 1}"#;

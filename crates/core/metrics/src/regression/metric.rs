@@ -1,12 +1,12 @@
-//! Collects the figures of both sides, and selects how each is judged.
+//! Collects the metrics of both sides, and selects how each is judged.
 
 use std::collections::BTreeSet;
 
 use rumormill_protocol::Unit;
-use rumormill_scenario::WorldKind;
+use rumormill_scenario::BackendKind;
 
 use crate::{
-    FEW_FAILURES, Family, Figure, RunResult, Statistic, VariantResult,
+    FEW_FAILURES, Family, Metric, RunResult, Statistic, VariantResult,
     bandwidth::{CAUSES_OF_WRITES, WIRE},
     statistics::{BATCHES, error_of_sum, median, total_without},
 };
@@ -24,10 +24,10 @@ const PAIRS_LEAST: usize = 5;
 /// The degrees of freedom of a run's own error estimate.
 pub(super) const OWN_FREEDOM: f64 = (BATCHES - 1) as f64;
 
-/// One figure of a variant in all runs of both sides.
+/// One metric of a variant in all runs of both sides.
 pub(super) struct Samples {
-    pub(super) figure: Figure,
-    /// The values of the figure, by side (old and new) and run.
+    pub(super) metric: Metric,
+    /// The values of the metric, by side (old and new) and run.
     pub(super) values: [Vec<SampleValue>; 2],
     pub(super) kind: Kind,
     /// The variance of one run and its degrees of freedom, if the parts of the measured phase are known.
@@ -48,7 +48,7 @@ pub(super) struct SampleValue {
     pub(super) is_bound: bool,
 }
 
-/// The test for a figure.
+/// The test for a metric.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Kind {
     /// Compares sizes.
@@ -59,7 +59,7 @@ pub(super) enum Kind {
     Few(String),
     /// No comparison, because the runs ended before the events. The text is the reason.
     Unreached(String),
-    /// No comparison, because the figure is a cost of the machine. The text is the reason.
+    /// No comparison, because the metric is a cost of the machine. The text is the reason.
     Machine(String),
 }
 
@@ -67,22 +67,22 @@ pub(super) enum Kind {
 pub(super) type Side<'a> = [(&'a RunResult, &'a VariantResult)];
 
 impl Samples {
-    /// Collects a figure from the runs of both sides. `None` if a run lacks it.
-    pub(super) fn new(figure: Figure, runs: [&Side<'_>; 2]) -> Option<Self> {
+    /// Collects a metric from the runs of both sides. `None` if a run lacks it.
+    pub(super) fn new(metric: Metric, runs: [&Side<'_>; 2]) -> Option<Self> {
         let sides = runs.map(|side| side.iter().map(|(_, variant)| *variant).collect::<Vec<_>>());
         let sides = sides.each_ref().map(Vec::as_slice);
         let all = sides.concat();
         let usual_writes = all.iter().map(|of| writes_per_node(of)).sum::<f64>() / all.len().max(1) as f64;
-        let [Some(olds), Some(news)] = sides.map(|side| values(&figure, side, usual_writes)) else {
+        let [Some(olds), Some(news)] = sides.map(|side| values(&metric, side, usual_writes)) else {
             return None;
         };
         let mut values = [olds, news];
         let kind = match not_of_machines(runs) {
-            Some(why) if figure.is_of_machine() => Kind::Machine(why.to_owned()),
-            _ => kind(&figure, sides, &mut values),
+            Some(why) if metric.is_of_machine() => Kind::Machine(why.to_owned()),
+            _ => kind(&metric, sides, &mut values),
         };
-        let of_parts = if figure.is(WIRE) { variance_of_parts(sides) } else { None };
-        Some(Self { figure, values, kind, of_parts, in_pairs: are_pairs(runs) })
+        let of_parts = if metric.is(WIRE) { variance_of_parts(sides) } else { None };
+        Some(Self { metric, values, kind, of_parts, in_pairs: are_pairs(runs) })
     }
 }
 
@@ -101,26 +101,26 @@ fn writes_per_node(of: &VariantResult) -> f64 {
     of.bandwidth.writes_applied as f64 / of.nodes.max(1) as f64
 }
 
-/// The values of a figure in all runs of one side. `None` if a run lacks it.
-fn values(figure: &Figure, side: &[&VariantResult], usual_writes: f64) -> Option<Vec<SampleValue>> {
-    side.iter().map(|of| value(figure, of, usual_writes)).collect()
+/// The values of a metric in all runs of one side. `None` if a run lacks it.
+fn values(metric: &Metric, side: &[&VariantResult], usual_writes: f64) -> Option<Vec<SampleValue>> {
+    side.iter().map(|of| value(metric, of, usual_writes)).collect()
 }
 
-fn value(figure: &Figure, of: &VariantResult, usual_writes: f64) -> Option<SampleValue> {
-    let measured = figure.compared(of)?;
+fn value(metric: &Metric, of: &VariantResult, usual_writes: f64) -> Option<SampleValue> {
+    let measured = metric.compared(of)?;
     let mut of_writes = 0.0;
     for cause in CAUSES_OF_WRITES {
-        if figure.is(WIRE) || figure.cause() == Some(cause) {
+        if metric.is(WIRE) || metric.cause() == Some(cause) {
             of_writes += of.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);
         }
     }
     // Bytes that are never sent have the error 0. Results of earlier versions have no errors at all.
-    let never = measured == 0.0 && figure.family == Family::Bandwidth && !of.standard_errors.is_empty();
+    let never = measured == 0.0 && metric.family == Family::Bandwidth && !of.standard_errors.is_empty();
     Some(SampleValue {
         measured,
         adjusted: total_without(measured, of_writes, writes_per_node(of), usual_writes),
-        error: figure.standard_error(of).or(never.then_some(0.0)),
-        is_bound: figure.get(of).is_some_and(|measured| measured.is_bound),
+        error: metric.standard_error(of).or(never.then_some(0.0)),
+        is_bound: metric.get(of).is_some_and(|measured| measured.is_bound),
     })
 }
 
@@ -150,16 +150,16 @@ fn error_of_growth(old: &[f64], new: &[f64], growth: f64) -> Option<f64> {
     error_of_sum(&old.iter().zip(new).map(|(old, new)| new - growth * old).collect::<Vec<_>>())
 }
 
-fn kind(figure: &Figure, sides: [&[&VariantResult]; 2], values: &mut [Vec<SampleValue>; 2]) -> Kind {
-    let cases = sides.map(|side| side.iter().map(|of| figure.cases(of)).collect::<Option<Vec<f64>>>());
+fn kind(metric: &Metric, sides: [&[&VariantResult]; 2], values: &mut [Vec<SampleValue>; 2]) -> Kind {
+    let cases = sides.map(|side| side.iter().map(|of| metric.cases(of)).collect::<Option<Vec<f64>>>());
     let [Some(olds), Some(news)] = cases else { return Kind::Size };
-    if figure.unit == Unit::Count {
+    if metric.unit == Unit::Count {
         return Kind::Count([hits(&values[0], &olds), hits(&values[1], &news)]);
     }
     // The 99th percentile depends only on the slowest cases. Medians and means depend on all.
-    let share = if figure.statistic == Some(Statistic::P99) { 0.02 } else { 1.0 };
+    let share = if metric.statistic == Some(Statistic::P99) { 0.02 } else { 1.0 };
     // Writes that wait for the same new nodes have dependent times.
-    let waits = figure.family == Family::Convergence
+    let waits = metric.family == Family::Convergence
         && sides.iter().copied().flatten().any(|of| of.turnover.joined > 0);
     let few =
         waits || [olds, news].iter().any(|cases| cases.iter().sum::<f64>() * share < FEW_FAILURES as f64);
@@ -183,13 +183,13 @@ fn hits(side: &[SampleValue], cases: &[f64]) -> Vec<(u64, u64)> {
     side.iter().zip(cases).map(|(value, of)| (value.measured.min(*of) as u64, *of as u64)).collect()
 }
 
-/// The reason why figures about the machine, such as CPU time, are not compared. Returns `None` if both sides ran
+/// The reason why metrics about the machine, such as CPU time, are not compared. Returns `None` if both sides ran
 /// real nodes on equal machines, with enough repetitions.
 fn not_of_machines(sides: [&Side<'_>; 2]) -> Option<&'static str> {
     let runs = || sides.into_iter().flatten();
     let mut machines = runs().map(|(run, _)| machine(run));
     let first = machines.next();
-    if runs().any(|(_, of)| of.world.is_some_and(WorldKind::has_virtual_time)) {
+    if runs().any(|(_, of)| of.backend.is_some_and(BackendKind::has_virtual_time)) {
         Some("is a cost of the simulator, not of the nodes")
     } else if machines.any(|other| Some(other) != first) {
         Some("comes from different machines or builds")

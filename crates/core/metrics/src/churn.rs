@@ -9,20 +9,20 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::Neither,
-    Family, FigureSpec,
+    Family,
     Level::{Full, Main, Matrix, Subject},
-    Percentiles, Section, Summary,
+    MetricSpec, Percentiles, Section, Summary,
     field::field,
-    figure::Cases,
-    figure_spec::MetricGroup,
+    metric::Cases,
+    metric_spec::MetricGroup,
 };
 
-pub(crate) use collector::TurnoverCollector;
+pub(crate) use collector::ChurnCollector;
 
 /// Nodes that joined, left or restarted during the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Turnover {
+pub struct Churn {
     /// Nodes that joined after the boot.
     pub joined: u64,
     /// Nodes that left.
@@ -54,7 +54,7 @@ pub struct Turnover {
     pub restart_missing_us: Summary,
 }
 
-impl Turnover {
+impl Churn {
     /// Whether no node joined, left or restarted.
     pub const fn is_nothing(&self) -> bool {
         let no_data = self.data_us.count == 0 && self.data_us.at_least.is_none();
@@ -63,40 +63,40 @@ impl Turnover {
 }
 
 /// The times of nodes that join or leave together are not independent.
-const ROW: MetricGroup = MetricGroup::new(Family::Turnover, Basis::Times, Cases::One);
+const ROW: MetricGroup = MetricGroup::new(Family::Churn, Basis::Times, Cases::One);
 const OF_MOVES: MetricGroup =
     MetricGroup { is_measured: |of| of.turnover.joined + of.turnover.left > 0, cases: Cases::Itself, ..ROW };
 const OF_RESTARTS: MetricGroup = MetricGroup { is_measured: |of| of.turnover.restarts > 0, ..ROW };
 
 /// The row of `turnover.restarts_declared_dead`.
 #[rustfmt::skip]
-pub const RESTARTS_DECLARED_DEAD: FigureSpec = OF_RESTARTS.one(field!(turnover.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
+pub const RESTARTS_DECLARED_DEAD: MetricSpec = OF_RESTARTS.one(field!(churn.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
 /// The row of `turnover.restart_dead_us`.
 #[rustfmt::skip]
-pub const RESTART_DEAD: Percentiles = ROW.times(field!(turnover.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
+pub const RESTART_DEAD: Percentiles = ROW.times(field!(churn.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
 /// The row of `turnover.restart_missing_us`.
 #[rustfmt::skip]
-pub const RESTART_MISSING: Percentiles = ROW.times(field!(turnover.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
+pub const RESTART_MISSING: Percentiles = ROW.times(field!(churn.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
 /// The row of `turnover.known_us`.
 #[rustfmt::skip]
-pub const KNOWN: Percentiles = ROW.times(field!(turnover.known_us), "join-known", "All nodes know a new node", Main, Full);
+pub const KNOWN: Percentiles = ROW.times(field!(churn.known_us), "join-known", "All nodes know a new node", Main, Full);
 /// The row of `turnover.knows_us`.
 #[rustfmt::skip]
-pub const KNOWS: Percentiles = ROW.times(field!(turnover.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
+pub const KNOWS: Percentiles = ROW.times(field!(churn.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
 /// The row of `turnover.data_us`.
 #[rustfmt::skip]
-pub const DATA: Percentiles = ROW.times(field!(turnover.data_us), "data", "A new or restarted node has all data", Main, Main);
+pub const DATA: Percentiles = ROW.times(field!(churn.data_us), "data", "A new or restarted node has all data", Main, Main);
 /// The row of `turnover.missed_us`.
 #[rustfmt::skip]
-pub const MISSED: Percentiles = ROW.times(field!(turnover.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
+pub const MISSED: Percentiles = ROW.times(field!(churn.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Nodes that came and went")
-        .with(OF_MOVES.one(field!(turnover.joined), "joined", "Nodes that joined", Count, Neither, Subject))
-        .with(OF_MOVES.one(field!(turnover.left), "left", "Nodes that left", Count, Neither, Subject))
-        .with(OF_RESTARTS.one(field!(turnover.restarts), "restarts", "Restarts", Count, Neither, Full))
+        .with(OF_MOVES.one(field!(churn.joined), "joined", "Nodes that joined", Count, Neither, Subject))
+        .with(OF_MOVES.one(field!(churn.left), "left", "Nodes that left", Count, Neither, Subject))
+        .with(OF_RESTARTS.one(field!(churn.restarts), "restarts", "Restarts", Count, Neither, Full))
         .with(RESTARTS_DECLARED_DEAD)
         .with(RESTART_DEAD)
         .with(RESTART_MISSING)
