@@ -39,7 +39,8 @@ fn main() {
 }
 
 async fn member(node: Node) {
-    let (defaults, address) = (FailureDetectorConfig::default(), rumormill::address(node.id));
+    let defaults = FailureDetectorConfig::default();
+    let address = rumormill::address(node.id);
     let me = ChitchatId::new(format!("n{}", node.id), FIRST_START + u64::from(node.generation), address);
     // The library has no default. This is the value of Quickwit.
     let gossip_interval = rumormill::duration("gossip_interval", Duration::from_secs(1));
@@ -68,7 +69,8 @@ async fn member(node: Node) {
     let chitchat = handle.chitchat();
     let (changes, mut changed) = mpsc::unbounded_channel();
     let mut live = {
-        let (chitchat, me) = (chitchat.lock().await, me.clone());
+        let chitchat = chitchat.lock().await;
+        let me = me.clone();
         let listener = chitchat.subscribe_event("", move |change| {
             if *change.node != me {
                 let _ = changes.send(change.node.clone());
@@ -136,7 +138,8 @@ fn report(node: &Node, before: &BTreeMap<usize, u32>, now: &BTreeMap<usize, u32>
 
 /// Reports the writes that this node has got or lost since it had this version of the writer.
 fn follow(node: &Node, chitchat: &Chitchat, writer: &ChitchatId, version: &mut u64) {
-    let (id, before) = (member_of(writer).0, *version);
+    let id = member_of(writer).0;
+    let before = *version;
     *version = chitchat.node_state(writer).map_or(0, NodeState::max_version);
     (before + 1..=*version).for_each(|version| node.applied(id, count_of(writer, version)));
     (*version + 1..=before).for_each(|version| node.lost(id, count_of(writer, version)));

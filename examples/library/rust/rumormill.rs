@@ -226,7 +226,8 @@ where
 {
     // After the panic of a task, tokio would continue, and only this node would be silent.
     panic::set_hook(Box::new(|panic| fail(&panic.to_string())));
-    let (mut nodes, mut begin) = (BTreeMap::new(), None);
+    let mut nodes = BTreeMap::new();
+    let mut begin = None;
     for line in io::stdin().lines() {
         let line = line.expect("rumormill writes text");
         let words: Vec<&str> = line.split(' ').collect();

@@ -135,7 +135,9 @@ impl Protocol for Mine {
             };
             let is_news = mem::replace(status, then) != then;
             self.outputs.extend(is_news.then_some(Output::Event(event)));
-            let (channel, cause, message) = (Channel::Stream, Cause::Probe, told.clone());
+            let channel = Channel::Stream;
+            let cause = Cause::Probe;
+            let message = told.clone();
             self.outputs.push_back(Output::Send { to, channel, cause, message });
         }
     }

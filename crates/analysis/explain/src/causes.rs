@@ -43,7 +43,8 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, anomaly: &Ano
                 let change = match event.delivery.filter(|_| !lasts.is_zero()) {
                     Some(delivery) => {
                         proof.lasts_us = Some(lasts.as_micros() as u64);
-                        let (from, to) = (delivery.from, event.node);
+                        let from = delivery.from;
+                        let to = event.node;
                         format!("if the messages of {from} to {to} are lost for {} s", lasts.as_secs())
                     }
                     None => "if this message is lost".to_owned(),
@@ -111,7 +112,8 @@ fn lost(messages: &[Transfer]) -> String {
             None => String::new(),
         }
     };
-    let (senders, receivers) = (list(|one| one.from), list(|one| one.to));
+    let senders = list(|one| one.from);
+    let receivers = list(|one| one.to);
     format!("{} messages from {senders} to {receivers} are lost", messages.len())
 }
 

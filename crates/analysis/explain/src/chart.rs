@@ -24,7 +24,8 @@ pub fn picture(story: &Story) -> String {
         let index = nodes.iter().position(|one| *one == node)?;
         Some(WIDTH_OF_TEXT + WIDTH_OF_NODE * (index as f64 + 0.5))
     };
-    let (mut body, mut y) = (String::new(), 0.0);
+    let mut body = String::new();
+    let mut y = 0.0;
     paragraph(&mut body, &mut y, width, true, &story.headline);
     y += 20.0;
     let top = y + 6.0;
@@ -45,7 +46,8 @@ pub fn picture(story: &Story) -> String {
     }
     let mut lines = String::new();
     for &node in &nodes {
-        let (x, bottom) = (column(node).unwrap_or(WIDTH_OF_TEXT), y + 6.0);
+        let x = column(node).unwrap_or(WIDTH_OF_TEXT);
+        let bottom = y + 6.0;
         let _ = write!(lines, "<line x1=\"{x}\" y1=\"{top}\" x2=\"{x}\" y2=\"{bottom}\" stroke=\"#888\"/>");
     }
     y += 10.0;

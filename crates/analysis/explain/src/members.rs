@@ -22,7 +22,8 @@ const DEAF_MAX: usize = 3;
 
 /// A live member is declared dead.
 pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
-    let (member, first) = (NodeId(anomaly.node), NodeId(anomaly.first));
+    let member = NodeId(anomaly.node);
+    let first = NodeId(anomaly.first);
     let Some(death) = seen.false_deaths(member).find(|event| event.node == first) else { return };
     let causes = causes(seen, member, death);
     for event in &causes {
@@ -69,7 +70,8 @@ pub(crate) fn restart(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
 
 /// Live nodes do not notice that a member has crashed.
 pub(crate) fn crash(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
-    let (member, unaware) = (NodeId(anomaly.node), NodeId(anomaly.first));
+    let member = NodeId(anomaly.node);
+    let unaware = NodeId(anomaly.first);
     let Some(crashed) = seen.starts.iter().rfind(|start| start.node == member) else { return };
     tell_start(steps, seen, crashed);
     let is_death =
@@ -131,7 +133,8 @@ pub(crate) fn life(steps: &mut Steps, seen: &Seen, node: NodeId) {
 
 /// The nodes over which a false death or a missing write came about.
 pub(crate) fn involved(seen: &Seen, anomaly: &Anomaly) -> BTreeSet<NodeId> {
-    let (member, first) = (NodeId(anomaly.node), NodeId(anomaly.first));
+    let member = NodeId(anomaly.node);
+    let first = NodeId(anomaly.first);
     let death =
         seen.false_deaths(member).find(|event| event.node == first).filter(|_| anomaly.kind.is_death());
     let causes = death.map_or(Vec::new(), |death| causes(seen, member, death));
@@ -185,7 +188,8 @@ fn tell_gap(steps: &mut Steps, seen: &Seen, node: NodeId, until: Time) {
     let all: Vec<Time> = seen.transfers.iter().filter(|one| one.from == node).map(|one| one.sent).collect();
     let sent = &all[..all.partition_point(|sent| *sent <= until)];
     let &[first, .., last] = sent else { return };
-    let (usual, silent) = ((last - first) / sent.len() as u32, until - last);
+    let usual = (last - first) / sent.len() as u32;
+    let silent = until - last;
     if silent > 20 * usual && silent > Duration::from_secs(1) {
         let lasts = match all.len() > sent.len() {
             true => format!("for at least {:.1} s", silent.as_secs_f64()),
@@ -203,13 +207,15 @@ fn tell_slowdown(steps: &mut Steps, seen: &Seen, node: NodeId) {
     else {
         return;
     };
-    let (begins, ends) = (seen.time_of(begins), seen.time_of(ends));
+    let begins = seen.time_of(begins);
+    let ends = seen.time_of(ends);
     let rate = |span: Range<Time>| {
         let sent = seen.transfers.iter().filter(|one| one.from == node && span.contains(&one.sent)).count();
         sent as f64 / (span.end - span.start).as_secs_f64()
     };
     let first = seen.transfers.first().map_or(begins, |transfer| transfer.sent);
-    let (before, after) = (rate(first..begins), rate(ends..seen.end));
+    let before = rate(first..begins);
+    let after = rate(ends..seen.end);
     if 2.0 * after < before {
         let text = format!(
             "{node} sends {after:.1} messages per second from now on. Before the fault it sent {before:.1}"
@@ -261,8 +267,11 @@ fn tell_lasting(steps: &mut Steps, seen: &Seen, member: NodeId, death: &TimedEve
 
 /// Tells which nodes received messages of a restarted or new member, and did not consider it alive.
 fn tell_deaf(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly, since: Time) {
-    let (member, first) = (NodeId(anomaly.node), NodeId(anomaly.first));
-    let (mut deaf, mut messages, mut all) = (BTreeSet::new(), 0, "");
+    let member = NodeId(anomaly.node);
+    let first = NodeId(anomaly.first);
+    let mut deaf = BTreeSet::new();
+    let mut messages = 0;
+    let mut all = "";
     for message in seen.transfers.iter().filter(|one| one.from == member && one.sent >= since) {
         let (Some(arrives), to) = (message.arrives, message.to) else { continue };
         messages += 1;

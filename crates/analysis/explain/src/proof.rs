@@ -112,7 +112,8 @@ fn with_writers(variant: &Variant, seen: &Seen) -> Variant {
 
 /// The writes that a run made for each `[[write]]` of the scenario. Those of the same time are in the order of the scenario.
 fn puts(variant: &Variant, seen: &Seen) -> Vec<Vec<Put>> {
-    let (mut all, mut made) = (Vec::new(), BTreeMap::<Duration, usize>::new());
+    let mut all = Vec::new();
+    let mut made = BTreeMap::<Duration, usize>::new();
     for write in &variant.scenario.writes {
         let earlier = made.entry(write.at).or_default();
         let puts = seen.puts.iter().filter(|put| put.at == seen.measured + write.at);
@@ -166,7 +167,8 @@ impl Search<'_> {
     fn single(&mut self, lost: &[Transfer]) -> Result<Vec<Transfer>, Error> {
         let arrive = |group: &Vec<Transfer>| group.iter().map(|one| packet(one, true)).collect();
         let all = if (1..=LOST_MAX).contains(&lost.len()) { vec![lost.to_vec()] } else { Vec::new() };
-        let (mut groups, mut single) = (self.trials.preventing(all, arrive)?, Vec::new());
+        let mut groups = self.trials.preventing(all, arrive)?;
+        let mut single = Vec::new();
         while !groups.is_empty() {
             let mut halves = Vec::new();
             for group in groups {
@@ -236,7 +238,8 @@ impl Search<'_> {
             }
         }
         news.truncate(NEWS_MAX);
-        let (seen, mut found) = (self.seen, Vec::new());
+        let seen = self.seen;
+        let mut found = Vec::new();
         // TCP sends a lost message again.
         for lasts in [Duration::ZERO, TCP] {
             let lose = |event: &TimedEvent| {
@@ -260,7 +263,8 @@ impl Search<'_> {
 
     /// Other writes that prevent the trouble when they are left out, and the moment of the lost write itself.
     fn writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
-        let (mut own, mut others) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
+        let mut others = Vec::new();
         for (number, made) in puts(variant, self.seen).into_iter().enumerate().take(SINGLES_MAX) {
             match made.iter().find(|put| self.anomaly.write == Some(put.number)) {
                 Some(put) => own.push((number, *put)),

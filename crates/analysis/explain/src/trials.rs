@@ -40,7 +40,8 @@ impl<'a> Trials<'a> {
         (until, interrupted): (Instant, Interrupted),
     ) -> Self {
         let limit = TrialLimit { until, interrupted, death: None };
-        let (similar, usual) = (Vec::new(), Vec::new());
+        let similar = Vec::new();
+        let usual = Vec::new();
         let threads = room_for(variant.backend.memory_needed(&variant));
         Self { variant, anomaly, trouble, limit, threads, similar, usual, is_short: false }
     }
@@ -94,7 +95,8 @@ impl<'a> Trials<'a> {
             let usual = self.troubled(&[], self.usual.len() as u64..seeds)?;
             self.usual.extend(usual);
             changed.extend(self.troubled(changes, changed.len() as u64..seeds)?);
-            let (with, without) = (hits(&self.usual), hits(&changed));
+            let with = hits(&self.usual);
+            let without = hits(&changed);
             if fisher(with, without) < CHANCE {
                 return Ok(with.0 * without.1 > without.0 * with.1);
             }
@@ -146,7 +148,8 @@ impl<'a> Trials<'a> {
         if metrics.verdict.unfinished {
             return Ok(None);
         }
-        let (seen, trouble) = (trace.seen(&variant.scenario), self.trouble.after(changes));
+        let seen = trace.seen(&variant.scenario);
+        let trouble = self.trouble.after(changes);
         Ok(Some(match seed {
             0 => trouble.is_prevented(&seen, &metrics),
             _ => trouble.is_similar(&seen, &metrics),

@@ -48,7 +48,8 @@ impl<'a> Trouble<'a> {
     /// Whether a run shows the opposite of the trouble. That its result does not name the trouble is not enough.
     pub(crate) fn is_prevented(&self, seen: &Seen, metrics: &VariantResult) -> bool {
         let Anomaly { kind, node, first, nodes, .. } = *self.anomaly;
-        let (node, first) = (NodeId(node), NodeId(first));
+        let node = NodeId(node);
+        let first = NodeId(first);
         let has = |kind, node: Option<NodeId>| {
             metrics.anomalies.iter().any(|one| one.kind == kind && node.is_none_or(|node| one.node == node.0))
         };

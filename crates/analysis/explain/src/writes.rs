@@ -19,7 +19,8 @@ const DROPPED_MAX: usize = 3;
 pub(crate) fn missing(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.made(number) else { return };
-    let (writer, lacking) = (write.writer, NodeId(anomaly.first));
+    let writer = write.writer;
+    let lacking = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
     let arrivals = seen.arrivals(write);
     match &arrivals[..] {
@@ -28,7 +29,8 @@ pub(crate) fn missing(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
         }
         [first, .., last] => {
             tell_arrival(steps, seen, first, number);
-            let (node, nodes) = (last.node, arrivals.len());
+            let node = last.node;
+            let nodes = arrivals.len();
             steps.add(last.at, node, format!("{node} receives write {number}, as the last of {nodes} nodes"));
         }
         [only] => tell_arrival(steps, seen, only, number),
@@ -47,7 +49,8 @@ pub(crate) fn missing(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
 pub(crate) fn lost(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.made(number) else { return };
-    let (writer, first) = (write.writer, NodeId(anomaly.first));
+    let writer = write.writer;
+    let first = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
     if let Some(arrival) = seen.arrivals(write).into_iter().find(|event| event.node == first) {
         tell_arrival(steps, seen, arrival, number);
@@ -109,7 +112,8 @@ fn tell_contact(steps: &mut Steps, seen: &Seen, (made, write): (Time, Dot), lack
         return;
     }
     let holders = seen.arrivals(write).into_iter().map(|event| (event.node, event.at));
-    let (mut messages, mut arrived) = (0, 0);
+    let mut messages = 0;
+    let mut arrived = 0;
     for (node, since) in holders.chain([(write.writer, made)]) {
         for message in seen.between(node, lacking, since) {
             messages += 1;
@@ -131,7 +135,8 @@ fn has_fixed_paths(seen: &Seen, write: Dot, arrivals: &[&TimedEvent]) -> bool {
     let others = seen.events.iter().filter(|event| {
         matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot.writer == write.writer && dot != write)
     });
-    let (mut same, mut all) = (0, 0);
+    let mut same = 0;
+    let mut all = 0;
     for way in others.filter_map(way) {
         all += 1;
         same += usize::from(ways.contains(&way));
@@ -170,7 +175,8 @@ pub(crate) fn slowest(steps: &mut Steps, seen: &Seen, number: u64) {
     let Some((made, write)) = seen.made(number) else { return };
     let arrivals = seen.arrivals(write);
     steps.add(made, write.writer, format!("{} makes write {number}", write.writer));
-    let (mut next, mut nodes) = (arrivals.last(), BTreeSet::from([write.writer]));
+    let mut next = arrivals.last();
+    let mut nodes = BTreeSet::from([write.writer]);
     while let Some(arrival) = next.filter(|arrival| nodes.insert(arrival.node)) {
         tell_arrival(steps, seen, arrival, number);
         let from = arrival.delivery.map(|delivery| delivery.from);

@@ -153,7 +153,9 @@ impl Attempt {
         base: &ScenarioBuilder,
         traits: &ProtocolTraits,
     ) -> Result<ScenarioBuilder, ScenarioError> {
-        let (mut builder, over, period) = (base.clone(), self.over(), period(traits));
+        let mut builder = base.clone();
+        let over = self.over();
+        let period = period(traits);
         let heal = if self.age.is_some() { Duration::ZERO } else { HEAL * period };
         builder.set(&format!("cluster.nodes={}", self.nodes))?;
         builder.set(&format!("phases.measure={}s", (over + END * period).as_secs_f64()))?;

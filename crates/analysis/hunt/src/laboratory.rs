@@ -68,7 +68,8 @@ impl Laboratory<'_> {
     /// # Errors
     /// If a simulation fails.
     pub(crate) fn test(&mut self, attempts: &[Attempt], seeds: u64) -> Result<(), Error> {
-        let (mut places, mut variants) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        let mut variants = Vec::new();
         for attempt in attempts {
             let place = self.place(attempt);
             let tested = &self.tested[place];
@@ -148,7 +149,8 @@ impl Laboratory<'_> {
         let both: Vec<_> = attempt.baseline().into_iter().chain([attempt.clone()]).collect();
         for seeds in [SEEDS / 4, SEEDS, 3 * SEEDS] {
             self.test(&both, seeds)?;
-            let ((hits, runs), chance) = (self.hits(attempt, invariant), self.chance(attempt, invariant));
+            let (hits, runs) = self.hits(attempt, invariant);
+            let chance = self.chance(attempt, invariant);
             if runs < seeds || hits == 0 || chance < CHANCE || seeds >= SEEDS && chance > HOPELESS {
                 break;
             }

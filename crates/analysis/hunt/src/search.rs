@@ -94,7 +94,8 @@ impl Hunt<'_> {
     /// If the cluster cannot run without a fault, or makes none of the invariants.
     pub fn run(&self, tell: &mut dyn FnMut(News<'_>)) -> Result<HuntReport, Error> {
         let scenario = self.conditions.clone().finish()?;
-        let (begun, budget) = (Instant::now(), self.budget);
+        let begun = Instant::now();
+        let budget = self.budget;
         let mut base = self.base(&scenario)?;
         let (sizes, run) = self.try_out(&base, begun + budget)?;
         let mut invariants = self.invariants.clone();
@@ -227,7 +228,8 @@ impl Search<'_, '_> {
         if hunt.nodes.is_none() {
             larger.extend(self.ladder.singles(MORE_NODES, 1));
         }
-        let (mut larger, mut random) = (larger.into_iter(), generator(stream(1, Purpose::Faults, None)));
+        let mut larger = larger.into_iter();
+        let mut random = generator(stream(1, Purpose::Faults, None));
         while !self.is_done(hunt) {
             let combined = (0..COMBINED).map(|_| self.ladder.combination(nodes, &mut random)).collect();
             self.test_steps(larger.next().into_iter().chain([combined]).collect())?;

@@ -52,7 +52,8 @@ pub(crate) fn condition(attempt: &Attempt, invariant: &Invariant, special: &[Spe
 
 /// A fault and its nodes, such as `one node is offline for 3 s`.
 fn clause(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String {
-    let (who, hit) = (subject(fault, attempt, special), fault.nodes.count(attempt.nodes));
+    let who = subject(fault, attempt, special);
+    let hit = fault.nodes.count(attempt.nodes);
     let (is, does, its) = if hit == 1 { ("is", "s", "its") } else { ("are", "", "their") };
     let after = fault.lasts.map(time).unwrap_or_default();
     let lasts = fault.ends_after().map(|lasts| format!(" for {}", time(lasts))).unwrap_or_default();

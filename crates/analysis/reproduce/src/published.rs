@@ -321,7 +321,8 @@ impl Reproduction {
 
 /// Counts the results that agree.
 pub fn agreeing(results: &[Reproduction]) -> String {
-    let [mut within, mut explained] = [0, 0];
+    let mut within = 0;
+    let mut explained = 0;
     for result in results {
         match result.agreement() {
             Agreement::Within => within += 1,

@@ -193,10 +193,8 @@ impl Answer<'_, '_> {
             text += &format!(" With the current settings, {deaths} are declared dead per hour then.");
         }
         if let Some(safer) = self.found.safer {
-            let [words, wire] = [
-                safer.words(self.search.current),
-                units::bytes_per_second(self.search.formula.expect(safer).wire),
-            ];
+            let words = safer.words(self.search.current);
+            let wire = units::bytes_per_second(self.search.formula.expect(safer).wire);
             text +=
                 &format!(" These settings keep the limits even then, for about {wire} per node: {words}.");
         }

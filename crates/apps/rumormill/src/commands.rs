@@ -293,7 +293,8 @@ fn missing_command() -> String {
 
 /// The parser's message without label, usage and the hint about --help. Tips remain.
 fn sentence(message: &str) -> String {
-    let (mut problem, mut tips) = (Vec::new(), Vec::new());
+    let mut problem = Vec::new();
+    let mut tips = Vec::new();
     for line in message.lines().map(str::trim).filter(|line| !line.is_empty()) {
         if line.starts_with("Usage:") || line.starts_with("For more information") {
             break;

@@ -69,7 +69,8 @@ phases = {{ measure = "60s" }}
         assert_eq!(count(&convergence["unconverged_writes"]), 0);
         count(&convergence["pairs_us"]["max"])
     };
-    let [restart, cut] = [r#"kind = "restart", at "#, r#"kind = "partition", at "#];
+    let restart = r#"kind = "restart", at "#;
+    let cut = r#"kind = "partition", at "#;
     for (restarted, cut_off) in [("5s", "20s"), ("1s", "4s"), ("45s", "5s")] {
         let longest_us = longest(&format!("{restart}= \"{restarted}\""), &format!("{cut}= \"{cut_off}\""));
         assert!((28_000_000..40_000_000).contains(&longest_us), "{restarted}, {cut_off}: {longest_us}");
@@ -95,7 +96,8 @@ phases = { measure = \"60s\" }
 ";
     let [paused, running] = [PAUSED, RUNNING].map(|text| results(text, &[], 1..2).remove(0));
     let writes = |result: &Value, of: &str| count(&result["convergence"][of]);
-    let (made, unmade) = (writes(&paused, "writes"), writes(&paused, "unmade_writes"));
+    let made = writes(&paused, "writes");
+    let unmade = writes(&paused, "unmade_writes");
     assert_eq!(made + unmade, writes(&running, "writes"));
     assert!(unmade > 200 && writes(&running, "unmade_writes") == 0, "{unmade}");
     let warnings = paused["verdict"]["warnings"].to_string();
@@ -222,7 +224,8 @@ phases = { measure = "100s", cool_down = "30s" }
         let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["detection"].clone();
         ["false_positives", "false_deaths_of_healthy"].map(|metric| count(&detection[metric]))
     };
-    let ([swim, swim_healthy], [guarded, guarded_healthy]) = (of("off"), of("all"));
+    let [swim, swim_healthy] = of("off");
+    let [guarded, guarded_healthy] = of("all");
     assert!(swim_healthy > 10 * guarded_healthy, "{swim_healthy}, {guarded_healthy}");
     assert!(swim >= 16 && guarded >= 16, "{swim}, {guarded}");
 }

@@ -36,7 +36,8 @@ fn clusters_send_the_committed_number_of_bytes() {
         fs::write(FILE, &sent).expect("the file can be written");
     }
     let committed = fs::read_to_string(FILE).expect("the metrics are committed");
-    let (was, is): (Vec<_>, Vec<_>) = (committed.lines().collect(), sent.lines().collect());
+    let was: Vec<_> = committed.lines().collect();
+    let is: Vec<_> = sent.lines().collect();
     let gone = was.iter().filter(|line| !is.contains(line)).map(|line| format!("- {line}\n"));
     let come = is.iter().filter(|line| !was.contains(line)).map(|line| format!("+ {line}\n"));
     let changed: String = gone.chain(come).collect();

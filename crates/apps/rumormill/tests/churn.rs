@@ -91,8 +91,8 @@ nodes = 20
     let home = tempfile::tempdir().expect("a temporary directory");
     for peers in ["uniform", "sticky"] {
         let variant = run(home.path(), SCENARIO, &["--set", &format!("node.peers={peers}")]);
-        let (suspected, dropped) =
-            (&variant["detection"]["false_suspicions"], &variant["transport"]["messages_dropped"]);
+        let suspected = &variant["detection"]["false_suspicions"];
+        let dropped = &variant["transport"]["messages_dropped"];
         assert_eq!((count(suspected), count(dropped)), (0, 0), "{peers}");
     }
 }
@@ -195,7 +195,8 @@ fn results_do_not_depend_on_shards() {
         for shards in numbers {
             let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--shards", shards]);
             hashes.push(variant["event_hash"].clone());
-            let (churn, membership) = (&variant["turnover"], &variant["membership"]);
+            let churn = &variant["turnover"];
+            let membership = &variant["membership"];
             assert!(count(&churn["joined"]) > 15 && count(&churn["left"]) > 3, "{churn}");
             assert_eq!(count(&membership["unknown_pairs"]) + count(&membership["phantom_pairs"]), 0);
             assert_eq!(
@@ -308,7 +309,8 @@ nodes = 4
         let churn = run(home.path(), SCENARIO, &["--protocol", protocol])["turnover"].clone();
         let of = |path: &str| count(churn.pointer(path).expect("a metric"));
         assert_eq!((of("/restarts"), of("/restarts_declared_dead")), (4, 4), "{protocol}: {churn}");
-        let (first, last) = (of("/restart_dead_us/min"), of("/restart_dead_us/max"));
+        let first = of("/restart_dead_us/min");
+        let last = of("/restart_dead_us/max");
         assert!(first > 500_000 && last < 60_000_000, "{protocol}: {churn}");
         // Both times add up to the 2 minutes, and some seconds until all know the node again.
         let least = of("/restart_missing_us/min") + last;

@@ -190,7 +190,8 @@ fn a_build_during_the_runs_changes_nothing() {
 /// The author's repository is next to a library, which the build needs.
 fn the_old_version_is_built_where_relative_paths_work() {
     let home = home("node.bug=none");
-    let (library, repository) = (home.path().join("library"), home.path().join("repository"));
+    let library = home.path().join("library");
+    let repository = home.path().join("repository");
     fs::create_dir(&library).expect("a directory");
     fs::create_dir(&repository).expect("a directory");
     fs::rename(home.path().join("new"), library.join("node")).expect("it moves");

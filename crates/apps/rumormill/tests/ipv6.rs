@@ -47,7 +47,8 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
             let options = format!("--preset writes --nodes 20 --seconds 10 --fidelity {fidelity}");
             simulated(home.path(), &format!("{fidelity}-{ip}"), &format!("{options} --set network.ip={ip}"))
         };
-        let (four, six) = (of(4), of(6));
+        let four = of(4);
+        let six = of(6);
         assert_eq!([&four["ip"], &six["ip"]], [4, 6]);
         let packets = number(&four, PACKETS) * NODE_SECONDS;
         assert!(packets > 1_000.0, "{packets}");
@@ -76,7 +77,8 @@ fn addresses_in_messages_are_longer() {
         number(&simulated(home.path(), &ip.to_string(), &options), "/boot/by_cause_bytes/members")
     };
     // Each address has 12 more bytes before compression.
-    let (four, six) = (of(4), of(6));
+    let four = of(4);
+    let six = of(6);
     assert!(six > four, "{six} B, and {four} B on IPv4");
 }
 

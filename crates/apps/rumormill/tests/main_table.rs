@@ -147,7 +147,8 @@ fn a_crash_while_the_failure_detector_learns_gives_a_warning() {
 
 /// Runs a scenario file in virtual time. Returns its text on one line, the complaints, and what `explain` says about it.
 fn told(home: &Path, scenario: &str, options: &str) -> [String; 3] {
-    let (file, out) = (home.join("scenario.toml"), home.join("told"));
+    let file = home.join("scenario.toml");
+    let out = home.join("told");
     fs::write(&file, scenario).expect("writable");
     let program = || Command::new(env!("CARGO_BIN_EXE_rumormill"));
     let mut run = program();

@@ -96,7 +96,8 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
         "simultaneous runs give the same metrics"
     );
 
-    let (noted, whole) = (of(&runs[0], "directory"), of(&runs[3], "directory"));
+    let noted = of(&runs[0], "directory");
+    let whole = of(&runs[3], "directory");
     fs::write(home.join("out").join(&noted).join("notes"), "mine").expect("writable");
     let single = output(home, "run --preset idle --nodes 10 --seconds 2 --on sim --out out --overwrite");
     assert_eq!(single.status.code(), Some(0), "{}", String::from_utf8_lossy(&single.stderr));

@@ -58,8 +58,8 @@ fn tune(home: &Path, arguments: &str) -> Output {
 fn a_slow_cluster_gets_faster_settings_with_their_effects() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let output = tune(home.path(), "--detect-within 10s --out found");
-    let (answer, progress) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let answer = String::from_utf8_lossy(&output.stdout);
+    let progress = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{answer}{progress}");
     assert!(
         progress.contains("now, the current settings") && progress.contains("breaks --detect-within 10.0 s"),

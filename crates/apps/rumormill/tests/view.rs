@@ -138,7 +138,8 @@ fn a_watched_run_of_real_nodes_can_be_viewed_again() {
     let start: Value = serde_json::from_str(&page.ask("GET /start.json", "").1).expect("JSON");
     assert_eq!(start["runs"][0], "rumormill");
     let messages = page.messages("GET /runs/rumormill", "");
-    let (wrote, received) = (count(&messages, 2), count(&messages, 3));
+    let wrote = count(&messages, 2);
+    let received = count(&messages, 3);
     assert!(wrote > 0 && received == 4 * wrote, "{received} of {wrote}");
     assert_eq!(messages.last().expect("some")["result"]["variants"][0]["name"], "rumormill");
     assert!(page.messages("GET /runs/..", "").iter().all(|message| message["changes"].is_null()));

@@ -70,9 +70,11 @@ mod tests {
 
     #[test]
     fn nodes_can_be_inserted_listed_and_removed() {
-        let (mut bits, mut set) = (BitSet::new(1_000), BTreeSet::new());
+        let mut bits = BitSet::new(1_000);
+        let mut set = BTreeSet::new();
         for draw in 0..10_000u64 {
-            let (node, insert) = ((mix(draw) % 1_000) as u32, mix(draw ^ 1 << 40) & 1 == 0);
+            let node = (mix(draw) % 1_000) as u32;
+            let insert = mix(draw ^ 1 << 40) & 1 == 0;
             if insert {
                 assert_eq!(bits.insert(node), set.insert(node));
             } else {

@@ -22,7 +22,8 @@ impl Interest {
         }
         let observed = if stop.is_feedback() { nodes } else { 0 };
         let counted = if stop.is_counter() { nodes as usize } else { 0 };
-        let (sent, useful) = (BitSet::new(observed), BitSet::new(observed));
+        let sent = BitSet::new(observed);
+        let useful = BitSet::new(observed);
         Some(Self { stop, k, sent, useful, counts: vec![0; counted] })
     }
 
@@ -40,7 +41,8 @@ impl Interest {
     /// Ends a cycle of a node that spreads the rumor. Returns whether the node stops.
     pub(crate) fn end_cycle(&mut self, node: u32, random: &mut Random) -> bool {
         if self.stop.is_feedback() {
-            let (sent, useful) = (self.sent.remove(node), self.useful.remove(node));
+            let sent = self.sent.remove(node);
+            let useful = self.useful.remove(node);
             if useful && self.stop.is_counter() {
                 self.counts[node as usize] = 0;
             }

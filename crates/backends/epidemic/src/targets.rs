@@ -73,7 +73,8 @@ mod tests {
     #[test]
     fn all_choices_of_targets_have_the_same_probability() {
         for (fanout, choices) in [(1, 5), (2, 10), (3, 10), (4, 5), (5, 1)] {
-            let (mut targets, mut random) = (Targets::new(6, fanout), generator(7));
+            let mut targets = Targets::new(6, fanout);
+            let mut random = generator(7);
             let mut seen = BTreeMap::<Vec<u32>, f64>::new();
             for _ in 0..10_000 * choices {
                 targets.draw(2, &mut random);

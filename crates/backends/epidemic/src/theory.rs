@@ -38,7 +38,8 @@ impl Epidemic {
         if self.clock == Clock::Rounds && !is_limit {
             return;
         }
-        let (nodes, fanout) = (f64::from(self.nodes), f64::from(self.fanout));
+        let nodes = f64::from(self.nodes);
+        let fanout = f64::from(self.fanout);
         let until_all = match (self.clock, self.spread) {
             (Clock::Rounds, Spread::Push) => {
                 theory.reached_formula = Some("log(fanout+1) N + ln N / fanout + 1");
@@ -135,7 +136,9 @@ mod tests {
     #[test]
     fn formulas_for_large_clusters_are_left_out_for_small_ones() {
         let law = |nodes, fanout| {
-            let (spread, clock, stop) = (Spread::Push, Clock::Rounds, Stop::Never);
+            let spread = Spread::Push;
+            let clock = Clock::Rounds;
+            let stop = Stop::Never;
             Epidemic { nodes, spread, fanout, clock, stop, k: 1 }.theory().reached[3]
         };
         assert!(law(50, 7).is_some() && law(1_000_000, 1_000).is_some());

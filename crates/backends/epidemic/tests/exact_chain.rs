@@ -82,7 +82,8 @@ impl Chain {
             next[nodes] = 0.0;
             knowing = next;
         }
-        let (nodes, fanout) = (nodes as u32, fanout as u32);
+        let nodes = nodes as u32;
+        let fanout = fanout as u32;
         let epidemic = Epidemic { nodes, spread, fanout, clock: Clock::Rounds, stop: Stop::Never, k: 1 };
         Self { epidemic, rounds }
     }

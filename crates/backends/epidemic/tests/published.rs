@@ -53,7 +53,9 @@ fn pull_with_feedback_and_counter() {
 /// deviation between runs is 0.5.
 #[test]
 fn push_pull_costs_four_copies_at_a_million_nodes() {
-    let (spread, clock, stop) = (Spread::PushPull, Clock::Rounds, Stop::Never);
+    let spread = Spread::PushPull;
+    let clock = Clock::Rounds;
+    let stop = Stop::Never;
     let epidemic = Epidemic { nodes: 1_000_000, spread, fanout: 1, clock, stop, k: 1 };
     let copies = (0..6).map(|number| epidemic.repetition(1, number).copies_until_last as f64 / 1e6);
     let mean = copies.sum::<f64>() / 6.0;

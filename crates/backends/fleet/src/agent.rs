@@ -89,7 +89,9 @@ pub fn serve(
     let heard = Heard::now();
     let (requests, inbox) = mpsc::channel();
     let (replies, outbox) = mpsc::channel();
-    let (input, pongs, version) = (heard.listen(input), replies.clone(), options.version.clone());
+    let input = heard.listen(input);
+    let pongs = replies.clone();
+    let version = options.version.clone();
     thread::spawn(move || receive(input, clock, &requests, &pongs));
     thread::spawn(move || send(output, &version, &outbox));
     let mut agent = AgentServer::new(clock, hosting);

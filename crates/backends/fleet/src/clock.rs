@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn a_clock_that_stopped_with_its_machine_is_a_stall() {
-        let (ms, mut clock) = (1_000_000_u64, OffsetEstimator::default());
+        let ms = 1_000_000_u64;
+        let mut clock = OffsetEstimator::default();
         // The other machine is suspended from 1,010 ms to 4,010 ms, during a ping.
         let theirs = |ns: u64| ns - ns.saturating_sub(1_010 * ms).min(3_000 * ms);
         for sent in (0..8_000).step_by(250).map(|at| at * ms) {

@@ -94,7 +94,8 @@ mod tests {
         for message in ["one", "two\n", ""] {
             write(&mut stream, &message).expect("a vector takes everything");
         }
-        let (mut stream, logged) = (stream.as_slice(), RefCell::new(Vec::new()));
+        let mut stream = stream.as_slice();
+        let logged = RefCell::new(Vec::new());
         let version = read_opening(&mut stream, |line| logged.borrow_mut().push(line.to_owned()));
         assert_eq!(version.expect("an agent"), "rumormill 1");
         assert_eq!(logged.into_inner(), ["Welcome to web-3", "You have mail."]);

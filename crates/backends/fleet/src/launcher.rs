@@ -106,8 +106,8 @@ impl AgentCommand {
             .process_group(0)
             .spawn()
             .map_err(|error| format!("cannot start {}: {error}", self.words[0]))?;
-        let (input, output) =
-            (child.stdin.take().expect("it is piped"), child.stdout.take().expect("it is piped"));
+        let input = child.stdin.take().expect("it is piped");
+        let output = child.stdout.take().expect("it is piped");
         let process = Some(AgentProcess::new(child, self.name.clone(), log));
         Ok(AgentPipe { name: self.name.clone(), input: Box::new(input), output: Box::new(output), process })
     }

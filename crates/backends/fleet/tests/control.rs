@@ -158,7 +158,8 @@ type Agent = JoinHandle<Result<(), AgentError>>;
 
 /// Starts an agent in a thread, and returns the coordinator's end of its connection.
 fn start(options: AgentOptions, mut hosting: StillHosting) -> (AgentPipe, Agent) {
-    let ((heard, input), (output, said)) = (io::pipe().expect("a pipe"), io::pipe().expect("a pipe"));
+    let (heard, input) = io::pipe().expect("a pipe");
+    let (output, said) = io::pipe().expect("a pipe");
     let agent = thread::spawn(move || serve(&options, &mut hosting, heard, said));
     (
         AgentPipe { name: "here".into(), input: Box::new(input), output: Box::new(output), process: None },
@@ -198,7 +199,8 @@ fn launch(agents: Vec<AgentPipe>, on_loss: OnLoss) -> Result<FleetCluster, Clust
 
 /// Waits for this number of events.
 fn events(fleet: &mut FleetCluster, number: usize) -> Vec<TimedEvent> {
-    let (begun, mut events) = (Instant::now(), Vec::new());
+    let begun = Instant::now();
+    let mut events = Vec::new();
     while events.len() < number {
         assert!(begun.elapsed() < PATIENCE, "only {} of {number} events come", events.len());
         fleet.advance_to(fleet.now() + Duration::from_millis(10)).expect("the run continues");
@@ -292,7 +294,9 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
         seen.extend(events(&mut fleet, 5));
         assert_eq!(seen.len(), 5 * round);
     }
-    let (before, now, after) = (Instant::now(), fleet.now(), Instant::now());
+    let before = Instant::now();
+    let now = fleet.now();
+    let after = Instant::now();
     let report = fleet.fleet().expect("a fleet");
     let stated = Duration::from_micros(report.time_uncertainty_us);
     assert!(

@@ -201,7 +201,8 @@ impl Cluster for LocalCluster {
     }
 
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        let (shards, index) = (self.shards.len(), node.index().wrapping_sub(self.first));
+        let shards = self.shards.len();
+        let index = node.index().wrapping_sub(self.first);
         debug_assert!(index < self.addresses.len(), "{node} does not belong to this process");
         self.shards[index % shards].send(ShardRequest::Act { index: index / shards, action })
     }
@@ -239,7 +240,8 @@ impl Cluster for LocalCluster {
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
-        let (members, writers): (Arc<[NodeId]>, Arc<[NodeId]>) = (members.into(), writers.into());
+        let members: Arc<[NodeId]> = members.into();
+        let writers: Arc<[NodeId]> = writers.into();
         let mut inspections = self
             .ask(|reply| Question::Inspect { members: members.clone(), writers: writers.clone(), reply })?
             .concat();

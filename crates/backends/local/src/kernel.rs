@@ -107,8 +107,8 @@ impl KernelCounters {
     /// Names other programs that may have sent packets between this moment and `now`. A short-lived program
     /// may appear only in the counters. A socket of another program may be unused.
     fn others(&self, now: &Self) -> Option<String> {
-        let (sockets, raw) =
-            (self.sockets.foreign.union(&now.sockets.foreign).count(), self.raw_sockets.max(now.raw_sockets));
+        let sockets = self.sockets.foreign.union(&now.sockets.foreign).count();
+        let raw = self.raw_sockets.max(now.raw_sockets);
         let others: Vec<String> = [
             (sockets > 0).then(|| format!("{sockets} UDP socket{} of other programs", plural(sockets))),
             (raw > 0).then(|| format!("{raw} raw socket{}", plural(raw))),

@@ -91,7 +91,9 @@ impl Needs {
 
 /// Memory for data and membership views of all nodes. Values and keys are stored once in the process.
 fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
-    let (cluster, workload, phases) = (&scenario.cluster, &scenario.workload, &scenario.phases);
+    let cluster = &scenario.cluster;
+    let workload = &scenario.workload;
+    let phases = &scenario.phases;
     let nodes = scenario.nodes_ever() as f64;
     let entries = nodes * cluster.keys_per_node as f64;
     let random = workload.writes_per_second * (phases.warm_up + phases.measure).as_secs_f64();

@@ -181,7 +181,8 @@ impl Shard {
                 let mut state = self.state.borrow_mut();
                 // This includes a stall that has just ended.
                 state.pulse.beat(now);
-                let (lag, stalls) = (state.lag.clone(), state.pulse.stalls().to_vec());
+                let lag = state.lag.clone();
+                let stalls = state.pulse.stalls().to_vec();
                 let _ = reply.send(ShardSnapshot { nodes, lag, stalls });
             }
             Question::SentBytes { ip, reply } => {

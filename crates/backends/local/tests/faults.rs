@@ -100,7 +100,8 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
     run_until(&mut cluster, |_| diary.count(0, 2, is_greeting) > 2);
     act(&mut cluster, ZERO, Action::Pause);
     act(&mut cluster, ZERO, Action::Command(Command::Leave));
-    let (still, heard) = (snapshot(&mut cluster).nodes[0].clone(), diary.count(0, 2, is_greeting));
+    let still = snapshot(&mut cluster).nodes[0].clone();
+    let heard = diary.count(0, 2, is_greeting);
     rest(&mut cluster, Duration::from_millis(300));
     for peer in 1..5 {
         act(&mut cluster, NodeId(peer), Action::Command(Command::Leave));
@@ -179,9 +180,11 @@ fn a_one_way_partition_blocks_one_direction() {
     };
     act(&mut cluster, ZERO, Action::Impair { fault: 7, impairment });
     let count = |at, from| diary.count(at, from, is_greeting);
-    let (back, aside) = (count(0, 1), count(2, 0));
+    let back = count(0, 1);
+    let aside = count(2, 0);
     run_until(&mut cluster, |_| count(0, 1) >= back + 5 && count(2, 0) >= aside + 5);
-    let (forth, aside) = (count(1, 0), count(2, 0));
+    let forth = count(1, 0);
+    let aside = count(2, 0);
     run_until(&mut cluster, |_| count(2, 0) >= aside + 10);
     assert_eq!(count(1, 0), forth);
     let nodes = snapshot(&mut cluster).nodes;

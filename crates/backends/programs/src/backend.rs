@@ -189,7 +189,8 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
 
 /// Removes the parts of a scenario that a program does not support, and returns them.
 fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
-    let (events, workload) = (&recipe.events, &mut scenario.workload);
+    let events = &recipe.events;
+    let workload = &mut scenario.workload;
     let mut unsupported = Vec::new();
     let can_write = recipe.write.is_some() && events.value.is_some();
     if !can_write && (workload.writes_per_second > 0.0 || !scenario.writes.is_empty()) {

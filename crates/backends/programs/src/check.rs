@@ -146,7 +146,8 @@ impl RecipeTrial<'_> {
             [Says::Value] => WRITE_MAX,
             _ => STEP_MAX,
         };
-        let (name, seconds) = (format!("n{} {does}", node.0), limit.as_secs());
+        let name = format!("n{} {does}", node.0);
+        let seconds = limit.as_secs();
         if !keys.is_empty() {
             (self.say)(&format!("{name}: waits up to {seconds} s for {}", keys.join(" and ")));
         }
@@ -178,7 +179,8 @@ impl RecipeTrial<'_> {
 
     /// The node whose log lacks a line about `node`, and the problem. `None` if all awaited lines have come.
     fn missing(&self, node: NodeId, says: Says, before: &Matches) -> Option<(NodeId, String)> {
-        let (cluster, key) = (&self.cluster, self.recipe.key(says));
+        let cluster = &self.cluster;
+        let key = self.recipe.key(says);
         // Lines about joins and identities can come before the step that awaits them.
         let earlier = if matches!(says, Says::Alive | Says::Identity) { 0 } else { count(before, says) };
         if count(cluster.matches(), says) == earlier {

@@ -444,7 +444,8 @@ impl Cluster for ProgramCluster {
         let mut nodes = Vec::new();
         for (node, mut traffic_counters) in self.nodes.iter().zip(counters_by_node) {
             traffic_counters.messages[Cause::Delta.index()] = node.copies;
-            let (alive, crashed) = (node.view.alive(), node.has_ended);
+            let alive = node.view.alive();
+            let crashed = node.has_ended;
             nodes.push(NodeSnapshot { traffic_counters, alive, crashed, ..NodeSnapshot::default() });
         }
         let mut interface = Interface { wire_bytes: 0, packets: 0, others: None };
@@ -470,7 +471,8 @@ impl Cluster for ProgramCluster {
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
         let mut inspections = Vec::new();
         for node in self.running() {
-            let (mut statuses, mut lives) = (Vec::new(), Vec::new());
+            let mut statuses = Vec::new();
+            let mut lives = Vec::new();
             for &member in members {
                 let status = node.view.status(member);
                 statuses.push(status);

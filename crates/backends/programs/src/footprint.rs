@@ -50,7 +50,8 @@ pub fn measure(
         interrupted: interrupted.clone(),
     })?;
     let seeds = cluster.contacts()[..1].to_vec();
-    let (mut memory_bytes, mut cores) = (0.0, [(0, 0.0); 2]);
+    let mut memory_bytes = 0.0;
+    let mut cores = [(0, 0.0); 2];
     let mut started = 0;
     for (nodes, cores) in [few, all].into_iter().zip(&mut cores) {
         for id in (started..nodes as u32).map(NodeId) {
@@ -75,7 +76,8 @@ pub fn measure(
         }
         advance(&mut cluster, CALM, &interrupted)?;
         cluster.stop_requests(true);
-        let (usage, load) = (Usage::now(), LoadMeter::start());
+        let usage = Usage::now();
+        let load = LoadMeter::start();
         advance(&mut cluster, MEASURE, &interrupted)?;
         let report = usage.add_to(load.stop());
         cluster.stop_requests(false);

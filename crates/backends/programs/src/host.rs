@@ -91,7 +91,8 @@ impl VirtualHost {
 
     fn new(number: usize) -> io::Result<(Self, SyncDevice)> {
         unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWUTS)?;
-        let (name, address) = (host_name(number), address(number));
+        let name = host_name(number);
+        let address = address(number);
         sethostname(&name)?;
         // IPv6 is disabled, so that only the program sends packets. Some kernels have no IPv6.
         let _ = fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1");

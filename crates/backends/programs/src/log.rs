@@ -75,7 +75,8 @@ impl LogReader {
         life: u32,
         output: PipeReader,
     ) -> io::Result<()> {
-        let (name, ip) = (&host.name, host.address.to_string());
+        let name = &host.name;
+        let ip = host.address.to_string();
         let log = self.open(name)?;
         let patterns =
             self.patterns.iter().map(|(says, pattern)| (*says, pattern.for_node(name, &ip))).collect();
@@ -87,7 +88,9 @@ impl LogReader {
     fn read(&self, node: NodeId, life: u32, mut output: PipeReader, mut log: File) {
         // The time of a line must not depend on how busy programs keep the cores.
         be_urgent();
-        let (mut buffer, mut pending, mut kept) = (vec![0; LINE_BYTES_MAX], Vec::new(), 0);
+        let mut buffer = vec![0; LINE_BYTES_MAX];
+        let mut pending = Vec::new();
+        let mut kept = 0;
         loop {
             let length = output.read(&mut buffer).unwrap_or(0);
             let at = Time::ZERO + self.epoch.elapsed();

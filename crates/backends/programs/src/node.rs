@@ -53,7 +53,8 @@ impl RunContext {
 
     /// Runs a command of the recipe on a node, and returns its output. An error also goes to the node's log.
     fn run(&self, id: NodeId, values: &Placeholders, command: &Text) -> io::Result<String> {
-        let (host, line) = (&self.hosts[id.index()], values.fill(command));
+        let host = &self.hosts[id.index()];
+        let line = values.fill(command);
         let answer = ask(host, Path::new(&values.directory), &values.environment, &line);
         if let Err(error) = &answer {
             // Both texts can be long, and error messages of rumormill show only the end of the log.
@@ -126,7 +127,8 @@ impl ProgramNode {
 
     /// Starts its program.
     pub(crate) fn start(&mut self, common: &RunContext) -> io::Result<()> {
-        let (recipe, host) = (&common.recipe, &common.hosts[self.id.index()]);
+        let recipe = &common.recipe;
+        let host = &common.hosts[self.id.index()];
         let values = Placeholders::new(common, self.id, &self.peers);
         fs::create_dir_all(&values.directory)?;
         for (name, text) in &recipe.files {
@@ -157,7 +159,10 @@ impl ProgramNode {
         if commands.is_empty() && common.recipe.view.is_none() {
             return Ok(());
         }
-        let (common, id, life, peers) = (common.clone(), self.id, self.life, self.peers.clone());
+        let common = common.clone();
+        let id = self.id;
+        let life = self.life;
+        let peers = self.peers.clone();
         thread::Builder::new().name("converse".to_owned()).spawn(move || {
             let values = Placeholders::new(&common, id, &peers);
             for command in &commands {
@@ -192,7 +197,10 @@ impl ProgramNode {
         command: &Text,
         write: Option<[String; 2]>,
     ) -> io::Result<()> {
-        let (common, id, life, peers) = (common.clone(), self.id, self.life, self.peers.clone());
+        let common = common.clone();
+        let id = self.id;
+        let life = self.life;
+        let peers = self.peers.clone();
         let command = command.clone();
         thread::Builder::new().name("command".to_owned()).spawn(move || {
             let mut values = Placeholders::new(&common, id, &peers);

@@ -106,7 +106,8 @@ fn supervise(program: &Path) -> io::Result<ExitStatus> {
 /// namespace.
 fn separate() -> Result<(), ProgramError> {
     let own = CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNS;
-    let (user, group) = (geteuid(), getegid());
+    let user = geteuid();
+    let group = getegid();
     let mut separated = unshare(own);
     let needs_user = separated == Err(Errno::EPERM);
     if needs_user {

@@ -78,7 +78,8 @@ impl PacketSwitch {
         seed: u64,
     ) -> io::Result<Self> {
         let (requests, inbox) = channel();
-        let (bell, late_ns) = (Arc::new(EventFd::new()?), Arc::new(AtomicU64::new(0)));
+        let bell = Arc::new(EventFd::new()?);
+        let late_ns = Arc::new(AtomicU64::new(0));
         let poll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         let timer =
             TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?;
@@ -292,7 +293,8 @@ impl Fabric {
         for _ in 0..TURN_PACKETS {
             let Ok(length) = self.ports[from].device.recv(&mut self.buffer) else { return };
             let packet = &self.buffer[..length];
-            let (now, nodes) = (Time::ZERO + self.epoch.elapsed(), self.ports.len());
+            let now = Time::ZERO + self.epoch.elapsed();
+            let nodes = self.ports.len();
             let port = &mut self.ports[from];
             let Some(header) = Header::read(packet).filter(|_| port.is_plugged) else { continue };
             let bytes = payload_bytes(length);

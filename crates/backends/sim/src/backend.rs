@@ -152,7 +152,8 @@ fn host_template(
             (endpoint, real::identify, make)
         }
     };
-    let (transport, epoch) = (transport(idle_timeout(&links)), Instant::now());
+    let transport = transport(idle_timeout(&links));
+    let epoch = Instant::now();
     Ok(QuicTemplate { seed, make, links, transport, epoch, endpoint, credentials, identify, book })
 }
 

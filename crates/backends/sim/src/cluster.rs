@@ -33,7 +33,8 @@ const LOOKAHEAD_MIN: Duration = Duration::from_micros(1);
 /// Creates a cluster of nodes that are idle until they get commands. They have the transport of their protocol, with modelled packets. If
 /// the network's minimum latency is below 1 µs, there is only one shard, because several could not run in parallel.
 pub fn cluster(nodes: usize, threads: Threads, template: Template) -> Box<dyn Cluster> {
-    let (seed, network) = (template.seed, Arc::clone(&template.model.network));
+    let seed = template.seed;
+    let network = Arc::clone(&template.model.network);
     match template.make.transport() {
         Transport::Quic => Box::new(SimCluster::<MessageNode>::new(nodes, seed, threads, &network, template)),
         Transport::Streams => {
@@ -104,7 +105,8 @@ impl<M: Simulated> SimCluster<M> {
             shard.driver.clone_from(&driver);
             all.push(shard);
         }
-        let (ip, now) = (network.ip, Time::ZERO);
+        let ip = network.ip;
+        let now = Time::ZERO;
         Self { nodes, shards: all, lookahead, contention, ip, now, template, driver }
     }
 
@@ -261,7 +263,8 @@ impl<M: Simulated> Cluster for SimCluster<M> {
             shard.nodes().iter().for_each(|node| node.count_in(now, &mut sent));
             (sent, shard.nodes().iter().map(|node| node.life.look()).collect::<Vec<_>>())
         });
-        let (mut sent, mut nodes) = (TrafficCounters::default(), Vec::new());
+        let mut sent = TrafficCounters::default();
+        let mut nodes = Vec::new();
         for (of_shard, looks) in of_shards {
             sent.add(&of_shard);
             nodes.push(looks);
@@ -301,7 +304,8 @@ mod tests {
             ..NetworkConfig::default()
         };
         let book = (0..NODES as u32).map(|number| address(network.ip, NodeId(number))).collect();
-        let (make, idle_timeout) = (make_nodes::<Node>(Arc::new(Config::default())), Duration::from_secs(30));
+        let make = make_nodes::<Node>(Arc::new(Config::default()));
+        let idle_timeout = Duration::from_secs(30);
         let template = Template::new(1, make, book, LinkConfig::default(), idle_timeout, network.clone());
         let mut cluster =
             SimCluster::<MessageNode>::new(NODES, 1, Threads::Exactly(threads), &network, template);

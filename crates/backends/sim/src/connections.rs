@@ -124,7 +124,8 @@ impl<T: ConnectionModel> NodeGeneration for ConnectedNode<T> {
     type Template = Template;
 
     fn new(template: &Self::Template, generation: Generation, now: Time) -> Self {
-        let (me, start) = (generation.node, generation.start(template.seed, &template.book));
+        let me = generation.node;
+        let start = generation.start(template.seed, &template.book);
         Self {
             me,
             generation: generation.number,

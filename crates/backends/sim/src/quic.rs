@@ -43,7 +43,8 @@ impl Simulated for QuicNode {
             if let Some(to) = node_at(transmit.destination) {
                 // QUIC handles lost packets itself.
                 let payload = BytesMut::from(&packet[..transmit.size]);
-                let (from_port, to_port) = (self.address().port(), transmit.destination.port());
+                let from_port = self.address().port();
+                let to_port = transmit.destination.port();
                 let _ = outbox.send(to, 1, transmit.size, Datagram { from_port, to_port, payload });
             }
         }

@@ -82,7 +82,9 @@ impl<M: Simulated> Shard<M> {
     /// Joins all shards of a cluster. All their packets must have been transferred.
     pub(crate) fn join(shards: Vec<Self>) -> Self {
         let mut joined = Self::new(0, 1, Vec::new());
-        let (mut nodes, mut due, mut armed) = (Vec::new(), Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut due = Vec::new();
+        let mut armed = Vec::new();
         for mut shard in shards {
             joined.packets.join(shard.packets);
             joined.happened.join(shard.happened);
@@ -108,7 +110,8 @@ impl<M: Simulated> Shard<M> {
     /// Processes all events before `end`.
     pub(crate) fn run_until(&mut self, end: Time) {
         while let Some(entry) = self.next_before(end) {
-            let (now, id) = (entry.at, entry.to);
+            let now = entry.at;
+            let id = entry.to;
             let index = self.index(id);
             let mut met = self.meet(index, entry);
             // Inputs at the same time are handled together.

@@ -406,7 +406,8 @@ impl SocketNode {
             return;
         }
         if self.stays_connected {
-            let (connection, sizes) = (self.connection(to), message.sizes());
+            let connection = self.connection(to);
+            let sizes = message.sizes();
             self.push_message(now, to, FlightContent::Message(connection, message), Some((cause, sizes)));
             return;
         }
@@ -452,7 +453,8 @@ impl SocketNode {
         let Some(exchange) = self.dialled.get_mut(&name) else { return };
         // For a duplicate there is no request any more.
         let Some((cause, message)) = exchange.request.take() else { return };
-        let (peer, has_answer) = (exchange.peer, exchange.has_answer);
+        let peer = exchange.peer;
+        let has_answer = exchange.has_answer;
         let sizes = message.sizes();
         tcp::count_segments(&self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
         let content = match has_answer {
@@ -578,8 +580,9 @@ impl SocketNode {
     /// Sends lost segments of a flight again after TCP has noticed the loss, unless TCP gives up.
     fn repeat(&mut self, now: Time, to: NodeId, flight: SocketFlight, (packets, bytes): (u32, u32)) {
         let SocketFlight { packets: packets_of_all, moves, tries, delayed, content } = flight;
-        let (packets_of_all, mut packets, mut bytes) =
-            (packets_of_all as usize, packets as usize, bytes as usize);
+        let packets_of_all = packets_of_all as usize;
+        let mut packets = packets as usize;
+        let mut bytes = bytes as usize;
         let gives_up =
             self.is_current(to, &content).map_or(tries >= tcp::TRIES_MAX, |is_current| !is_current);
         if gives_up {
@@ -629,7 +632,8 @@ mod tests {
         let answer = FlightContent::Answer(ConnectionId::new(NodeId(1), 0, 1), None);
         node.push_segments(Time::ZERO, NodeId(1), answer, 1_000, 1_000_000);
         let mut lost = Vec::new();
-        let (mut uplink, mut sent) = (Uplink::new(network, NodeId(0), 1), Vec::new());
+        let mut uplink = Uplink::new(network, NodeId(0), 1);
+        let mut sent = Vec::new();
         let mut scratch = Vec::new();
         let mut outbox = Outbox::new(Time::ZERO, &mut uplink, (&mut sent, &mut lost), None, &mut scratch);
         node.transmit(Time::ZERO, &mut outbox);

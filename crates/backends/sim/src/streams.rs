@@ -218,7 +218,8 @@ impl StreamNode {
         message: Option<SentMessage>,
     ) {
         let Some(end) = self.ends.get_mut(&name) else { return };
-        let (peer, is_new) = (end.peer, end.is_new(number));
+        let peer = end.peer;
+        let is_new = end.is_new(number);
         if !is_new {
             return;
         }
@@ -242,7 +243,9 @@ impl StreamNode {
     /// Ends connections whose peer does not answer.
     fn expire(&mut self, now: Time) {
         let answered_within = self.protocol.stream_limits().answered_within;
-        let (mut over, mut asked, mut next) = (Vec::new(), Vec::new(), None::<Time>);
+        let mut over = Vec::new();
+        let mut asked = Vec::new();
+        let mut next = None::<Time>;
         for (name, end) in &mut self.ends {
             let until = match end.stage {
                 Stage::Accepted(until) => Some(until),

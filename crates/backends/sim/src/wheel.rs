@@ -249,8 +249,11 @@ mod tests {
     #[test]
     fn events_have_the_same_order_as_in_an_ordered_set() {
         let mut random = generator(3);
-        let (mut wheel, mut set) = (Wheel::new(), BTreeSet::new());
-        let (mut now, mut sequence, mut popped) = (0u64, 0, 0);
+        let mut wheel = Wheel::new();
+        let mut set = BTreeSet::new();
+        let mut now = 0u64;
+        let mut sequence = 0;
+        let mut popped = 0;
         for _ in 0..20_000 {
             for _ in 0..random.random_range(0..4) {
                 let ahead = match random.random_range(0..4) {

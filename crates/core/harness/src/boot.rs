@@ -190,8 +190,10 @@ struct Looks<'a> {
 
 impl<'a> Looks<'a> {
     fn new(began: Time, nodes: usize, scenario: &Scenario, report: &'a mut BootReport) -> Self {
-        let (knew_all, was_linked) = (vec![false; nodes], vec![false; nodes]);
-        let (traits, ip) = (scenario.node.traits, scenario.network.ip);
+        let knew_all = vec![false; nodes];
+        let was_linked = vec![false; nodes];
+        let traits = scenario.node.traits;
+        let ip = scenario.network.ip;
         Self { began, report, knew_all, was_linked, know_all: Histogram::default(), traits, ip }
     }
 
@@ -210,7 +212,8 @@ impl<'a> Looks<'a> {
             ticker.go_on(&mut **cluster, until)?;
             // Events of the boot count in no metric. Drain them so that they do not use memory.
             cluster.drain_events(record);
-            let (now, look) = (cluster.now(), ticker.look(&mut **cluster)?);
+            let now = cluster.now();
+            let look = ticker.look(&mut **cluster)?;
             if ticker.is_due(now) {
                 ticker.tick(now, &look);
             }

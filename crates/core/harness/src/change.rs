@@ -43,8 +43,10 @@ impl Variant {
     #[must_use]
     pub fn changed(&self, changes: &[Change]) -> Self {
         let mut changed = self.clone();
-        let (plan, writes) = (&mut changed.scenario.plan, &mut changed.scenario.writes);
-        let (mut decided, mut never) = (Vec::new(), Vec::new());
+        let plan = &mut changed.scenario.plan;
+        let writes = &mut changed.scenario.writes;
+        let mut decided = Vec::new();
+        let mut never = Vec::new();
         for change in changes {
             match change {
                 Change::Packets { from, to, sent, arrive } => {

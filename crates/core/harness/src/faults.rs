@@ -77,7 +77,8 @@ impl<'a> FaultInjector<'a> {
 
     /// The discovery service names other members to all members.
     pub(crate) fn discover(&self, at: Duration) -> Vec<(NodeId, Action)> {
-        let (members, mut actions) = (self.members(at), Vec::new());
+        let members = self.members(at);
+        let mut actions = Vec::new();
         for member in &members {
             let seeds = random_members(self.scenario, &members, member.id, at).unwrap_or_default();
             actions.push((member.id, Action::Command(Command::Join { seeds })));
@@ -87,7 +88,8 @@ impl<'a> FaultInjector<'a> {
 
     /// The nodes that are up at a time after the start of the measured phase.
     fn members(&self, at: Duration) -> Vec<Contact> {
-        let (plan, head_start) = (&self.scenario.plan, self.scenario.phases.head_start);
+        let plan = &self.scenario.plan;
+        let head_start = self.scenario.phases.head_start;
         let mut is_up = vec![false; self.contacts.len()];
         is_up[..self.scenario.cluster.nodes].fill(true);
         for (_, node) in plan.joins.iter().filter(|(joined, _)| head_start + *joined <= at) {

@@ -32,10 +32,12 @@ pub fn pool<N: Send>(
         let tell = |news| (*listen.borrow_mut())(Some(news));
         return (0..count).for_each(|number| job(number, &tell));
     }
-    let (next, (tell, told)) = (AtomicUsize::new(0), mpsc::channel());
+    let next = AtomicUsize::new(0);
+    let (tell, told) = mpsc::channel();
     thread::scope(|scope| {
         for tell in vec![tell; threads] {
-            let (next, job) = (&next, &job);
+            let next = &next;
+            let job = &job;
             scope.spawn(move || {
                 loop {
                     let number = next.fetch_add(1, Ordering::Relaxed);

@@ -186,7 +186,8 @@ impl<'a> Ticker<'a> {
         scenario: &Scenario,
         real_time: bool,
     ) -> Self {
-        let (phases, ip) = (&scenario.phases, scenario.network.ip);
+        let phases = &scenario.phases;
+        let ip = scenario.network.ip;
         Self {
             progress,
             phases: [
@@ -243,7 +244,8 @@ impl<'a> Ticker<'a> {
     /// the result.
     pub(crate) fn go_on(&mut self, cluster: &mut dyn Cluster, until: Time) -> Result<(), Abort> {
         loop {
-            let (began, now) = (Instant::now(), cluster.now());
+            let began = Instant::now();
+            let now = cluster.now();
             let end = until.min(now + self.step);
             cluster.advance_to(end)?;
             self.progress.clock(end - self.began);
@@ -300,8 +302,8 @@ impl<'a> Ticker<'a> {
         let new_bytes = wire_bytes.saturating_sub(self.last_wire_bytes) as f64;
         let packets = look.sent.packets;
         let lag_p99_us = look.lag.since(&self.last_lag).summary().p99;
-        let (new_packets, new_drops) =
-            (packets.saturating_sub(self.last_packets), look.kernel_drops.saturating_sub(self.last_drops));
+        let new_packets = packets.saturating_sub(self.last_packets);
+        let new_drops = look.kernel_drops.saturating_sub(self.last_drops);
         let dropped_share = new_drops as f64 / new_packets.max(1) as f64;
         // Both ends of a connection count it.
         let links_up = look.nodes.iter().map(|node| node.links_up).sum::<usize>() / 2;

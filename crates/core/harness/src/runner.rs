@@ -99,7 +99,8 @@ impl Formed {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
         ticker.note(newcomers.map(|number| NodeId(number as u32)), false);
         ticker.begin(Phase::Boot, cluster.now(), None);
-        let (mut roles, mut initial) = (BTreeMap::new(), BTreeMap::new());
+        let mut roles = BTreeMap::new();
+        let mut initial = BTreeMap::new();
         let mut record = |timed: TimedEvent| {
             match timed.event {
                 Event::LeaderChosen { .. } | Event::LeaderLost | Event::Serves(_) | Event::Yields(_) => {
@@ -166,7 +167,8 @@ impl<'a> Run<'a> {
     }
 
     fn remaining_phases(&mut self) -> Result<(), Abort> {
-        let (phases, start) = (&self.scenario.phases, self.cluster.now());
+        let phases = &self.scenario.phases;
+        let start = self.cluster.now();
         let time = start + phases.warm_up..start + phases.warm_up + phases.measure;
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
         self.advance(time.start)?;
@@ -434,7 +436,8 @@ impl<'a> Run<'a> {
 
     /// Asks all live nodes for their final view of members and data.
     fn inspect(&mut self) -> Result<(), Abort> {
-        let (nodes, now) = (self.cluster.nodes(), self.cluster.now());
+        let nodes = self.cluster.nodes();
+        let now = self.cluster.now();
         let members = if self.cluster.capabilities().has_partial_views(self.scenario) {
             Vec::new()
         } else if nodes <= ALL_PAIRS_NODES {

@@ -55,10 +55,12 @@ pub(crate) enum ScheduledStep {
 impl Schedule {
     /// Creates the schedule of a scenario whose warm-up begins at `start`.
     pub(crate) fn new(scenario: &Scenario, plan: &FaultPlan, start: Time) -> Self {
-        let (measured, head_start) = (start + scenario.phases.warm_up, scenario.phases.head_start);
+        let measured = start + scenario.phases.warm_up;
+        let head_start = scenario.phases.head_start;
         // Times of faults count from here.
         let faults_from = start + (scenario.phases.warm_up - head_start);
-        let (mut events, mut down) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut events = Vec::new();
+        let mut down = BTreeMap::<_, Vec<_>>::new();
         // At the same time, the next key change comes before the end of the previous one. So no link works in between.
         let mut key_changes = Vec::new();
         for (number, fault) in plan.faults.iter().enumerate() {
@@ -119,7 +121,8 @@ fn periods(fault: &PlannedFault, number: usize, measured: Time) -> Vec<(Time, Sc
     let mut steps = Vec::new();
     for index in 0..fault.nodes.len() {
         for period in recurrence.periods(index, lasts) {
-            let [begin, end] = [fault.at + period.start, fault.at + period.end];
+            let begin = fault.at + period.start;
+            let end = fault.at + period.end;
             steps.push((measured + begin, ScheduledStep::BeginPeriod(number, index)));
             steps.push((measured + end, ScheduledStep::EndPeriod(number, index, end)));
         }
@@ -242,7 +245,8 @@ mod tests {
             let fixed = Time::ZERO + Duration::from_secs(35);
             let index = all.iter().position(|(at, _)| *at == fixed).expect("the writes come at their time");
             assert_eq!(all[..index], usual[..index]);
-            let (mut writers, mut keys) = (BTreeSet::new(), BTreeSet::new());
+            let mut writers = BTreeSet::new();
+            let mut keys = BTreeSet::new();
             for (number, (at, step)) in all[index..index + 13].iter().enumerate() {
                 let ScheduledStep::Write { writer, key, value: Some(value) } = step else {
                     panic!("{step:?}")

@@ -58,7 +58,8 @@ fn builder() -> ScenarioBuilder {
 /// A scenario with ten nodes, measured for 40 s.
 fn scenario(boot: &str, faults: &str) -> Scenario {
     let mut builder = builder();
-    let (boot, faults) = (format!("cluster.boot={boot}"), format!("fault=[{faults}]"));
+    let boot = format!("cluster.boot={boot}");
+    let faults = format!("fault=[{faults}]");
     for setting in ["cluster.nodes=10", "workload.writes_per_second=5", "phases.measure=40s", &boot, &faults]
     {
         builder.set(setting).expect("a valid setting");
@@ -116,7 +117,8 @@ fn metrics_match_the_delays_of_the_cluster() {
             (VerdictStatus::Valid, 0),
             "{variant:?}"
         );
-        let (report, everybody) = (&variant.boot, 10);
+        let report = &variant.boot;
+        let everybody = 10;
         assert_eq!((report.mode.as_str(), report.nodes_up, report.known_pairs), (boot, everybody, 100));
         // The first check comes after 200 ms. Settling takes two windows of two protocol periods each.
         assert_eq!((report.seconds, report.settle_seconds, report.last_change), (0.2, 4.0, Some(0.0)));
@@ -237,7 +239,8 @@ fn restarted_nodes_are_found_again_and_catch_up() {
         assert_eq!((membership.observers, membership.alive_pairs, membership.old_life_pairs), (10, 100, 0));
         assert_eq!(variant.convergence.unconverged_writes, 0);
         // A write reaches the 9 other nodes. Two of the 10 were down for some of the writes.
-        let (pairs, writes) = (variant.convergence.pairs_us.count, variant.convergence.writes);
+        let pairs = variant.convergence.pairs_us.count;
+        let writes = variant.convergence.writes;
         assert!((8 * writes + 1..9 * writes).contains(&pairs), "{pairs} pairs of {writes} writes");
         assert!(near(variant.convergence.pairs_us.max, SPREAD), "{:?}", variant.convergence);
         assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
@@ -352,7 +355,8 @@ impl Progress for Until {
 fn a_slow_simulation_can_be_interrupted_quickly() {
     let mut cluster = Clockwork::new(10);
     cluster.slowness = 10;
-    let (clock, end) = (cluster.clock.clone(), Time::ZERO + Duration::from_millis(30));
+    let clock = cluster.clock.clone();
+    let end = Time::ZERO + Duration::from_millis(30);
     let (variant, _) = run_variant(
         &scenario("warm", ""),
         "delta",
@@ -441,7 +445,8 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     let mut scenario = scenario("warm", "");
     (scenario.workload.joins_per_second, scenario.workload.leaves_per_second) = (1.0, 0.3);
     scenario.update_plan().expect("enough nodes");
-    let (newcomers, left) = (scenario.plan.joins.len() as u32, scenario.plan.leaves.len() as u64);
+    let newcomers = scenario.plan.joins.len() as u32;
+    let left = scenario.plan.leaves.len() as u64;
     assert!(newcomers > 10 && left > 2, "{:?}", scenario.plan);
     let variant = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
     let churn = variant.turnover;

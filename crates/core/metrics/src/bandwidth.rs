@@ -249,7 +249,8 @@ pub fn wire_bytes_by_cause(
     traffic_counters: &TrafficCounters,
     ip: IpVersion,
 ) -> impl Iterator<Item = (&'static str, i128)> {
-    let (header, traffic_counters) = (i128::from(ip.header_bytes()), traffic_counters.departed());
+    let header = i128::from(ip.header_bytes());
+    let traffic_counters = traffic_counters.departed();
     if traffic_counters.is_of_program {
         let tcp = i128::from(traffic_counters.tcp_bytes) + i128::from(traffic_counters.tcp_packets) * header;
         let rest = i128::from(traffic_counters.wire_bytes(ip)) - tcp;
@@ -496,8 +497,10 @@ mod tests {
     fn packets_that_wait_for_the_uplink_count_in_no_part() {
         let traffic_counters = sent(7, 13);
         // Three quarters of the packets still wait.
-        let (packets, quic_bytes) = (traffic_counters.packets / 4, traffic_counters.quic_bytes / 4);
-        let (offered_packets, offered_quic_bytes) = (traffic_counters.packets, traffic_counters.quic_bytes);
+        let packets = traffic_counters.packets / 4;
+        let quic_bytes = traffic_counters.quic_bytes / 4;
+        let offered_packets = traffic_counters.packets;
+        let offered_quic_bytes = traffic_counters.quic_bytes;
         let waiting =
             TrafficCounters { packets, quic_bytes, offered_packets, offered_quic_bytes, ..traffic_counters };
         let parts: BTreeMap<_, _> = wire_bytes_by_cause(&waiting, IpVersion::V4).collect();

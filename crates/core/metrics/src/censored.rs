@@ -93,7 +93,8 @@ mod tests {
             awaited.came(s(after));
         }
         (0..6).for_each(|_| awaited.missing(s(30)));
-        let (summary, all) = (awaited.summary(), awaited.summary().including_missing());
+        let summary = awaited.summary();
+        let all = awaited.summary().including_missing();
         assert_eq!((summary.count, summary.at_least.map(|all| all.missing)), (4, Some(6)));
         assert!(is_about(all.p50, 30) && is_about(all.max, 30), "{summary:?}");
         assert!(summary.is_bound(all.p50) && !summary.is_bound(summary.max));

@@ -70,33 +70,33 @@ const OF_RESTARTS: MetricGroup = MetricGroup { is_measured: |of| of.turnover.res
 
 /// The row of `turnover.restarts_declared_dead`.
 #[rustfmt::skip]
-pub const RESTARTS_DECLARED_DEAD: MetricSpec = OF_RESTARTS.one(field!(churn.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
+pub const RESTARTS_DECLARED_DEAD: MetricSpec = OF_RESTARTS.one(field!(turnover.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
 /// The row of `turnover.restart_dead_us`.
 #[rustfmt::skip]
-pub const RESTART_DEAD: Percentiles = ROW.times(field!(churn.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
+pub const RESTART_DEAD: Percentiles = ROW.times(field!(turnover.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
 /// The row of `turnover.restart_missing_us`.
 #[rustfmt::skip]
-pub const RESTART_MISSING: Percentiles = ROW.times(field!(churn.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
+pub const RESTART_MISSING: Percentiles = ROW.times(field!(turnover.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
 /// The row of `turnover.known_us`.
 #[rustfmt::skip]
-pub const KNOWN: Percentiles = ROW.times(field!(churn.known_us), "join-known", "All nodes know a new node", Main, Full);
+pub const KNOWN: Percentiles = ROW.times(field!(turnover.known_us), "join-known", "All nodes know a new node", Main, Full);
 /// The row of `turnover.knows_us`.
 #[rustfmt::skip]
-pub const KNOWS: Percentiles = ROW.times(field!(churn.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
+pub const KNOWS: Percentiles = ROW.times(field!(turnover.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
 /// The row of `turnover.data_us`.
 #[rustfmt::skip]
-pub const DATA: Percentiles = ROW.times(field!(churn.data_us), "data", "A new or restarted node has all data", Main, Main);
+pub const DATA: Percentiles = ROW.times(field!(turnover.data_us), "data", "A new or restarted node has all data", Main, Main);
 /// The row of `turnover.missed_us`.
 #[rustfmt::skip]
-pub const MISSED: Percentiles = ROW.times(field!(churn.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
+pub const MISSED: Percentiles = ROW.times(field!(turnover.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Nodes that came and went")
-        .with(OF_MOVES.one(field!(churn.joined), "joined", "Nodes that joined", Count, Neither, Subject))
-        .with(OF_MOVES.one(field!(churn.left), "left", "Nodes that left", Count, Neither, Subject))
-        .with(OF_RESTARTS.one(field!(churn.restarts), "restarts", "Restarts", Count, Neither, Full))
+        .with(OF_MOVES.one(field!(turnover.joined), "joined", "Nodes that joined", Count, Neither, Subject))
+        .with(OF_MOVES.one(field!(turnover.left), "left", "Nodes that left", Count, Neither, Subject))
+        .with(OF_RESTARTS.one(field!(turnover.restarts), "restarts", "Restarts", Count, Neither, Full))
         .with(RESTARTS_DECLARED_DEAD)
         .with(RESTART_DEAD)
         .with(RESTART_MISSING)

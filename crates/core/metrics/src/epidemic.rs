@@ -174,7 +174,8 @@ pub fn mean(values: &[f64]) -> (f64, f64) {
 impl VariantResult {
     /// Creates a variant for an epidemic. Its metrics about clusters stay empty and are not written.
     pub fn from_epidemic(name: String, nodes: u64, verdict: Verdict, epidemic: EpidemicResult) -> Self {
-        let (protocol, epidemic) = (name.clone(), Some(epidemic));
+        let protocol = name.clone();
+        let epidemic = Some(epidemic);
         Self { protocol, name, nodes, verdict, epidemic, ..Self::default() }
     }
 }

@@ -79,7 +79,8 @@ fn difference(
     reference: &VariantResult,
     gossip_interval_us: f64,
 ) -> Option<Difference> {
-    let (value, expected) = (metric.compared(variant)?, metric.compared(reference)?);
+    let value = metric.compared(variant)?;
+    let expected = metric.compared(reference)?;
     let band = match metric.unit {
         _ if metric.is(WIRE) => Some(WIRE_BAND),
         _ if metric.is(PACKETS) => Some(PACKETS_BAND),
@@ -126,7 +127,8 @@ mod tests {
         detection: (u64, u64),
         convergence: (u64, u64),
     ) -> VariantResult {
-        let ((failures, dead_us), (writes, all_us)) = (detection, convergence);
+        let (failures, dead_us) = detection;
+        let (writes, all_us) = convergence;
         VariantResult {
             name: name.into(),
             nodes: 10,

@@ -111,7 +111,8 @@ mod tests {
 
     #[test]
     fn entries_rebuild_the_same_histogram() {
-        let (mut here, mut there) = (Histogram::default(), Histogram::default());
+        let mut here = Histogram::default();
+        let mut there = Histogram::default();
         [0, 1, 77, 77, 5_000, 1_234_567, u64::from(u32::MAX)]
             .into_iter()
             .for_each(|us| here.record(Duration::from_micros(us)));

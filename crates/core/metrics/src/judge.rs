@@ -175,7 +175,8 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
 }
 
 fn completeness(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let (nodes, interrupted) = (of.nodes, seen.interrupted);
+    let nodes = of.nodes;
+    let interrupted = seen.interrupted;
     let measuring_began = !interrupted || of.measured_seconds > 0.0;
     if interrupted {
         verdict.add(Problem::interrupted());
@@ -235,13 +236,15 @@ const fn cause(refusal: Refusal) -> &'static str {
 }
 
 fn writes(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let (refused, due) = (of.convergence.refused_writes, seen.writes_due);
+    let refused = of.convergence.refused_writes;
+    let due = seen.writes_due;
     // Without any writes, the refusals already made the run invalid.
     if let Some(why) = seen.refusal
         && of.convergence.writes > 0
         && refused as f64 > due as f64 * REFUSED_WARNING_SHARE
     {
-        let (refused, due) = (count(refused), count(due));
+        let refused = count(refused);
+        let due = count(due);
         verdict.add(Problem::warning(format!("Nodes refused {refused} of {due} writes: {}.", cause(why))));
     }
 }

@@ -122,7 +122,8 @@ pub(crate) fn error_of_count(events: u64) -> f64 {
 
 /// The share of these causes in the bytes of all messages.
 fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&str]) -> f64 {
-    let (mut own, mut all) = (0, 0);
+    let mut own = 0;
+    let mut all = 0;
     for traffic_counters in counters_by_node {
         for cause in Cause::ALL {
             let bytes = traffic_counters.compressed[cause.index()];

@@ -385,7 +385,8 @@ impl Test {
     }
 
     fn row(self, decision: Decision) -> ComparedMetric {
-        let (change, [old, new]) = (self.change(), self.middles);
+        let change = self.change();
+        let [old, new] = self.middles;
         ComparedMetric {
             cell: self.cell,
             variant: self.variant,
@@ -416,7 +417,8 @@ fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<Com
     }
     let mut decisions = Vec::new();
     for Test { probability, finding, .. } in &tests {
-        let (probability, finding) = (*probability, *finding);
+        let probability = *probability;
+        let finding = *finding;
         decisions.push(Decision { probability, corrected: None, finding, repetitions_needed: None });
     }
     // A metric that is 0 on both sides needs no test (Tarone 1990, Biometrics 46).
@@ -445,7 +447,8 @@ fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<
     }
     let mut decisions = Vec::new();
     for ((test, &probability), corrected) in family.iter().zip(&probabilities).zip(holm(&probabilities)) {
-        let (metric, corrected) = (&test.samples.metric, (FAMILIES * corrected).min(1.0));
+        let metric = &test.samples.metric;
+        let corrected = (FAMILIES * corrected).min(1.0);
         let enough = test.change().is_none_or(|change| change.abs() >= (rules.min_effect)(metric));
         let beyond_noise = match test.change().zip(test.noise) {
             Some((change, noise)) => change.abs() > noise,

@@ -153,7 +153,8 @@ impl Connection {
         &mut self,
         mut deliver: impl FnMut(Bytes) -> bool,
     ) -> Result<Received, CloseReason> {
-        let (mut received, mut garbage) = (Received::default(), 0);
+        let mut received = Received::default();
+        let mut garbage = 0;
         let mut deliver = |message| {
             received.any = true;
             garbage += u32::from(!deliver(message));

@@ -114,7 +114,8 @@ mod tests {
                 .collect();
             let mut wire: Bytes =
                 messages.iter().flat_map(|message| frame(message).to_vec()).collect::<Vec<_>>().into();
-            let (mut reader, mut read) = (FrameReader::new(MAX_MESSAGE_BYTES), Vec::new());
+            let mut reader = FrameReader::new(MAX_MESSAGE_BYTES);
+            let mut read = Vec::new();
             while !wire.is_empty() {
                 let cut = (1 + draw(if seed % 2 == 0 { 7 } else { 5_000 }) as usize).min(wire.len());
                 read.extend(read_all(&mut reader, wire.split_to(cut)).expect("no message is over the limit"));

@@ -172,7 +172,8 @@ impl<K: Copy + Eq, M> Links<K, M> {
     /// Queues a message until there is a connection to the peer, and dials one. If too much waits, the oldest
     /// messages are dropped.
     pub fn wait(&mut self, now: Time, id: NodeId, bytes: usize, message: M) {
-        let (messages_max, bytes_max) = (self.config.waiting_messages, self.config.waiting_bytes);
+        let messages_max = self.config.waiting_messages;
+        let bytes_max = self.config.waiting_bytes;
         let Some(peer) = self.admit(id) else {
             self.dropped += 1;
             return;

@@ -257,7 +257,8 @@ impl NodeGeneration for QuicNode {
         let start = generation.start(template.seed, &template.book);
         let seed = generation.seed(template.seed, Purpose::Network);
         let Credentials { server, client } = (template.credentials)(start.me);
-        let (transport, links) = (template.transport.clone(), template.links.clone());
+        let transport = template.transport.clone();
+        let links = template.links.clone();
         let endpoint = transport::endpoint(&template.endpoint, seed);
         Self {
             me: start.me,

@@ -67,7 +67,8 @@ mod tests {
 
     #[test]
     fn a_message_counts_with_the_packets_that_carry_it() {
-        let (mut unsent, mut traffic_counters) = (Unsent::default(), TrafficCounters::default());
+        let mut unsent = Unsent::default();
+        let mut traffic_counters = TrafficCounters::default();
         unsent.push(Cause::Delta, 2_000);
         unsent.push_datagram(Cause::Probe, 40);
         assert_eq!(unsent.leave(1_200, &mut traffic_counters), 1_174);
@@ -82,7 +83,8 @@ mod tests {
 
     #[test]
     fn datagrams_that_quic_drops_never_count() {
-        let (mut unsent, mut traffic_counters) = (Unsent::default(), TrafficCounters::default());
+        let mut unsent = Unsent::default();
+        let mut traffic_counters = TrafficCounters::default();
         (0..100).for_each(|_| unsent.push_datagram(Cause::Probe, 1_000));
         while unsent.leave(1_200, &mut traffic_counters) > 0 {}
         // Datagrams are dropped when more than 16 KiB wait, before the next one is added.

@@ -13,7 +13,8 @@ fn the_packets_of_each_sender_are_delayed_by_latency_and_jitter() {
     let config = Arc::new(NetworkConfig { latency: LATENCY, jitter: JITTER, ..NetworkConfig::default() });
     for sender in 0..6 {
         let mut uplink = Uplink::new(Arc::clone(&config), NodeId(sender), sender.into());
-        let (packets, mut delays) = (2_000, Duration::ZERO);
+        let packets = 2_000;
+        let mut delays = Duration::ZERO;
         for number in 0..packets {
             // The intervals are long, so that no packet waits for an earlier one.
             let now = Time::ZERO + Duration::from_millis(100) * number;

@@ -22,7 +22,8 @@ pub fn list(words: &[String]) -> String {
 /// indented by its width. A longer word is not broken.
 pub fn paragraph(first: &str, text: &str) -> String {
     let indent = width(first);
-    let (mut lines, mut column) = (first.to_owned(), indent);
+    let mut lines = first.to_owned();
+    let mut column = indent;
     let text = printable(&text.replace(['\n', '\t'], " "));
     for word in text.split_whitespace() {
         if column > indent && column + 1 + width(word) > WIDTH {

@@ -123,7 +123,8 @@ mod tests {
             [(1, 1.0, 1), (64, 0.25, 16), (128, 0.0625, 8), (128, 0.9, 115), (5, 0.0, 1)]
         {
             let topics = Topics::new(count, share, 7);
-            let (mut subscribers, mut writes) = (vec![0; count], vec![0; count]);
+            let mut subscribers = vec![0; count];
+            let mut writes = vec![0; count];
             for node in (0..10_000).map(NodeId) {
                 let own = topics.node_topics(node);
                 assert_eq!(own.len(), each);

@@ -50,7 +50,8 @@ impl Unit {
             Self::Count | Self::Plain | Self::Precise => &[("", 1.0)],
         };
         let end = text.trim_end_matches(|c: char| c.is_alphabetic() || "/% ".contains(c)).len();
-        let (number, unit) = (text[..end].trim(), text[end..].trim());
+        let number = text[..end].trim();
+        let unit = text[end..].trim();
         let number = number.parse::<f64>().ok().filter(|number| number.is_finite());
         let factor = suffixes.iter().find(|(suffix, _)| *suffix == unit);
         number.zip(factor).map(|(number, (_, factor))| number * factor).ok_or_else(|| {

@@ -78,7 +78,8 @@ pub fn precise(value: f64) -> String {
 
 /// Formats a value in the largest unit in which it is at least 1. Each unit is 1,000 times the previous one.
 fn scaled(value: f64, units: &[&str]) -> String {
-    let (mut value, mut unit) = (value, 0);
+    let mut value = value;
+    let mut unit = 0;
     // 999.6 would be rounded to four digits, so the next unit is used.
     while value.abs() >= 999.5 && unit + 1 < units.len() {
         value /= 1_000.0;

@@ -349,7 +349,9 @@ fn text((unit, measured): (Unit, MetricValue)) -> String {
 /// Answers a question about times. A time that is only a lower bound never stands in a sentence about an event that happened.
 fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     let main = question.main();
-    let (mut bars, mut happened, mut unfinished) = (Vec::new(), Vec::new(), Vec::new());
+    let mut bars = Vec::new();
+    let mut happened = Vec::new();
+    let mut unfinished = Vec::new();
     for variant in variants {
         let found = measured(variant, main);
         bars.extend(found.map(|found| bar_of(&variant.name, found)));
@@ -371,9 +373,11 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     if sentences.is_empty() {
         return None;
     }
-    let (sentence, unfinished) = (Some(sentences.join(". ")), unfinished.join(". "));
+    let sentence = Some(sentences.join(". "));
+    let unfinished = unfinished.join(". ");
     let Some(metric) = range(&bars) else {
-        let (question, metric) = (question.question, "never".to_owned());
+        let question = question.question;
+        let metric = "never".to_owned();
         return Some(Answer { question, metric, meaning: unfinished, sentence, shown: Shown::Nothing });
     };
     let mut meaning = question.meaning.to_owned();

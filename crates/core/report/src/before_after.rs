@@ -21,7 +21,8 @@ pub fn before_after(before: &[RunResult], after: &[RunResult], change: &Settings
         None => format!("Live nodes were declared dead {cases}"),
     });
     if !change.values.is_empty() {
-        let (settings, old) = (change.settings(), change.replaced());
+        let settings = change.settings();
+        let old = change.replaced();
         sentences
             .push(format!("With {settings} {old}, it happens in {} of {}", then.runs_with_deaths, then.runs));
         if now.has_detected_all() && then.has_detected_all() {

@@ -72,7 +72,8 @@ fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
         ("  a node knew, mean over nodes", &epidemic.rounds_to_learn, None),
     ] {
         // A mean needs at least 1 repetition, and a deviation needs 2.
-        let (one, two) = (rounds.reached > 0, rounds.reached > 1);
+        let one = rounds.reached > 0;
+        let two = rounds.reached > 1;
         let cells = vec![
             shown(one.then_some(rounds.mean), mark),
             shown(two.then_some(rounds.standard_error), mark),

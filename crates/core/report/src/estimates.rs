@@ -53,7 +53,8 @@ impl Estimate {
     /// The mean of the estimates of several cells. `None` without any.
     pub fn mean(estimates: &[Self]) -> Option<Self> {
         let [first, others @ ..] = estimates else { return None };
-        let (mut sum, mut squares) = (*first, (first.interval.high - first.interval.mean).powi(2));
+        let mut sum = *first;
+        let mut squares = (first.interval.high - first.interval.mean).powi(2);
         for other in others {
             sum.interval.mean += other.interval.mean;
             squares += (other.interval.high - other.interval.mean).powi(2);
@@ -62,7 +63,8 @@ impl Estimate {
         }
         if !others.is_empty() {
             let count = estimates.len() as f64;
-            let (mean, error) = (sum.interval.mean / count, squares.sqrt() / count);
+            let mean = sum.interval.mean / count;
+            let error = squares.sqrt() / count;
             sum.interval = Interval { mean, low: (mean - error).max(0.0), high: mean + error };
         }
         Some(sum)
@@ -70,7 +72,8 @@ impl Estimate {
 
     /// This estimate as a multiple of another. The relative errors of both are independent.
     pub fn relative_to(&self, base: &Self) -> Option<Self> {
-        let (own, other) = (self.interval, base.interval);
+        let own = self.interval;
+        let other = base.interval;
         if other.mean <= 0.0 {
             return None;
         }
@@ -95,7 +98,8 @@ impl Estimate {
 
 /// The rows of each cell. A cell without a finished run has no rows.
 pub fn cells(index: &Index) -> Vec<Vec<VariantRuns<'_>>> {
-    let (mut places, mut cells) = (BTreeMap::new(), Vec::<Vec<VariantRuns<'_>>>::new());
+    let mut places = BTreeMap::new();
+    let mut cells = Vec::<Vec<VariantRuns<'_>>>::new();
     for run in &index.runs {
         let index = *places.entry(run.cell.as_str()).or_insert(cells.len());
         if index == cells.len() {
@@ -215,7 +219,9 @@ impl VariantRuns<'_> {
 
     /// HTML attributes that name the source of a metric.
     pub(crate) fn data(&self, path: &str, value: f64) -> String {
-        let (cell, variant, path) = (escape(&self.runs[0].0.cell), escape(self.variant), escape(path));
+        let cell = escape(&self.runs[0].0.cell);
+        let variant = escape(self.variant);
+        let path = escape(path);
         format!(r#"data-cell="{cell}" data-variant="{variant}" data-path="{path}" data-value="{value}""#)
     }
 
@@ -223,7 +229,8 @@ impl VariantRuns<'_> {
     pub(crate) fn verdict(&self) -> String {
         let worst =
             self.runs.iter().map(|(_, outline)| outline.verdict).max().unwrap_or(VerdictStatus::Invalid);
-        let (all, other) = (self.runs.len(), self.runs.len() - self.valid());
+        let all = self.runs.len();
+        let other = self.runs.len() - self.valid();
         if other > 0 && all > 1 { format!("{worst}, {other} of {all}") } else { worst.to_string() }
     }
 }

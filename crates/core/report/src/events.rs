@@ -20,7 +20,8 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
     known.peek()?;
     for (name, opinions) in known {
         for Opinion { at_us, node, believes, about } in &opinions.changes {
-            let (seconds, rest_us) = (at_us / 1_000_000, at_us % 1_000_000);
+            let seconds = at_us / 1_000_000;
+            let rest_us = at_us % 1_000_000;
             table += &format!("{name},{seconds}.{rest_us:06},{node},{believes},{about}\n");
         }
         if opinions.left_out > 0 {

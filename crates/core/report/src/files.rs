@@ -9,7 +9,8 @@ pub(crate) fn stems<'a>(variants: impl IntoIterator<Item = &'a str>) -> Vec<Stri
     let mut stems: Vec<String> = Vec::new();
     for name in variants {
         let wanted = stem(name);
-        let (mut unique, mut again) = (wanted.clone(), 2);
+        let mut unique = wanted.clone();
+        let mut again = 2;
         while stems.iter().any(|other| other.eq_ignore_ascii_case(&unique)) {
             unique = format!("{wanted}-{again}");
             again += 1;

@@ -11,12 +11,14 @@ const MICROS_PER_MILLI: f64 = 1_000.0;
 
 pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
     let scale = if metric.unit() == Unit::Rate { 1.0 } else { MICROS_PER_MILLI };
-    let (counts, total) = (histogram.counts(), histogram.count());
+    let counts = histogram.counts();
+    let total = histogram.count();
     let mut text =
         format!("{:>12} {:>14} {:>10} {:>14}\n\n", "Value", "Percentile", "TotalCount", "1/(1-Percentile)");
     // Uses percent like HdrHistogram's tools, because the first steps are then whole numbers and their sums
     // are exact.
-    let (mut percent, mut until) = (0.0, 0);
+    let mut percent = 0.0;
+    let mut until = 0;
     for step in counts.iter_recorded() {
         until += step.count_at_value();
         while 100.0 * until as f64 / total as f64 >= percent {
@@ -33,7 +35,9 @@ pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
     }
     // The last line has no value of 1/(1-Percentile), which would be infinite. Plotters ignore this line.
     text += &(line(counts.max() as f64 / scale, 100.0, total) + "\n");
-    let (mean, deviation, max) = (counts.mean() / scale, counts.stdev() / scale, counts.max() as f64 / scale);
+    let mean = counts.mean() / scale;
+    let deviation = counts.stdev() / scale;
+    let max = counts.max() as f64 / scale;
     text += &format!("#[Mean    = {mean:12.3}, StdDeviation   = {deviation:12.3}]\n");
     text + &format!("#[Max     = {max:12.3}, Total count    = {total:12}]\n")
 }

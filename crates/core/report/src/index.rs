@@ -139,7 +139,9 @@ impl IndexEntry {
 }
 
 fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
-    let (mut shown, mut bounds, mut errors) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+    let mut shown = BTreeMap::new();
+    let mut bounds = BTreeSet::new();
+    let mut errors = BTreeMap::new();
     for metric in metrics {
         let Some(measured) = metric.get(variant) else { continue };
         // Counts and times are whole numbers in result.json.

@@ -93,7 +93,9 @@ pub(crate) fn ranges(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
             let Some(Estimate { range, median, is_bound, .. }) = row.estimate(&metric.path) else { continue };
             if range[1] > WIDE * range[0] {
                 let [low, high, median] = [range[0], range[1], median].map(|value| metric.unit.show(value));
-                let (bound, name, variant) = (if is_bound { LONGER } else { "" }, &metric.name, row.variant);
+                let bound = if is_bound { LONGER } else { "" };
+                let name = &metric.name;
+                let variant = row.variant;
                 ranges += &format!("{name} of {variant}: {low} to {bound}{high}, median {median}. ");
             }
         }

@@ -124,7 +124,8 @@ fn kernel(variant: &VariantResult) -> Option<String> {
     }
     let ratio =
         if ours > 0 { format!(", {:.4} times as many", kernel as f64 / ours as f64) } else { String::new() };
-    let (kernel, ours) = (units::count(kernel), units::count(ours));
+    let kernel = units::count(kernel);
+    let ours = units::count(ours);
     Some(format!("Nodes handed {ours} B to the kernel, which counted {kernel} B{ratio}."))
 }
 

@@ -30,7 +30,9 @@ pub struct IncidentOutcome {
 impl IncidentOutcome {
     /// The metrics of these results. Only the first variant of each counts.
     pub fn from_results(results: &[RunResult]) -> Self {
-        let (mut deaths, mut quiet, mut detections) = (Vec::new(), Vec::new(), Vec::new());
+        let mut deaths = Vec::new();
+        let mut quiet = Vec::new();
+        let mut detections = Vec::new();
         let mut outcome = Self { runs: results.len(), ..Self::default() };
         for variant in results.iter().filter_map(|result| result.variants.first()) {
             let dead = variant.detection.deaths_in_reach.unwrap_or_default().nodes;

@@ -47,7 +47,8 @@ fn labels(labels: &[(&str, &str)]) -> String {
 /// The metrics of a result. The names are those of `result.json`, except that times are in seconds.
 pub(crate) fn write(result: &RunResult) -> String {
     let mut exposition = Exposition::default();
-    let (backend, seed) = (result.backend.to_string(), result.seed.to_string());
+    let backend = result.backend.to_string();
+    let seed = result.seed.to_string();
     let build = [
         ("tool", result.tool.as_str()),
         ("commit", &result.environment.commit),
@@ -60,7 +61,8 @@ pub(crate) fn write(result: &RunResult) -> String {
         let labels =
             [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
         for status in [VerdictStatus::Valid, VerdictStatus::Saturated, VerdictStatus::Invalid] {
-            let (name, is) = (status.to_string(), f64::from(u8::from(variant.verdict.status == status)));
+            let name = status.to_string();
+            let is = f64::from(u8::from(variant.verdict.status == status));
             let labels = [&labels[..], &[("status", &name)]].concat();
             exposition.gauge("rumormill_verdict", "1 for the verdict of the variant.", &labels, is);
         }

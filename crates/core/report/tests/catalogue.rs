@@ -84,7 +84,8 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
             metrics().iter().filter(|metric| metric.path.starts_with("epidemic.") == is_epidemic).collect();
         assert!(all.len() > 10);
         let result = |seed| result(seed, with_all(&variant, &all, seed));
-        let (old, new) = (result(1), result(2));
+        let old = result(1);
+        let new = result(2);
         let mut run = IndexEntry::new("001".into(), String::new(), 1, 1);
         run.finish(&old);
         let index = Index { scenario: "all".into(), repetitions: 1, runs: vec![run], ..Index::default() };
@@ -101,7 +102,8 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         let Compared::Done(found) = diff(&cells[0], &cells[1], None) else {
             panic!("the results are comparable")
         };
-        let (table, terminal) = (rumormill_report::diff(&found, None), comparison(&old, &[], Detail::Full));
+        let table = rumormill_report::diff(&found, None);
+        let terminal = comparison(&old, &[], Detail::Full);
         let [page, markdown, csv, prometheus] =
             ["report.html", "result.md", "figures.csv", "metrics.prom"].map(text);
         for metric in all {

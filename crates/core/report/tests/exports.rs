@@ -374,8 +374,10 @@ fn causes_in_the_time_series_add_up_and_faults_are_marked() {
     let lines: Vec<Vec<_>> =
         text(&files, "series.csv").lines().map(|line| line.split(',').collect()).collect();
     let index = |name: &str| lines[0].iter().position(|column| *column == name).expect("the column exists");
-    let (time, wire, probe, delta) =
-        (index("time_s"), index("wire_bytes_per_s"), index("bytes_per_s:probe"), index("bytes_per_s:delta"));
+    let time = index("time_s");
+    let wire = index("wire_bytes_per_s");
+    let probe = index("bytes_per_s:probe");
+    let delta = index("bytes_per_s:delta");
     assert_eq!(lines.len(), 61);
     for line in &lines[1..] {
         // A list of two faults contains a comma.

@@ -73,7 +73,8 @@ fn figures_csv_begins_with_the_keys_and_has_a_line_per_variant() {
 
 #[test]
 fn the_page_shows_means_over_valid_runs_and_leads_to_each_report() {
-    let [small, large] = ["cluster.nodes=100", "cluster.nodes=200"];
+    let small = "cluster.nodes=100";
+    let large = "cluster.nodes=200";
     let index = index(vec![
         run(small, 1, VerdictStatus::Valid, &[(WIRE, 500.0)]),
         run(small, 2, VerdictStatus::Valid, &[(WIRE, 700.0)]),
@@ -288,7 +289,8 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
         let (before, _) = picture.split_once(&format!(">{text}</text>")).expect("a label");
         said(before, "x").last().and_then(|x| x.parse::<f64>().ok()).expect("a position")
     };
-    let [first, second] = [x("10") - x("2"), x("100") - x("10")];
+    let first = x("10") - x("2");
+    let second = x("100") - x("10");
     // ln 5 and ln 10.
     assert!((first / second - 0.699).abs() < 0.01, "{first} {second}");
 }

@@ -213,7 +213,8 @@ impl ScenarioBuilder {
     /// If the text has no `=`, the key is unknown, or the value is not allowed.
     pub fn set(&mut self, setting: &str) -> Result<(), ScenarioError> {
         let (path, text) = setting.split_once('=').unwrap_or_default();
-        let (path, text) = (path.trim(), text.trim());
+        let path = path.trim();
+        let text = text.trim();
         if path.split('.').any(str::is_empty) {
             return Err(ScenarioError::NotASetting(setting.escape_debug().to_string()));
         }

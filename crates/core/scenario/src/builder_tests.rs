@@ -470,7 +470,8 @@ fn settings_override_the_node_preset_in_any_order() {
     let wan = node(&scenario(&["node.preset=memberlist-wan"]));
     assert_eq!((wan.fanout, wan.peers), (4, PeersMode::Uniform));
     // The default without a preset is 3 as well.
-    let [preset, fanout] = ["node.preset=memberlist-wan", "node.fanout=3"];
+    let preset = "node.preset=memberlist-wan";
+    let fanout = "node.fanout=3";
     for order in [[preset, fanout], [fanout, preset]] {
         assert_eq!(node(&scenario(&order)), NodeSettings { fanout: 3, ..wan.clone() });
         let mut again = testing::builder();

@@ -107,7 +107,8 @@ pub fn differences(
     let [old, new]: [BTreeMap<_, _>; 2] =
         [old, new].map(|text| pairs(&toml::from_str(text).unwrap_or_default()).into_iter().collect());
     let paths: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-    let (defaults, mut differences) = (keys(protocols), Vec::new());
+    let defaults = keys(protocols);
+    let mut differences = Vec::new();
     for path in paths {
         let set = [old.get(path), new.get(path)];
         let is_unknown = ADDED.contains(&path.as_str()) && set.contains(&None);
@@ -228,8 +229,8 @@ mod tests {
             }
             builder.finish().expect("a valid scenario").to_toml().replace("partners = 8", partners)
         };
-        let (old, new) =
-            (file("6", "partners = 8"), file("\"50%\"", "partners = 9").replace("fanout = 5", "fanout = 6"));
+        let old = file("6", "partners = 8");
+        let new = file("\"50%\"", "partners = 9").replace("fanout = 5", "fanout = 6");
         let set = changed(&file("6", "partners = 8"), &testing::protocols());
         let found: Vec<_> = differences(&old, &new, false, ["there", "here"], &testing::protocols())
             .into_iter()

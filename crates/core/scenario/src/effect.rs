@@ -88,7 +88,8 @@ fn changed_in_vain<S: Declared>(table: &str, settings: &S, scenario: &Scenario) 
 
 /// Whether the scenario uses the feature that a key belongs to.
 fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
-    let (workload, traits) = (&scenario.workload, &scenario.node.traits);
+    let workload = &scenario.workload;
+    let traits = &scenario.node.traits;
     let writes = scenario.has_writes();
     match (table, key) {
         ("", "price_per_gb") => !scenario.zones.is_empty(),

@@ -118,7 +118,8 @@ fn refuse_divided(
 
 /// The members of each group. A group with a count or a percentage gets the highest free node numbers.
 pub(crate) fn members(groups: &[Group], nodes: usize) -> Vec<Vec<NodeId>> {
-    let (mut free, mut members) = (nodes, Vec::new());
+    let mut free = nodes;
+    let mut members = Vec::new();
     for group in groups {
         members.push(match group.nodes.named() {
             Some(list) => list.to_vec(),

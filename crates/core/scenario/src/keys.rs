@@ -412,7 +412,8 @@ fn explained(table: &str, setting: &Setting) -> ScenarioKey {
 /// The keys of `[node]`. Protocols with the same keys share one list.
 fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     // Lists of keys, and the protocols that have each list.
-    let (mut all, mut names) = (Vec::<Vec<ScenarioKey>>::new(), Vec::<Vec<&str>>::new());
+    let mut all = Vec::<Vec<ScenarioKey>>::new();
+    let mut names = Vec::<Vec<&str>>::new();
     for protocol in protocols.iter() {
         let preset = protocol.presets.first().map(|first| ScenarioKey {
             path: format!("node.{PRESET}"),

@@ -22,7 +22,8 @@ pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, Scenar
         };
         let mut accepted = Table::from_iter([("zones".to_owned(), pair["zones"].clone())]);
         for (name, value) in set {
-            let (path, shown) = (format!("network.{name}"), format!("network.between.{name}"));
+            let path = format!("network.{name}");
+            let shown = format!("network.between.{name}");
             if !OF_PAIR.contains(&name.as_str()) {
                 let nearest = keys::nearest(&shown, protocols);
                 return Err(keys::unknown(shown, nearest));
@@ -48,7 +49,8 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
         let Value::Table(mut own) = value.clone() else {
             return Err(ScenarioError::unfit("group", &value, WANTED));
         };
-        let (nodes, node) = (own.remove("nodes"), own.remove("node"));
+        let nodes = own.remove("nodes");
+        let node = own.remove("node");
         let mut group = Table::new();
         for (name, common) in KEYS {
             if let Some(value) = own.remove(name) {

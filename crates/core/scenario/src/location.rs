@@ -30,7 +30,8 @@ fn key(error: &ScenarioError) -> Option<String> {
 /// The position of a key. If it does not exist, the position of the innermost table around it.
 fn span(text: &str, key: &str, protocols: &Protocols) -> Option<Range<usize>> {
     let root = DeTable::parse(text).ok()?;
-    let (mut table, mut found) = (root.get_ref(), None);
+    let mut table = root.get_ref();
+    let mut found = None;
     for name in names(key) {
         let Some((own, value)) = table.iter().find(|(own, _)| own.get_ref().as_ref() == name) else { break };
         found = Some(own.span());
@@ -61,7 +62,9 @@ fn wrong_table(text: &str, list: &str, protocols: &Protocols) -> Option<usize> {
 
 /// Splits a dotted path into names. Names can be quoted.
 fn names(path: &str) -> Vec<String> {
-    let (mut names, mut name, mut quoted) = (Vec::new(), String::new(), false);
+    let mut names = Vec::new();
+    let mut name = String::new();
+    let mut quoted = false;
     for c in path.chars() {
         match c {
             '"' => quoted = !quoted,

@@ -177,7 +177,8 @@ fn lay_table(
         }
         let axis = axis(&path, value, protocols)?;
         if laid.iter().any(|other| other.has_key(&axis.key)) {
-            let (key, problem) = (join("matrix", &path), format!("repeats {}", axis.key));
+            let key = join("matrix", &path);
+            let problem = format!("repeats {}", axis.key);
             return Err(ScenarioError::InMatrix { key, problem, fix: "name it once".into() });
         }
         laid.push(axis);
@@ -210,8 +211,8 @@ fn axis(path: &str, value: Value, protocols: &Protocols) -> Result<Axis, Scenari
         let value = keys::accept(&plain(&key), &shown, value, protocols)?;
         if value.is_array() {
             // Names of cells separate their values by commas.
-            let (problem, fix) =
-                (format!("has the list {value} as a value"), "give counts, percentages or ranges");
+            let problem = format!("has the list {value} as a value");
+            let fix = "give counts, percentages or ranges";
             return Err(ScenarioError::InMatrix { key: shown, problem, fix: fix.into() });
         }
         if values.contains(&value) {

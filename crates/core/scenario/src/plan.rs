@@ -36,7 +36,8 @@ impl FaultPlan {
         }
         plan.faults = select(scenario)?;
         let boot = (0..plan.nodes as u32).map(NodeId);
-        let (mut stopped, mut hit) = (BTreeSet::<NodeId>::new(), BTreeSet::<NodeId>::new());
+        let mut stopped = BTreeSet::<NodeId>::new();
+        let mut hit = BTreeSet::<NodeId>::new();
         // New nodes with the times of their joins.
         let mut coming = Vec::new();
         for fault in &plan.faults {
@@ -58,7 +59,8 @@ impl FaultPlan {
             plan.seeds = staying.take(scenario.cluster.seeds).collect();
         }
 
-        let (workload, measured) = (&scenario.workload, scenario.phases.measure);
+        let workload = &scenario.workload;
+        let measured = scenario.phases.measure;
         let mut random = generator(stream(scenario.run.seed, Purpose::Churn, None));
         // Nodes that a fault hits, seed nodes, and nodes with writes at fixed times do not leave.
         hit.extend(scenario.writes.iter().filter_map(|write| write.node));

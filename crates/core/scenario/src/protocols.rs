@@ -261,7 +261,8 @@ impl DeclaredProtocol {
             if let Some(taken) = self.takes(name)
                 && !taken.accepts(value)
             {
-                let (key, found) = (format!("node.{name}"), value.to_string());
+                let key = format!("node.{name}");
+                let found = value.to_string();
                 return Err(ScenarioError::Unfit { key, found, wanted: taken.wanted() });
             }
         }

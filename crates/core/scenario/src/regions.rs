@@ -60,7 +60,8 @@ struct Regions {
 
 /// The keys `zones` and `network.between` with the regions of a file.
 pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
-    let (mut regions, mut parts) = (Regions::default(), Vec::<RegionShare>::new());
+    let mut regions = Regions::default();
+    let mut parts = Vec::<RegionShare>::new();
     for row in file.rows() {
         let (first, rest) = row.split_first().expect("a row has a cell");
         // Each table repeats the names of the regions.
@@ -92,7 +93,9 @@ impl Quantity {
     fn read(text: &str) -> Option<Self> {
         let text = text.to_lowercase();
         let words = text.split(|letter: char| !letter.is_alphanumeric() && !"/%".contains(letter));
-        let (mut found, mut is_jitter, mut ways) = (None, false, 1.0);
+        let mut found = None;
+        let mut is_jitter = false;
+        let mut ways = 1.0;
         for word in words.filter(|word| !word.is_empty()) {
             found = Some(match word {
                 "s" => ("latency", word, 1.0),
@@ -239,7 +242,8 @@ impl Regions {
                 [(from, to), (to, from)].map(|path| self.paths.get(&path).into_iter().flatten());
             back.chain(there).map(|(key, value)| (key.clone(), value.clone())).collect::<Table>()
         };
-        let (mut zones, mut between) = (Vec::new(), Vec::new());
+        let mut zones = Vec::new();
+        let mut between = Vec::new();
         let all: f64 = self.sizes.values().sum();
         for (&one, size) in &self.sizes {
             let percent = (1e6 * size / all).round() / 1e4;
@@ -248,7 +252,8 @@ impl Regions {
                 ("nodes", format!("{percent}%").into()),
             ]));
             for &other in self.sizes.keys().filter(|other| **other >= one) {
-                let (there, back) = (path(one, other), path(other, one));
+                let there = path(one, other);
+                let back = path(other, one);
                 let differs = there != back;
                 let back = differs.then_some(([other, one], back));
                 for (ends, path) in

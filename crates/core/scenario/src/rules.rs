@@ -60,7 +60,8 @@ fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
-    let (cluster, nodes) = (&scenario.cluster, scenario.nodes_ever());
+    let cluster = &scenario.cluster;
+    let nodes = scenario.nodes_ever();
     if scenario.node.traits.writes_are_events {
         return Ok(());
     }
@@ -154,7 +155,8 @@ fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
         return conflict("workload.proposals_per_second", problem, "lower it or phases.measure");
     }
     if scenario.workload.proposers > scenario.cluster.nodes {
-        let (proposers, nodes) = (scenario.workload.proposers, scenario.cluster.nodes);
+        let proposers = scenario.workload.proposers;
+        let nodes = scenario.cluster.nodes;
         let problem = format!("is {proposers}, but there are only {nodes} nodes");
         return conflict("workload.proposers", problem, "give at most cluster.nodes");
     }
@@ -182,7 +184,8 @@ fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
 
 /// Checks the times, nodes and sizes of `[[write]]`.
 fn fixed_writes(scenario: &Scenario) -> Result<(), ScenarioError> {
-    let (nodes, measure) = (scenario.cluster.nodes, scenario.phases.measure);
+    let nodes = scenario.cluster.nodes;
+    let measure = scenario.phases.measure;
     for write in &scenario.writes {
         if write.at >= measure {
             let [at, measure] = [write.at, measure].map(format_duration);

@@ -184,7 +184,8 @@ fn is_same(word: &str, known: &str) -> bool {
 fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
     let text = plain(text);
     text.match_indices(word).any(|(at, _)| {
-        let (before, after) = (&text[..at], &text[at + word.len()..]);
+        let before = &text[..at];
+        let after = &text[at + word.len()..];
         !(before.ends_with(char::is_alphanumeric) || is_whole && after.starts_with(char::is_alphanumeric))
     })
 }

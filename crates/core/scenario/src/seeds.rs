@@ -32,7 +32,8 @@ pub(crate) fn written(nodes: &[NodeId]) -> Value {
 impl Scenario {
     /// Checks a list of seed nodes.
     pub(crate) fn check_seeds(&self) -> Result<(), ScenarioError> {
-        let (nodes, boot) = (self.cluster.nodes, self.cluster.boot);
+        let nodes = self.cluster.nodes;
+        let boot = self.cluster.boot;
         if let Some(id) = self.seeds.iter().find(|id| id.index() >= nodes) {
             let problem = format!("contains node {}, which does not exist", id.0);
             let fix = format!("nodes are numbered from 0 to {}", nodes - 1);

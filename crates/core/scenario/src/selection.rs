@@ -149,8 +149,10 @@ impl<'a> Selection<'a> {
 
     /// Selects random nodes for a fault that stops none.
     fn draw_for(&mut self, fault: &Fault) -> Result<Vec<NodeId>, ScenarioError> {
-        let (mut free, mut preferred) = (self.all.clone(), self.survivors.clone());
-        let (span, needed) = (fault.span(), fault.needs_up());
+        let mut free = self.all.clone();
+        let mut preferred = self.survivors.clone();
+        let span = fault.span();
+        let needed = fault.needs_up();
         for (_, stop) in &self.planned {
             // A fault that holds up its nodes needs them at its start. Others have an effect as soon as the nodes are up.
             let (is_unreachable, is_down) = if fault.kind.holds_up() {
@@ -186,7 +188,8 @@ fn draw(
     random: &mut Random,
 ) -> Result<Vec<NodeId>, ScenarioError> {
     let needs_seeds = scenario.cluster.boot == Boot::Join || fault.restarts();
-    let (asked, left) = (fault.nodes.count(scenario.cluster.nodes), free.len());
+    let asked = fault.nodes.count(scenario.cluster.nodes);
+    let left = free.len();
     if asked > left {
         return Err(shortage(fault, asked, left));
     }
@@ -238,7 +241,8 @@ fn leader(nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
 
 /// The error for a fault that needs more nodes than are available.
 fn shortage(fault: &Fault, asked: usize, left: usize) -> ScenarioError {
-    let (kind, at) = (fault.kind.name(), format_duration(fault.at));
+    let kind = fault.kind.name();
+    let at = format_duration(fault.at);
     let problem = format!("needs {asked} nodes for a {kind} at {at}, but other faults leave only {left}");
     let fix = format!("use at most {left} nodes, or change the time or the nodes of the other faults");
     ScenarioError::conflict("fault.nodes", problem, &fix)
@@ -348,7 +352,8 @@ mod tests {
             r#"kind = "skew", drift = 0.5, for = "9s""#,
             r#"kind = "join_storm""#,
         ];
-        let (mut valid, mut refused) = (0, 0);
+        let mut valid = 0;
+        let mut refused = 0;
         for (nodes, boot) in [(3, "warm"), (3, "join"), (10, "warm"), (10, "join")] {
             for (first, second) in kinds.iter().flat_map(|first| kinds.map(|second| (first, second))) {
                 for (share, other) in [(80, 10), (40, 40), (60, 100)] {
@@ -420,7 +425,8 @@ mod tests {
             };
             assert_eq!(distinct(&restart("60%").plan.faults), (4..10).collect());
             assert_eq!(restart("60%").plan.seeds, [0, 1, 2, 3].map(NodeId));
-            let (hit, seeds) = (distinct(&restart("80%").plan.faults), restart("80%").plan.seeds);
+            let hit = distinct(&restart("80%").plan.faults);
+            let seeds = restart("80%").plan.seeds;
             assert!(hit.len() == 8 && hit.is_superset(&(4..10).collect()));
             assert!(seeds.len() == 2 && seeds.iter().all(|seed| !hit.contains(&seed.0)));
         }

@@ -285,7 +285,8 @@ impl Scenario {
         // A product runs as its protocol. A program keeps the name of its recipe.
         let own = if name.ends_with(".toml") { name } else { protocol.name };
         let groups = self.groups.iter().map(|group| group.resolved(&self.node.asked, protocol));
-        let (node, groups) = (protocol.settings(&self.node.asked)?, groups.collect::<Result<_, _>>()?);
+        let node = protocol.settings(&self.node.asked)?;
+        let groups = groups.collect::<Result<_, _>>()?;
         Ok(Self { protocol: own.to_owned(), node, groups, ..self.clone() })
     }
 

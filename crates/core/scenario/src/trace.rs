@@ -28,7 +28,8 @@ pub struct Move {
 
 /// Reads a trace, and puts it in the order of time.
 pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<Move>, ScenarioError> {
-    let (mut moves, mut unit) = (Vec::new(), "s");
+    let mut moves = Vec::new();
+    let mut unit = "s";
     for (index, row) in file.rows().iter().enumerate() {
         let [at, node, event, ..] = &row[..] else {
             return Err(file.error(&row[0], "the row must have a time, a node, and \"joins\" or \"leaves\""));

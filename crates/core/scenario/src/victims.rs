@@ -104,7 +104,8 @@ fn node(value: &Value) -> Option<NodeId> {
 /// The node numbers of a range such as `"0-9"`.
 fn range(value: &Value) -> Option<RangeInclusive<u32>> {
     let (first, last) = value.as_str()?.split_once('-')?;
-    let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+    let first = first.parse().ok()?;
+    let last = last.parse().ok()?;
     (first <= last && (last as usize) < NODES_MAX).then_some(first..=last)
 }
 

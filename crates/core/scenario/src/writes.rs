@@ -142,7 +142,8 @@ impl Scenario {
 
     /// The number of all writes of `[[write]]`, and their bytes.
     pub fn fixed_writes(&self) -> (usize, usize) {
-        let (mut count, mut all_bytes) = (0, 0);
+        let mut count = 0;
+        let mut all_bytes = 0;
         for write in &self.writes {
             count += write.count;
             all_bytes += write.all_bytes(self);

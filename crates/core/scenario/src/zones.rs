@@ -73,7 +73,8 @@ impl Zone {
 
     /// Formats the zone for a scenario file.
     pub(crate) fn to_toml(&self) -> String {
-        let (name, nodes) = (Value::from(self.name.as_str()), Value::from(self.nodes.clone()));
+        let name = Value::from(self.name.as_str());
+        let nodes = Value::from(self.nodes.clone());
         format!("\n[[zones]]\nname = {name}\nnodes = {nodes}\n")
     }
 
@@ -174,7 +175,8 @@ impl Scenario {
     /// Like [`zone_of_nodes`](Self::zone_of_nodes), for the first `count` nodes. Does not need a checked scenario.
     fn zone_of_first(&self, count: usize) -> Vec<u8> {
         let Ok(sizes) = sizes(&self.zones, self.cluster.nodes) else { return Vec::new() };
-        let (nodes, mut dealt) = (self.cluster.nodes as i64, vec![0; sizes.len()]);
+        let nodes = self.cluster.nodes as i64;
+        let mut dealt = vec![0; sizes.len()];
         let mut zone_of_nodes = Vec::with_capacity(count);
         for turn in 0..count as i64 {
             // Each zone gets a node first, and then the zone that lacks the most nodes for its share.

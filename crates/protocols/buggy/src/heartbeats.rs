@@ -101,7 +101,8 @@ impl Protocol for Heartbeats {
                 self.next = None;
             }
             Command::Put { number, key, value } => {
-                let (writer, generation) = (self.start.me, u64::from(self.start.generation));
+                let writer = self.start.me;
+                let generation = u64::from(self.start.generation);
                 let dot = Dot { writer, counter: self.version(writer).max(generation << 32) + 1 };
                 self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
                 self.writes.insert(dot, (now, (dot, key.clone(), value.clone())));
@@ -363,7 +364,8 @@ impl Heartbeats {
 
     /// Passes a write on to two children in the binary tree of its writer. The children of a dead node take its place.
     fn pass_on(&mut self, write: &HeartbeatWrite) {
-        let (nodes, me) = (self.members.len(), self.start.me);
+        let nodes = self.members.len();
+        let me = self.start.me;
         let root = write.0.writer.index() % nodes;
         let rank = (me.index() + nodes - root) % nodes;
         let mut children = vec![2 * rank + 1, 2 * rank + 2];

@@ -107,10 +107,12 @@ impl ChildProcess {
         shell.args(["-c", &format!("exec {command}")]).process_group(0);
         let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         groups().insert(child.id().cast_signed());
-        let (input, output) = (child.stdin.take(), child.stdout.take());
+        let input = child.stdin.take();
+        let output = child.stdout.take();
         let stderr = child.stderr.take().expect("it is piped");
         let errors = Arc::<Mutex<Vec<u8>>>::default();
-        let ((ends, errors_end), kept) = (channel(), Arc::clone(&errors));
+        let (ends, errors_end) = channel();
+        let kept = Arc::clone(&errors);
         thread::spawn(move || {
             keep_last(stderr, &kept);
             drop(ends);

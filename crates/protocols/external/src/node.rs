@@ -40,7 +40,9 @@ impl LibraryConfig {
         settings: Vec<(String, String)>,
         interrupted: &InterruptCheck,
     ) -> Self {
-        let (command, idle, interrupted) = (Arc::clone(command), Arc::clone(idle), Arc::clone(interrupted));
+        let command = Arc::clone(command);
+        let idle = Arc::clone(idle);
+        let interrupted = Arc::clone(interrupted);
         Self { command, nodes, settings, interrupted, idle, process: Arc::default() }
     }
 
@@ -140,7 +142,8 @@ impl Protocol for LibraryNode {
             }
             Command::Put { number, key, value } => {
                 self.written += 1;
-                let (counter, value) = (self.written, BASE64_STANDARD.encode(value));
+                let counter = self.written;
+                let value = BASE64_STANDARD.encode(value);
                 process.tell(format_args!("put {} {counter} {key} {value}", me.0));
                 self.events.push_back(Event::Wrote { number, dot: Dot { writer: me, counter } });
             }
@@ -154,7 +157,9 @@ impl Protocol for LibraryNode {
     fn handle_message(&mut self, now: Time, from: NodeId, Parcel { carrier, bytes }: Parcel) {
         self.now = now;
         self.is_asked = true;
-        let (me, mut process, data) = (self.start.me.0, self.config.process(), BASE64_STANDARD.encode(bytes));
+        let me = self.start.me.0;
+        let mut process = self.config.process();
+        let data = BASE64_STANDARD.encode(bytes);
         match carrier {
             LineTransport::Datagram => process.tell(format_args!("packet {me} {} {data}", from.0)),
             LineTransport::Request(number) => {

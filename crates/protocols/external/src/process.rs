@@ -64,14 +64,12 @@ impl Process {
         settings: &[(String, String)],
         interrupted: InterruptCheck,
     ) -> Self {
-        let (mut declared, mut failure) = (
-            LibraryTraits {
-                unreported: vec![Unreported::MessageDetails],
-                reports_losses: false,
-                is_reusable: false,
-            },
-            None,
-        );
+        let mut declared = LibraryTraits {
+            unreported: vec![Unreported::MessageDetails],
+            reports_losses: false,
+            is_reusable: false,
+        };
+        let mut failure = None;
         let used = idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let child = match used {
             Some((child, known)) => {
@@ -113,7 +111,8 @@ impl Process {
 
     /// Lets the nodes run until `end`, or until one of them says something. After an interruption or a failure, they are silent.
     pub(crate) fn run(&mut self, end: Time) {
-        let (begun, had_input) = (self.now, mem::take(&mut self.has_input));
+        let begun = self.now;
+        let had_input = mem::take(&mut self.has_input);
         let Some(child) = &mut self.child else {
             self.now = end;
             return;
@@ -141,7 +140,8 @@ impl Process {
                     break;
                 }
                 Some(Line::At(at)) => {
-                    let (now, end) = (self.now.nanos(), end.nanos());
+                    let now = self.now.nanos();
+                    let end = end.nanos();
                     return self.fail(&format!("said the time {}, not one from {now} to {end}", at.nanos()));
                 }
                 None => {
@@ -152,7 +152,8 @@ impl Process {
         }
         self.repeats = if had_input || self.now > begun { 0 } else { self.repeats + 1 };
         if self.repeats > REPEATS_MAX + REPEATS_OF_NODE * self.nodes {
-            let (times, now) = (self.repeats, self.now.nanos());
+            let times = self.repeats;
+            let now = self.now.nanos();
             self.fail(&format!("does not let time pass: it answered {times} times at the time {now}"));
         }
     }

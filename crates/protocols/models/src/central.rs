@@ -400,7 +400,9 @@ impl Central {
             self.core.send(to, Channel::Datagram, Cause::Ack, CentralBody::Ack);
             return;
         }
-        let (mut changes, mut bytes, mut upto) = (Vec::new(), 0, end);
+        let mut changes = Vec::new();
+        let mut bytes = 0;
+        let mut upto = end;
         for (position, change) in self.record.changes.range(from.saturating_add(1)..) {
             if bytes >= CHUNK_BYTES {
                 upto = position - 1;

@@ -207,7 +207,8 @@ impl Protocol for Chitchat {
 impl Chitchat {
     /// The largest cluster whose digest leaves room for writes in a datagram.
     pub fn nodes_max(ipv6: bool) -> usize {
-        let (mut digest, mut nodes) = (ChitchatDigest::new(Vec::new(), ipv6).bytes, 0);
+        let mut digest = ChitchatDigest::new(Vec::new(), ipv6).bytes;
+        let mut nodes = 0;
         loop {
             digest += digest::entry_bytes(ChitchatId { node: NodeId(nodes), generation: 0 }, ipv6);
             if ChitchatPacket::room_for_delta(digest) < DELTA_BYTES_MIN {
@@ -275,7 +276,9 @@ impl Chitchat {
     /// Draws three live members, and sometimes also a dead member and a seed node.
     fn choose_targets(&mut self) -> Vec<NodeId> {
         let me = self.start.me;
-        let (mut live, mut dead, mut known) = (Vec::new(), Vec::new(), Vec::new());
+        let mut live = Vec::new();
+        let mut dead = Vec::new();
+        let mut known = Vec::new();
         for member in self.members.iter() {
             let node = member.id.node;
             if node != me {
@@ -404,7 +407,8 @@ impl Chitchat {
                 continue;
             }
             let writes = self.writes.entry(node.id.generation).or_default();
-            let (known, before) = (member.version, written_before(node.id.generation));
+            let known = member.version;
+            let before = written_before(node.id.generation);
             // Several peers answer the same digest, and the last answer can end earlier than another one.
             for write in node.writes.into_iter().filter(|write| write.dot.counter > before + known) {
                 // A member that returns can have writes that this node kept.

@@ -46,7 +46,8 @@ impl Write {
 /// Divides writes into messages of about [`CHUNK_BYTES`].
 pub(crate) fn chunks<'a>(writes: impl Iterator<Item = &'a Entry>) -> Vec<Vec<Write>> {
     let mut chunks = Vec::new();
-    let (mut chunk, mut bytes) = (Vec::new(), 0);
+    let mut chunk = Vec::new();
+    let mut bytes = 0;
     for write in writes.map(Write::from_entry) {
         bytes += write.bytes_max();
         chunk.push(write);

@@ -290,7 +290,8 @@ impl Iroh {
     fn open(&mut self) {
         let mut address = Vec::new();
         put_address(&mut address, self.start.address);
-        let (me, data) = (Peer(self.start.me), PeerData::new(address));
+        let me = Peer(self.start.me);
+        let data = PeerData::new(address);
         let seed = self.random.random();
         self.topic = Some(State::with_rng(me, Some(data), self.settings.config(), generator(seed)));
     }
@@ -317,7 +318,8 @@ impl Iroh {
                         continue;
                     };
                     self.closing.remove(&to);
-                    let (channel, cause) = (Channel::Stream, message.cause);
+                    let channel = Channel::Stream;
+                    let cause = message.cause;
                     self.outputs.push_back(Output::Send { to, channel, cause, message });
                 }
                 OutEvent::ScheduleTimer(after, timer) => {

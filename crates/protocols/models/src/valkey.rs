@@ -269,7 +269,8 @@ impl Protocol for Valkey {
             return self.weigh(peer);
         }
         member.link = Link::Up;
-        let (waits_since, is_new) = (member.ping_sent, member.is_new);
+        let waits_since = member.ping_sent;
+        let is_new = member.is_new;
         member.is_new = false;
         let gossip = self.gossip(peer);
         self.send(peer, if is_new { BusBody::Meet(gossip) } else { BusBody::Ping(gossip) });
@@ -359,7 +360,8 @@ impl Valkey {
             return;
         }
         self.add(self.start.me);
-        let (me, nodes) = (self.start.me, self.config.nodes);
+        let me = self.start.me;
+        let nodes = self.config.nodes;
         for seed in seeds.iter().filter(|seed| seed.id != me && seed.id.index() < nodes) {
             self.meet(millis(now), seed.id);
             self.members[seed.id.index()].is_new = true;
@@ -456,8 +458,8 @@ impl Valkey {
         let mut oldest = None;
         for _ in 0..CANDIDATES {
             let node = NodeId(self.random.random_range(0..self.members.len() as u32));
-            let (Member { link, ping_sent, .. }, answered) =
-                (&self.members[node.index()], self.answered[node.index()].time());
+            let Member { link, ping_sent, .. } = &self.members[node.index()];
+            let answered = self.answered[node.index()].time();
             if *link == Link::Up && *ping_sent == 0 {
                 oldest = Some(
                     oldest.map_or((answered, node), |oldest: (Millis, NodeId)| oldest.min((answered, node))),
@@ -471,7 +473,8 @@ impl Valkey {
 
     /// Opens or closes the connection to a member, pings it, or notices its silence.
     fn attend(&mut self, now: Millis, node: NodeId) {
-        let (timeout, half) = (self.timeout, self.timeout / 2);
+        let timeout = self.timeout;
+        let half = self.timeout / 2;
         let answered = self.answered[node.index()].time();
         let member = &mut self.members[node.index()];
         if !member.is_known || node == self.start.me {
@@ -510,7 +513,8 @@ impl Valkey {
 
     /// The next time at which a member can need attention.
     fn next_due(&self, now: Millis, node: NodeId) -> Millis {
-        let (timeout, half) = (self.timeout, self.timeout / 2);
+        let timeout = self.timeout;
+        let half = self.timeout / 2;
         let member = &self.members[node.index()];
         if member.link == Link::Down {
             return now;
@@ -548,7 +552,8 @@ impl Valkey {
     /// Learns from a message whether its sender is a primary or a replica.
     fn read_role(&mut self, from: NodeId, message: &BusMessage) {
         let Some(shard) = self.config.shards.shard(from) else { return };
-        let (sender, known) = (message.sender, self.table[shard as usize]);
+        let sender = message.sender;
+        let known = self.table[shard as usize];
         if self.config.shards.shard(sender.primary) != Some(shard) {
             return;
         }

@@ -33,7 +33,8 @@ impl Found {
         match &self.fixed {
             None if nearest.is_empty() => settings,
             Some((product, help)) if nearest.is_empty() => {
-                let ([_, old, new], title) = (&change.values[0], product.title);
+                let [_, old, new] = &change.values[0];
+                let title = product.title;
                 format!(
                     "{} keeps these limits. A suspicion multiplier of {new} instead of {old} would, but only the authors of {title} can change it.{help}",
                     nothing_in(product)

@@ -274,7 +274,8 @@ fn scenarios(
     new: &[ComparedCell],
     protocols: &Protocols,
 ) -> (Vec<String>, Vec<String>) {
-    let (mut unlike, mut defaults) = (Vec::new(), Vec::new());
+    let mut unlike = Vec::new();
+    let mut defaults = Vec::new();
     for cell in old {
         let other = new.iter().find(|other| other.name == cell.name).and_then(|other| other.runs.first());
         let (Some(old), Some(new)) = (cell.runs.first(), other) else { continue };

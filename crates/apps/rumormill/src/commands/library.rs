@@ -63,13 +63,15 @@ pub(crate) fn check(args: &Check, registry: &Registry) -> Result<u8, Error> {
         interruption::check()?;
         Ok(result.variants.into_iter().next().unwrap_or_default())
     };
-    let (first, again) = (run()?, run()?);
+    let first = run()?;
+    let again = run()?;
     let packets = first.bandwidth.packets_per_node_per_second;
     let [knows_long, knows_short] = RESTARTED.map(|node| {
         let is_lost = |one: &Anomaly| one.kind == AnomalyKind::RestartUnknown && one.node == node;
         !first.anomalies.iter().any(is_lost)
     });
-    let (has_writes, has_deaths) = (!first.lacks(Unreported::Writes), !first.lacks(Unreported::Deaths));
+    let has_writes = !first.lacks(Unreported::Writes);
+    let has_deaths = !first.lacks(Unreported::Deaths);
     // Each step begins with whether the library claims it at all.
     let steps = [
         (true, true, format!("{} starts, and answers", args.command)),

@@ -168,13 +168,15 @@ impl<W: Write> Display<W> {
 
     /// The share of the variant's phases that is done.
     fn done(&self, snapshot: &LiveStatus) -> Option<f64> {
-        let ((_, all), left) = (self.course?, snapshot.left?);
+        let (_, all) = self.course?;
+        let left = snapshot.left?;
         Some(1.0 - left.as_secs_f64() / all.as_secs_f64()).filter(|done| done.is_finite())
     }
 
     /// The estimated maximum remaining wall-clock time, if the simulation keeps its speed.
     fn time_left(&self, snapshot: &LiveStatus) -> Option<Duration> {
-        let ((began, all), left) = (self.course?, snapshot.left?);
+        let (began, all) = self.course?;
+        let left = snapshot.left?;
         let pace = began.elapsed().as_secs_f64() / all.saturating_sub(left).as_secs_f64();
         Duration::try_from_secs_f64(left.as_secs_f64() * pace).ok()
     }

@@ -153,7 +153,8 @@ impl<'a> AgentServer<'a> {
 
     fn events(&mut self) -> Result<Vec<Reply>, String> {
         let running = self.running()?;
-        let (origin, mut events) = (Duration::from_nanos(running.origin_ns), Vec::new());
+        let origin = Duration::from_nanos(running.origin_ns);
+        let mut events = Vec::new();
         running.cluster.drain_events(&mut |event| {
             events.push(TimedEvent { at: event.at + origin, ..event });
         });
@@ -197,7 +198,8 @@ impl<'a> AgentServer<'a> {
 /// The start of a cluster's time on the agent's clock. Both clocks are read several times, and
 /// the pair with the least time between its two readings counts.
 fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
-    let (mut shortest, mut origin) = (u64::MAX, 0);
+    let mut shortest = u64::MAX;
+    let mut origin = 0;
     for _ in 0..16 {
         let before = clock.now_ns();
         let there = (cluster.now() - Time::ZERO).as_nanos() as u64;

@@ -50,7 +50,8 @@ impl Connection {
     /// Starts both threads. `epoch` is set when the run begins.
     pub(super) fn open(pipe: AgentPipe, spec: &FleetSpec, epoch: &Arc<OnceLock<Instant>>) -> Self {
         let AgentPipe { name, input, output, process } = pipe;
-        let (heard, shared) = (Heard::now(), Arc::new(Shared::default()));
+        let heard = Heard::now();
+        let shared = Arc::new(Shared::default());
         let (requests, outbox) = mpsc::channel();
         let (inbox, replies) = mpsc::channel();
         let begin = epoch.clone();
@@ -80,7 +81,8 @@ impl Connection {
 
     /// Reads all parts of one answer. Fails if the agent is lost, with the reason.
     pub(super) fn answer(&self, patience: &Patience) -> Result<Vec<Reply>, String> {
-        let (begun, mut parts) = (Instant::now(), Vec::new());
+        let begun = Instant::now();
+        let mut parts = Vec::new();
         loop {
             match self.next_reply(WATCH, patience)? {
                 Some(Reply::Failed(why)) => return Err(why),
@@ -154,7 +156,8 @@ fn send(
     requests: &Receiver<AgentRequest>,
     epoch: &OnceLock<Instant>,
 ) -> io::Result<()> {
-    let (mut pings, mut next_ping) = (0, Instant::now());
+    let mut pings = 0;
+    let mut next_ping = Instant::now();
     loop {
         match requests.recv_timeout(next_ping.saturating_duration_since(Instant::now())) {
             Ok(request) => frame::write(&mut input, &request)?,

@@ -50,7 +50,8 @@ impl FleetCluster {
         spec: &FleetSpec,
         say: &mut dyn FnMut(&str),
     ) -> Result<Self, ClusterError> {
-        let (epoch, mut agents) = (Arc::new(OnceLock::new()), Vec::new());
+        let epoch = Arc::new(OnceLock::new());
+        let mut agents = Vec::new();
         let shares = shares(spec.nodes, pipes.len());
         for (number, (pipe, nodes)) in pipes.into_iter().zip(shares).enumerate() {
             let name = pipe.name.clone();
@@ -58,8 +59,8 @@ impl FleetCluster {
         }
         let patience = Patience { interrupted: spec.interrupted.clone(), is_launched: false };
         wait_for(&agents, spec, &patience, say)?;
-        let (epoch, began_ns) =
-            (*epoch.get_or_init(Instant::now), (wall_clock().as_nanos() as u64).cast_signed());
+        let epoch = *epoch.get_or_init(Instant::now);
+        let began_ns = (wall_clock().as_nanos() as u64).cast_signed();
         let pulse = Arc::new(Mutex::new(Pulse::default()));
         let beating = Arc::downgrade(&pulse);
         thread::spawn(move || beat(epoch, &beating));
@@ -153,7 +154,8 @@ fn wait_for(
     patience: &Patience,
     say: &mut dyn FnMut(&str),
 ) -> Result<(), ClusterError> {
-    let (begun, mut open) = (Instant::now(), vec![false; agents.len()]);
+    let begun = Instant::now();
+    let mut open = vec![false; agents.len()];
     while open.contains(&false) {
         for (number, link) in agents.iter().enumerate() {
             if link.connection.is_open() && !open[number] {
@@ -226,7 +228,8 @@ mod tests {
                 (0..nodes).collect::<Vec<_>>()
             );
             let lengths: Vec<_> = shares.iter().map(ExactSizeIterator::len).collect();
-            let [least, most] = [lengths.iter().min(), lengths.iter().max()];
+            let least = lengths.iter().min();
+            let most = lengths.iter().max();
             assert!(most.zip(least).is_some_and(|(most, least)| most - least <= 1), "{lengths:?}");
         }
     }

@@ -30,8 +30,10 @@ impl EventsForm {
         let begin_us = events.iter().map(|event| event.at.micros()).min().unwrap_or(0);
         // The sort is stable, so the events of each node stay in order.
         events.sort_by_key(|event| event.node);
-        let (mut kinds, mut places) = (Vec::new(), BTreeMap::new());
-        let (mut runs, mut last) = (Vec::<NodeEvents>::new(), None);
+        let mut kinds = Vec::new();
+        let mut places = BTreeMap::new();
+        let mut runs = Vec::<NodeEvents>::new();
+        let mut last = None;
         let mut before_us = begin_us;
         for TimedEvent { at, node, event, .. } in events {
             if last != Some(node) {
@@ -95,7 +97,8 @@ mod tests {
 
     #[test]
     fn events_arrive_unchanged_and_in_order_per_node() {
-        let (one, two) = (Dot { writer: NodeId(9), counter: 1 << 40 }, Dot { writer: NodeId(2), counter: 3 });
+        let one = Dot { writer: NodeId(9), counter: 1 << 40 };
+        let two = Dot { writer: NodeId(2), counter: 3 };
         let at_seven = [
             Event::Suspected(NodeId(1)),
             Event::DeclaredDead(NodeId(u32::MAX)),
@@ -133,7 +136,8 @@ mod tests {
                 events.push(timed(us, node * 4, Event::DeclaredDead(NodeId(victim * 97))));
             }
         }
-        let (bytes, count) = (travel(events.clone()).0, events.len());
+        let bytes = travel(events.clone()).0;
+        let count = events.len();
         assert!(bytes < 3 * count, "{bytes} bytes for {count} events");
     }
 

@@ -44,7 +44,8 @@ impl InspectionsForm {
             if all != members as u64 || versions.len() != writers {
                 return None;
             }
-            let (mut statuses, mut lives) = (Vec::new(), Vec::new());
+            let mut statuses = Vec::new();
+            let mut lives = Vec::new();
             for (count, status, life) in views {
                 statuses.extend(iter::repeat_n(status, count as usize));
                 lives.extend(iter::repeat_n(life, count as usize));

@@ -101,7 +101,8 @@ mod tests {
 
     #[test]
     fn snapshots_arrive_unchanged_and_the_second_is_small() {
-        let (mut writer, mut reader) = (SnapshotWriter::default(), SnapshotReader::new(100));
+        let mut writer = SnapshotWriter::default();
+        let mut reader = SnapshotReader::new(100);
         let mut snapshot =
             CounterSnapshot { nodes: vec![NodeSnapshot::default(); 100], ..CounterSnapshot::default() };
         for second in 1..4_u64 {
@@ -123,7 +124,8 @@ mod tests {
             let bytes = postcard::to_stdvec(&writer.write(snapshot.clone())).expect("plain data");
             assert!(bytes.len() < 100 * 30, "{}", bytes.len());
             assert!(reader.read(postcard::from_bytes(&bytes).expect("written above")));
-            let (there, here) = (&reader.last, &snapshot);
+            let there = &reader.last;
+            let here = &snapshot;
             assert!(there.nodes.iter().zip(&here.nodes).all(|(there, here)| {
                 (&there.traffic_counters, there.links_up, there.alive, there.crashed)
                     == (&here.traffic_counters, here.links_up, here.alive, here.crashed)

@@ -29,7 +29,8 @@ impl Pods {
         // Pods of an earlier run can still exist.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let run = format!("{}-{}", self.name, now.as_secs());
-        let (image, pod) = (format!("--image={}", self.image), self.pod(program, &run).to_string());
+        let image = format!("--image={}", self.image);
+        let pod = self.pod(program, &run).to_string();
         let (pod, timeout) =
             (format!("--overrides={pod}"), format!("--pod-running-timeout={}s", self.start_seconds));
         let options = ["--stdin", "--quiet", "--rm", "--restart=Never", &timeout, &image, &pod];

@@ -25,7 +25,8 @@ fn device_by_route(address: Ipv4Addr, routes: &str) -> Option<String> {
     let networks = routes.lines().skip(1).filter_map(|line| {
         let columns: Vec<_> = line.split_ascii_whitespace().collect();
         let [network, mask] = [columns.get(1)?, columns.get(7)?].map(|text| address_of(text));
-        let (network, mask) = (network?, mask?);
+        let network = network?;
+        let mask = mask?;
         (address.to_bits() & mask == network).then(|| (mask, columns[0].to_owned()))
     });
     networks.max_by_key(|(mask, _)| *mask).map(|(_, name)| name)

@@ -55,7 +55,8 @@ impl ProgramCluster {
             .map_err(|error| ClusterError::system("make the directory of the logs", error))?;
         let home =
             Home::new().map_err(|error| ClusterError::system("make the directory of programs", error))?;
-        let (epoch, groups) = (Instant::now(), Groups::default());
+        let epoch = Instant::now();
+        let groups = Groups::default();
         let network = Arc::new(spec.network);
         let switch = PacketSwitch::start(epoch, devices, &network, spec.seed)
             .map_err(|error| ClusterError::system("start the switch", error))?;

@@ -50,7 +50,8 @@ impl Template {
             Some(zones) => zones.paths().iter().copied().map(QuicTimeouts::for_path).collect(),
             None => vec![QuicTimeouts::for_path(network.path(NodeId(0), NodeId(0)))],
         };
-        let (links, network) = (Arc::new(links), Arc::new(network));
+        let links = Arc::new(links);
+        let network = Arc::new(network);
         let shortcut = Arc::new(Shortcut::new(Arc::clone(&network), book.len()));
         let model = QuicModel { links, idle_timeout, network, shortcut, timeouts };
         Self { seed, make, book, model: Arc::new(model) }

@@ -119,7 +119,8 @@ impl MessageNode {
             Control::Confirm => {
                 let Some(end) = self.ends.get_mut(&name) else { return };
                 end.number += 1;
-                let (number, messages) = (end.number, Vec::new());
+                let number = end.number;
+                let messages = Vec::new();
                 (
                     cost::CONFIRM,
                     FlightContent::Data {

@@ -69,7 +69,8 @@ impl StreamNode {
 
     /// Sends the next bursts of all connections, as far as the sender's rate allows. Returns whether anything was sent.
     pub(super) fn take_turns(&mut self, now: Time, outbox: &mut Outbox<'_, StreamFlight>) -> bool {
-        let (mut waiting, mut any) = (VecDeque::new(), false);
+        let mut waiting = VecDeque::new();
+        let mut any = false;
         self.transport.next_turn = None;
         while let Some(name) = self.transport.ready.pop_front() {
             let Some(end) = self.ends.get_mut(&name) else { continue };
@@ -108,7 +109,8 @@ impl StreamNode {
             let framed = varint_len(queued.sizes.compressed as u64) + queued.sizes.compressed;
             let bytes = framed + framed.div_ceil(FRAME_BYTES) * FRAME_OVERHEAD_BYTES;
             self.traffic_counters.begin_message(queued.cause, queued.sizes);
-            let (segments, uncounted) = (bytes.div_ceil(tcp::SEGMENT_BYTES), queued.sizes.compressed);
+            let segments = bytes.div_ceil(tcp::SEGMENT_BYTES);
+            let uncounted = queued.sizes.compressed;
             end.partial = Some(Partial { queued, segments, bytes, uncounted });
         }
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
@@ -196,7 +198,8 @@ impl StreamNode {
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
         let is_handshake = matches!(flight.content, Content::Hello | Content::Welcome | Content::Confirm);
         // Later segments reveal a loss.
-        let (mut followed_by, mut again) = (packets, None);
+        let mut followed_by = packets;
+        let mut again = None;
         if let Content::Acknowledgement(_, others) = &mut flight.content
             && *others > 0
         {

@@ -27,7 +27,8 @@ enum Crypto {
 }
 
 fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Cluster> {
-    let (latency, jitter) = (Duration::from_millis(20), Duration::from_millis(10));
+    let latency = Duration::from_millis(20);
+    let jitter = Duration::from_millis(10);
     let network = NetworkConfig { latency, jitter, loss, ..NetworkConfig::default() };
     let authority = Authority::seeded(seed).expect("the cryptography works");
     let template = QuicTemplate {

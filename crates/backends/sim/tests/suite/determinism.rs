@@ -101,10 +101,8 @@ fn a_look_equals_the_sum_of_a_snapshot() {
         act(cluster, 3, Action::Restart { moves: 0 });
         // Some acknowledgements are in flight, and some are overdue.
         live(cluster, 1.013);
-        let (look, snapshot) = (
-            cluster.look().expect("a simulation cannot fail"),
-            cluster.snapshot().expect("a simulation cannot fail"),
-        );
+        let look = cluster.look().expect("a simulation cannot fail");
+        let snapshot = cluster.snapshot().expect("a simulation cannot fail");
         let summed = Look::from(snapshot);
         assert_eq!((&look.sent, &look.nodes), (&summed.sent, &summed.nodes), "{fidelity:?}");
         assert!(look.nodes[1].crashed && look.nodes[0].alive > 0 && look.sent.packets > 0);

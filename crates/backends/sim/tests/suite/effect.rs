@@ -48,7 +48,8 @@ fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<String>)
     }
     let mut result = simulate(builder);
     let variant = result.variants.remove(0);
-    let (load, verdict) = (LoadReport::default(), Verdict::default());
+    let load = LoadReport::default();
+    let verdict = Verdict::default();
     (VariantResult { load, verdict, fidelity: None, ..variant }, result.verdict.warnings)
 }
 

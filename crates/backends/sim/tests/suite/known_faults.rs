@@ -11,7 +11,8 @@ fn measure(protocol: &str, fault: &str) -> VariantResult {
 
 fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
     let mut builder = registry().builder();
-    let (protocol, fault) = (format!("protocol={protocol}"), format!("fault=[{{at = \"5s\", {fault}}}]"));
+    let protocol = format!("protocol={protocol}");
+    let fault = format!("fault=[{{at = \"5s\", {fault}}}]");
     let usual = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];
     for setting in usual.iter().chain(settings) {
         builder.set(setting).expect("a valid setting");
@@ -24,7 +25,8 @@ fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult
 fn a_node_that_leaves_for_some_time_is_no_failure_and_is_known_again() {
     for protocol in ["rumormill", "memberlist"] {
         let variant = measure(protocol, r#"kind = "leave", for = "20s", nodes = [3, 7]"#);
-        let (detection, membership) = (&variant.detection, &variant.membership);
+        let detection = &variant.detection;
+        let membership = &variant.membership;
         assert_eq!((detection.failures, detection.false_positives), (0, 0), "{protocol}");
         assert_eq!((membership.observers, membership.alive_pairs), (12, 144), "{protocol}");
         assert!(variant.faults[0].healed_us.is_some(), "{protocol}");
@@ -54,7 +56,8 @@ fn healthy_services_of_docker_swarm_are_missing_for_less_than_a_second_since_the
     for (services, expected_us) in [("hidden", 1..1_000_000), ("deleted", 5_000_000..70_000_000)] {
         let mut longest_us = 0;
         for seed in 1..=8 {
-            let (seed, services) = (format!("seed={seed}"), format!("node.services={services}"));
+            let seed = format!("seed={seed}");
+            let services = format!("node.services={services}");
             let settings = ["phases.measure=3m", &seed, &services];
             let variant = measure_with("swarm", r#"kind = "partition", for = "30s", nodes = 1"#, &settings);
             let deaths = variant.detection.deaths_in_reach.filter(|deaths| deaths.healthy > 0);

@@ -92,7 +92,8 @@ fn all_connections_share_the_uplink() {
     let network = NetworkConfig { rate_bits_per_second: Some(2_000_000), ..far() };
     let arrivals = arrivals_ms(6, 100_000, &network);
     assert_eq!(arrivals.len(), 5);
-    let (first, last) = (arrivals[0], arrivals[4]);
+    let first = arrivals[0];
+    let last = arrivals[4];
     assert!((2_110..2_150).contains(&last) && first > last / 2, "{arrivals:?}");
 }
 

@@ -85,7 +85,9 @@ impl Experiment {
     /// Puts the measured variants together, in the order of the experiment. Also returns the recorded data of each.
     pub fn result(&self, registry: &Registry, measured: Vec<MeasuredVariant>) -> (RunResult, Vec<Record>) {
         let idle = self.idle_settings(registry).filter(|_| self.scenario.epidemic.is_none());
-        let (mut variants, mut records, mut environment) = (Vec::new(), Vec::new(), environment());
+        let mut variants = Vec::new();
+        let mut records = Vec::new();
+        let mut environment = environment();
         for MeasuredVariant { mut variant, record, capabilities } in measured {
             idle.iter().cloned().for_each(|problem| variant.verdict.add(problem));
             add_capabilities(&mut environment, capabilities);

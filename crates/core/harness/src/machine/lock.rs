@@ -33,7 +33,8 @@ impl Lock {
 
     /// Whether the path still refers to the locked directory. The previous holder may have removed it.
     pub fn is_on(&self, path: &Path) -> io::Result<bool> {
-        let (locked, named) = (self.directory.metadata()?, path.metadata()?);
+        let locked = self.directory.metadata()?;
+        let named = path.metadata()?;
         Ok((locked.dev(), locked.ino()) == (named.dev(), named.ino()))
     }
 }

@@ -21,7 +21,8 @@ pub(super) fn cpu_model(cpuinfo: &str) -> Option<&str> {
 /// The number of ports in the kernel's range, both ends included.
 pub(super) fn ports(range: &str) -> Option<u64> {
     let mut ends = range.split_whitespace().map(str::parse::<u64>);
-    let (low, high) = (ends.next()?.ok()?, ends.next()?.ok()?);
+    let low = ends.next()?.ok()?;
+    let high = ends.next()?.ok()?;
     Some((high + 1).saturating_sub(low))
 }
 

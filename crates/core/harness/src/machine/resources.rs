@@ -71,7 +71,8 @@ fn group_leaves(groups: &str) -> Option<u64> {
         .lines()
         .filter_map(|line| {
             let mut columns = line.splitn(3, ':').skip(1);
-            let (controllers, path) = (columns.next()?, columns.next()?.trim_start_matches('/'));
+            let controllers = columns.next()?;
+            let path = columns.next()?.trim_start_matches('/');
             let (root, limit, used, cache) = match controllers {
                 "" => ("/sys/fs/cgroup", "memory.max", "memory.current", ["active_file", "inactive_file"]),
                 "memory" => (

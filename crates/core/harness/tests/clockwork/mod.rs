@@ -268,7 +268,8 @@ impl Cluster for Clockwork {
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
-        let (now, paused) = (self.now(), &self.paused);
+        let now = self.now();
+        let paused = &self.paused;
         let due = |event: &mut TimedEvent| event.at <= now && !paused.contains(&event.node);
         self.to_come.extract_if(.., due).for_each(into);
     }

@@ -154,7 +154,8 @@ fn memory(verdict: &mut Verdict, load: &LoadReport, nodes: u64) {
 }
 
 fn packets(verdict: &mut Verdict, of: &VariantResult, strange: u64, held_up: bool, fits: Option<u64>) {
-    let (dropped, packets) = (of.transport.kernel_drops, of.transport.packets_sent);
+    let dropped = of.transport.kernel_drops;
+    let packets = of.transport.packets_sent;
     let full = format!(
         "The kernel dropped {} of {} packets because socket buffers were full.",
         count(dropped),
@@ -216,7 +217,8 @@ fn fitting_by_cpu(nodes: u64, load: &LoadReport) -> Option<u64> {
 
 /// Estimates how many nodes fit into memory, if memory use grows with the number of nodes.
 fn fitting_by_memory(nodes: u64, load: &LoadReport) -> Option<u64> {
-    let (taken, left) = (load.peak_rss_bytes as f64, load.memory_available_bytes? as f64);
+    let taken = load.peak_rss_bytes as f64;
+    let left = load.memory_available_bytes? as f64;
     let share = MEMORY_FITTING_SHARE * (taken + left) / taken;
     (share < 1.0).then(|| rounded_down(nodes as f64 * share))
 }
@@ -231,7 +233,8 @@ pub(super) fn rounded_down(nodes: f64) -> u64 {
 impl fmt::Display for LongestStall {
     /// Completes a sentence that begins with "A process".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (lasted, into) = (duration_us(self.lasted_us), duration_us(self.into_phase_us));
+        let lasted = duration_us(self.lasted_us);
+        let into = duration_us(self.into_phase_us);
         write!(f, "stood still for {lasted}, {into} into the {} phase", self.phase)?;
         match self.others {
             0 => Ok(()),

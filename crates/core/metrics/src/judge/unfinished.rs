@@ -7,11 +7,13 @@ use crate::{ConsensusResult, OpenReason, Problem, Summary, VariantResult, Verdic
 
 pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     let VariantResult { turnover: churn, election, consensus, .. } = of;
-    let (writes, unmade) = (of.convergence.unconverged_writes, of.convergence.unmade_writes);
+    let writes = of.convergence.unconverged_writes;
+    let unmade = of.convergence.unmade_writes;
     let failures = of.detection.undetected;
     // A join also counts if the new node did not know all nodes.
     let passages = missing(&churn.known_us).max(missing(&churn.knows_us)) + missing(&churn.missed_us);
-    let (absent, without_data) = (missing(&churn.restart_missing_us), missing(&churn.data_us));
+    let absent = missing(&churn.restart_missing_us);
+    let without_data = missing(&churn.data_us);
     let slots = consensus.as_ref().map_or(0, |consensus| missing(&consensus.agreement_us));
     // Without any leader, no node could follow one.
     let has_led = seen.leaderless.is_none();

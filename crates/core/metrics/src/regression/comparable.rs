@@ -24,7 +24,8 @@ pub(super) fn invalid(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String>
 
 /// Lists the differences that make two results incomparable, one line each.
 pub(super) fn incomparable(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
-    let (olds, news) = (names(old), names(new));
+    let olds = names(old);
+    let news = names(new);
     let mut lines: Vec<String> =
         olds.difference(&news).map(|name| format!("only OLD has the cell {}", shown(name))).collect();
     lines.extend(news.difference(&olds).map(|name| format!("only NEW has the cell {}", shown(name))));

@@ -106,7 +106,8 @@ fn bytes_for_writes_are_corrected_for_the_number_of_writes() {
 
 #[test]
 fn a_larger_cluster_applies_more_writes_and_needs_no_correction() {
-    let (small, mut large) = (run(1, 500.0, 100.0, 2.0, 900), run(2, 500.0, 100.0, 2.0, 3_600));
+    let small = run(1, 500.0, 100.0, 2.0, 900);
+    let mut large = run(2, 500.0, 100.0, 2.0, 3_600);
     large.variants[0].nodes = 40;
     let Compared::Done(found) = across(&cell(vec![small]), &cell(vec![large]), None) else {
         panic!("both are valid")
@@ -133,7 +134,8 @@ fn bursts_at_the_same_time_in_both_runs_do_not_hide_a_change() {
 
 #[test]
 fn causes_with_a_tiny_share_are_not_compared() {
-    let (old, mut new) = (run(1, 500.0, 100.0, 2.0, 900), run(2, 500.0, 100.0, 2.0, 900));
+    let old = run(1, 500.0, 100.0, 2.0, 900);
+    let mut new = run(2, 500.0, 100.0, 2.0, 900);
     new.variants[0].bandwidth.by_cause_bytes_per_node_per_second.insert("news".into(), 1.0);
     let diff = done(vec![old], vec![new], None);
     assert!(diff.rows.iter().all(|row| !row.metric.path.ends_with(".news")), "it has 0.2 % of the bytes");
@@ -142,7 +144,8 @@ fn causes_with_a_tiny_share_are_not_compared() {
 #[test]
 fn without_a_known_error_only_a_large_factor_is_a_regression() {
     let probes = |bytes| {
-        let (old, mut new) = (run(1, 500.0, 100.0, 2.0, 900), run(2, 500.0, 100.0, 2.0, 900));
+        let old = run(1, 500.0, 100.0, 2.0, 900);
+        let mut new = run(2, 500.0, 100.0, 2.0, 900);
         new.variants[0].standard_errors.clear();
         new.variants[0].bandwidth.by_cause_bytes_per_node_per_second.insert("probe".into(), bytes);
         find(&done(vec![old], vec![new], None), &cause_path("probe")).finding

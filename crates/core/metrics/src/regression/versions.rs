@@ -119,7 +119,9 @@ pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], lo
         let limits = counted.iter().filter(|one| one.metric == *metric).filter_map(|one| one.limit);
         limits.min_by(f64::total_cmp).unwrap_or(MIN_EFFECT)
     };
-    let (mut growths, mut places, mut tests) = (Vec::new(), Vec::new(), Vec::new());
+    let mut growths = Vec::new();
+    let mut places = Vec::new();
+    let mut tests = Vec::new();
     for CountedRuns { metric, .. } in counted {
         if !old.iter().chain(new).any(|run| with_metric(metric, run).is_some()) {
             continue;

@@ -110,7 +110,13 @@ mod tests {
     #[test]
     fn the_numbers_from_1_to_1000_have_the_expected_percentiles() {
         let summary = recorded(1..=1_000).summary();
-        let [min, mean, p50, p90, p99, p999, max] = [1, 501, 500, 900, 990, 999, 1_000];
+        let min = 1;
+        let mean = 501;
+        let p50 = 500;
+        let p90 = 900;
+        let p99 = 990;
+        let p999 = 999;
+        let max = 1_000;
         let expected = Summary { count: 1_000, min, mean, p50, p90, p99, p999, max, ..Summary::default() };
         assert_eq!(summary, expected);
     }
@@ -128,7 +134,8 @@ mod tests {
 
     #[test]
     fn merged_histograms_equal_one_with_all_times() {
-        let (slow, fast) = (recorded((1..500).map(|n| n * 1_000)), recorded(1..10_000));
+        let slow = recorded((1..500).map(|n| n * 1_000));
+        let fast = recorded(1..10_000);
         let mut sum = slow;
         sum.add(&fast);
         let together = recorded((1..500).map(|n| n * 1_000).chain(1..10_000));

@@ -26,7 +26,8 @@ pub fn standard_error(batches: &[Batch]) -> Option<f64> {
 /// estimator; Cochran, Sampling Techniques, section 6.4).
 pub fn without_writes(batches: &[Batch]) -> Vec<f64> {
     let sum = |of: fn(&Batch) -> f64| batches.iter().map(of).sum::<f64>();
-    let (writes, of_writes) = (sum(|b| b.writes), sum(|b| b.of_writes));
+    let writes = sum(|b| b.writes);
+    let of_writes = sum(|b| b.of_writes);
     let each = if writes > 0.0 { of_writes / writes } else { 0.0 };
     batches.iter().map(|batch| batch.amount - each * batch.writes).collect()
 }

@@ -5,12 +5,15 @@ use statrs::function::factorial::ln_binomial;
 /// The two-sided p-value of Fisher's exact test. Each side has a number of hits and a number of cases. The
 /// p-value is twice the smaller tail.
 pub fn fisher(one: (u64, u64), two: (u64, u64)) -> f64 {
-    let ((a, m), (b, n)) = (one, two);
-    let (a, b) = (a.min(m), b.min(n));
+    let (a, m) = one;
+    let (b, n) = two;
+    let a = a.min(m);
+    let b = b.min(n);
     let hits = a + b;
     let all = ln_binomial(m + n, hits);
     let probability = |k: u64| (ln_binomial(m, k) + ln_binomial(n, hits - k) - all).exp();
-    let (least, most) = (hits.saturating_sub(n), hits.min(m));
+    let least = hits.saturating_sub(n);
+    let most = hits.min(m);
     let low: f64 = (least..=a).map(probability).sum();
     let high: f64 = (a..=most).map(probability).sum();
     (2.0 * low.min(high)).min(1.0)

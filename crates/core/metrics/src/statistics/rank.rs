@@ -13,7 +13,8 @@ const EXACT_RUNS_MAX: usize = 60;
 /// and Whitney 1947, Annals of Mathematical Statistics 18, section 2). Otherwise it uses the normal
 /// approximation with corrections for ties and continuity (Lehmann, Nonparametrics, section 1.4).
 pub fn mann_whitney(one: &[f64], two: &[f64]) -> f64 {
-    let (m, n) = (one.len(), two.len());
+    let m = one.len();
+    let n = two.len();
     if m == 0 || n == 0 {
         return 1.0;
     }
@@ -24,7 +25,8 @@ pub fn mann_whitney(one: &[f64], two: &[f64]) -> f64 {
     let twice_u: usize =
         one.iter().flat_map(|a| two.iter().map(move |b| if a > b { 2 } else { usize::from(a == b) })).sum();
     if !tied && m + n <= EXACT_RUNS_MAX {
-        let (u, counts) = (twice_u / 2, arrangements(m, n));
+        let u = twice_u / 2;
+        let counts = arrangements(m, n);
         let low = u.min(m * n - u);
         let all: f64 = counts.iter().sum();
         return (2.0 * counts[..=low].iter().sum::<f64>() / all).min(1.0);
@@ -102,7 +104,8 @@ mod tests {
     #[test]
     fn the_exact_test_equals_counting_all_arrangements() {
         // All ways to assign 4 of 9 ranks to one side.
-        let (one, two) = ([1.0, 2.5, 3.5, 9.0], [2.0, 4.0, 5.0, 6.0, 7.0]);
+        let one = [1.0, 2.5, 3.5, 9.0];
+        let two = [2.0, 4.0, 5.0, 6.0, 7.0];
         let u_of = |places: u32| {
             let is = |index: u32| places >> index & 1 == 1;
             (0..9).map(|a| (0..a).filter(|&b| is(a) && !is(b)).count()).sum::<usize>()
@@ -116,7 +119,8 @@ mod tests {
 
     #[test]
     fn sides_that_do_not_overlap_have_the_smallest_p_value() {
-        let [low, high] = [[1.0, 2.0, 3.0, 4.0, 5.0], [6.0, 7.0, 8.0, 9.0, 10.0]];
+        let low = [1.0, 2.0, 3.0, 4.0, 5.0];
+        let high = [6.0, 7.0, 8.0, 9.0, 10.0];
         assert!((mann_whitney(&low, &high) - 2.0 / 252.0).abs() < 1e-12);
         assert!((smallest(5, 5) - 2.0 / 252.0).abs() < 1e-12);
         assert_eq!((smallest(1, 1), mann_whitney(&[1.0], &[2.0])), (1.0, 1.0));

@@ -42,7 +42,8 @@ impl Disappeared {
     /// The first write of a healthy node that disappeared at healthy nodes. `asked` returns the number and the scheduled time of a write.
     pub(crate) fn anomaly(&self, start: Time, asked: impl Fn(Dot) -> Option<(u64, Time)>) -> Option<Anomaly> {
         let (write, losses) = self.healthy.iter().min_by_key(|(_, losses)| losses.first())?;
-        let ((_, first), (number, intended)) = (losses.first()?, asked(*write)?);
+        let (_, first) = losses.first()?;
+        let (number, intended) = asked(*write)?;
         Some(Anomaly {
             kind: AnomalyKind::LostWrite,
             at_us: micros_between(start, intended),

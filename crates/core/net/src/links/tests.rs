@@ -20,7 +20,8 @@ fn actions(links: &mut Links<u32, &'static str>) -> Vec<LinkAction<u32>> {
 
 /// Runs the policy until `until` with failing dials. Returns the times of the dials.
 fn dials_until(links: &mut Links<u32, &'static str>, until: Time) -> Vec<f64> {
-    let (mut now, mut dials) = (Time::ZERO, Vec::new());
+    let mut now = Time::ZERO;
+    let mut dials = Vec::new();
     loop {
         let dialled = actions(links).iter().filter(|action| matches!(action, LinkAction::Dial(_))).count();
         dials.extend(std::iter::repeat_n(now.nanos() as f64 / 1e9, dialled));
@@ -143,7 +144,8 @@ fn an_accepted_connection_cancels_a_queued_dial() {
 /// Two nodes dial each other at the same time. Each node can see the two connections in either order.
 #[test]
 fn both_ends_keep_the_connection_from_the_lower_id() {
-    let (low, high) = (NodeId(1), NodeId(2));
+    let low = NodeId(1);
+    let high = NodeId(2);
     for me in [low, high] {
         let other = if me == low { high } else { low };
         for first in [low, high] {

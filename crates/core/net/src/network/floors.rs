@@ -56,8 +56,10 @@ mod tests {
     #[test]
     fn floors_equal_a_map_without_past_times() {
         let mut random = generator(1);
-        let (mut floors, mut model) = (Floors::default(), BTreeMap::new());
-        let (mut now, mut standing) = (Time(1), 0);
+        let mut floors = Floors::default();
+        let mut model = BTreeMap::new();
+        let mut now = Time(1);
+        let mut standing = 0;
         for _ in 0..10_000 {
             now.0 += random.random_range(0..3);
             let to = Some(random.random_range(0..40)).filter(|id| *id > 0).map(NodeId);

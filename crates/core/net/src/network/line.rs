@@ -56,7 +56,8 @@ impl RateLimit {
             let all = takes(self.bits_per_second, self.ip, packets, bytes);
             times.push((all, packets as u32, all / packets as u32));
         }
-        let (mut turns, mut in_order) = (Vec::new(), Duration::ZERO);
+        let mut turns = Vec::new();
+        let mut in_order = Duration::ZERO;
         for (index, &(own, count, _)) in times.iter().enumerate() {
             // Later flights send one packet less before the last packet of this flight.
             let earlier = times[..index].iter().map(|&(_, others, time)| time * others.min(count));

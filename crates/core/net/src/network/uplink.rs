@@ -104,7 +104,8 @@ impl Uplink {
         let mut random = generator(seed);
         let bursts = Bursts::new(config.loss, config.burst, &mut random);
         let line = |rate: Option<u64>| rate.map(|rate| RateLimit::new(rate, config.ip));
-        let (mut routes, mut zone) = (Vec::new(), 0);
+        let mut routes = Vec::new();
+        let mut zone = 0;
         if let Some(zones) = &config.zones {
             zone = zones.zone(sender);
             routes.extend((0..zones.count()).map(|to| {
@@ -207,7 +208,8 @@ impl Uplink {
             self.count(zone, packets - 1, 0);
             return (self.send(now, to, carrier, bytes).arrival, 0);
         }
-        let (mut last, mut lost) = (None, 0);
+        let mut last = None;
+        let mut lost = 0;
         for number in 0..packets {
             // The last packet also has the remainder of the division.
             let size = bytes / packets + if number + 1 == packets { bytes % packets } else { 0 };
@@ -304,7 +306,8 @@ impl Uplink {
     pub(super) fn refused(&mut self, to: Option<NodeId>, bytes: usize) {
         self.counters.send_refused += 1;
         self.withdraw(1, bytes);
-        let (zone, wire_bytes) = (self.zone_of(to), bytes as u64 + self.config.ip.header_bytes());
+        let zone = self.zone_of(to);
+        let wire_bytes = bytes as u64 + self.config.ip.header_bytes();
         if let Some(route) = self.routes.get_mut(zone) {
             // The packet counted once, but the operating system may also have refused its duplicate.
             route.wire_bytes = route.wire_bytes.saturating_sub(wire_bytes);
@@ -319,7 +322,8 @@ impl Uplink {
         for (zone, route) in self.routes.iter().enumerate() {
             *traffic_counters.to_zone(zone) += route.wire_bytes;
         }
-        let (mut packets, mut quic_bytes) = (0, 0);
+        let mut packets = 0;
+        let mut quic_bytes = 0;
         let lines = self.routes.iter().filter_map(|route| route.line.as_ref()).chain(&self.line);
         for (zone, bytes) in lines.flat_map(|line| line.waiting(now)) {
             packets += 1;

@@ -41,7 +41,8 @@ impl QuicNode {
     fn expire(&mut self, now: Time, handle: ConnectionHandle) {
         let instant = self.clock.instant(now);
         let Some(connection) = self.connections.at(handle) else { return };
-        let (stage, is_late) = (connection.stage, connection.give_up().is_some_and(|give_up| give_up <= now));
+        let stage = connection.stage;
+        let is_late = connection.give_up().is_some_and(|give_up| give_up <= now);
         if connection.quic.poll_timeout().is_some_and(|timeout| timeout <= instant) {
             connection.quic.handle_timeout(instant);
             self.connections.mark(handle);
@@ -57,7 +58,8 @@ impl QuicNode {
     /// endpoint may reuse the handle after it. The connection can still have other events.
     fn forward_endpoint_events(&mut self, handle: ConnectionHandle) -> Option<EndpointEvent> {
         let Connection { quic, .. } = self.connections.at(handle)?;
-        let (mut last, mut answered) = (None, false);
+        let mut last = None;
+        let mut answered = false;
         while let Some(event) = quic.poll_endpoint_events() {
             if event.is_drained() {
                 last = Some(event);
@@ -128,7 +130,8 @@ impl QuicNode {
     fn receive(&mut self, now: Time, handle: ConnectionHandle) {
         let Some(connection) = self.connections.at(handle) else { return };
         let Stage::Up(peer) = connection.stage else { return };
-        let (protocol, traffic_counters) = (&mut self.protocol, &mut self.traffic_counters);
+        let protocol = &mut self.protocol;
+        let traffic_counters = &mut self.traffic_counters;
         let outcome = connection.receive(|bytes| {
             let message = protocol.decode(&bytes);
             traffic_counters.garbage_messages += u64::from(message.is_err());

@@ -135,7 +135,8 @@ impl Authority {
     ) -> Result<Self, IdentityError> {
         let mut roots = RootCertStore::empty();
         roots.add(certificate)?;
-        let (roots, provider) = (Arc::new(roots), Arc::new(provider()));
+        let roots = Arc::new(roots);
+        let provider = Arc::new(provider());
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
         let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, b"rumormill").extract(secret);

@@ -54,8 +54,8 @@ fn two_simultaneous_dials_leave_one_connection() {
     let mut world = pair();
     assert_eq!((world.hosts[0].traffic_counters().dials, world.hosts[1].traffic_counters().dials), (1, 1));
     for (node, peer) in [(0, 1), (1, 0)] {
-        let (ups, downs) =
-            (world.heard_link(node, peer, LinkEvent::Up), world.heard_link(node, peer, LinkEvent::Down));
+        let ups = world.heard_link(node, peer, LinkEvent::Up);
+        let downs = world.heard_link(node, peer, LinkEvent::Down);
         assert_eq!(ups, downs + 1);
         assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }

@@ -27,7 +27,8 @@ pub fn better(results: &[RunResult]) -> Option<String> {
     }
     let [better, worse] =
         [VersionAnswer::Better, VersionAnswer::Worse].map(|answer| labels(&growths, answer));
-    let (old, new) = (&first.variants[0].name, &first.variants[1].name);
+    let old = &first.variants[0].name;
+    let new = &first.variants[1].name;
     // A large improvement that chance could explain.
     let unsure =
         growths.iter().filter(|growth| matches!(growth.answer, VersionAnswer::Fine | VersionAnswer::Open));

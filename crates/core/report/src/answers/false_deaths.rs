@@ -121,8 +121,9 @@ fn times(from_us: u64, to_us: u64) -> String {
 /// False deaths by the number of nodes that believed them at the same time.
 fn by_believers(variant: &VariantResult) -> Vec<Bar> {
     let of = &variant.detection;
-    let [several, tenth, majority] =
-        [of.false_positives_by_several, of.false_positives_by_tenth, of.false_positives_by_majority];
+    let several = of.false_positives_by_several;
+    let tenth = of.false_positives_by_tenth;
+    let majority = of.false_positives_by_majority;
     // Results of earlier versions have only the last number, or also count nodes behind a partition.
     if several < majority || several > count(variant) {
         return Vec::new();

@@ -6,14 +6,16 @@ use rumormill_scenario::FaultKind;
 
 /// Writes that did not reach all nodes.
 pub(super) fn writes(variant: &VariantResult) -> Option<String> {
-    let [missing, made] = [variant.convergence.unconverged_writes, variant.convergence.writes];
+    let missing = variant.convergence.unconverged_writes;
+    let made = variant.convergence.writes;
     let [shown, made] = [missing, made].map(units::count);
     (missing > 0).then(|| format!("Some node lacked {shown} of {made} writes at the end"))
 }
 
 /// Dead nodes that not all nodes noticed.
 pub(super) fn deaths(variant: &VariantResult) -> Option<String> {
-    let (missed, failures) = (variant.detection.undetected, variant.detection.failures);
+    let missed = variant.detection.undetected;
+    let failures = variant.detection.failures;
     if variant.lacks(Unreported::Deaths) {
         return (failures > 0).then(|| format!("{} does not detect dead nodes", variant.name));
     }

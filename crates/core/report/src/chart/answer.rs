@@ -71,7 +71,8 @@ fn traffic(spans: &[Span], variant: &VariantResult) -> Svg {
     let rate = |span: &Span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64;
     let end = spans.last().map_or(1.0, |span| span.time_seconds);
     let highest = spans.iter().max_by(|one, two| rate(one).total_cmp(&rate(two)));
-    let (x, y) = (Scale::Linear(0.0, end), Scale::up_to(highest.map_or(0.0, rate)));
+    let x = Scale::Linear(0.0, end);
+    let y = Scale::up_to(highest.map_or(0.0, rate));
     let base = ABOVE + PLOT;
     let mut svg = Svg::new(WIDTH, base + BELOW);
     for fault in faults.iter().take(FAULTS_MAX) {

@@ -14,7 +14,8 @@ const FIRST_SHARE: f64 = 0.005;
 /// The share of nodes that have a write, over the time since the write.
 pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
     let curves = drawn(variants, records, curve);
-    let (mut first, mut last) = (f64::INFINITY, 0.0);
+    let mut first = f64::INFINITY;
+    let mut last = 0.0;
     for (.., curve) in &curves {
         // Before a curve reaches `FIRST_SHARE`, the chart would be empty.
         if let Some((begun, _)) = curve.iter().find(|(_, share)| *share >= FIRST_SHARE) {

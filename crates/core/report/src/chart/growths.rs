@@ -47,7 +47,8 @@ pub(crate) fn growths_chart(growths: &[Growth], title: &str) -> String {
         let [low, middle, high] =
             [change - noise, change, change + noise].map(|at| left + scale.position(at) * (right - left));
         let is_worse = growth.answer == VersionAnswer::Worse;
-        let (words, text) = (if is_worse { "doubt" } else { "words" }, units::change(change));
+        let words = if is_worse { "doubt" } else { "words" };
+        let text = units::change(change);
         svg.text("step", Anchor::Start, (MARGIN, y + 4.0), &growth.metric.label);
         svg.interval("interval", (low, y), (high, y));
         svg.dot(if is_worse { "dot s1" } else { "dot s0" }, (middle, y), &text, "");

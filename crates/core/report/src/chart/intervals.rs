@@ -27,6 +27,7 @@ pub(crate) fn interval_bars(cells: &[Vec<VariantRuns<'_>>], metric: &Metric) -> 
         });
     }
     let (picture, by) = rows(&bars, label)?;
-    let (title, caption) = (format!("{}{by}", metric.label), String::new());
+    let title = format!("{}{by}", metric.label);
+    let caption = String::new();
     Some(Chart { kind: "intervals", title, caption, legend: Vec::new(), picture })
 }

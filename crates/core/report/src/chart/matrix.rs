@@ -100,7 +100,8 @@ impl<'a> Lines<'a> {
             if several || name.is_empty() {
                 name.push(row.variant.to_owned());
             }
-            let (name, index) = (name.join(", "), number(key, setting(row, axis).1)?.0);
+            let name = name.join(", ");
+            let index = number(key, setting(row, axis).1)?.0;
             match lines.iter_mut().find(|line| line.name == name) {
                 Some(line) => line.rows.push((index, row)),
                 None => lines.push(Line { name, rows: vec![(index, row)] }),
@@ -132,7 +133,9 @@ impl<'a> Lines<'a> {
     /// The values of a metric. `None` if it is missing or 0 in all valid runs.
     pub(crate) fn range(&self, metric: &Metric) -> Option<ValueRange> {
         let (factor, _) = in_unit(metric.unit);
-        let (mut least, mut most, mut has_bounds) = (f64::INFINITY, 0.0, false);
+        let mut least = f64::INFINITY;
+        let mut most = 0.0;
+        let mut has_bounds = false;
         for (_, row) in self.drawn().flat_map(|(_, line)| &line.rows).filter(|(_, row)| row.is_valid()) {
             let Some(estimate) = row.estimate(&metric.path) else { continue };
             least = (estimate.interval.mean * factor).min(least);
@@ -185,7 +188,8 @@ impl<'a> Lines<'a> {
             }
         }
         add_bounds(&mut frame.svg, bounds);
-        let (title, caption) = (metric.label.clone(), String::new());
+        let title = metric.label.clone();
+        let caption = String::new();
         Chart { kind: "matrix", title, caption, legend: Vec::new(), picture: frame.svg }
     }
 }

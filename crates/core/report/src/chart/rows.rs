@@ -43,7 +43,8 @@ pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'sta
     let mut svg = Svg::new(WIDTH, bottom + FOOT);
     svg.axis(scale.ticks(TICKS).into_iter().map(|tick| (x(tick), label(tick))), (0.0, bottom));
     for (line, row) in rows.iter().enumerate() {
-        let (top, end) = (ROW * line as f64, x(row.value).max(1.0));
+        let top = ROW * line as f64;
+        let end = x(row.value).max(1.0);
         let middle = top + 20.0 + BAR / 2.0;
         words(&mut svg, top, &row.name, &row.text);
         let title = format!("{}: {}", row.name, row.text);

@@ -23,7 +23,8 @@ impl Scale {
     /// A scale through these ascending values with a little room at both ends. It is logarithmic if that separates the values better, or
     /// for sizes, which differ by factors.
     pub(super) fn through(values: &[f64], are_sizes: bool) -> Self {
-        let (least, most) = (values[0], values[values.len() - 1]);
+        let least = values[0];
+        let most = values[values.len() - 1];
         let gap = |from: fn(f64) -> f64| {
             let gaps = values.windows(2).map(|pair| from(pair[1]) - from(pair[0]));
             gaps.fold(f64::INFINITY, f64::min) / (from(most) - from(least))

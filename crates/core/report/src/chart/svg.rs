@@ -60,7 +60,8 @@ impl Svg {
     }
 
     pub(super) fn line(&mut self, class: &str, from: (f64, f64), to: (f64, f64)) {
-        let ([x1, y1], [x2, y2]) = ([from.0, from.1].map(px), [to.0, to.1].map(px));
+        let [x1, y1] = [from.0, from.1].map(px);
+        let [x2, y2] = [to.0, to.1].map(px);
         self.put(&format!(r#"<line class="{class}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"/>"#));
     }
 
@@ -84,7 +85,8 @@ impl Svg {
     }
 
     pub(super) fn rect(&mut self, class: &str, at: (f64, f64), size: (f64, f64), title: &str) {
-        let ([x, y], [width, height]) = ([at.0, at.1].map(px), [size.0.max(0.0), size.1.max(0.0)].map(px));
+        let [x, y] = [at.0, at.1].map(px);
+        let [width, height] = [size.0.max(0.0), size.1.max(0.0)].map(px);
         let title =
             if title.is_empty() { String::new() } else { format!("<title>{}</title>", escape(title)) };
         self.put(&format!(
@@ -110,7 +112,8 @@ impl Svg {
 
     /// A point that represents a metric of a result.
     pub(super) fn dot(&mut self, class: &str, at: (f64, f64), title: &str, data: &str) {
-        let ([x, y], title) = ([at.0, at.1].map(px), escape(title));
+        let [x, y] = [at.0, at.1].map(px);
+        let title = escape(title);
         self.put(&format!(
             r#"<circle class="{class}" cx="{x}" cy="{y}" r="3" {data}><title>{title}</title></circle>"#
         ));
@@ -125,7 +128,8 @@ impl Svg {
             return self.dot(&class, at, title, data);
         }
         let corners: Vec<_> = corners.iter().map(|(x, y)| (at.0 + x, at.1 + y)).collect();
-        let (path, title) = (path(&corners).unwrap_or_default(), escape(title));
+        let path = path(&corners).unwrap_or_default();
+        let title = escape(title);
         self.put(&format!(r#"<path class="{class}" d="{path}Z" {data}><title>{title}</title></path>"#));
     }
 
@@ -134,7 +138,9 @@ impl Svg {
         let (left, right) = extent(anchor, at.0, text);
         let inwards = (right - self.width).clamp(0.0, left.max(0.0));
         let x = px(at.0 - left.min(0.0) - inwards);
-        let (anchor, y, text) = (format!("{anchor:?}").to_lowercase(), px(at.1), escape(text));
+        let anchor = format!("{anchor:?}").to_lowercase();
+        let y = px(at.1);
+        let text = escape(text);
         self.put(&format!(r#"<text class="{class}" text-anchor="{anchor}" x="{x}" y="{y}">{text}</text>"#));
     }
 
@@ -156,7 +162,8 @@ impl Svg {
 
     /// Inserts another chart.
     pub(super) fn nest(&mut self, at: (f64, f64), picture: &Self) {
-        let ([x, y], inside) = ([at.0, at.1].map(px), &picture.body);
+        let [x, y] = [at.0, at.1].map(px);
+        let inside = &picture.body;
         self.put(&format!(r#"<g transform="translate({x} {y})">{inside}</g>"#));
     }
 
@@ -168,7 +175,9 @@ impl Svg {
 
     /// The finished chart. `label` describes it for screen readers.
     pub(crate) fn finish(&self, label: &str) -> String {
-        let (width, height, label) = (px(self.width), px(self.height), escape(label));
+        let width = px(self.width);
+        let height = px(self.height);
+        let label = escape(label);
         format!(
             r#"<svg viewBox="0 0 {width} {height}" width="{width}" height="{height}" role="img" aria-label="{label}">{}</svg>"#,
             self.body

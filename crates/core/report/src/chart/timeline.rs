@@ -105,7 +105,8 @@ fn unserved((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
     let Some(shards) = &variant.shards else { return Vec::new() };
     let mut points = vec![(0.0, 0.0)];
     for at in &shards.over_time {
-        let (time, before) = (at.from_us as f64 / 1e6, points[points.len() - 1].1);
+        let time = at.from_us as f64 / 1e6;
+        let before = points[points.len() - 1].1;
         points.extend([(time, before), (time, at.shards as f64 / shards.shards.max(1) as f64)]);
     }
     points
@@ -186,8 +187,8 @@ fn stacked(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
 /// the same ones.
 fn framed(y: &Axis<'_>, courses: &[TimelineSeries<'_>]) -> Frame {
     let times = courses.iter().flat_map(|course| course.2.iter().map(|span| span.time_seconds));
-    let (first, last) =
-        (times.clone().fold(f64::INFINITY, f64::min), times.fold(f64::NEG_INFINITY, f64::max));
+    let first = times.clone().fold(f64::INFINITY, f64::min);
+    let last = times.fold(f64::NEG_INFINITY, f64::max);
     let scale = Scale::Linear(first, if last > first { last } else { first + 1.0 });
     let x = Axis { scale, label: seconds, name: "time since the measured phase began" };
     let mut frame = Frame::new(&x, y);
@@ -199,10 +200,12 @@ fn framed(y: &Axis<'_>, courses: &[TimelineSeries<'_>]) -> Frame {
 }
 
 fn phases(frame: &mut Frame, course: &TimelineSeries<'_>, first: f64, last: f64) {
-    let (top, bottom) = (frame.top(), frame.bottom());
+    let top = frame.top();
+    let bottom = frame.bottom();
     let measured = course.1.measured_seconds;
     if measured > 0.0 {
-        let (from, to) = (frame.x(0.0), frame.x(measured.min(last)));
+        let from = frame.x(0.0);
+        let to = frame.x(measured.min(last));
         frame.svg.rect("phase", (from, top), (to - from, bottom - top), "the measured phase");
     }
     // The last sample of a phase marks its end. The warm-up and the measured phase have exact ends.
@@ -220,7 +223,8 @@ fn phases(frame: &mut Frame, course: &TimelineSeries<'_>, first: f64, last: f64)
             "measure" => measured,
             _ => end,
         };
-        let (from, to) = (frame.x(begun), frame.x(end));
+        let from = frame.x(begun);
+        let to = frame.x(end);
         if to - from > text_width(name) + 6.0 {
             frame.svg.text("phase-name", Anchor::Middle, (f64::midpoint(from, to), bottom - 5.0), name);
         }
@@ -230,7 +234,8 @@ fn phases(frame: &mut Frame, course: &TimelineSeries<'_>, first: f64, last: f64)
 
 /// Marks the faults by their start and duration, and numbers them if there is enough room.
 fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
-    let (top, bottom) = (frame.top(), frame.bottom());
+    let top = frame.top();
+    let bottom = frame.bottom();
     // Faults that begin at about the same time have a common label.
     let mut labels: Vec<(f64, usize, usize)> = Vec::new();
     for (index, fault) in (1..).zip(faults.iter().take(MARKS_MAX)) {

@@ -99,7 +99,8 @@ fn cell(row: &VariantRuns<'_>, metric: &Metric) -> String {
     let shown = escape(&(estimate.shown(*unit) + &row.worst_shown(metric)));
     let [low, high] = [low, high].map(|value| escape(&unit.show(value)));
     let around = if low == high { String::new() } else { format!("<small>{low} to {high}</small>") };
-    let (data, mark) = (row.data(path, mean), mark(row.trusts(metric)));
+    let data = row.data(path, mean);
+    let mark = mark(row.trusts(metric));
     format!("<td {data}>{shown}{mark}{around}</td>")
 }
 

@@ -49,7 +49,9 @@ fn cell(metric: &Metric, index: usize, variant: &VariantResult) -> String {
     let text = escape(&shown(variant, metric)).replace(MARK, "<span class=\"mark\"> !</span>");
     let Some(measured) = metric.get(variant) else { return format!("<td>{text}</td>") };
     let path = if measured.is_of_all { metric.path_of_all() } else { metric.path.clone() };
-    let (path, unit, value) = (escape(&path), format!("{:?}", metric.unit).to_lowercase(), measured.value);
+    let path = escape(&path);
+    let unit = format!("{:?}", metric.unit).to_lowercase();
+    let value = measured.value;
     format!(
         "<td data-variant=\"{index}\" data-path=\"{path}\" data-unit=\"{unit}\" data-value=\"{value}\">{text}</td>"
     )

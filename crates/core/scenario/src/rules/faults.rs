@@ -23,7 +23,8 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     head_start(&scenario.phases)?;
     number(scenario)?;
     // A node stops at most once, so no two faults can list it.
-    let (mut stopped, mut stopped_count) = (BTreeSet::new(), 0usize);
+    let mut stopped = BTreeSet::new();
+    let mut stopped_count = 0usize;
     for fault in &scenario.faults {
         recurrence(fault, nodes)?;
         times(fault, &scenario.phases)?;
@@ -162,7 +163,8 @@ pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
         }
         if fault.kind.concerns_links() && fault.apart.is_none() && fault.nodes.len() == scenario.cluster.nodes
         {
-            let (nodes, kind) = (fault.nodes.len(), fault.kind.name());
+            let nodes = fault.nodes.len();
+            let kind = fault.kind.name();
             let problem = format!("separates all {nodes} nodes with a {kind}, so there are no others");
             let fix = "leave at least one node out, or set [network] for all";
             return conflict("fault.nodes", problem, fix);
@@ -177,7 +179,8 @@ fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
         let Some(node) = write.node else { continue };
         for stop in scenario.plan.faults.iter().filter(|fault| fault.kind.ends_life()) {
             if stop.at <= scenario.phases.head_start + write.at && stop.nodes.contains(&node) {
-                let ([at, stopped], kind) = ([write.at, stop.at].map(format_duration), stop.kind.name());
+                let [at, stopped] = [write.at, stop.at].map(format_duration);
+                let kind = stop.kind.name();
                 let problem = format!("is {} at {at}, but a {kind} stops this node at {stopped}", node.0);
                 return conflict("write.node", problem, "use another node, or an earlier time");
             }
@@ -192,7 +195,8 @@ fn held_up_nodes(fault: &PlannedFault, all: &[PlannedFault]) -> Result<(), Scena
     let needed = fault.at..fault.at + lasts;
     for stop in all.iter().filter(|other| other.keeps_down(&needed)) {
         if let Some(id) = stop.nodes.iter().find(|id| fault.nodes.binary_search(id).is_ok()) {
-            let (kind, at) = (fault.kind.name(), format_duration(fault.at));
+            let kind = fault.kind.name();
+            let at = format_duration(fault.at);
             let problem = format!("contains node {} for a {kind} at {at}, but the node is down then", id.0);
             return conflict("fault.nodes", problem, "use other nodes, or another time");
         }

@@ -120,7 +120,8 @@ fn read_node(reader: &mut Reader<'_>, ipv6: &mut bool) -> Result<NodeDelta, Deco
 }
 
 fn read_write(reader: &mut Reader<'_>, writer: ChitchatId) -> Result<Entry, DecodeError> {
-    let (key, value) = (read_text(reader)?, read_text(reader)?);
+    let key = read_text(reader)?;
+    let value = read_text(reader)?;
     if key.len() > MAX_KEY_BYTES || value.len() > MAX_VALUE_BYTES {
         return Err(DecodeError::TooLong);
     }

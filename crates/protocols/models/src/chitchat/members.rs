@@ -175,7 +175,8 @@ impl Members {
         digest: &ChitchatDigest,
         config: &ChitchatConfig,
     ) -> Vec<NodeDigest> {
-        let (mut ahead, mut theirs) = (Vec::new(), digest.nodes.iter().peekable());
+        let mut ahead = Vec::new();
+        let mut theirs = digest.nodes.iter().peekable();
         for member in &self.all {
             while theirs.next_if(|node| node.id < member.id).is_some() {}
             let unknown = NodeDigest { id: member.id, heartbeat: 0, version: 0 };

@@ -114,7 +114,8 @@ impl SpreadMessage {
         expect_zeros::<WIRE_ID_BYTES>(reader)?;
         Ok(match kind {
             0 => {
-                let (dot, payload) = (id(reader)?, payload(reader)?);
+                let dot = id(reader)?;
+                let payload = payload(reader)?;
                 if payload.dot != dot {
                     return Err(DecodeError::UnknownIdentity);
                 }
@@ -230,7 +231,8 @@ mod tests {
             let dot = Dot { writer: NodeId(7), counter };
             Entry { dot, key: "key".into(), value: [9; 5].as_slice().into(), tag: Tag::default() }
         };
-        let (dot, bytes) = (entry(5).dot, encode_write(&entry(5)).into());
+        let dot = entry(5).dot;
+        let bytes = encode_write(&entry(5)).into();
         let payload = Payload { dot, bytes };
         for message in [
             SpreadMessage::Push(payload.clone(), 2),

@@ -126,7 +126,8 @@ impl Codec<Peer> for Format {
 
     fn decode_member(&mut self, buffer: impl Buf) -> Result<Member<Peer>, DecodeError> {
         read(buffer, |reader| {
-            let (id, incarnation) = (Peer::read(reader)?, incarnation(reader)?);
+            let id = Peer::read(reader)?;
+            let incarnation = incarnation(reader)?;
             let state = match reader.u8()? {
                 0 => State::Alive,
                 1 => State::Suspect,

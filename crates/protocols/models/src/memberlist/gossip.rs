@@ -98,7 +98,8 @@ impl Memberlist {
 
 /// The next tick of a regular timer. `phase` is the offset of its ticks, and shorter than `interval`.
 pub(super) fn next_tick(now: Time, interval: Duration, phase: Duration) -> Time {
-    let (interval, phase) = (interval.as_nanos() as u64, phase.as_nanos() as u64);
+    let interval = interval.as_nanos() as u64;
+    let phase = phase.as_nanos() as u64;
     let ticks = (now.nanos() + interval - phase) / interval;
     Time(ticks * interval + phase)
 }

@@ -37,7 +37,8 @@ impl Memberlist {
             return;
         }
         self.enter(LeaveStep::Intends, now + BROADCAST_TIMEOUT);
-        let (time, node) = (self.serf.clock, self.start.me);
+        let time = self.serf.clock;
+        let node = self.start.me;
         self.hear_leave(now, time, node);
         self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
     }

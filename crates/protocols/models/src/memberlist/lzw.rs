@@ -19,7 +19,9 @@ const HASH_FACTOR: u32 = 0x9e37_79b1;
 const HASH_SHIFT: u32 = 32 - TABLE_MAX.ilog2();
 
 pub(super) fn compress(plain: &[u8]) -> Vec<u8> {
-    let (mut out, mut buffer, mut buffered) = (Vec::new(), 0, 0);
+    let mut out = Vec::new();
+    let mut buffer = 0;
+    let mut buffered = 0;
     encode(plain, |code, width| {
         buffer |= code << buffered;
         buffered += width;
@@ -48,7 +50,9 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
     let Some(&first) = plain.first() else { return put(END, WIDTH_MIN) };
     // A hash table with linear probing. An entry is a code, the byte that follows, and the code for both. 0 is empty.
     let mut table = vec![0_u32; (2 * plain.len()).next_power_of_two().min(TABLE_MAX)];
-    let (mut width, mut newest, mut code) = (WIDTH_MIN, END, u32::from(first));
+    let mut width = WIDTH_MIN;
+    let mut newest = END;
+    let mut code = u32::from(first);
     for at in 1..=plain.len() {
         let byte = plain.get(at).map(|byte| u32::from(*byte));
         let pair = code << LITERAL_BITS | byte.unwrap_or_default();
@@ -78,7 +82,8 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
 pub(super) fn decompress(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     const CHUNK_BYTES: usize = 1 << 14;
     let mut decoder = Decoder::new(BitOrder::Lsb, LITERAL_BITS);
-    let (mut plain, mut rest) = (Vec::new(), compressed);
+    let mut plain = Vec::new();
+    let mut rest = compressed;
     while !decoder.has_ended() {
         let read = plain.len();
         if read > MAX_MESSAGE_BYTES {

@@ -13,7 +13,8 @@ use super::{
 impl Memberlist {
     /// Announces this node after its start.
     pub(super) fn introduce_myself(&mut self, now: Time) {
-        let (me, life) = (self.start.me, self.start.generation);
+        let me = self.start.me;
+        let life = self.start.generation;
         let member = self.member(me).with_state(State::Alive).with_incarnation(1).with_life(life);
         self.set(now, me, member);
         self.tell(MemberlistMessage::Alive {
@@ -157,7 +158,8 @@ impl Memberlist {
         let member = before.with_incarnation(incarnation);
         self.set(now, me, member);
         self.change_health(1);
-        let (incarnation, node) = (member.incarnation(), self.table.address(me));
+        let incarnation = member.incarnation();
+        let node = self.table.address(me);
         self.tell(MemberlistMessage::Alive { incarnation, node, life: member.life() });
     }
 

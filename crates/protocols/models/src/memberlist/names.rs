@@ -49,7 +49,8 @@ pub(super) fn put_name(out: &mut impl Sink, id: NodeId, pattern: &str) {
 #[inline]
 fn put_numbered(out: &mut impl Sink, id: NodeId) {
     let mut text = *b"n0000000000";
-    let (mut rest, mut first) = (id.0, text.len());
+    let mut rest = id.0;
+    let mut first = text.len();
     loop {
         first -= 1;
         text[first] = b'0' + (rest % 10) as u8;

@@ -139,7 +139,8 @@ impl Memberlist {
 
     fn continue_probe(&mut self, now: Time) {
         while let Some(probe) = self.prober.probe.as_mut().filter(|probe| probe.next <= now) {
-            let (target, sequence) = (probe.target, probe.sequence);
+            let target = probe.target;
+            let sequence = probe.sequence;
             // The deadline does not move while the node is blocked.
             probe.is_held_up = self.is_blocked && probe.stage != Stage::AskedOthers;
             if probe.is_held_up {
@@ -165,7 +166,8 @@ impl Memberlist {
     fn ping(&mut self, target: NodeId, sequence: u32) {
         let me = self.start.me;
         let ping = MemberlistMessage::Ping { sequence, to: target, from: self.table.address(me) };
-        let (member, address) = (self.member(target), self.table.address(target));
+        let member = self.member(target);
+        let address = self.table.address(target);
         if member.state() == State::Alive {
             return self.send_with_news(address, Cause::Probe, ping);
         }
@@ -185,7 +187,8 @@ impl Memberlist {
         let helpers = self.table.choose(member_choice, indirect_checks, &mut self.random, |id, state| {
             id != me && id != target && state == State::Alive
         });
-        let (from, address) = (self.table.address(me), self.table.address(target));
+        let from = self.table.address(me);
+        let address = self.table.address(target);
         if let Some(probe) = &mut self.prober.probe {
             probe.asked = helpers.len() as u32;
         }

@@ -26,9 +26,10 @@ const fn dskit(name: &'static str) -> [(&'static str, SettingValue); 4] {
 /// Tempo sets four more defaults.
 const fn tempo() -> [(&'static str, SettingValue); 8] {
     let [packets, interval, timeout, name] = dskit("tempo-{}-????????");
-    let (copies, nodes) =
-        (("retransmit_mult", SettingValue::Whole(2)), ("gossip_nodes", SettingValue::Whole(2)));
-    let (gossip, compress) = (seconds("gossip_interval", 1), ("compress", SettingValue::Flag(false)));
+    let copies = ("retransmit_mult", SettingValue::Whole(2));
+    let nodes = ("gossip_nodes", SettingValue::Whole(2));
+    let gossip = seconds("gossip_interval", 1);
+    let compress = ("compress", SettingValue::Flag(false));
     [packets, interval, timeout, name, copies, nodes, gossip, compress]
 }
 

@@ -78,7 +78,8 @@ impl Queue {
         transmissions: usize,
         into: &mut Vec<MemberlistMessage>,
     ) -> usize {
-        let (mut sent, mut again) = (0, Vec::new());
+        let mut sent = 0;
+        let mut again = Vec::new();
         while let Some(free) = room.checked_sub(overhead).filter(|&free| free > 0) {
             let longest = Reverse(u32::try_from(free).unwrap_or(u32::MAX));
             let from = Priority { sent, bytes: longest, serial: Reverse(u32::MAX) };

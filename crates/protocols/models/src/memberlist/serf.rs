@@ -153,7 +153,8 @@ impl Memberlist {
 
     /// Announces that this node has joined, or that it does not leave.
     pub(super) fn announce_join(&mut self, now: Time) {
-        let (time, node) = (self.serf.clock, self.start.me);
+        let time = self.serf.clock;
+        let node = self.start.me;
         self.hear_join(now, time, node);
         self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
     }

@@ -174,7 +174,8 @@ impl SerfState {
         let places: BTreeMap<NodeId, usize> =
             members.iter().enumerate().map(|(index, listed)| (listed.id(), index)).collect();
         for _ in 0..read_map(reader)? {
-            let (id, time) = (read_name(reader, names)?, read_u32(reader)?);
+            let id = read_name(reader, names)?;
+            let time = read_u32(reader)?;
             match places.get(&id) {
                 Some(&index) => members[index].member.time = time,
                 None => {

@@ -203,7 +203,8 @@ mod tests {
     /// One of three servers looks for the only helper. It draws 9 times among three members, and misses it with (2/3)⁹ = 2.6 %.
     #[test]
     fn only_draws_can_miss_a_member_of_a_small_cluster() {
-        let (mut table, mut random) = (MemberlistTable::default(), generator(1));
+        let mut table = MemberlistTable::default();
+        let mut random = generator(1);
         table.load(3, &mut random);
         let mut misses = |choice| {
             let mut choose = || table.choose(choice, 3, &mut random, |id, _| id == NodeId(2));
@@ -215,7 +216,8 @@ mod tests {
 
     #[test]
     fn each_round_probes_everyone_else_once_and_forgets_members_that_died_or_left() {
-        let (mut table, mut random) = (MemberlistTable::default(), generator(1));
+        let mut table = MemberlistTable::default();
+        let mut random = generator(1);
         table.load(50, &mut random);
         let me = NodeId(7);
         let mut round = |table: &mut MemberlistTable, now, count| {

@@ -93,12 +93,14 @@ mod tests {
 
     /// A table in which a share of the members has restarted, and events with random payloads.
     fn state(nodes: usize, restarted: f64, events: u64, serf: bool) -> PushPull {
-        let (mut table, mut random) = (MemberlistTable::default(), generator(5));
+        let mut table = MemberlistTable::default();
+        let mut random = generator(5);
         table.load(nodes, &mut random);
         let mut members = table.list();
         for listed in &mut members {
             if random.random_bool(restarted) {
-                let [incarnation, life] = [random.random_range(1..6), random.random_range(0..3)];
+                let incarnation = random.random_range(1..6);
+                let life = random.random_range(0..3);
                 let time = random.random_range(1..3 * nodes as u32);
                 listed.member = Member::new(State::Alive, incarnation, life, time);
             }

@@ -73,13 +73,16 @@ impl Memberlist {
         count: usize,
         may: impl Fn(&MemberlistTable, NodeId, State) -> bool,
     ) -> Vec<NodeId> {
-        let (me, table) = (self.start.me, &self.table);
+        let me = self.start.me;
+        let table = &self.table;
         let may = |id, state| id != me && may(table, id, state);
-        let (routing, choice) = (self.config.zone_routing, self.config.member_choice);
+        let routing = self.config.zone_routing;
+        let choice = self.config.member_choice;
         let Some(zones) = self.zones.as_deref().filter(|zones| routing.applies(zones, table)) else {
             return table.choose(choice, count, &mut self.random, may);
         };
-        let (own, is_bridge) = (zones.zone(me), zones.is_bridge(me));
+        let own = zones.zone(me);
+        let is_bridge = zones.is_bridge(me);
         let mut chosen = Vec::with_capacity(count);
         if is_bridge {
             let bridges = zones.bridges_outside(own).filter(|&id| may(id, table.member(id).state()));

@@ -41,7 +41,8 @@ impl Valkey {
         if self.is_primary() || primary.health != Health::Failed {
             return;
         }
-        let (now_ms, timeout) = (i64::from(now), i64::from(self.timeout));
+        let now_ms = i64::from(now);
+        let timeout = i64::from(self.timeout);
         let silent_for = now_ms - i64::from(primary.heard) - timeout;
         let factor = settings.replica_validity_factor as i64;
         if factor > 0 && silent_for > REPLICATION_PING + timeout * factor {

@@ -105,7 +105,8 @@ impl BusMessage {
 
 impl Wire for BusMessage {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
-        let (before, sizes) = (out.len(), self.sizes());
+        let before = out.len();
+        let sizes = self.sizes();
         out.push(self.kind());
         let Sender { life, epoch, config_epoch, primary } = self.sender;
         [life, epoch, config_epoch, primary.0].into_iter().for_each(|number| put_varint(out, number.into()));

@@ -13,7 +13,8 @@ impl ShardLayout {
     /// Divides nodes into shards with this number of replicas. The nodes with the lowest numbers are the primaries. `zones` has the zone of each
     /// node. The nodes of a shard are in different zones, as far as possible.
     pub fn new(zones: &[u8], replicas: usize) -> Self {
-        let (nodes, count) = (zones.len(), (zones.len() / (replicas + 1)).max(1));
+        let nodes = zones.len();
+        let count = (zones.len() / (replicas + 1)).max(1);
         let mut members: Vec<_> = (0..count as u32).map(|node| vec![NodeId(node)]).collect();
         // The other nodes of each zone, the highest number first.
         let mut free = vec![Vec::new(); zones.iter().max().map_or(0, |last| usize::from(*last) + 1)];

@@ -37,14 +37,15 @@ fn an_idle_period_has_two_messages_per_ordered_pair() {
 #[test]
 fn each_observer_detects_a_crash_in_the_expected_time() {
     let timing = Timing::default();
-    let (period, timeout) = (timing.protocol_period, timing.probe_timeout);
+    let period = timing.protocol_period;
+    let timeout = timing.probe_timeout;
     let mut world = warm(100);
     world.run(Duration::from_millis(123));
     let crashed = world.now;
     world.crash(50);
     world.run(seconds(12));
-    let (suspected, dead) =
-        (world.times(Event::Suspected(NodeId(50))), world.times(Event::DeclaredDead(NodeId(50))));
+    let suspected = world.times(Event::Suspected(NodeId(50)));
+    let dead = world.times(Event::DeclaredDead(NodeId(50)));
     assert_eq!((suspected.len(), dead.len(), world.alarms()), (99, 99, 198));
     let earliest = timeout - DELAY;
     let mut waited = 0.0;
@@ -65,7 +66,8 @@ fn the_cluster_works_after_any_single_death() {
         world.crash(victim);
         world.run(seconds(8));
         assert_eq!(only(&world.statuses(victim)), Status::Dead);
-        let (writer, next) = ((victim + 1) % 6, (victim + 2) % 6);
+        let writer = (victim + 1) % 6;
+        let next = (victim + 2) % 6;
         world.put(writer, "k1");
         world.run(seconds(1));
         assert_eq!(only(&world.versions(writer)), BOOTED + 1);

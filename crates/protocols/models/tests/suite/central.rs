@@ -27,7 +27,8 @@ fn an_idle_period_has_one_report_and_one_answer_per_member() {
 #[test]
 fn the_coordinator_detects_a_crash_in_the_expected_time_and_the_others_one_period_later() {
     let timing = Timing::default();
-    let (period, earliest) = (timing.protocol_period, timing.probe_timeout + DELAY);
+    let period = timing.protocol_period;
+    let earliest = timing.probe_timeout + DELAY;
     let mut waited = 0.0;
     for victim in 1..100 {
         let mut world = warm(100);
@@ -35,8 +36,8 @@ fn the_coordinator_detects_a_crash_in_the_expected_time_and_the_others_one_perio
         world.crash(victim);
         world.run(seconds(12));
         let member = NodeId(victim);
-        let (suspected, dead) =
-            (world.times(Event::Suspected(member)), world.times(Event::DeclaredDead(member)));
+        let suspected = world.times(Event::Suspected(member));
+        let dead = world.times(Event::DeclaredDead(member));
         assert_eq!((suspected.len(), dead.len(), world.alarms()), (1, 99, 100));
         let after = suspected[&NodeId(0)] - crashed;
         assert!(earliest <= after && after <= earliest + period, "{after:?}");

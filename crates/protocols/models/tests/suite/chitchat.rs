@@ -17,7 +17,8 @@ fn joined(count: u32, config: &ChitchatConfig) -> World<Chitchat> {
 
 /// The time from the crash of a node until all others have declared it dead.
 fn detection(world: &mut World<Chitchat>, victim: u32) -> Duration {
-    let (crashed, others) = (world.now, world.live().count() - 1);
+    let crashed = world.now;
+    let others = world.live().count() - 1;
     world.crash(victim);
     world.run(seconds(60));
     let times = world.times(Event::DeclaredDead(NodeId(victim)));
@@ -89,7 +90,8 @@ fn twice_the_threshold_doubles_the_detection_time() {
         world.run(seconds(600));
         detection(&mut world, 7).as_secs_f64()
     };
-    let (once, twice) = (after(8.0), after(16.0));
+    let once = after(8.0);
+    let twice = after(16.0);
     assert!((1.6..2.2).contains(&(twice / once)), "{once} s and {twice} s");
 }
 

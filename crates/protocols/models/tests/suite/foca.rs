@@ -38,7 +38,8 @@ fn all_nodes_learn_of_a_death_in_the_expected_time() {
     world.run(seconds(40));
     assert_eq!(only(&world.statuses(7)), Status::Dead);
     let first = |event| *world.times(event).values().min().expect("somebody noticed");
-    let (suspected, dead) = (first(Event::Suspected(NodeId(7))), first(Event::DeclaredDead(NodeId(7))));
+    let suspected = first(Event::Suspected(NodeId(7)));
+    let dead = first(Event::DeclaredDead(NodeId(7)));
     // Each node probes all members within 49 periods. So the longest time without a probe of a member is far
     // shorter.
     assert!(suspected - crashed < seconds(15), "{:?}", suspected - crashed);
@@ -112,7 +113,8 @@ fn plumtree_sends_a_fraction_of_the_copies_that_corrosion_sends_by_default() {
 fn nodes_collect_writes_for_500_ms_before_they_push_them() {
     let settings = FocaSettings { broadcast: BroadcastMethod::Push, ..FocaSettings::default() };
     let mut world = World::<Foca>::warm(60, &FocaConfig { settings, nodes: 60 }, 1);
-    let (mut first, mut last) = (Vec::new(), Vec::new());
+    let mut first = Vec::new();
+    let mut last = Vec::new();
     for writer in 0..60 {
         let start = world.now;
         world.put(writer, "key");

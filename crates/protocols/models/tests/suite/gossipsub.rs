@@ -141,7 +141,8 @@ fn idontwant_saves_copies_of_long_messages() {
         publish(&mut world, 7, bytes);
         world.count(seconds(2), &[Cause::Delta])
     };
-    let (all, few) = (copies(0, 2_000), copies(1_000, 2_000));
+    let all = copies(0, 2_000);
+    let few = copies(1_000, 2_000);
     assert!(3 * few < 2 * all, "{few} of {all} copies are left");
     assert_eq!(copies(1_000, 900), all);
 }

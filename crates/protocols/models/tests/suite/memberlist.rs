@@ -40,7 +40,8 @@ fn read(messages: &str) -> impl Iterator<Item = (usize, Vec<u8>)> {
 
 #[test]
 fn messages_equal_those_of_the_go_library() {
-    let (mut messages, mut tables) = (0, 0);
+    let mut messages = 0;
+    let mut tables = 0;
     for (plain_bytes, wire) in sent_by_go() {
         let packet = MemberlistPacket::decode(&wire).expect("a message of the Go library");
         let mut ours = Vec::new();
@@ -130,7 +131,8 @@ fn a_death_is_declared_within_the_suspicion_timeouts() {
         world.run(seconds(60));
         assert_eq!(only(&world.statuses(7)), Status::Dead);
         let first = |event| *world.times(event).values().min().expect("somebody noticed");
-        let (suspected, dead) = (first(Event::Suspected(NodeId(7))), first(Event::DeclaredDead(NodeId(7))));
+        let suspected = first(Event::Suspected(NodeId(7)));
+        let dead = first(Event::DeclaredDead(NodeId(7)));
         // Two confirmations reduce the timeout from six times the minimum to the minimum.
         let shortest = Duration::from_secs_f64(4.0 * f64::from(nodes).log10());
         let lasted = dead - suspected;
@@ -363,7 +365,8 @@ fn a_delayed_node_probes_once_for_all_missed_ticks_and_then_at_the_usual_times()
         node
     });
     let at = |seconds| Time::ZERO + Duration::from_secs_f64(seconds);
-    let (end, delay) = (at(15.0), at(5.0)..at(8.4));
+    let end = at(15.0);
+    let delay = at(5.0)..at(8.4);
     let mut probes = Vec::new();
     while let Some(due) = nodes[0].poll_timeout().filter(|due| *due < end) {
         let now = if delay.contains(&due) { delay.end } else { due };

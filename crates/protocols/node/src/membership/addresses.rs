@@ -78,7 +78,8 @@ mod tests {
     proptest! {
         #[test]
         fn it_is_a_map(steps in proptest::collection::vec((0u32..20, 0u8..4, 0u16..3), 0..60)) {
-            let (mut addresses, mut map) = (Addresses::default(), BTreeMap::new());
+            let mut addresses = Addresses::default();
+            let mut map = BTreeMap::new();
             for (number, ip, port) in steps {
                 let ip = ["10.0.0.1", "0.0.0.0", "::1", "fd00::7"][usize::from(ip)].parse().expect("a literal address");
                 let address = SocketAddr::new(ip, port);

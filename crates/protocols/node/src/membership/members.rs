@@ -185,7 +185,8 @@ mod tests {
 
     #[test]
     fn tables_with_equal_states_have_equal_hashes_whatever_their_past() {
-        let (mut one, mut two) = (Members::new(false), Members::new(false));
+        let mut one = Members::new(false);
+        let mut two = Members::new(false);
         for member in (0..50).map(NodeId) {
             one.merge(member, MemberState::alive(1));
         }

@@ -121,7 +121,8 @@ mod tests {
             let mut sparse = MemberTable::all_alive(roster);
             let mut dense = MemberTable::Dense(vec![MemberState::first_of_generation(0); roster as usize]);
             for (number, state) in said {
-                let (member, state) = (NodeId(number), MemberState::from_wire(state));
+                let member = NodeId(number);
+                let state = MemberState::from_wire(state);
                 sparse.set(member, state);
                 dense.set(member, state);
                 prop_assert_eq!(sparse.numbers(), dense.numbers());

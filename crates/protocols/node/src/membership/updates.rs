@@ -67,7 +67,8 @@ impl Membership {
         if self.link_queue.is_empty() || cx.links.bit(to) == 0 {
             return;
         }
-        let (link, most) = (cx.links.bit(to), updates_per_message(cx, to));
+        let link = cx.links.bit(to);
+        let most = updates_per_message(cx, to);
         loop {
             let mut updates = self.link_queue.take_for(link, most);
             if updates.is_empty() {
@@ -93,7 +94,8 @@ impl Membership {
     /// Sends updates along the eager links of the tree immediately, as far as the budget allows. All eager links together cost half a
     /// message. Other partners receive the updates with the next message that they get anyway.
     pub(crate) fn send_along_tree(&mut self, cx: &mut Context) {
-        let (period, eager) = (cx.config.protocol_period, cx.links.eager());
+        let period = cx.config.protocol_period;
+        let eager = cx.links.eager();
         if eager == 0 || self.link_queue.is_empty() || self.budget.next(period, Cost::Tree) > cx.now {
             return;
         }

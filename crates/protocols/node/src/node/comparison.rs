@@ -33,7 +33,8 @@ impl Node {
     pub(super) fn compare(&mut self, from: NodeId, salt: u16, theirs: Check) {
         let cx = &mut self.cx;
         let mine = cx.check(salt);
-        let (members_differ, state_differs) = (mine.members != theirs.members, mine.state != theirs.state);
+        let members_differ = mine.members != theirs.members;
+        let state_differs = mine.state != theirs.state;
         if !members_differ {
             cx.members_divergence.agreed(cx.now);
         }
@@ -94,7 +95,8 @@ impl Node {
 
     /// A peer's state differs. Returns whether gossip will not repair that.
     fn state_needs_repair(&mut self) -> bool {
-        let (quiet, every) = (quiet(&self.cx), state_every(&self.cx));
+        let quiet = quiet(&self.cx);
+        let every = state_every(&self.cx);
         self.cx.state_divergence.differs(self.cx.now);
         self.cx.state_divergence.needs_repair(self.cx.now, quiet, every)
     }

@@ -36,7 +36,8 @@ impl Node {
             }
         }
         self.membership.send_along_tree(&mut self.cx);
-        let (behind, eager) = (self.membership.behind(), self.cx.links.eager());
+        let behind = self.membership.behind();
+        let eager = self.cx.links.eager();
         // If there is a tree, partners outside it receive updates with the next message that they get anyway.
         let told = if eager == 0 { behind } else { behind & eager };
         let mut waiting = self.cx.connected_partners();

@@ -74,7 +74,8 @@ impl Node {
         dense: &[MemberState],
         updates: &[Update],
     ) {
-        let (cx, end) = (&mut self.cx, first.saturating_add(u32::try_from(dense.len()).unwrap_or(u32::MAX)));
+        let cx = &mut self.cx;
+        let end = first.saturating_add(u32::try_from(dense.len()).unwrap_or(u32::MAX));
         let known = cx.members.states(first..end).into_iter().chain(repeat(MemberState::UNKNOWN));
         for ((member, said), known) in (first..end).map(NodeId).zip(dense).zip(known) {
             // Most states are known already. This node always looks at its own state.

@@ -53,7 +53,8 @@ impl Node {
     }
 
     fn receive(&mut self, from: NodeId, body: Body) {
-        let (cx, replication) = (&mut self.cx, &mut self.replication);
+        let cx = &mut self.cx;
+        let replication = &mut self.replication;
         match body {
             Body::Hello(theirs) => {
                 if let Some((mine, log_end)) = cx.links.received_hello(from, &theirs, NODES as usize) {
@@ -76,7 +77,8 @@ impl Node {
 
     /// Runs the timers, and a gossip round.
     fn tick(&mut self, now: Time) {
-        let (cx, replication) = (&mut self.cx, &mut self.replication);
+        let cx = &mut self.cx;
+        let replication = &mut self.replication;
         cx.now = now;
         replication.request_next(cx);
         replication.request_missing(cx);

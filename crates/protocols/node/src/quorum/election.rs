@@ -364,11 +364,13 @@ impl ElectionState {
 
     /// Counts the votes for this node's own wave.
     fn count(&mut self, cx: &mut Context) {
-        let (me, electorate) = (cx.start.me, cx.members.electorate());
+        let me = cx.start.me;
+        let electorate = cx.members.electorate();
         let Some((candidacy, echo)) = self.wave.as_ref().filter(|(candidacy, _)| candidacy.by == me) else {
             return;
         };
-        let (candidacy, votes) = (*candidacy, echo.total());
+        let candidacy = *candidacy;
+        let votes = echo.total();
         let is_majority = votes.count as usize * 2 > electorate;
         let plausible = votes.term <= self.heard.saturating_add(TERM_STEP_MAX);
         if plausible {

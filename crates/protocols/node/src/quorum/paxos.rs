@@ -248,7 +248,8 @@ impl Consensus {
             return;
         };
         let wave = PaxosPhase { ballot: Ballot { number: next, by: cx.start.me }, accept: false };
-        let (electorate, generations) = (electorate(cx), cx.members.generations());
+        let electorate = electorate(cx);
+        let generations = cx.members.generations();
         (sweep.wave, sweep.generations) = (Some(wave), generations);
         sweep.attempts += 1;
         sweep.until = cx.now + sweep.patience(interval);
@@ -389,7 +390,8 @@ impl Consensus {
     /// Counts the promises for this node's own ballot. After the promises of a majority it asks to accept a value, and a value that a majority
     /// accepted is settled.
     fn count(&mut self, cx: &mut Context, number: u64) {
-        let (electorate, generations) = (cx.members.electorate(), cx.members.generations());
+        let electorate = cx.members.electorate();
+        let generations = cx.members.generations();
         let Some(slot) = self.open_slot(number) else { return };
         let (Some(sweep), Some((wave, echo))) = (&mut slot.sweep, &slot.wave) else { return };
         let wave = *wave;

@@ -41,7 +41,8 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
                 (cx, quorum)
             })
             .collect();
-        let (mut random, mut under_way) = (generator(seed), VecDeque::new());
+        let mut random = generator(seed);
+        let mut under_way = VecDeque::new();
         let mut leads = [false; NODES as usize];
         let mut reigns = 0;
         for step in 0..6_000u32 {

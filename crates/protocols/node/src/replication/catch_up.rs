@@ -104,7 +104,8 @@ impl Replication {
     /// flow control for anti-entropy protocols", 2008, without the flow control).
     pub(crate) fn handle_digest(&mut self, cx: &mut Context, from: NodeId, theirs: &Digest) {
         let versions = self.compare_versions(theirs);
-        let (mut lacking_here, mut lacking_there) = (Vec::new(), Vec::new());
+        let mut lacking_here = Vec::new();
+        let mut lacking_there = Vec::new();
         for &(writer, mine, theirs) in &versions {
             match mine.cmp(&theirs) {
                 Ordering::Less => lacking_here.push((writer, mine)),
@@ -150,7 +151,8 @@ impl Replication {
     /// The writers whose versions may differ, ascending, with this node's version and the peer's.
     fn compare_versions(&self, theirs: &Digest) -> Vec<(NodeId, u64, u64)> {
         let mine = self.store.state();
-        let (first, end) = (NodeId(theirs.first), NodeId(theirs.end));
+        let first = NodeId(theirs.first);
+        let end = NodeId(theirs.end);
         if let Some(state) = theirs.versions.began_as(mine) {
             // All writers without a change since the start have equal versions.
             let changed = mine.changed(first, end).iter().chain(state.changed(first, end));

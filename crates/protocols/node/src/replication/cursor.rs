@@ -191,7 +191,8 @@ impl Replication {
         let link = cx.links.bit(to);
         let Some(cursor) = self.cursors.get_mut(to).filter(|_| cx.links.has_greeted(to)) else { return };
         while let Some(mut position) = cursor.position.filter(|position| *position < end) {
-            let (mut entries, mut bytes) = (Vec::new(), 0);
+            let mut entries = Vec::new();
+            let mut bytes = 0;
             while position < end && bytes < CHUNK_BYTES {
                 // A later write of the same key may have replaced this one. It follows further on in the log.
                 if let Some(entry) = self.log.read(position, link).and_then(|dot| self.store.entry(dot)) {

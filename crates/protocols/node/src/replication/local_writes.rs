@@ -74,7 +74,8 @@ impl Replication {
     fn write_now(&mut self, cx: &mut Context, write: LocalWrite) {
         let LocalWrite { number, key, value } = write;
         let refused = |refusal| Event::Refused { number, refusal };
-        let (me, generation) = (cx.start.me, cx.start.generation);
+        let me = cx.start.me;
+        let generation = cx.start.generation;
         let floor = u64::from(generation) << COUNTER_BITS;
         if let Some(refusal) = Refusal::check(&key, value.as_deref().unwrap_or_default()) {
             return cx.emit(refused(refusal));

@@ -109,7 +109,8 @@ mod tests {
         missing.add(WRITER, 2, 3, NodeId(1), Time(10));
         missing.add(WRITER, 2, 5, NodeId(2), Time(12));
         missing.add(WRITER, 2, 4, NodeId(3), Time(8));
-        let (lacking, up) = (|_| 2, |peer| peer != NodeId(2));
+        let lacking = |_| 2;
+        let up = |peer| peer != NodeId(2);
         assert!(missing.due(Time(9), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
         assert_eq!(missing.due(Time(10), Duration::ZERO, TIMEOUT, lacking, up), [(NodeId(1), vec![WRITER])]);
         let again = missing.next_deadline().expect("the peer may not answer");
@@ -136,12 +137,14 @@ mod tests {
 
     #[test]
     fn the_node_does_not_request_writes_that_are_under_way_from_a_busy_writer() {
-        let (mut missing, up) = (Missing::default(), |_| true);
+        let mut missing = Missing::default();
+        let up = |_| true;
         let patience = Duration::from_millis(100);
         let at = |ms| Time(ms * 1_000_000);
         // Each write is announced 60 ms before it arrives.
         for counter in 1_u64..100 {
-            let (now, version) = (at(10 * counter), counter.saturating_sub(6));
+            let now = at(10 * counter);
+            let version = counter.saturating_sub(6);
             missing.add(WRITER, version, counter, NodeId(1), now + patience);
             assert!(missing.due(now, patience, TIMEOUT, |_| version, up).is_empty(), "at {counter}");
         }

@@ -39,7 +39,8 @@ impl Replication {
         if !uses_tree(cx) || cx.stage != Stage::Running {
             return;
         }
-        let (me, writes) = (cx.start.me, self.log.end());
+        let me = cx.start.me;
+        let writes = self.log.end();
         let tree = self.tree.get_or_insert_default();
         let is_due = tree.is_due(cx.now, writes, 0) && {
             let rank = cx.members.iter().take(ROOTS).position(|member| member == me);
@@ -158,11 +159,13 @@ impl Replication {
     /// Writes arrived that a peer passes on to everyone. Each is applied only if the earlier ones of its writer are known, because one
     /// version per writer could not describe a gap. The sender has the missing ones, so this node requests them.
     pub(crate) fn handle_rumors(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) {
-        let (mut has_gap, mut any_new) = (false, false);
+        let mut has_gap = false;
+        let mut any_new = false;
         for run in entries.chunk_by(|one, next| one.dot.writer == next.dot.writer) {
             let writer = run[0].dot.writer;
             let before = self.store.version(writer);
-            let (mut known, mut version) = (0, before);
+            let mut known = 0;
+            let mut version = before;
             while run.get(known).is_some_and(|entry| entry.dot.counter <= version.saturating_add(1)) {
                 version = version.max(run[known].dot.counter);
                 known += 1;

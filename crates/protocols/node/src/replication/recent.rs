@@ -42,7 +42,8 @@ mod tests {
     /// Writes at many times, with long gaps now and then.
     #[test]
     fn the_recent_writes_are_those_of_the_window_except_for_one_part_of_it() {
-        let (mut recent, mut applied) = (Recent::default(), Vec::new());
+        let mut recent = Recent::default();
+        let mut applied = Vec::new();
         let mut now = 10_000;
         for step in 0..5_000u64 {
             now += [1, 7, 40, 0][step as usize % 4] + if step % 600 == 0 { 2 * WINDOW } else { 0 };

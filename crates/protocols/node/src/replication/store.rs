@@ -60,7 +60,8 @@ impl NodeStore {
             return vec![false; run.len()];
         }
         let mut log = LogBuilder::new(self.log(writer), run.len());
-        let (mut version, mut has_swept) = (before, false);
+        let mut version = before;
+        let mut has_swept = false;
         let mut new = vec![false; run.len()];
         for (entry, new) in run.iter().zip(&mut new) {
             // Each sweep takes a pass over the whole log, so only one is allowed in a message.
@@ -259,7 +260,8 @@ mod tests {
 
     #[test]
     fn a_state_received_write_by_write_equals_that_of_a_warm_boot() {
-        let (mut booted, mut learned) = (NodeStore::default(), NodeStore::default());
+        let mut booted = NodeStore::default();
+        let mut learned = NodeStore::default();
         booted.load(warm());
         for entry in &warm().warm.entries {
             let one = std::slice::from_ref(entry);

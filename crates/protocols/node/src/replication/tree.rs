@@ -263,7 +263,8 @@ mod tests {
 
     #[test]
     fn if_two_nodes_choose_each_other_the_farther_one_keeps_its_parent() {
-        let (mut one, mut other) = (Tree::default(), Tree::default());
+        let mut one = Tree::default();
+        let mut other = Tree::default();
         for (tree, peer) in [(&mut one, 2), (&mut other, 1)] {
             receive(tree, 9, wave(0, 9, 0));
             receive(tree, peer, wave(0, 9, 1));

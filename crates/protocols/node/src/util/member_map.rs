@@ -79,7 +79,8 @@ mod tests {
     proptest! {
         #[test]
         fn it_is_a_map(steps in proptest::collection::vec((0u32..20, proptest::option::of(any::<u8>())), 0..200)) {
-            let (mut map, mut model) = (MemberMap::default(), BTreeMap::new());
+            let mut map = MemberMap::default();
+            let mut model = BTreeMap::new();
             for (member, value) in steps {
                 let member = NodeId(member);
                 match value {

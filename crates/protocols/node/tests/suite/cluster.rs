@@ -13,7 +13,8 @@ fn a_crash_is_suspected_in_time_and_everyone_declares_it_and_nobody_else_dead() 
     world.run(Duration::from_secs(20));
     assert!(world.events.is_empty(), "nothing happens in a healthy cluster: {:?}", world.events);
 
-    let (victim, crashed_at) = (NodeId(7), world.now);
+    let victim = NodeId(7);
+    let crashed_at = world.now;
     world.crash(victim);
     world.run(Duration::from_secs(25));
     let suspected = world.events.iter().find(|(_, _, event)| *event == Event::Suspected(victim));

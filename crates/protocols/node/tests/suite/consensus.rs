@@ -25,7 +25,8 @@ fn propose(slot: u64, value: u8) -> Command {
 
 /// The nodes that settled each slot. Asserts that no node settled a slot twice, and that no two nodes settled on different values.
 fn settled(world: &World) -> BTreeMap<u64, BTreeSet<NodeId>> {
-    let (mut nodes, mut values) = (BTreeMap::<u64, BTreeSet<NodeId>>::new(), BTreeMap::new());
+    let mut nodes = BTreeMap::<u64, BTreeSet<NodeId>>::new();
+    let mut values = BTreeMap::new();
     for &(at, node, event) in &world.events {
         if let Event::Settled { slot, value } = event {
             assert!(nodes.entry(slot).or_default().insert(node), "{node} settled {slot} again at {at:?}");
@@ -67,7 +68,8 @@ fn others_settle_the_value_of_a_dead_proposer() {
 fn a_minority_settles_nothing_and_learns_what_the_majority_settled() {
     let mut world = World::warm(50, &Config::default());
     world.run(seconds(5));
-    let (few, many) = (ids(0..20), ids(20..50));
+    let few = ids(0..20);
+    let many = ids(20..50);
     world.cut(&few, &many);
     world.cut(&many, &few);
     world.command(NodeId(3), propose(1, 3));

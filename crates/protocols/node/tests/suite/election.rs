@@ -26,7 +26,8 @@ fn ids(range: std::ops::Range<u32>) -> Vec<NodeId> {
 /// The leader that each node follows, by its events so far. Asserts that terms rise and that no two live nodes lead at the same time.
 /// `crashed` lists the times of crashes, ascending.
 fn followed(world: &World, crashed: &[(NodeId, Time)]) -> BTreeMap<NodeId, NodeId> {
-    let (mut followed, mut latest) = (BTreeMap::new(), 0);
+    let mut followed = BTreeMap::new();
+    let mut latest = 0;
     let mut crashed = crashed.iter().peekable();
     for &(at, node, event) in &world.events {
         while let Some((gone, _)) = crashed.next_if(|(_, when)| *when <= at) {

@@ -27,7 +27,8 @@ fn a_partition_heals_within_seconds_whichever_way_it_was_cut() {
         for (out, back) in [(true, false), (false, true), (true, true)] {
             let mut world = World::warm(60, &config);
             world.run(Duration::from_secs(10));
-            let (few, many) = (ids(0..6), ids(6..60));
+            let few = ids(0..6);
+            let many = ids(6..60);
             if out {
                 world.cut(&few, &many);
             }
@@ -145,7 +146,8 @@ fn nobody_is_suspected_if_two_nodes_reach_each_other_only_through_others() {
         for count in [3, 4, 5, 10] {
             let mut world = World::warm(count, &config);
             world.run(Duration::from_secs(10));
-            let (one, two) = (NodeId(1), NodeId(2));
+            let one = NodeId(1);
+            let two = NodeId(2);
             world.cut(&[one], &[two]);
             world.cut(&[two], &[one]);
             world.run(Duration::from_secs(30));

@@ -229,7 +229,8 @@ fn a_node_that_always_wakes_late_probes_less_and_suspects_nobody() {
     for (lifeguard, suspects) in [(Lifeguard::ALL, false), (Lifeguard::OFF, true)] {
         let mut node = node(lifeguard);
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
-        let (mut probes, mut accused) = (0, false);
+        let mut probes = 0;
+        let mut accused = false;
         // For a minute the node wakes 200 ms after each planned time, and no answer arrives.
         while let Some(now) = node.poll_timeout().map(|at| at + ms(200).since(Time::ZERO)) {
             if now > ms(60_000) {
@@ -312,7 +313,8 @@ fn many_updates_take_few_messages_of_their_own_and_ride_on_probes() {
     let is_probe = |output: &Output<Message>| {
         matches!(output, Output::Send { message: Message { body: Body::Ping { .. }, .. }, .. })
     };
-    let (mut own, mut riding) = (0, 0);
+    let mut own = 0;
+    let mut riding = 0;
     // For 20 s a peer sends every 100 ms that the member has restarted.
     for at in (100..20_000).step_by(100) {
         let standing = MemberState::first_of_generation(at as u32 / 100);
@@ -372,7 +374,8 @@ fn false_deaths(lifeguard: Lifeguard) -> usize {
 
 #[test]
 fn blocked_members_declare_healthy_ones_dead_without_lifeguard() {
-    let (swim, guarded) = (false_deaths(Lifeguard::OFF), false_deaths(Lifeguard::ALL));
+    let swim = false_deaths(Lifeguard::OFF);
+    let guarded = false_deaths(Lifeguard::ALL);
     assert!(swim >= 5, "each blocked one accuses somebody, and hears no refutation: {swim}");
     assert_eq!(guarded, 0);
 }

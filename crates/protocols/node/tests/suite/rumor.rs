@@ -26,7 +26,9 @@ fn last_arrivals(dissemination: Dissemination) -> Vec<f64> {
     let mut world = World::warm(NODES, &config);
     world.run(4 * PERIOD);
     let times = (0..WRITES).map(|number| {
-        let (writer, written_at, before) = (NodeId(number * 7 % NODES), world.now, world.events.len());
+        let writer = NodeId(number * 7 % NODES);
+        let written_at = world.now;
+        let before = world.events.len();
         world.command(writer, put("k1"));
         world.run(Duration::from_millis(35 * PERIOD.as_millis() as u64 + 1_237));
         let is_arrival = |event: &Event| matches!(event, Event::Applied(dot) if dot.writer == writer);

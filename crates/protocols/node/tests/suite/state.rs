@@ -40,7 +40,8 @@ fn a_write_that_arrives_with_one_that_it_superseded_is_in_no_conflict() {
         let mut world = World::warm(12, &config);
         world.typed = true;
         world.run(seconds(5));
-        let (few, many) = ([NodeId(11)], (0..11).map(NodeId).collect::<Vec<_>>());
+        let few = [NodeId(11)];
+        let many = (0..11).map(NodeId).collect::<Vec<_>>();
         world.cut(&few, &many);
         world.cut(&many, &few);
         let before = world.events.len();
@@ -100,7 +101,8 @@ fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
 fn a_deleted_key_does_not_return_however_long_a_node_was_away() {
     for config in configs() {
         let mut world = World::warm(12, &config);
-        let (away, rest) = ([NodeId(11)], (0..11).map(NodeId).collect::<Vec<_>>());
+        let away = [NodeId(11)];
+        let rest = (0..11).map(NodeId).collect::<Vec<_>>();
         world.run(seconds(5));
         world.cut(&away, &rest);
         world.cut(&rest, &away);

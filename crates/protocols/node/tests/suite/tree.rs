@@ -12,7 +12,8 @@ const NODES: u32 = 100;
 /// for each node that lacked it.
 fn spread(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>, f64) {
     let live = world.live().count();
-    let (before, values) = (world.events.len(), world.values);
+    let before = world.events.len();
+    let values = world.values;
     let mut written = Vec::new();
     for number in 0..writes {
         let writer = NodeId(number * 7 % 50);
@@ -50,7 +51,8 @@ fn along_a_tree_each_node_receives_a_write_once_and_immediately() {
 /// Writes at short intervals, so that several writes are under way at any time. Returns the sorted times until all nodes had each write, and the
 /// number of values sent for each node that lacked it.
 fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>, f64) {
-    let (before, values) = (world.events.len(), world.values);
+    let before = world.events.len();
+    let values = world.values;
     for number in 0..writes {
         world.command(NodeId(number * 37 % NODES), put(&format!("k{number}")));
         world.run(interval);

@@ -2,7 +2,10 @@ use super::*;
 
 /// A and B did not see each other, C saw both, and D saw no other write.
 fn shared_writes(reports: &[(Dot, Dot)]) -> crate::Conflicts {
-    let [a, b, c, d] = [dot(0, 1), dot(1, 1), dot(1, 2), dot(2, 1)];
+    let a = dot(0, 1);
+    let b = dot(1, 1);
+    let c = dot(1, 2);
+    let d = dot(2, 1);
     let mut recorder = recorder(&[]);
     for (writer, at) in [(0, 2_000), (1, 2_001), (1, 2_200), (2, 2_150)] {
         recorder.intend(NodeId(writer), ms(at), &"@h0".into());
@@ -27,7 +30,10 @@ fn shared_writes(reports: &[(Dot, Dot)]) -> crate::Conflicts {
 
 #[test]
 fn a_conflict_includes_the_writes_that_each_side_superseded() {
-    let [a, b, c, d] = [dot(0, 1), dot(1, 1), dot(1, 2), dot(2, 1)];
+    let a = dot(0, 1);
+    let b = dot(1, 1);
+    let c = dot(1, 2);
+    let d = dot(2, 1);
     // The concurrent pairs are (A, B), and D with each of the others.
     let counts = |reports: &[(Dot, Dot)]| {
         let found = shared_writes(reports);
@@ -45,7 +51,8 @@ fn a_conflict_includes_the_writes_that_each_side_superseded() {
 /// B saw A, but the clock of A's host is ahead. By their times B was made first.
 #[test]
 fn causality_does_not_depend_on_clocks() {
-    let [a, b] = [dot(0, 1), dot(1, 1)];
+    let a = dot(0, 1);
+    let b = dot(1, 1);
     let mut recorder = recorder(&[]);
     for (writer, at) in [(0, 2_050), (1, 2_010)] {
         recorder.intend(NodeId(writer), ms(at), &"@h0".into());
@@ -58,7 +65,8 @@ fn causality_does_not_depend_on_clocks() {
 /// A and B write the same key and do not see each other. C receives only A's write.
 #[test]
 fn a_lost_write_is_in_no_conflict() {
-    let [a, b] = [dot(0, 1), dot(1, 1)];
+    let a = dot(0, 1);
+    let b = dot(1, 1);
     let concurrent = |faults: &[(FaultKind, u32)], then: &dyn Fn(&mut Recorder)| {
         let mut recorder = faulty(faults);
         for writer in [0, 1] {

@@ -42,7 +42,8 @@ fn normal(chance: &mut Random) -> f64 {
 /// Repeats both versions until all metrics are decided, at most 10 times. Returns the answers and the number of runs.
 fn decide(wire: f64, detect: f64, counted: &[CountedRuns], seed: u64) -> (Vec<VersionAnswer>, usize) {
     let mut chance = generator(seed);
-    let (mut old, mut new) = (Vec::new(), Vec::new());
+    let mut old = Vec::new();
+    let mut new = Vec::new();
     loop {
         old.push(run(1.0, 1.0, &mut chance));
         new.push(run(wire, detect, &mut chance));
@@ -137,7 +138,8 @@ fn runs_on_a_busy_machine_count_only_for_bytes() {
 #[test]
 fn runs_with_the_same_seed_are_compared_in_pairs() {
     let mut chance = generator(1);
-    let (mut old, mut new) = (Vec::new(), Vec::new());
+    let mut old = Vec::new();
+    let mut new = Vec::new();
     for seed in 1..=5 {
         // Each seed has its own number of writes, which changes the bytes of both versions.
         let of_seed = 1.0 + 0.2 * seed as f64;
@@ -155,7 +157,8 @@ fn runs_with_the_same_seed_are_compared_in_pairs() {
 #[test]
 fn a_run_counts_only_with_its_counterpart() {
     let mut chance = generator(1);
-    let (mut old, mut new) = (Vec::new(), Vec::new());
+    let mut old = Vec::new();
+    let mut new = Vec::new();
     for seed in 1..=6 {
         for (side, growth) in [(&mut old, 1.0), (&mut new, 1.1)] {
             let mut run = run(seed as f64 * growth, 1.0, &mut chance);
@@ -190,7 +193,8 @@ fn a_burst_of_false_deaths_needs_more_runs() {
 #[test]
 fn a_fault_that_never_heals_and_lost_writes_are_found() {
     let mut chance = generator(1);
-    let (mut old, mut new) = (Vec::new(), Vec::new());
+    let mut old = Vec::new();
+    let mut new = Vec::new();
     for lost in [4, 6, 5] {
         for (side, is_broken) in [(&mut old, false), (&mut new, true)] {
             let mut run = run(1.0, 1.0, &mut chance);

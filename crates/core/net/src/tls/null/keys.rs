@@ -169,7 +169,8 @@ mod tests {
     fn packets_can_be_opened_by_the_other_end_after_each_key_update() {
         let mut secret = Secret::handshake(b"parameters");
         for phase in 0..3 {
-            let (client, server) = (secret.packet_keys(Side::Client), secret.packet_keys(Side::Server));
+            let client = secret.packet_keys(Side::Client);
+            let server = secret.packet_keys(Side::Server);
             for (from, to) in [(&client, &server), (&server, &client)] {
                 let mut packet = sealed(&*from.local, phase, b"what it says");
                 assert!(to.remote.decrypt(phase, &HEADER, &mut packet).is_ok());

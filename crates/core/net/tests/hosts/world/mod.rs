@@ -209,7 +209,8 @@ impl World {
     /// Delivers all packets for one host at this time, before the host sends anything.
     fn land(&mut self) {
         let Some(first) = self.flying.first_entry() else { return };
-        let (time, node) = (first.key().0, first.get().to);
+        let time = first.key().0;
+        let node = first.get().to;
         let batch: Vec<_> = self
             .flying
             .range((time, 0)..=(time, usize::MAX))

@@ -211,7 +211,8 @@ impl<P: Protocol> World<P> {
             let timers = (0u32..).zip(&self.nodes);
             let timers =
                 timers.filter_map(|(number, node)| Some((node.as_ref()?.poll_timeout()?, NodeId(number))));
-            let (timer, parcel) = (timers.min(), self.under_way.keys().next().map(|(at, _)| *at));
+            let timer = timers.min();
+            let parcel = self.under_way.keys().next().map(|(at, _)| *at);
             let next = timer.map(|(at, _)| at).into_iter().chain(parcel).min().filter(|at| *at <= end);
             let Some(next) = next else { break };
             self.now = self.now.max(next);

@@ -79,8 +79,12 @@ impl Prober {
         ask_helpers_at: Time,
         fails_at: Time,
     ) -> u16 {
-        let (seq, ask_helpers_at) = (self.next_seq(), Some(ask_helpers_at));
-        let (began, asked, nacked, excused) = (now, 0, 0, false);
+        let seq = self.next_seq();
+        let ask_helpers_at = Some(ask_helpers_at);
+        let began = now;
+        let asked = 0;
+        let nacked = 0;
+        let excused = false;
         self.current =
             Some(Probe { target, seq, began, repeat_at, ask_helpers_at, fails_at, asked, nacked, excused });
         seq

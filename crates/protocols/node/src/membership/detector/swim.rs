@@ -83,7 +83,8 @@ impl Membership {
 
     /// Tells a dead member now and then that it counts as dead. If it was only cut off, it refutes that and returns.
     pub(crate) fn ping_dead(&mut self, cx: &mut Context) {
-        let (period, members) = (cx.config.protocol_period, cx.members.count());
+        let period = cx.config.protocol_period;
+        let members = cx.members.count();
         if let Some(dead) = cx.reconnect.next(cx.now, period, members, &mut cx.random[NodePart::Membership]) {
             let updates = self.piggyback(cx, dead);
             cx.send(dead, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
@@ -100,7 +101,8 @@ impl Membership {
         cause: Cause,
     ) {
         let updates = self.piggyback(cx, target);
-        let (again, check) = (channel == Channel::Stream, cx.check(seq));
+        let again = channel == Channel::Stream;
+        let check = cx.check(seq);
         cx.send(target, channel, cause, Body::Ping { seq, again, check, updates });
     }
 

@@ -113,7 +113,8 @@ mod tests {
             let mut members = members(count);
             let dead = NodeId(count / 2);
             members.merge(dead, MemberState::alive(1).with(Status::Dead));
-            let (mut order, mut random) = (ProbeOrder::default(), generator(u64::from(count)));
+            let mut order = ProbeOrder::default();
+            let mut random = generator(u64::from(count));
             let me = NodeId(0);
             let others = count as usize - if dead == me { 1 } else { 2 };
             for _ in 0..5 {
@@ -128,8 +129,10 @@ mod tests {
     #[test]
     fn the_member_ahead_comes_next() {
         let mut members = members(97);
-        let (mut order, mut random) = (ProbeOrder::default(), generator(5));
-        let (mut foretold, me) = (0, NodeId(0));
+        let mut order = ProbeOrder::default();
+        let mut random = generator(5);
+        let mut foretold = 0;
+        let me = NodeId(0);
         assert_eq!(order.ahead(me, &members), None, "the first round has not begun");
         for stop in 0..1_000 {
             members.merge(NodeId(1 + stop % 90), MemberState::alive(1).with(Status::Dead));
@@ -144,7 +147,8 @@ mod tests {
 
     #[test]
     fn a_single_member_visits_nobody() {
-        let (mut order, mut random) = (ProbeOrder::default(), generator(1));
+        let mut order = ProbeOrder::default();
+        let mut random = generator(1);
         assert_eq!(order.next(NodeId(0), &members(0), &mut random), None);
         assert_eq!(order.next(NodeId(0), &members(1), &mut random), None);
         assert!(random_members(NodeId(0), &members(1), 3, &mut random).is_empty());
@@ -152,7 +156,8 @@ mod tests {
 
     #[test]
     fn random_members_are_found_among_many_that_left() {
-        let (mut members, mut random) = (members(10_000), generator(3));
+        let mut members = members(10_000);
+        let mut random = generator(3);
         for member in (4..10_000).map(NodeId) {
             members.merge(member, MemberState::alive(1).with(Status::Left));
         }
@@ -163,7 +168,8 @@ mod tests {
 
     #[test]
     fn random_members_are_uniform() {
-        let (members, mut random) = (members(11), generator(3));
+        let members = members(11);
+        let mut random = generator(3);
         let mut drawn = [0u32; 11];
         for _ in 0..10_000 {
             for member in random_members(NodeId(4), &members, 3, &mut random) {

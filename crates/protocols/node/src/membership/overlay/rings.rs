@@ -229,7 +229,8 @@ mod tests {
     #[test]
     fn a_new_member_concerns_exactly_its_new_neighbours() {
         let rings = Rings::new(8, Duration::from_secs(180));
-        let (now, newcomer) = (Time(5), NodeId(99));
+        let now = Time(5);
+        let newcomer = NodeId(99);
         for me in members(99) {
             let before = rings.search(me, members(99), now);
             let after = rings.search(me, members(100), now);

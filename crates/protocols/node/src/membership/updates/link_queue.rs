@@ -129,7 +129,8 @@ impl LinkQueue {
         if links == 0 || !self.sent.iter().any(|sent| links & !sent == 0) {
             return;
         }
-        let (mut kept, mut dropped) = (0, Vec::new());
+        let mut kept = 0;
+        let mut dropped = Vec::new();
         for at in 0..self.waiting.len() {
             if links & !self.sent[at] == 0 {
                 dropped.push(self.waiting[at].member);

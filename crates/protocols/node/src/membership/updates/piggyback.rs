@@ -98,7 +98,8 @@ impl Piggyback {
 
     /// Takes updates from one level until there are enough. Returns those that it took.
     fn take_from(&mut self, level: usize, to: NodeId, most: usize, taken: &mut Vec<Update>) -> Vec<Waiting> {
-        let (mut rising, mut skipped) = (Vec::new(), Vec::new());
+        let mut rising = Vec::new();
+        let mut skipped = Vec::new();
         let level = &mut self.levels[level];
         while taken.len() < most
             && let Some(waiting) = level.pop_front()
@@ -208,7 +209,8 @@ mod tests {
         fn the_order_is_that_of_a_stable_sort(
             steps in proptest::collection::vec((any::<bool>(), 0u32..12, 0u32..4, 0usize..5, 1usize..6), 1..200),
         ) {
-            let (mut updates, mut sorted) = (Piggyback::default(), Sorted::default());
+            let mut updates = Piggyback::default();
+            let mut sorted = Sorted::default();
             for (pushes, member, peer, most, limit) in steps {
                 if pushes {
                     let from = (peer > 0).then_some(NodeId(peer));

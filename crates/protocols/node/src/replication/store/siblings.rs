@@ -301,7 +301,8 @@ mod tests {
 
         fn write(&mut self, node: usize, key: &str, deletes: bool) {
             let store = &mut self.stores[node];
-            let (me, value) = (NodeId(node as u32), Value::from([7]));
+            let me = NodeId(node as u32);
+            let value = Value::from([7]);
             let entry =
                 if deletes { store.delete(me, 0, key.into()) } else { store.write(me, 0, key.into(), value) };
             let entry = entry.expect("there is room");
@@ -351,7 +352,8 @@ mod tests {
             for _ in 0..2 {
                 for (from, to) in (0..WRITERS).flat_map(|from| (0..WRITERS).map(move |to| (from, to))) {
                     for writer in 0..WRITERS {
-                        let (from, to) = ((from + rotation) % WRITERS, (to + 2 * rotation) % WRITERS);
+                        let from = (from + rotation) % WRITERS;
+                        let to = (to + 2 * rotation) % WRITERS;
                         self.tell(from as usize, to as usize, (writer + rotation) % WRITERS, usize::MAX);
                     }
                 }
@@ -364,8 +366,8 @@ mod tests {
 
         /// Whether a reported pair represents this one.
         fn is_reported(&self, one: Dot, two: Dot) -> bool {
-            let (of, histories) =
-                (|dot: &Dot, other: Dot| self.histories[dot].contains(&other), &self.histories);
+            let of = |dot: &Dot, other: Dot| self.histories[dot].contains(&other);
+            let histories = &self.histories;
             debug_assert!(histories.contains_key(&one));
             self.reported.iter().flatten().any(|(left, right)| {
                 let stands =
@@ -422,7 +424,8 @@ mod tests {
         model.write(0, KEY, false);
         model.write(1, KEY, true);
         model.tell(0, 1, 0, 1);
-        let (one, two) = (Dot { writer: NodeId(0), counter: 1 }, Dot { writer: NodeId(1), counter: 1 });
+        let one = Dot { writer: NodeId(0), counter: 1 };
+        let two = Dot { writer: NodeId(1), counter: 1 };
         assert_eq!(model.stores[1].standing(KEY), [one, two]);
         assert!(model.stores[1].has(NodeId(1), KEY), "one side has a value");
         model.write(1, KEY, true);

@@ -95,7 +95,8 @@ fn merge<'a>(
     one: impl Iterator<Item = (NodeId, &'a [Entry])>,
     two: impl Iterator<Item = (NodeId, &'a [Entry])>,
 ) -> impl Iterator<Item = (NodeId, &'a [Entry])> {
-    let (mut one, mut two) = (one.peekable(), two.peekable());
+    let mut one = one.peekable();
+    let mut two = two.peekable();
     std::iter::from_fn(move || match (one.peek(), two.peek()) {
         (Some((left, _)), Some((right, _))) if left < right => one.next(),
         (Some(_), None) => one.next(),

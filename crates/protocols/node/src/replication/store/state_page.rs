@@ -57,7 +57,8 @@ impl Snapshot {
                 (grown + log.bytes_max(), shrunk + run_bytes_max(self.boot_log(*writer)))
             });
             let bytes = page.bytes_max + grown - shrunk;
-            let (from, to) = (start_of(page.first), start_of(page.end));
+            let from = start_of(page.first);
+            let to = start_of(page.end);
             match bytes {
                 0 => {}
                 1..=MOST_BYTES => pages.push(StatePage(Source::Shared { state: self.clone(), from, to })),
@@ -169,7 +170,8 @@ impl StatePage {
         of_page: impl FnOnce(Self) -> usize,
         of_log: impl Fn(&[Entry]) -> usize,
     ) -> Option<usize> {
-        let (boot, unchanged) = (self.boot()?, self.boot_page()?);
+        let boot = self.boot()?;
+        let unchanged = self.boot_page()?;
         if names != Names::Roster(unchanged.roster) {
             return None;
         }

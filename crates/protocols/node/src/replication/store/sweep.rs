@@ -81,7 +81,8 @@ struct KeptWrites {
 impl KeptWrites {
     fn read(value: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(value);
-        let (mut shared, mut own) = (Vec::new(), Vec::new());
+        let mut shared = Vec::new();
+        let mut own = Vec::new();
         let mut last = 0u64;
         for _ in 0..reader.varint().ok()? {
             last = last.checked_add(reader.varint().ok()?)?;

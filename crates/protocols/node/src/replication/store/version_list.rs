@@ -71,7 +71,8 @@ impl VersionList {
             return None;
         }
         let more: u64 = changes.iter().map(|change| change.now - change.before).sum();
-        let (writers, writes) = (rounded(changes.len() as u64), rounded(more));
+        let writers = rounded(changes.len() as u64);
+        let writes = rounded(more);
         let mut known = start.squeezed.lock().unwrap_or_else(PoisonError::into_inner);
         Some(*known.entry((writers, writes)).or_insert_with(|| {
             let similar = (0..DRAWS).map(|draw| start.with_changes(writers, writes, draw));
@@ -205,7 +206,8 @@ mod tests {
         let mut store = NodeStore::default();
         store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
         let mut random = generator(5);
-        let (mut all_said, mut all_written) = (0, 0);
+        let mut all_said = 0;
+        let mut all_written = 0;
         for writes in 0..6_000 {
             let names = Names::Roster(2_000);
             let compression = Compression::Zstd;
@@ -213,7 +215,8 @@ mod tests {
             let body = Body::Digest(Digest { first: 0, end: u32::MAX, versions });
             let message = Message { names, compression, body };
             if writes % 37 == 0 {
-                let (said, written) = (message.sizes(), message.encode(&mut Vec::new()));
+                let said = message.sizes();
+                let written = message.encode(&mut Vec::new());
                 assert_eq!(said.payload, written.payload);
                 let off = said.compressed.abs_diff(written.compressed);
                 assert!(off <= 8 + written.compressed / 5, "{said:?} {written:?} after {writes}");

@@ -17,7 +17,8 @@ pub(crate) struct WriterLog {
 
 impl WriterLog {
     pub(crate) fn new(entries: Vec<Entry>) -> Self {
-        let (bytes, mentions) = (run_bytes(&entries), mentions(&entries));
+        let bytes = run_bytes(&entries);
+        let mentions = mentions(&entries);
         Self { bytes, mentions, entries: entries.into(), squeezed: OnceLock::new() }
     }
 
@@ -142,7 +143,9 @@ pub(crate) fn run_bytes(run: &[Entry]) -> usize {
 }
 
 fn entry_bytes(entry: &Entry) -> usize {
-    let (key, value, context) = (entry.key.len(), entry.value.len(), entry.tag.context());
+    let key = entry.key.len();
+    let value = entry.value.len();
+    let context = entry.tag.context();
     let mut bytes = varint_len(entry.dot.counter) + varint_len(key_field(entry)) + key;
     if !entry.tag.deletes() {
         bytes += varint_len(value as u64) + value;

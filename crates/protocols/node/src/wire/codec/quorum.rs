@@ -80,14 +80,16 @@ pub(super) fn election(reader: &mut Reader<'_>) -> Result<ElectionMessage, Decod
 }
 
 pub(super) fn proposal(reader: &mut Reader<'_>) -> Result<Proposal, DecodeError> {
-    let (slot, ballot) = (reader.varint()?, ballot(reader)?);
+    let slot = reader.varint()?;
+    let ballot = ballot(reader)?;
     let said = match reader.varint()? {
         PREPARE => {
             ProposalBody::Prepare { electorate: reader.varint_u32()?, generations: reader.varint_u32()? }
         }
         ACCEPT => ProposalBody::Accept { generations: reader.varint_u32()?, value: value(reader)? },
         kind @ (PREPARED | ACCEPTED) => {
-            let (count, number) = (reader.varint_u32()?, reader.varint()?);
+            let count = reader.varint_u32()?;
+            let number = reader.varint()?;
             let accepted = match reader.remaining() {
                 0 => None,
                 _ => Some((self::ballot(reader)?, value(reader)?)),

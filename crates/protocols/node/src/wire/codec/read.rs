@@ -42,7 +42,8 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             let number = reader.varint()?;
             let generation = u32::try_from(number >> 2).map_err(|_| DecodeError::Range)?;
             let settled = if reader.remaining() > 0 { u64::from_le_bytes(reader.array()?) } else { 0 };
-            let (answer, joining) = (number & 1 == 1, number & 2 == 2);
+            let answer = number & 1 == 1;
+            let joining = number & 2 == 2;
             Body::Hello(Hello { answer, joining, roster, members, state, generation, settled })
         }
         kind::MEMBERS => {
@@ -82,7 +83,8 @@ fn seq(reader: &mut Reader<'_>) -> Result<u16, DecodeError> {
 }
 
 fn check(reader: &mut Reader<'_>) -> Result<Check, DecodeError> {
-    let (members, state) = (reader.array()?, reader.array()?);
+    let members = reader.array()?;
+    let state = reader.array()?;
     Ok(Check { members: u16::from_le_bytes(members), state: u16::from_le_bytes(state) })
 }
 
@@ -111,7 +113,8 @@ fn updates(reader: &mut Reader<'_>) -> Result<Vec<Update>, DecodeError> {
 }
 
 fn digest(reader: &mut Reader<'_>) -> Result<Digest, DecodeError> {
-    let (first, end) = (reader.varint_u32()?, reader.varint_u32()?);
+    let first = reader.varint_u32()?;
+    let end = reader.varint_u32()?;
     Ok(Digest { first, end, versions: versions(reader, first)?.into() })
 }
 
@@ -160,7 +163,8 @@ fn after(reader: &mut Reader<'_>) -> Result<Vec<(NodeId, u64)>, DecodeError> {
 }
 
 fn entries(reader: &mut Reader<'_>) -> Result<Vec<Entry>, DecodeError> {
-    let (mut entries, mut named) = (Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut named = 0;
     while reader.remaining() > 0 {
         let writer = name(reader)?;
         for _ in 0..reader.count(3)? {
@@ -182,7 +186,8 @@ const fn at_most(limit: usize, count: usize) -> Result<usize, DecodeError> {
 fn entry(reader: &mut Reader<'_>, writer: NodeId) -> Result<Entry, DecodeError> {
     let counter = reader.varint()?;
     let field = reader.varint()?;
-    let (length, marks) = (field & ((1 << KEY_LENGTH_BITS) - 1), field >> KEY_LENGTH_BITS);
+    let length = field & ((1 << KEY_LENGTH_BITS) - 1);
+    let marks = field >> KEY_LENGTH_BITS;
     if length > MAX_KEY_BYTES as u64 || marks > (DELETES | HAS_CONTEXT) {
         return Err(DecodeError::TooLong);
     }

@@ -275,7 +275,8 @@ mod tests {
     /// The greatest relative error of the estimate over all pages.
     fn worst(state: &Snapshot, names: Names) -> f64 {
         let off = |message: &Message| {
-            let (said, written) = (message.sizes(), message.encode(&mut Vec::new()));
+            let said = message.sizes();
+            let written = message.encode(&mut Vec::new());
             assert_eq!(said.payload, written.payload);
             (said.compressed as f64 - written.compressed as f64).abs() / written.compressed as f64
         };
@@ -325,7 +326,8 @@ mod tests {
             let compression = if zstd { Compression::Zstd } else { Compression::None };
             let single = matches!(&body, Body::Delta { entries, .. } if entries.len() == 1);
             let message = Message { names, compression, body };
-            let (said, written) = (message.sizes(), message.encode(&mut Vec::new()));
+            let said = message.sizes();
+            let written = message.encode(&mut Vec::new());
             prop_assert_eq!(said.payload, written.payload);
             if single {
                 prop_assert!(said.compressed.abs_diff(written.compressed) <= 30, "{said:?} {written:?}");
