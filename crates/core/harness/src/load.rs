@@ -1,4 +1,4 @@
-//! The load of a scenario. Each kind has its own file, its own random numbers, and one line in [`of_scenario`].
+//! The load of a scenario. Each kind has its own file, its own random numbers, and one line in [`from_scenario`].
 
 mod fixed_writes;
 mod keys;

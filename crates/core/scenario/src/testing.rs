@@ -1,6 +1,6 @@
 //! The protocols of the program, for tests.
 
-use rumormill_models::{FocaSettings, GossipsubSettings, MemberlistSettings, Timing};
+use rumormill_models::{BaselineTiming, FocaSettings, GossipsubSettings, MemberlistSettings};
 use rumormill_node::NodeSettings;
 
 use crate::{Protocols, RUMORMILL, ScenarioBuilder};
@@ -8,8 +8,8 @@ use crate::{Protocols, RUMORMILL, ScenarioBuilder};
 pub(crate) fn protocols() -> Protocols {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    protocols.add::<Timing>("all-to-all");
-    protocols.add::<Timing>("central");
+    protocols.add::<BaselineTiming>("all-to-all");
+    protocols.add::<BaselineTiming>("central");
     protocols.add::<FocaSettings>("foca");
     protocols.add::<GossipsubSettings>("gossipsub");
     protocols.add::<MemberlistSettings>("memberlist");

@@ -54,7 +54,7 @@ choices! {
 
 choices! {
     /// A harmless change, for tests that must raise no alarm.
-    pub enum Change {
+    pub enum CodeChange {
         /// The protocol of most tests.
         None = "none",
         /// Each node sends its heartbeats at another time of the second.
@@ -76,7 +76,7 @@ settings! {
         /// The planted bug.
         bug: Bug = Bug::None, Bug::RANGE;
         /// A harmless change.
-        change: Change = Change::None, Change::RANGE;
+        change: CodeChange = CodeChange::None, CodeChange::RANGE;
     }
 }
 

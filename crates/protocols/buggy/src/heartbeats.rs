@@ -12,7 +12,7 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    bug::{Bug, Change, HeartbeatSettings},
+    bug::{Bug, CodeChange, HeartbeatSettings},
     message::{HeartbeatMessage, HeartbeatWrite},
 };
 
@@ -205,7 +205,7 @@ impl Heartbeats {
     fn begin(&mut self, now: Time) {
         // Nodes that start together must not send together.
         let mut phase = self.start.seed as f64 / u64::MAX as f64;
-        if self.settings.change == Change::OtherPhases {
+        if self.settings.change == CodeChange::OtherPhases {
             phase = 1.0 - phase;
         }
         self.next = Some(now + self.settings.heartbeat_interval.mul_f64(phase));
@@ -326,7 +326,7 @@ impl Heartbeats {
                 others.push(*id);
             }
         }
-        if self.settings.change == Change::SendsBackwards {
+        if self.settings.change == CodeChange::SendsBackwards {
             others.reverse();
         }
         others
@@ -387,7 +387,7 @@ impl Heartbeats {
     fn ask_next(&mut self) {
         let is_live = |id: &NodeId| *id != self.start.me && self.status(*id) == Status::Alive;
         let live: Vec<NodeId> = self.members.keys().copied().filter(is_live).collect();
-        let next = if self.settings.change == Change::AsksBackwards {
+        let next = if self.settings.change == CodeChange::AsksBackwards {
             live.iter().rfind(|id| **id < self.asked).or(live.last())
         } else {
             live.iter().find(|id| **id > self.asked).or(live.first())
@@ -410,7 +410,8 @@ impl Heartbeats {
     fn answer(&mut self, now: Time, asking: NodeId, versions: &BTreeMap<NodeId, u64>) {
         let bug = self.settings.bug;
         let searched = if bug == Bug::SearchesFirstWrites { ANSWER_MAX } else { usize::MAX };
-        let most = if self.settings.change == Change::ShorterAnswers { ANSWER_MAX / 2 } else { ANSWER_MAX };
+        let most =
+            if self.settings.change == CodeChange::ShorterAnswers { ANSWER_MAX / 2 } else { ANSWER_MAX };
         let mut missing = Vec::new();
         for (dot, (since, write)) in self.writes.iter().take(searched) {
             let has = versions.get(&dot.writer).is_some_and(|last| dot.counter <= *last);

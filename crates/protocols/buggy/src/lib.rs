@@ -9,7 +9,7 @@ mod message;
 
 use std::sync::Arc;
 
-pub use bug::{Bug, Change};
+pub use bug::{Bug, CodeChange};
 use heartbeats::Heartbeats;
 use rumormill_protocol::{AnySpec, spec};
 

@@ -10,7 +10,7 @@ use crate::{
     codec::{self, Write, chunks},
     core::{Core, Stage},
     roster::RosterEntry,
-    timing::Timing,
+    timing::BaselineTiming,
 };
 
 /// Maximum number of members in a message.
@@ -26,7 +26,7 @@ const MEMBERS_PER_MESSAGE: usize = 16_384;
 ///
 /// # Detection
 /// A member that does not answer within the probe timeout is suspected. It is declared dead if it has still
-/// not answered after [`Timing::suspicion_timeout`]. Each observer decides alone, and nodes do not tell each
+/// not answered after [`BaselineTiming::suspicion_timeout`]. Each observer decides alone, and nodes do not tell each
 /// other.
 ///
 /// T' is the protocol period, t the probe timeout, S the suspicion timeout and l the one-way delay. An observer
@@ -93,13 +93,13 @@ const SIMULATED_NODES_MAX: usize = 2_000;
 
 impl ProtocolSpec for AllToAll {
     const NAME: &'static str = "all-to-all";
-    type Settings = Timing;
+    type Settings = BaselineTiming;
 
-    fn config(timing: &Timing, _: &ClusterShape) -> Timing {
+    fn config(timing: &BaselineTiming, _: &ClusterShape) -> BaselineTiming {
         timing.clone()
     }
 
-    fn limits(timing: &Timing, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         let most = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
         if cluster.nodes_ever > most {
             return Err(Unsupported(format!(
@@ -111,7 +111,7 @@ impl ProtocolSpec for AllToAll {
         Ok(LinkConfig::to_all(cluster.nodes_ever, timing.protocol_period))
     }
 
-    fn footprint(_: &Timing, cluster: &ClusterShape) -> Footprint {
+    fn footprint(_: &BaselineTiming, cluster: &ClusterShape) -> Footprint {
         let connections = cluster.nodes_ever;
         let quic_node_bytes = connections as f64 * Footprint::CONNECTION_BYTES;
         Footprint { connections, quic_node_bytes, ..Footprint::new(0.0, 2_800.0) }
@@ -119,10 +119,10 @@ impl ProtocolSpec for AllToAll {
 }
 
 impl Protocol for AllToAll {
-    type Config = Timing;
+    type Config = BaselineTiming;
     type Message = AllToAllMessage;
 
-    fn new(config: &Timing, start: &Start, _now: Time) -> Self {
+    fn new(config: &BaselineTiming, start: &Start, _now: Time) -> Self {
         Self {
             core: Core::new(*start, config.clone()),
             next_period: Time::ZERO,

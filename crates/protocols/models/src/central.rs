@@ -10,7 +10,7 @@ use crate::{
     codec::{self, CHUNK_BYTES, Write, chunks},
     core::{Core, Stage},
     roster::RosterEntry,
-    timing::Timing,
+    timing::BaselineTiming,
     writes::written_before,
 };
 
@@ -24,7 +24,7 @@ use crate::{
 ///
 /// # Detection
 /// The coordinator suspects a member if its last report is older than a protocol period and a probe timeout.
-/// It declares the member dead after [`Timing::suspicion_timeout`]. Any report ends the suspicion.
+/// It declares the member dead after [`BaselineTiming::suspicion_timeout`]. Any report ends the suspicion.
 ///
 /// With a protocol period T', a probe timeout t, a suspicion timeout S and a one-way delay l, a crashed
 /// member is suspected after t + l to t + l + T', uniformly distributed. The coordinator declares it dead S
@@ -69,7 +69,7 @@ pub struct Central {
 #[derive(Clone, Debug, PartialEq)]
 pub struct CentralConfig {
     /// The times of checks and suspicions.
-    pub timing: Timing,
+    pub timing: BaselineTiming,
     /// The node to which all others report.
     pub coordinator: NodeId,
 }
@@ -77,7 +77,7 @@ pub struct CentralConfig {
 impl Default for CentralConfig {
     /// Node 0 is the coordinator.
     fn default() -> Self {
-        Self { timing: Timing::default(), coordinator: NodeId(0) }
+        Self { timing: BaselineTiming::default(), coordinator: NodeId(0) }
     }
 }
 
@@ -149,18 +149,18 @@ impl MemberRecord {
 
 impl ProtocolSpec for Central {
     const NAME: &'static str = "central";
-    type Settings = Timing;
+    type Settings = BaselineTiming;
 
-    fn config(timing: &Timing, _: &ClusterShape) -> CentralConfig {
+    fn config(timing: &BaselineTiming, _: &ClusterShape) -> CentralConfig {
         CentralConfig { timing: timing.clone(), coordinator: NodeId(0) }
     }
 
-    fn limits(timing: &Timing, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         Ok(LinkConfig::to_all(cluster.nodes_ever, timing.protocol_period))
     }
 
     /// Each member has one connection, and the coordinator has its other end.
-    fn footprint(_: &Timing, _: &ClusterShape) -> Footprint {
+    fn footprint(_: &BaselineTiming, _: &ClusterShape) -> Footprint {
         Footprint { connections: 2, ..Footprint::new(16e3, 0.0) }
     }
 }

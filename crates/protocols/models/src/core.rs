@@ -11,7 +11,7 @@ use crate::{
     deadlines::Deadlines,
     outbox::Outbox,
     roster::{MAX_MEMBERS, Roster, RosterEntry},
-    timing::Timing,
+    timing::BaselineTiming,
     writes::Writes,
 };
 
@@ -19,7 +19,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Core<M> {
     pub(crate) start: Start,
-    pub(crate) timing: Timing,
+    pub(crate) timing: BaselineTiming,
     pub(crate) stage: Stage,
     pub(crate) roster: Roster,
     pub(crate) writes: Writes,
@@ -44,7 +44,7 @@ pub(crate) enum Stage {
 }
 
 impl<M> Core<M> {
-    pub(crate) fn new(start: Start, timing: Timing) -> Self {
+    pub(crate) fn new(start: Start, timing: BaselineTiming) -> Self {
         Self {
             start,
             timing,

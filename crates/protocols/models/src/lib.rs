@@ -38,7 +38,7 @@ pub use memberlist::{
     Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch,
     Tags, ZoneRoles, ZoneRouting,
 };
-pub use timing::Timing;
+pub use timing::BaselineTiming;
 pub use valkey::{BusMessage as ValkeyMessage, ShardLayout, Valkey, ValkeyConfig, ValkeySettings};
 
 /// Lists the protocols of this crate, in the order of the help. All commands know each protocol in this list.

@@ -5,7 +5,7 @@ use rumormill_protocol::{Contradiction, ProtocolTraits, Range, Settings, Time, s
 settings! {
     /// The times of checks, suspicions and declarations of death. The defaults are those of rumormill's own
     /// node.
-    pub struct Timing {
+    pub struct BaselineTiming {
         /// Time between two checks of a member.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// How long a check waits for its answer.
@@ -15,7 +15,7 @@ settings! {
     }
 }
 
-impl Settings for Timing {
+impl Settings for BaselineTiming {
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_timeout") && self.probe_timeout >= self.protocol_period {
             self.probe_timeout = self.protocol_period / 2;
@@ -43,7 +43,7 @@ impl Settings for Timing {
     }
 }
 
-impl Timing {
+impl BaselineTiming {
     /// The duration of a suspicion in a cluster of `members` nodes.
     pub fn suspicion_timeout(&self, members: usize) -> Duration {
         let scale = (members.max(1) as f64).log10().max(1.0);
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn suspicions_last_as_long_as_those_of_the_gossip_node() {
-        let timing = Timing::default();
+        let timing = BaselineTiming::default();
         assert_eq!(timing.suspicion_timeout(3), Duration::from_secs(4));
         assert_eq!(timing.suspicion_timeout(100), Duration::from_secs(8));
         assert_eq!(timing.suspicion_timeout(10_000), Duration::from_secs(16));

@@ -7,7 +7,7 @@ use foca::{Config, PeriodicParams};
 use rumormill_protocol::{Contradiction, ProtocolTraits, Range, Settings, Similar, choices, settings};
 
 use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
-use crate::timing::Timing;
+use crate::timing::BaselineTiming;
 
 settings! {
     /// The settings of foca that a scenario can change, with the names of foca's `Config`. The defaults are
@@ -104,9 +104,9 @@ pub struct FocaConfig {
 }
 
 impl FocaConfig {
-    pub(super) const fn timing(&self) -> Timing {
+    pub(super) const fn timing(&self) -> BaselineTiming {
         let FocaSettings { probe_period, probe_rtt, suspicion_mult, .. } = self.settings;
-        Timing { protocol_period: probe_period, probe_timeout: probe_rtt, suspicion_mult }
+        BaselineTiming { protocol_period: probe_period, probe_timeout: probe_rtt, suspicion_mult }
     }
 
     pub(super) fn swim(&self) -> Config {

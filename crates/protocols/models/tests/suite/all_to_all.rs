@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use crate::world::{BOOTED, DELAY, World, only, seconds};
-use rumormill_models::{AllToAll, Timing};
+use rumormill_models::{AllToAll, BaselineTiming};
 use rumormill_protocol::{Cause, Command, Event, NodeId, Protocol, Status};
 
 fn warm(count: u32) -> World<AllToAll> {
-    World::warm(count, &Timing::default(), 1)
+    World::warm(count, &BaselineTiming::default(), 1)
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn an_idle_period_has_two_messages_per_ordered_pair() {
 
 #[test]
 fn each_observer_detects_a_crash_in_the_expected_time() {
-    let timing = Timing::default();
+    let timing = BaselineTiming::default();
     let period = timing.protocol_period;
     let timeout = timing.probe_timeout;
     let mut world = warm(100);
@@ -155,7 +155,7 @@ fn messages_of_an_earlier_generation_are_ignored() {
 
 #[test]
 fn nodes_that_join_through_different_seeds_know_each_other_and_all_writes() {
-    let mut world = World::<AllToAll>::silent(20, &Timing::default(), 1);
+    let mut world = World::<AllToAll>::silent(20, &BaselineTiming::default(), 1);
     world.join(0, &[]);
     world.join(1, &[0]);
     world.run(seconds(1));
@@ -228,7 +228,7 @@ fn invalid_messages_and_unknown_senders_change_nothing() {
 #[test]
 fn equal_seeds_give_equal_events() {
     let events = |seed| {
-        let mut world = World::<AllToAll>::warm(12, &Timing::default(), seed);
+        let mut world = World::<AllToAll>::warm(12, &BaselineTiming::default(), seed);
         world.crash(3);
         world.put(5, "k1");
         world.run(seconds(9));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::world::{BOOTED, DELAY, World, only, seconds};
-use rumormill_models::{Central, CentralConfig, Timing};
+use rumormill_models::{BaselineTiming, Central, CentralConfig};
 use rumormill_protocol::{Cause, Command, Event, NodeId, Protocol, Status};
 
 fn warm(count: u32) -> World<Central> {
@@ -26,7 +26,7 @@ fn an_idle_period_has_one_report_and_one_answer_per_member() {
 
 #[test]
 fn the_coordinator_detects_a_crash_in_the_expected_time_and_the_others_one_period_later() {
-    let timing = Timing::default();
+    let timing = BaselineTiming::default();
     let period = timing.protocol_period;
     let earliest = timing.probe_timeout + DELAY;
     let mut waited = 0.0;

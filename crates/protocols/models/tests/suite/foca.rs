@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use crate::world::{BOOTED, World, contact, only, seconds};
 use proptest::prelude::*;
-use rumormill_models::{BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings, Timing};
+use rumormill_models::{BaselineTiming, BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings};
 use rumormill_protocol::{
     Cause, Command, Dot, Event, NodeId, Output, Protocol, Start, Status, Time, WarmBoot, Wire,
 };
@@ -43,7 +43,7 @@ fn all_nodes_learn_of_a_death_in_the_expected_time() {
     // Each node probes all members within 49 periods. So the longest time without a probe of a member is far
     // shorter.
     assert!(suspected - crashed < seconds(15), "{:?}", suspected - crashed);
-    assert_eq!(dead - suspected, Timing::default().suspicion_timeout(50));
+    assert_eq!(dead - suspected, BaselineTiming::default().suspicion_timeout(50));
     assert_eq!(world.alarms(), 49 + world.times(Event::Suspected(NodeId(7))).len(), "of no other");
 }
 
