@@ -1,4 +1,4 @@
-# Compares a gossip program before and after a pull request: docs/PROGRAMS.md#gate-pull-requests
+# Compares a gossip program before and after a pull request: docs/guide/PROGRAMS.md#gate-pull-requests
 name: rumormill
 description: Fails if a change makes a gossip program send more bytes, detect failures later, or declare live nodes dead
 branding:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Runs every command of README.md, docs/GUIDE.md and docs/guide/ with few nodes.
+"""Runs every command of README.md and docs/guide/ with few nodes.
 
-    scripts/check-documents.py [DOCUMENT.md...]
+    tests/check-documents.py [DOCUMENT.md...]
 
 A code block holds commands if it begins with `rumormill` or `cargo`. A block without a language after ``` shows their output: the real
 output must have the same rows. Readers do not see the words after the language:
@@ -26,6 +26,8 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
+# The commands of these pages need hosts, other languages or your own code. Other checks run their examples.
+SKIPPED = {"EXTENDING.md", "HOSTS.md", "LIBRARY.md", "PROGRAMS.md"}
 # Only ends a command that hangs.
 LIMIT_SECONDS = 900
 # Limits and regressions (1) depend on the size, and verdicts (3) on the machine. Other exit codes end the block.
@@ -41,7 +43,7 @@ GITHUB_SHA=HEAD GITHUB_STEP_SUMMARY=summary.md RUNNER_TEMP=runner
 
 
 def main() -> int:
-    guide = [ROOT / "README.md", ROOT / "docs/GUIDE.md", *sorted((ROOT / "docs/guide").glob("*.md"))]
+    guide = [ROOT / "README.md", *sorted(page for page in (ROOT / "docs/guide").glob("*.md") if page.name not in SKIPPED)]
     documents = [pathlib.Path(path) for path in sys.argv[1:]] or guide
     # A section begins with its heading. Sections of real nodes mostly wait, so several run at the same time.
     sections = [

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Checks fleets on four test hosts of scripts/hosts.sh.
+"""Checks fleets on four test hosts of tests/hosts.sh.
 
-usage: scripts/check-hosts.py [--program RUMORMILL] [--seconds S] [--nodes N] CHECK...
+usage: tests/check-hosts.py [--program RUMORMILL] [--seconds S] [--nodes N] CHECK...
 
 The script needs root and iproute2. Depending on the check, it also needs sshd, nftables or Slurm.
 
@@ -20,9 +20,9 @@ import subprocess
 import sys
 import time
 
-SCRIPTS = pathlib.Path(__file__).resolve().parent
-HOSTS_SH, SLURM_SH = SCRIPTS / "hosts.sh", SCRIPTS / "slurm.sh"
-DEMO = SCRIPTS.parent / "scenarios" / "fleet-demo.toml"
+TESTS = pathlib.Path(__file__).resolve().parent
+HOSTS_SH, SLURM_SH = TESTS / "hosts.sh", TESTS / "slurm.sh"
+DEMO = TESTS.parent / "scenarios" / "fleet-demo.toml"
 HOSTS = 4
 # A check is ended if it runs longer than its measured phase and this time.
 CHECK_SECONDS_MAX = 120

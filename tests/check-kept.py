@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Checks that the kept figures of docs/PAPERS.md and docs/COMPARISON.md fit the program.
+"""Checks that the kept figures of docs/results/PAPERS.md and docs/results/COMPARISON.md fit the program.
 
-    scripts/check-kept.py                  checks all
-    scripts/check-kept.py --renew [NAME...]  measures these results again, or all, and makes both documents from them
+    tests/check-kept.py                  checks all
+    tests/check-kept.py --renew [NAME...]  measures these results again, or all, and makes both documents from them
 
 Measuring again takes an hour. The check takes seconds, because the same simulated run always has the same packets, events and figures. A small
 run of each scenario and of each library has a fingerprint in bench-results/fingerprints.json. If it differs, the code has changed since then.
@@ -64,7 +64,7 @@ def main():
         print(f"Outdated, because older code measured them: {', '.join(outdated)}")
     changed = [key for key, value in found.items() if value and key in known and known[key] != value]
     for key in changed:
-        print(f"{key}: the kept figures come from other code. Run scripts/check-kept.py --renew {key.split('/')[0]}")
+        print(f"{key}: the kept figures come from other code. Run tests/check-kept.py --renew {key.split('/')[0]}")
     print(f"{len(found)} kept results checked, {len(changed)} do not fit")
     return 1 if changed else 0
 
@@ -127,8 +127,8 @@ def measure(names):
     for chosen, out in ((papers, KEPT / "papers"), ([LEAGUE] if LEAGUE in names else [], KEPT)):
         if chosen:
             reproduce(*chosen, "--out", out, "--overwrite")
-    (ROOT / "docs/PAPERS.md").write_text(reproduce("--all", "--markdown", "--kept", KEPT / "papers"))
-    (ROOT / "docs/COMPARISON.md").write_text(reproduce(LEAGUE, "--markdown", "--kept", KEPT))
+    (ROOT / "docs/results/PAPERS.md").write_text(reproduce("--all", "--markdown", "--kept", KEPT / "papers"))
+    (ROOT / "docs/results/COMPARISON.md").write_text(reproduce(LEAGUE, "--markdown", "--kept", KEPT))
 
 
 def reproduce(*arguments):

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Checks that the parts inside a crate stay apart. crates/apps/rumormill/tests/layers.rs checks the dependencies between crates.
+"""Checks that the parts inside a crate stay apart. crates/apps/rumormill/tests/suite/layers.rs checks the dependencies between crates.
 
 - No import cycle spans two folders of a crate in ACYCLIC. A folder with all its subfolders is one part.
 - In crates/protocols/node, only node/ and lib.rs name the type `Node`.
 - Only backends and their list in crates/apps/rumormill/src/backends use names such as `BackendKind::Sim`.
 
-    scripts/check-layers.py               checks this workspace
-    scripts/check-layers.py --self-test   checks that copies with violations fail
+    tests/check-layers.py               checks this workspace
+    tests/check-layers.py --self-test   checks that copies with violations fail
 """
 
 import pathlib

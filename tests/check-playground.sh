@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the web page with the simulator, and checks it in a headless Chromium (scripts/playground-in-chromium.py).
+# Builds the web page with the simulator, and checks it in a headless Chromium (tests/playground-in-chromium.py).
 #
 # usage: check-playground.sh [RUMORMILL]     RUMORMILL is the program whose figures the page must have [target/release/rumormill]
 #
@@ -19,7 +19,7 @@ main() {
     fi
     # The simulator is a little slower than in the published page, but compiles in half the time.
     scripts/playground.sh --profile dev
-    "$home/python/bin/python" scripts/playground-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
+    "$home/python/bin/python" tests/playground-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --program "$rumormill" site
 }
 

@@ -33,7 +33,7 @@ main() {
     "$rumormill" report "$home/old" >/dev/null
 
     local runs=("$home/compare" "$home/faults" "$home/epidemic" "$home/old") python=$home/python/bin/python
-    "$python" - docs/result.schema.json "${runs[@]/%//result.json}" <<'PYTHON'
+    "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" <<'PYTHON'
 import json, sys
 import jsonschema
 schema, *results = (json.load(open(path, encoding="utf-8")) for path in sys.argv[1:])
@@ -60,15 +60,15 @@ for run in runs:
 assert not rows and compared > 10 * len(runs)
 print(f"{compared} figures of {len(runs)} runs agree with their results")
 PYTHON
-    "$python" scripts/read-histograms.py "$home/compare" "$home/faults"
+    "$python" tests/read-histograms.py "$home/compare" "$home/faults"
     # The program of the guide.
     sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/delta.hlog"
-    "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
+    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --charts bandwidth,convergence,detection,totals,causes,layers,delivery,percentiles,timeline,causes-over-time \
         "$home/compare" "$home/faults"
-    "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts answer,rounds "$home/epidemic"
-    "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts matrix "$home/many"
-    "$python" scripts/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts totals,causes "$home/old"
+    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts answer,rounds "$home/epidemic"
+    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts matrix "$home/many"
+    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts totals,causes "$home/old"
 
     local pictures=()
     for run in compare faults epidemic many; do
@@ -79,7 +79,7 @@ PYTHON
         "$rumormill" report "$home/compare" --picture "$home/$chart.svg" --chart "$chart" >/dev/null
         pictures+=("$home/$chart.svg")
     done
-    "$python" scripts/check-report-pictures.py "${pictures[@]}"
+    "$python" tests/check-report-pictures.py "${pictures[@]}"
 }
 
 # Exit code 3 means that the result is not valid. Its files can be checked all the same.

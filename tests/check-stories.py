@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests the proofs of `rumormill explain` again, with `rumormill run` and scenario files alone.
 
-    scripts/check-stories.py [--from SEED] [--count N] [--jobs J] [--keep DIR]
+    tests/check-stories.py [--from SEED] [--count N] [--jobs J] [--keep DIR]
 
 Each scenario is a small cluster with up to two faults and some writes. If something goes wrong in it, `explain` names causes. For each
 cause, this script writes a scenario file without it, and the trouble must be gone:

@@ -2,9 +2,9 @@
 # Creates test hosts on this machine. Each host is a network namespace, with its own sshd if one is installed. A bridge
 # connects them. The script needs root and iproute2.
 #
-#   scripts/hosts.sh up N        creates N hosts, and prints how to use them
-#   scripts/hosts.sh down NAME   removes the hosts of that name, and ends all processes in them
-#   scripts/hosts.sh run N CMD   creates N hosts, runs a command, and removes the hosts
+#   tests/hosts.sh up N        creates N hosts, and prints how to use them
+#   tests/hosts.sh down NAME   removes the hosts of that name, and ends all processes in them
+#   tests/hosts.sh run N CMD   creates N hosts, runs a command, and removes the hosts
 #
 # The bridge is in its own namespace, the head. Coordinators run there. So no packets leave the namespaces, and several
 # groups of hosts can exist at the same time. The command gets these environment variables:
@@ -22,7 +22,7 @@ main() {
         "up 2") up "$2" && usage_of ;;
         "down 2") down "$2" ;;
         "run "[3-9]* | "run "[1-9][0-9]*) run "${@:2}" ;;
-        *) echo "usage: scripts/hosts.sh up N | down NAME | run N COMMAND..." >&2; return 2 ;;
+        *) echo "usage: tests/hosts.sh up N | down NAME | run N COMMAND..." >&2; return 2 ;;
     esac
 }
 
@@ -108,7 +108,7 @@ usage_of() {
         echo "  ip netns exec $HOSTS_NAME rumormill run scenarios/fleet-demo.toml --on fleet --hosts $HOSTS \\"
         echo "      --ssh-config $SSH_CONFIG --agent-program \"\$(command -v rumormill)\""
     fi
-    echo "  scripts/hosts.sh down $HOSTS_NAME"
+    echo "  tests/hosts.sh down $HOSTS_NAME"
 }
 
 # down NAME: removes the hosts. Hosts that are already gone are no error.

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Fails if a crate that must be free of I/O depends on an async runtime or on a crate for sockets.
 #
-#   scripts/purity.sh               checks this workspace
-#   scripts/purity.sh --self-test   checks that a copy with errors fails
+#   tests/purity.sh               checks this workspace
+#   tests/purity.sh --self-test   checks that a copy with errors fails
 #
 # In the same crates, clippy rejects clocks, sockets, threads and unseeded randomness of the standard library. Its
-# configuration is scripts/sans-io.clippy.toml. This script checks that each of these crates uses that file.
+# configuration is tests/sans-io.clippy.toml. This script checks that each of these crates uses that file.
 set -euo pipefail
 
 PURE=(core/protocol core/scenario core/net core/metrics core/report protocols/node protocols/models backends/epidemic)
@@ -17,7 +17,7 @@ main() {
     case "${1:-}" in
         "") check "$here" && echo "${#PURE[@]} crates are free of I/O: ${PURE[*]}" ;;
         --self-test) self_test "$here" ;;
-        *) echo "usage: scripts/purity.sh [--self-test]" >&2; return 2 ;;
+        *) echo "usage: tests/purity.sh [--self-test]" >&2; return 2 ;;
     esac
 }
 
@@ -37,8 +37,8 @@ check() {
                 impure=1
             fi
         done
-        if ! cmp -s "$root/crates/$crate/clippy.toml" "$root/scripts/sans-io.clippy.toml"; then
-            echo "purity: crates/$crate/clippy.toml is not the same as scripts/sans-io.clippy.toml" >&2
+        if ! cmp -s "$root/crates/$crate/clippy.toml" "$root/tests/sans-io.clippy.toml"; then
+            echo "purity: crates/$crate/clippy.toml is not the same as tests/sans-io.clippy.toml" >&2
             impure=1
         fi
     done
@@ -57,9 +57,9 @@ self_test() {
     copy=$(mktemp -d)
     # Expanded now: the trap runs when the variable is gone.
     trap "rm -rf '$copy'" EXIT
-    mkdir "$copy/scripts"
+    mkdir "$copy/tests"
     cp "$1/Cargo.toml" "$1/Cargo.lock" "$copy"
-    cp "$1/scripts/sans-io.clippy.toml" "$copy/scripts"
+    cp "$1/tests/sans-io.clippy.toml" "$copy/tests"
     cp -R "$1/crates" "$1/benches" "$1/examples" "$copy"
     check "$copy"
 

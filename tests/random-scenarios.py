@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs random scenarios in virtual time and checks rules that always hold.
 
-    scripts/random-scenarios.py [--from SEED] [--count N] [--jobs J] [--keep DIR]
+    tests/random-scenarios.py [--from SEED] [--count N] [--jobs J] [--keep DIR]
 
 A scenario is a small cluster with random settings, network, workload and up to three faults. One in five has a long fault: a cut
 of several minutes, a rolling restart, or a stall of all nodes. The cool-down is long enough for the cluster to recover.
@@ -18,7 +18,7 @@ The rules are:
   indirect probes and suspicions that wait for confirmations (plain SWIM has false deaths then);
 - every scheduled write was made, refused, or reported as never made;
 - no figure is negative, the bytes by cause add up to the wire bytes, and each layer contains the one before;
-- the first sentences, the table, `--require` and `explain` do not contradict each other (scripts/answers.py);
+- the first sentences, the table, `--require` and `explain` do not contradict each other (tests/answers.py);
 - in one of four scenarios: the run is the same on two shards;
 - without faults and loss, no message was dropped. If a protocol period is at least three round trips, the probes suspected nobody.
 
@@ -129,7 +129,7 @@ def fault_kinds():
     for path in keys:
         table, _, name = path.rpartition(".")
         if name not in drawn_keys.get(table, {name}):
-            sys.exit(f"scripts/random-scenarios.py has no values for the key {path}")
+            sys.exit(f"tests/random-scenarios.py has no values for the key {path}")
     kinds = {kind: [] for kind, _ in keys["fault.kind"]["values"]}
     for key in fault_keys:
         for kind, _ in keys[f"fault.{key}"]["kinds"]:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that two builds of rumormill give the same results. Use it after a change that should only move code.
 
-    scripts/same-results.py OLD NEW [--count N] [--presets NAME,...] [--cache DIR]
+    tests/same-results.py OLD NEW [--count N] [--presets NAME,...] [--cache DIR]
 
 Both programs simulate all presets with few nodes, and N random scenarios. The check compares the exit code, the text in the terminal, and
 each file of the result. It leaves out everything that depends on the machine, such as CPU time. With --cache, the results of OLD are

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command in a Slurm cluster of test hosts:
 #
-#   scripts/hosts.sh run 4 scripts/slurm.sh COMMAND...
+#   tests/hosts.sh run 4 tests/slurm.sh COMMAND...
 #
 # Each host runs slurmd. The head runs slurmctld and munged. All files are in $HOSTS_STATE and are removed with the hosts. The
 # script needs root and Debian's package slurm-wlm.
@@ -9,7 +9,7 @@ set -euo pipefail
 
 main() {
     if (($# == 0)) || [[ -z ${HOSTS_NAME:-} ]]; then
-        echo "usage: scripts/hosts.sh run N scripts/slurm.sh COMMAND..." >&2
+        echo "usage: tests/hosts.sh run N tests/slurm.sh COMMAND..." >&2
         return 2
     fi
     PLACE=$HOSTS_STATE/slurm

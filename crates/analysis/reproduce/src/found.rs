@@ -276,7 +276,7 @@ pub fn section(findings: &[LibraryFinding]) -> String {
     let mut text = format!(
         "## {TITLE}\n\n\
          `rumormill hunt` looked for the smallest fault that breaks a cluster of {NODES} nodes. Each library ran its own code in virtual \
-         time ([LIBRARY.md](LIBRARY.md)). Only the sockets were replaced. The last column has the simulated protocol of rumormill. A fault that rarely breaks a \
+         time ([LIBRARY.md](../guide/LIBRARY.md)). Only the sockets were replaced. The last column has the simulated protocol of rumormill. A fault that rarely breaks a \
          cluster can be missing, so compare the numbers of seeds. [FOUND.md](FOUND.md) explains the finds.\n\n\
          `rumormill reproduce found NAME` repeats a row, and tells how to build the library. `scenarios/league/found.toml` has all versions and settings.\n\n\
          | library | smallest fault with its own code | simulated |\n|---|---|---|\n"

@@ -25,11 +25,11 @@ const REPETITIONS: u64 = 3;
 /// The reasons why some libraries did not run, beside the kept metrics. One per line.
 const LEFT_OUT: &str = "left-out.txt";
 
-/// The text below the title of docs/COMPARISON.md.
+/// The text below the title of docs/results/COMPARISON.md.
 const INTRODUCTION: &str = "\
 Each section answers one question. The best library comes first, by the clusters of 1,000 nodes. All libraries run in the same scenarios in
 virtual time. Values are means of three runs with 95 % confidence intervals. Clusters of 10,000 nodes ran once. A `>` marks a lower bound,
-because the run ended first. [PROTOCOLS.md](PROTOCOLS.md) says how the libraries are simulated, and the end of this page
+because the run ended first. [PROTOCOLS.md](../reference/PROTOCOLS.md) says how the libraries are simulated, and the end of this page
 compares some of them with real nodes.
 
 **Rules.** rumormill compares its own node with the libraries of others, and all follow the same rules. A library has its default settings. A
@@ -126,7 +126,7 @@ pub fn rank(
     Ok(rankings)
 }
 
-/// The rankings as a Markdown page, such as docs/COMPARISON.md. It also shows the smallest faults that the store has kept.
+/// The rankings as a Markdown page, such as docs/results/COMPARISON.md. It also shows the smallest faults that the store has kept.
 ///
 /// # Errors
 /// If the kept faults cannot be read.

@@ -10,7 +10,7 @@ use rumormill_scenario::Scenario;
 
 use crate::needs;
 
-/// Bytes of full state per second that one core can process at a load of [`BUSY_SHARE`]. docs/METHOD.md
+/// Bytes of full state per second that one core can process at a load of [`BUSY_SHARE`]. docs/design/METHOD.md
 /// lists it.
 const BYTES_PER_SECOND_PER_CORE: f64 = 25e6;
 const BUSY_SHARE: f64 = 0.6;

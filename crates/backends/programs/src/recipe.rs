@@ -28,7 +28,7 @@ const BUILT_IN: [(&str, &str); 6] = [
     ("libp2p-gossipsub", include_str!("../recipes/libp2p-gossipsub.toml")),
 ];
 
-/// Describes how a program runs as a node. `docs/PROGRAMS.md` explains the format.
+/// Describes how a program runs as a node. `docs/guide/PROGRAMS.md` explains the format.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Recipe {

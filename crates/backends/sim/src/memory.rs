@@ -1,4 +1,4 @@
-//! Estimates the memory of a simulated cluster. docs/METHOD.md lists the constants.
+//! Estimates the memory of a simulated cluster. docs/design/METHOD.md lists the constants.
 
 use rumormill_harness::{Error, NodeFactory, how_many};
 use rumormill_protocol::units;

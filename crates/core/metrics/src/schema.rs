@@ -1,5 +1,5 @@
 /// The JSON Schema (builder 2020-12) of `result.json`. It allows additional keys, because later versions may add some.
-pub const RESULT_SCHEMA: &str = include_str!("../../../../docs/result.schema.json");
+pub const RESULT_SCHEMA: &str = include_str!("../../../../docs/reference/result.schema.json");
 
 #[cfg(test)]
 mod tests {
@@ -13,6 +13,6 @@ mod tests {
         let mut schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<RunResult>();
         schema.insert("title".into(), "A result of rumormill".into());
         let text = serde_json::to_string_pretty(&schema).expect("a schema is plain data");
-        expect_file!["../../../../docs/result.schema.json"].assert_eq(&(text + "\n"));
+        expect_file!["../../../../docs/reference/result.schema.json"].assert_eq(&(text + "\n"));
     }
 }

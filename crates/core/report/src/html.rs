@@ -268,7 +268,7 @@ fn footer(result: &RunResult) -> String {
         format!("<pre class=\"scroll\">{}</pre>\n", escape_lines(&formulas))
     };
     format!(
-        "<footer>\n{formulas}<p>Times have 3 significant digits. Each byte counts once, at its sender. docs/METHOD.md of rumormill \
+        "<footer>\n{formulas}<p>Times have 3 significant digits. Each byte counts once, at its sender. docs/design/METHOD.md of rumormill \
          explains how each metric is measured. <code>rumormill report DIR</code> creates this page again from result.json and the \
          files beside it.</p>\n</footer>\n"
     )

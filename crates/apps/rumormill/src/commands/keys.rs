@@ -21,7 +21,7 @@ pub(crate) struct KeysArgs {
     /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`. The word `metrics` lists the short names for --require
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
-    /// Prints the tables of docs/SCENARIO.md
+    /// Prints the tables of docs/reference/SCENARIO.md
     #[arg(long, conflicts_with_all = ["word", "json"])]
     pub(crate) markdown: bool,
     /// Prints the keys as JSON, for scripts
@@ -114,7 +114,7 @@ const HEAD: &str = "\
 sets it too, and `rumormill run --preset NAME --print` shows a whole file. `repetitions = 5` runs any scenario five times, each with another
 seed. If a product accepts a setting, its meaning ends with the name in the configuration file of that product.
 
-[METHOD.md](METHOD.md) explains faults, networks and writes. [PRESETS.md](PRESETS.md) shows what the presets of `[node]` cost.
+[METHOD.md](../design/METHOD.md) explains faults, networks and writes. [PRESETS.md](PRESETS.md) shows what the presets of `[node]` cost.
 ";
 
 const GROUPS: &str = "
@@ -123,7 +123,7 @@ const GROUPS: &str = "
 Groups run different settings in one cluster, as in the middle of an upgrade. All other nodes have the settings of `[node]`.
 ";
 
-/// The Markdown tables of docs/SCENARIO.md.
+/// The Markdown tables of docs/reference/SCENARIO.md.
 fn markdown(all: &[ScenarioKey]) -> String {
     let mut text = HEAD.to_owned();
     for keys in all.chunk_by(|one, other| (table(one), &one.protocols) == (table(other), &other.protocols)) {
@@ -169,10 +169,10 @@ mod tests {
 
     #[test]
     fn docs_scenario_md_is_up_to_date() {
-        let documented = include_str!("../../../../../docs/SCENARIO.md");
+        let documented = include_str!("../../../../../docs/reference/SCENARIO.md");
         assert!(
             documented.replace('\r', "") == markdown(&keys(crate::standard_registry().protocols())),
-            "docs/SCENARIO.md is out of date; remake it with: rumormill keys --markdown > docs/SCENARIO.md"
+            "docs/reference/SCENARIO.md is out of date; remake it with: rumormill keys --markdown > docs/reference/SCENARIO.md"
         );
     }
 

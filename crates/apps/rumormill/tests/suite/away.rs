@@ -1,10 +1,9 @@
 //! Nodes that are absent for a while because of a partition, a pause or a restart. Afterwards all nodes must
 //! have the same data, and no live node may be considered dead.
 
-mod virtual_run;
-
 use serde_json::Value;
-use virtual_run::{count, run};
+
+use crate::support::{count, run};
 
 /// Runs a scenario with each seed and returns the variants.
 fn results(text: &str, options: &[&str], seeds: std::ops::Range<u64>) -> Vec<Value> {

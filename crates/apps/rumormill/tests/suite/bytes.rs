@@ -4,7 +4,7 @@
 //! If you change the traffic on purpose, update the file and check the difference:
 //!
 //! ```text
-//! RUMORMILL_REMAKE_BYTES=1 cargo test -p rumormill --test bytes
+//! RUMORMILL_REMAKE_BYTES=1 cargo test -p rumormill --test suite bytes::
 //! git diff crates/apps/rumormill/tests/bytes.txt
 //! ```
 
@@ -44,7 +44,7 @@ fn clusters_send_the_committed_number_of_bytes() {
     assert!(
         committed == sent,
         "other bytes are sent than before, per node and second:\n{changed}If that is meant: \
-         RUMORMILL_REMAKE_BYTES=1 cargo test -p rumormill --test bytes"
+         RUMORMILL_REMAKE_BYTES=1 cargo test -p rumormill --test suite bytes::"
     );
 }
 

@@ -1,8 +1,6 @@
 //! Simulated joins, leaves, restarts and clock errors on the command line.
 
-mod virtual_run;
-
-use virtual_run::{count, run};
+use crate::support::{count, run};
 
 /// All kinds of changes together, on a network with packet loss.
 const SCENARIO: &str = r#"

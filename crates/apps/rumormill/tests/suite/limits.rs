@@ -1,9 +1,8 @@
 //! Simulated networks with rate limits on the command line.
 
-mod virtual_run;
-
 use serde_json::Value;
-use virtual_run::{count, run};
+
+use crate::support::{count, run};
 
 /// A cluster that writes more than its links can carry. `limit` is a setting of `[network]`.
 fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Value {

@@ -62,7 +62,7 @@ fn ping_and_iperf_confirm_the_modelled_network() {
 fn serf_reports_a_crash_and_a_write_at_each_live_node() {
     let home = tempfile::tempdir().expect("a temporary directory");
     // Without `steady_after`, the run does not wait for a minute, but its result warns.
-    let recipe = include_str!("../../../backends/programs/recipes/serf.toml")
+    let recipe = include_str!("../../../../backends/programs/recipes/serf.toml")
         .replace("steady_after", "# steady_after");
     let file = home.path().join("serf.toml");
     fs::write(&file, recipe).expect("the directory is writable");

@@ -26,7 +26,7 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
 }
 
 /// If the chart differs, update it with `rumormill report bench-results/2026-12-25-compare-10000-sim
-/// --picture docs/compare-10000.svg --chart bandwidth`.
+/// --picture docs/images/compare-10000.svg --chart bandwidth`.
 #[test]
 fn the_chart_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
@@ -38,12 +38,12 @@ fn the_chart_in_the_readme_matches_the_kept_result() {
     );
     assert_eq!((code, said.as_str()), (Some(0), "Made p.svg\n"));
     let drawn = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
-    let committed = fs::read_to_string(root.join("docs/compare-10000.svg")).expect("it is committed");
-    assert!(drawn == committed, "docs/compare-10000.svg is not what the kept result gives");
+    let committed = fs::read_to_string(root.join("docs/images/compare-10000.svg")).expect("it is committed");
+    assert!(drawn == committed, "docs/images/compare-10000.svg is not what the kept result gives");
     let (_, rest) = drawn.split_once("aria-label=\"").expect("an alternative text");
     let (words, _) = rest.split_once('"').expect("they end");
     let readme = fs::read_to_string(root.join("README.md")).expect("it is there");
-    let image = format!("![{words}](docs/compare-10000.svg)");
+    let image = format!("![{words}](docs/images/compare-10000.svg)");
     assert!(readme.contains(&image), "README should show {image}");
 }
 

@@ -49,8 +49,12 @@ fn every_file_is_listed_and_names_existing_metrics_and_cells() {
     let error = String::from_utf8_lossy(&page.stderr);
     assert_eq!(error, "");
     let printed = String::from_utf8_lossy(&page.stdout).into_owned();
-    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/PAPERS.md");
-    assert_eq!(fs::read_to_string(document).expect("it is there"), printed, "docs/PAPERS.md is out of date");
+    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/results/PAPERS.md");
+    assert_eq!(
+        fs::read_to_string(document).expect("it is there"),
+        printed,
+        "docs/results/PAPERS.md is out of date"
+    );
 }
 
 #[test]
@@ -59,12 +63,12 @@ fn the_league_page_shows_the_kept_metrics() {
     let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results");
     let page = reproduce(home.path(), &format!("league --markdown --kept {kept}"));
     assert_eq!(String::from_utf8_lossy(&page.stderr), "");
-    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/COMPARISON.md");
+    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/results/COMPARISON.md");
     let printed = String::from_utf8_lossy(&page.stdout).into_owned();
     assert_eq!(
         fs::read_to_string(document).expect("it is there"),
         printed,
-        "docs/COMPARISON.md is out of date"
+        "docs/results/COMPARISON.md is out of date"
     );
 }
 

@@ -1,11 +1,10 @@
 //! Zones through the command line, in virtual time.
 
-mod virtual_run;
-
 use std::{fs, process::Command};
 
 use serde_json::Value;
-use virtual_run::{count, run};
+
+use crate::support::{count, run};
 
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in microseconds.
 const LATENCIES_US: [(&str, &str, u64); 3] = [("a", "b", 16_000), ("b", "c", 49_000), ("a", "c", 61_500)];
@@ -122,7 +121,7 @@ between = ["zone:a", "zone:b"]
 #[test]
 fn members_that_gossip_in_their_zones_need_bridges_or_failover() {
     let (scenario, _) =
-        include_str!("../../../../scenarios/zone-bridges.toml").split_once("[matrix]").expect("a matrix");
+        include_str!("../../../../../scenarios/zone-bridges.toml").split_once("[matrix]").expect("a matrix");
     let home = tempfile::tempdir().expect("a temporary directory");
     let mut costs = Vec::new();
     for (routing, is_cut_off) in [("off", false), ("strict", true), ("failover", false)] {

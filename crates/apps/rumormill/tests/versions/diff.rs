@@ -102,19 +102,15 @@ impl Protocol for HeavierNode {
     }
 }
 
-fn main() -> ExitCode {
-    if env::var_os(HEAVIER).is_some() {
-        let mut registry = rumormill::standard_registry();
-        registry.add::<HeavierNode>();
-        return rumormill::run(&registry);
-    }
-    // Skip the test if the test runner only lists tests or selects one by name.
-    if env::args()
-        .skip(1)
-        .any(|argument| argument != "--nocapture" && argument != "-q" && argument != "--quiet")
-    {
-        return ExitCode::SUCCESS;
-    }
+/// Runs the command line with larger deltas, if the environment asks for it.
+pub(crate) fn run_as_changed_version() -> Option<ExitCode> {
+    env::var_os(HEAVIER)?;
+    let mut registry = rumormill::standard_registry();
+    registry.add::<HeavierNode>();
+    Some(rumormill::run(&registry))
+}
+
+pub(crate) fn run_tests() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     seeds_of_one_build_raise_no_alarm(home);
@@ -126,7 +122,6 @@ fn main() -> ExitCode {
     each_exit_code_has_its_cause(home);
     two_settings_of_one_result_are_compared(home);
     ranks_decide_if_there_are_enough_repetitions(home);
-    ExitCode::SUCCESS
 }
 
 const WRITES: &str =

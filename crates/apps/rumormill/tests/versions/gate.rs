@@ -41,23 +41,19 @@ const HARMLESS: [&str; 5] = [
     "node.heartbeat_interval=1010ms",
 ];
 
-fn main() -> ExitCode {
-    if env::var_os(PROGRAM).is_some() {
-        let mut registry = rumormill::standard_registry();
-        registry.extend(rumormill_buggy::all());
-        let code = rumormill::run(&registry);
-        if env::var_os(BUSY).is_some() {
-            say_that_the_machine_was_busy();
-        }
-        return code;
+/// Runs the command line with the protocol `heartbeats`, if the environment asks for it.
+pub(crate) fn run_as_changed_version() -> Option<ExitCode> {
+    env::var_os(PROGRAM)?;
+    let mut registry = rumormill::standard_registry();
+    registry.extend(rumormill_buggy::all());
+    let code = rumormill::run(&registry);
+    if env::var_os(BUSY).is_some() {
+        say_that_the_machine_was_busy();
     }
-    // Skip the test if the test runner only lists tests or selects one by name.
-    if env::args()
-        .skip(1)
-        .any(|argument| argument != "--nocapture" && argument != "-q" && argument != "--quiet")
-    {
-        return ExitCode::SUCCESS;
-    }
+    Some(code)
+}
+
+pub(crate) fn run_tests() {
     nine_of_ten_planted_bugs_are_found();
     harmless_changes_pass();
     the_advice_shows_the_first_mistake();
@@ -67,7 +63,6 @@ fn main() -> ExitCode {
     a_build_during_the_runs_changes_nothing();
     the_old_version_is_built_where_relative_paths_work();
     a_busy_machine_measures_no_times();
-    ExitCode::SUCCESS
 }
 
 /// Changes the result of this process: all nodes woke up 3 s late.

@@ -1,21 +1,19 @@
 //! Tests with real nodes on loopback. They do not depend on the speed of the machine.
 
-mod chatter;
-mod outsider;
-mod stage;
-
 use std::{
     net::UdpSocket,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use chatter::{BUSY, Diary, FRIENDS, Greeting, Heard};
 use rumormill_harness::{Action, Cluster, ClusterError, CounterSnapshot};
 use rumormill_local::LocalCluster;
 use rumormill_net::{frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
-use stage::{command_all, is_greeting, launch, run_until, snapshot, warm};
+
+use crate::chatter::{BUSY, Diary, FRIENDS, Greeting, Heard};
+use crate::outsider;
+use crate::stage::{command_all, is_greeting, launch, run_until, snapshot, warm};
 
 #[test]
 fn ten_nodes_boot_and_exchange_messages() {

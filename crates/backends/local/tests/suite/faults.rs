@@ -1,16 +1,14 @@
 //! Tests of faults and modelled networks with real nodes. They do not depend on the speed of the machine.
 
-mod chatter;
-mod stage;
-
 use std::{net::UdpSocket, sync::Arc, time::Duration};
 
-use chatter::{Diary, FRIENDS, Greeting, Heard};
 use rumormill_harness::{Action, Cluster, Impairment, Pace};
 use rumormill_local::LocalCluster;
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, IpVersion, LinkEvent, NodeId, WarmBoot};
-use stage::{command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
+
+use crate::chatter::{Diary, FRIENDS, Greeting, Heard};
+use crate::stage::{command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
 
 const ZERO: NodeId = NodeId(0);
 

@@ -1,15 +1,14 @@
 //! Runs of the lab on [`Clockwork`](clockwork::Clockwork), a cluster with fixed delays.
 
-mod clockwork;
-
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use clockwork::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
 use rumormill_harness::{LiveStatus, Phase, Progress, Stall, run_variant};
 use rumormill_metrics::{Family, Gap, Histograms, Recording, VariantResult, VerdictStatus};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
+
+use crate::clockwork::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
 
 #[derive(Default)]
 struct Seen {

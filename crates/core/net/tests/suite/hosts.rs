@@ -1,15 +1,13 @@
 //! Tests of several hosts with real QUIC in virtual time.
 
-mod parity;
-mod world;
-
 use std::time::Duration;
 
 use rumormill_net::NodeGeneration;
 use rumormill_protocol::{
     Cause, Channel, IpVersion, LinkConfig, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output,
 };
-use world::{IDLE, Note, World, at, connect, send};
+
+use crate::world::{IDLE, Note, World, at, connect, send};
 
 /// Two hosts that have dialled each other at the same time. All packets have been delivered.
 fn pair() -> World {

@@ -1,10 +1,10 @@
 //! Repeats the inputs that the fuzzer has kept (`fuzz/corpus`). Each goes to the function for which the fuzzer made it.
 
-#[path = "../../../../fuzz/corpus.rs"]
+#[path = "../../../../../fuzz/corpus.rs"]
 mod corpus;
-#[path = "fuzz/decode.rs"]
+#[path = "../fuzz/decode.rs"]
 mod decode;
-#[path = "fuzz/operations.rs"]
+#[path = "../fuzz/operations.rs"]
 mod operations;
 
 use allocation_counter::measure;
@@ -24,10 +24,10 @@ fn replay(packed: &str, entry: fn(&[u8])) {
 
 #[test]
 fn messages_of_the_corpus_are_refused_or_read() {
-    replay(include_str!("../../../../fuzz/corpus/decode.hex"), decode::decode);
+    replay(include_str!("../../../../../fuzz/corpus/decode.hex"), decode::decode);
 }
 
 #[test]
 fn a_node_survives_every_sequence_of_the_corpus() {
-    replay(include_str!("../../../../fuzz/corpus/operations.hex"), operations::operations);
+    replay(include_str!("../../../../../fuzz/corpus/operations.hex"), operations::operations);
 }

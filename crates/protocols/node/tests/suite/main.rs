@@ -1,7 +1,9 @@
 //! Integration tests in one program, which builds faster than one program per file.
 
+mod allocation;
 mod cluster;
 mod consensus;
+mod corpus;
 mod election;
 mod faults;
 mod law;

@@ -1,4 +1,4 @@
-//! Compares `docs/WIRE.md` with the code.
+//! Compares `docs/design/WIRE.md` with the code.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::{
     wire::{Body, Check, Digest, Hello, Message, Names, Update},
 };
 
-const PAGE: &str = include_str!("../../../../../../docs/WIRE.md");
+const PAGE: &str = include_str!("../../../../../../docs/design/WIRE.md");
 const CODE: &str = include_str!("../codec.rs");
 
 /// Names and numbers of the page's table of kinds.

@@ -1,0 +1,5 @@
+//! The integration tests of `harness`. They are one program, because each program takes time to link.
+
+mod clockwork;
+mod runner;
+mod scenarios;
