@@ -12,11 +12,11 @@ use std::sync::Arc;
 use rumormill_fleet::Processes;
 use rumormill_harness::{Backend, Error, Experiment, Registry, Variant};
 use rumormill_local::{Capacity, Local};
-use rumormill_scenario::{BackendKind as Name, Crypto, Fidelity, Scenario};
+use rumormill_scenario::{BackendKind, Crypto, Fidelity, Scenario};
 use rumormill_sim::Sim;
 
-use crate::{options::Common, terminal::output};
-use fleet::{FleetArguments, VERSION};
+use crate::{options::BackendOptions, terminal::output};
+use fleet::{FleetOptions, VERSION};
 
 /// Creates the experiment of a scenario in virtual time: an epidemic, or one simulated cluster.
 pub(crate) fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -24,75 +24,70 @@ pub(crate) fn simulated(scenario: Scenario, registry: &Registry) -> Result<Exper
 }
 
 /// The options that decide which real nodes fit on this machine.
-pub(crate) fn capacity(common: &Common) -> Capacity {
-    Capacity { processes: common.processes.map_or(1, usize::from), force: common.force }
+pub(crate) fn capacity(options: &BackendOptions) -> Capacity {
+    Capacity { processes: options.processes.unwrap_or(1), force: options.force }
 }
 
-/// Creates the variant of a scenario on the backend that the scenario names.
-pub(crate) fn variant(
-    scenario: &Scenario,
-    common: &Common,
-    fleet: Option<&FleetArguments>,
-    registry: &Registry,
-) -> Result<Variant, Error> {
-    if scenario.run.on == Name::Programs {
-        return programs::variant(scenario);
-    }
-    let factory = registry.named("protocol", &scenario.protocol)?;
-    Ok(Variant::new(scenario.clone(), factory, backend(scenario, common, fleet)?))
+/// Creates backends with the options of the command line.
+#[derive(Clone, Copy)]
+pub(crate) struct Backends<'a> {
+    pub(crate) options: &'a BackendOptions,
+    /// `None` if the command cannot use a fleet.
+    pub(crate) fleet: Option<&'a FleetOptions>,
 }
 
-/// The backend that a scenario names, for nodes of this program.
-pub(crate) fn backend(
-    scenario: &Scenario,
-    common: &Common,
-    fleet: Option<&FleetArguments>,
-) -> Result<Arc<dyn Backend>, Error> {
-    Ok(match scenario.run.on {
-        Name::Sim => {
-            let shards = common.shards.map(usize::from);
-            Arc::new(Sim { shards, force: common.force, ..Sim::from_settings(&scenario.run) })
+impl Backends<'_> {
+    /// Creates the variant of a scenario on the backend that the scenario names.
+    pub(crate) fn variant(self, scenario: &Scenario, registry: &Registry) -> Result<Variant, Error> {
+        if scenario.run.on == BackendKind::Programs {
+            return programs::variant(scenario);
         }
-        Name::Local | Name::Programs => match capacity(common) {
-            Capacity { processes: 1, force } => Arc::new(Local { force }),
-            capacity => Arc::new(Processes::new(capacity, VERSION, output::complain)),
-        },
-        Name::Fleet => match fleet {
-            Some(arguments) => Arc::new(arguments.fleet(&scenario.name)?),
-            None => {
-                let problem =
-                    "compare runs on local, with --processes if need be, or on sim: use run for a fleet";
-                return Err(Error::BadInput(problem.into()));
-            }
-        },
-    })
-}
+        let factory = registry.named("protocol", &scenario.protocol)?;
+        Ok(Variant::new(scenario.clone(), factory, self.backend(scenario)?))
+    }
 
-/// Returns an error if an option belongs to a backend in which no variant runs.
-pub(crate) fn refuse_stray_options(
-    scenario: &Scenario,
-    variants: &[Variant],
-    common: &Common,
-) -> Result<(), Error> {
-    let backends: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
-    if let Some(option) = common.option_of_sim().filter(|_| !backends.contains(&Name::Sim)) {
-        return Err(Error::BadInput(format!("{option} is an option of the backend sim: add --on sim")));
+    /// The backend that a scenario names, for nodes of this program.
+    pub(crate) fn backend(self, scenario: &Scenario) -> Result<Arc<dyn Backend>, Error> {
+        let BackendOptions { shards, force, .. } = *self.options;
+        Ok(match scenario.run.on {
+            BackendKind::Sim => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
+            BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
+                Capacity { processes: 1, force } => Arc::new(Local { force }),
+                capacity => Arc::new(Processes::new(capacity, VERSION, output::complain)),
+            },
+            BackendKind::Fleet => match self.fleet {
+                Some(options) => Arc::new(options.fleet(&scenario.name)?),
+                None => {
+                    let problem =
+                        "compare runs on local, with --processes if need be, or on sim: use run for a fleet";
+                    return Err(Error::BadInput(problem.into()));
+                }
+            },
+        })
     }
-    let has_packets = variants.iter().any(|variant| variant.backend.fidelity() == Some(Fidelity::Quic));
-    if scenario.run.crypto == Crypto::Real && !has_packets {
-        let problem = "--crypto real needs --fidelity quic: messages alone are not encrypted";
-        return Err(Error::BadInput(problem.into()));
+
+    /// Returns an error if an option belongs to a backend in which no variant runs.
+    pub(crate) fn refuse_stray_options(self, scenario: &Scenario, variants: &[Variant]) -> Result<(), Error> {
+        let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
+        if let Some(option) = self.options.first_sim_option().filter(|_| !used.contains(&BackendKind::Sim)) {
+            return Err(Error::BadInput(format!("{option} is an option of the backend sim: add --on sim")));
+        }
+        let has_packets = variants.iter().any(|variant| variant.backend.fidelity() == Some(Fidelity::Quic));
+        if scenario.run.crypto == Crypto::Real && !has_packets {
+            let problem = "--crypto real needs --fidelity quic: messages alone are not encrypted";
+            return Err(Error::BadInput(problem.into()));
+        }
+        if self.options.processes.is_some() && !used.contains(&BackendKind::Local) {
+            let problem = "--processes is an option of the backend local: add --on local";
+            return Err(Error::BadInput(problem.into()));
+        }
+        Ok(())
     }
-    if common.processes.is_some() && !backends.contains(&Name::Local) {
-        let problem = "--processes is an option of the backend local: add --on local";
-        return Err(Error::BadInput(problem.into()));
-    }
-    Ok(())
 }
 
 /// Returns an error if an option of fleets is given for another backend.
-pub(crate) fn refuse_fleet_options(backend: Name, fleet: &FleetArguments) -> Result<(), Error> {
-    match fleet.given().filter(|_| backend != Name::Fleet) {
+pub(crate) fn refuse_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
+    match fleet.given().filter(|_| backend != BackendKind::Fleet) {
         Some(option) => {
             Err(Error::BadInput(format!("{option} is an option of the backend fleet: add --on fleet")))
         }
@@ -102,7 +97,7 @@ pub(crate) fn refuse_fleet_options(backend: Name, fleet: &FleetArguments) -> Res
 
 /// A backend in the option `compare --backends`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Place {
+pub(crate) enum BackendChoice {
     /// Virtual time, with the fidelity of the scenario
     Sim,
     /// Virtual time, with --fidelity message
@@ -113,8 +108,8 @@ pub(crate) enum Place {
     Local,
 }
 
-impl Place {
-    /// The name of the variant in this place.
+impl BackendChoice {
+    /// The name of the variant in this backend.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Sim => "sim",
@@ -124,9 +119,9 @@ impl Place {
         }
     }
 
-    /// Moves a scenario to this place.
+    /// Moves a scenario to this backend.
     pub(crate) const fn apply(self, scenario: &mut Scenario) {
-        scenario.run.on = if matches!(self, Self::Local) { Name::Local } else { Name::Sim };
+        scenario.run.on = if matches!(self, Self::Local) { BackendKind::Local } else { BackendKind::Sim };
         match self {
             Self::SimMessage => scenario.run.fidelity = Fidelity::Message,
             Self::SimQuic => scenario.run.fidelity = Fidelity::Quic,

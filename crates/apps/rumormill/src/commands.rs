@@ -183,11 +183,11 @@ impl CliCommand {
             option.clone().or_else(|| library::command_in_file(file.as_deref()?)).into_iter().collect()
         };
         match self {
-            Self::Run(args) => of(&args.library, &args.source.file),
+            Self::Run(args) => of(&args.library, &args.options.source.file),
             Self::Hunt(args) => of(&args.library, &args.source.file),
             Self::Explain(args) => of(&args.library, &None),
             Self::View(args) => of(&args.library, &None),
-            Self::Compare(args) => args.libraries.clone(),
+            Self::Compare(args) => args.variants.libraries.clone(),
             Self::Library(LibraryCommand::Check(args)) => vec![args.command.clone()],
             _ => Vec::new(),
         }

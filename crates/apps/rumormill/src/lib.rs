@@ -6,18 +6,19 @@
 
 use std::process::ExitCode;
 
-mod again;
 mod backends;
 mod commands;
 mod exit_code;
 mod monitor;
 mod options;
 mod picture;
+mod replay;
 mod server;
 mod sweep;
 mod terminal;
 #[cfg(test)]
 mod testing;
+mod variants;
 mod watch;
 
 use commands::{Arguments, Request};

@@ -14,7 +14,7 @@ use crate::{
     backends::programs,
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
     monitor::Monitor,
-    options::{Common, limits},
+    options::{RunOptions, limits},
     terminal::output,
     watch::Live,
 };
@@ -23,18 +23,22 @@ use crate::{
 pub(crate) const COMMIT: &str = env!("RUMORMILL_COMMIT");
 
 /// Runs everything that is not finished yet, prints the results, and returns the exit code.
-pub(crate) fn execute(mut plan: Plan<'_>, options: &Common, registry: &Registry) -> Result<u8, Error> {
+pub(crate) fn measure_and_print(
+    mut plan: Plan<'_>,
+    options: &RunOptions,
+    registry: &Registry,
+) -> Result<u8, Error> {
     plan.commit = COMMIT;
     plan.limits = limits(&options.require, false)?;
     // The page of --watch shows one run.
-    plan.jobs = if options.watch.watch.is_some() { Some(1) } else { options.jobs.map(usize::from) };
+    plan.jobs = if options.watch.watch.is_some() { Some(1) } else { options.backend.parallel.jobs };
     if plan.has_programs()
         && let Some(code) = programs::enter_sandbox()?
     {
         return Ok(code);
     }
-    let mut monitor = Monitor::open(options.quiet)?;
-    let destination = Destination::claim(&plan, options.out.as_deref(), options.existing())?;
+    let mut monitor = Monitor::open(options.output.quiet)?;
+    let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing())?;
     if let Some(port) = options.watch.watch {
         monitor.live = Some(open_page(&plan, port, registry)?);
     }
@@ -57,7 +61,7 @@ fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Er
 }
 
 /// Prints the metrics of a run, even if its result could not be saved. Returns the exit code.
-fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -> Result<u8, Error> {
+fn show_one(run: OneRun, home: &Path, options: &RunOptions, monitor: &mut Monitor) -> Result<u8, Error> {
     let OneRun { result, records, saved, broken_limits } = run;
     let place = match &saved {
         Ok(saved) if saved.files.is_ok() => {
@@ -66,7 +70,7 @@ fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -
         Ok(saved) => place("Result", saved.directory.path(), RESULT, home),
         Err(_) => "The result could not be saved.".to_owned(),
     };
-    if options.json {
+    if options.output.json {
         monitor.say(&place);
         output::print(&result::json(&result)?)?;
     } else {
@@ -90,11 +94,11 @@ fn show_one(run: OneRun, home: &Path, options: &Common, monitor: &mut Monitor) -
 fn show_several(
     summary: SweepSummary,
     home: &Path,
-    options: &Common,
+    options: &RunOptions,
     monitor: &mut Monitor,
 ) -> Result<u8, Error> {
     let place = place("Report of all runs", summary.directory.path(), Index::PAGE, home);
-    if options.json {
+    if options.output.json {
         monitor.say(&place);
         output::print(&summary.index.json())?;
     } else {

@@ -46,7 +46,7 @@ pub(crate) enum OnLost {
 
 /// Options that describe a fleet.
 #[derive(Debug, Default, Args)]
-pub(crate) struct FleetArguments {
+pub(crate) struct FleetOptions {
     /// Program that starts the agents [default: ssh]
     #[arg(long, value_name = "ENGINE", help_heading = OF_FLEET, hide_short_help = true)]
     pub(crate) engine: Option<Engine>,
@@ -85,7 +85,7 @@ pub(crate) struct FleetArguments {
     pub(crate) dry_run: bool,
 }
 
-impl FleetArguments {
+impl FleetOptions {
     /// The first given option that only affects fleets.
     pub(crate) const fn given(&self) -> Option<&'static str> {
         match self {
@@ -222,15 +222,15 @@ mod tests {
 
     #[test]
     fn ssh_starts_one_agent_on_each_host() {
-        let asked = |agents, hosts: &str| FleetArguments {
+        let asked = |agents, hosts: &str| FleetOptions {
             engine: Some(Engine::Ssh),
             hosts: Some(hosts.to_owned()),
             agents,
-            ..FleetArguments::default()
+            ..FleetOptions::default()
         };
         assert_eq!(asked(None, "a,b").fleet("x").map(|fleet| fleet.launcher.agents()), Ok(2));
         assert!(asked(Some(3), "a,b").fleet("x").is_err());
-        assert!(FleetArguments::default().fleet("x").is_err(), "which hosts?");
+        assert!(FleetOptions::default().fleet("x").is_err(), "which hosts?");
         assert_eq!(label("Crash under_loss!"), "crash-under-loss");
     }
 }

@@ -3,7 +3,7 @@
 use rumormill_harness::{Error, Variant};
 use rumormill_scenario::{BackendKind, Scenario};
 
-use crate::options::Common;
+use crate::options::RunOptions;
 
 pub(crate) const fn serve_as_init() -> bool {
     false
@@ -30,8 +30,8 @@ pub(crate) const fn built_in() -> [&'static str; 0] {
     []
 }
 
-pub(crate) fn set_options(common: &mut Common) {
-    common.on = Some(BackendKind::Programs.to_string());
+pub(crate) fn set_options(options: &mut RunOptions) {
+    options.backend.on = Some(BackendKind::Programs.to_string());
 }
 
 /// The name of a recipe in a scenario. No protocol has such a name.

@@ -7,7 +7,7 @@ use rumormill_harness::Error;
 use rumormill_programs::{ProgramError, Recipe};
 use rumormill_scenario::BackendKind;
 
-use crate::options::Common;
+use crate::options::RunOptions;
 
 pub(crate) use check::check;
 pub(crate) use examine::examine;
@@ -29,8 +29,8 @@ pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
 }
 
 /// Sets the options of a run with programs as nodes.
-pub(crate) fn set_options(common: &mut Common) {
-    common.on = Some(BackendKind::Programs.to_string());
+pub(crate) fn set_options(options: &mut RunOptions) {
+    options.backend.on = Some(BackendKind::Programs.to_string());
     // A program joins through one seed node, unless the user sets others.
-    common.set.splice(0..0, ["cluster.boot=join", "cluster.seeds=1"].map(str::to_owned));
+    options.scenario.set_defaults(&["cluster.boot=join", "cluster.seeds=1"]);
 }

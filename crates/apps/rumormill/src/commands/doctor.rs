@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use clap::{ArgAction, Args, value_parser};
+use clap::{ArgAction, Args};
 use rumormill_harness::{Backend, Error, NodeFactory, Registry, Resources};
 use rumormill_local::{Capacity, Grade, Local, Needs, ResourceCheck, check_processes};
 use rumormill_protocol::units;
@@ -12,7 +12,10 @@ use serde_json::json;
 use crate::{
     backends::{self, programs},
     exit_code::DONE,
-    options::{Common, PROCESSES_MAX, Source, refuse_epidemic, series},
+    options::{
+        BackendOptions, PROCESSES_MAX, RunOptions, ScenarioOptions, Source, refuse_epidemic,
+        values::count_up_to,
+    },
     terminal::output,
 };
 
@@ -48,8 +51,8 @@ pub(crate) struct DoctorArgs {
     )]
     pub(crate) program: Option<String>,
     /// Number of processes, as for run [default: 1]
-    #[arg(long, value_name = "P", value_parser = value_parser!(u16).range(1..=PROCESSES_MAX))]
-    pub(crate) processes: Option<u16>,
+    #[arg(long, value_name = "P", value_parser = count_up_to(PROCESSES_MAX))]
+    pub(crate) processes: Option<usize>,
     /// Sets a key of the scenario; may be repeated
     #[arg(long, value_name = "KEY=VALUE", action = ArgAction::Append)]
     pub(crate) set: Vec<String>,
@@ -67,13 +70,18 @@ pub(crate) fn run(args: DoctorArgs, registry: &Registry) -> Result<u8, Error> {
             None => programs::examine(&program, nodes.as_deref(), json).map(|()| DONE),
         };
     }
-    if source == Source::default() {
+    if !source.is_given() {
         source.preset = Some(PRESET.to_owned());
     }
-    let common = Common { nodes, processes, set, ..Common::default() };
-    let capacity = backends::capacity(&common);
+    let options = RunOptions {
+        source,
+        scenario: ScenarioOptions { nodes, set, ..ScenarioOptions::default() },
+        backend: BackendOptions { processes, ..BackendOptions::default() },
+        ..RunOptions::default()
+    };
+    let capacity = backends::capacity(&options.backend);
     let there = Resources::here();
-    let series = series(&source, &common, protocol.as_slice(), registry)?;
+    let series = options.matrix(protocol.as_slice(), registry)?;
     let mut findings = Vec::new();
     for cell in &series.cells {
         refuse_epidemic(&cell.scenario, "doctor")?;
@@ -188,7 +196,7 @@ mod tests {
         let there = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
         let registry = crate::standard_registry();
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
-        Finding::new(&series.cells[0], factory, &backends::capacity(&Common::default()), &there)
+        Finding::new(&series.cells[0], factory, &backends::capacity(&BackendOptions::default()), &there)
     }
 
     #[test]

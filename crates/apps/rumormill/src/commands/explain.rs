@@ -22,10 +22,10 @@ use rumormill_sweep::{
 use serde_json::json;
 
 use crate::{
-    again,
     exit_code::DONE,
     monitor::Monitor,
     picture::save_chart,
+    replay,
     terminal::{interruption, output},
 };
 
@@ -78,7 +78,7 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
     if !result.backend.has_virtual_time() {
         return believed(&directory, variant, &subject);
     }
-    let scenario = again::scenario(&directory, &result, variant, registry)?;
+    let scenario = replay::scenario(&directory, &result, variant, registry)?;
     let experiment = rumormill_sim::simulated(scenario, registry)?;
     let mut monitor = Monitor::open(args.json || !io::stderr().is_terminal())?;
     let (story, again) = explain(&experiment.variants[0], &subject, TESTS_MAX, registry, &mut monitor)?;

@@ -18,7 +18,7 @@ use rumormill_tune::tunes_suspicions;
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
     monitor::Monitor,
-    options::{Source, apply_config, limits, overlay, refuse_epidemic, set},
+    options::{Source, apply_config, apply_file, limits, refuse_epidemic, set},
     terminal::{interruption, output},
 };
 
@@ -201,8 +201,7 @@ fn builder(args: &HuntArgs, registry: &Registry) -> Result<(ScenarioBuilder, Opt
     let mut builder = registry.builder();
     builder.set("name=smallest-fault")?;
     if let Some(path) = &args.source.file {
-        overlay(&mut builder, path)
-            .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
+        apply_file(&mut builder, path)?;
     }
     if let Some(name) = &args.source.preset {
         builder.lay_preset(name)?;

@@ -3,29 +3,31 @@
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_protocol::LIBRARY;
-use rumormill_scenario::{Scenario, import};
+use rumormill_scenario::{BackendKind, Matrix, Scenario, import};
 use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
-    backends::{self, fleet::FleetArguments, programs},
+    backends::{self, Backends, fleet::FleetOptions, programs},
     exit_code::DONE,
-    options::{Common, Source, series},
+    options::RunOptions,
     sweep,
     terminal::output,
 };
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
+  rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --preset idle --nodes 500
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set network.loss=0.01
   rumormill run --preset crash --on sim --config /etc/consul.d/consul.hcl
 
---list shows the presets. --help lists all options.";
+Without a scenario, the nodes make 10 writes per second, and 3 of them crash. --list shows the presets. --help lists all options.";
 
 pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
+  rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --preset idle --nodes 500
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
@@ -48,83 +50,89 @@ Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and
 
 rumormill keys fault.kind explains all kinds of faults.";
 
-/// The value of --on for virtual time.
-const SIM: &str = "sim";
+/// Changes of the scenario of `compare` that make it the default of `run`. Only `compare` lengthens the warm-up by itself.
+const DEFAULT_SETTINGS: [&str; 2] = ["name=default", "phases.warm_up=5s"];
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    #[command(flatten)]
-    pub(crate) source: Source,
     /// Lists the presets and runs nothing
     #[arg(long, conflicts_with = "Source")]
     pub(crate) list: bool,
-    /// Prints the whole scenario as a file and runs nothing
-    #[arg(long, hide_short_help = true)]
-    pub(crate) print: bool,
-    // `commands::name_protocols` writes the help.
+    /// Protocol of the nodes, or a product that uses it [default: rumormill]
     #[arg(long, value_name = "NAME")]
     pub(crate) protocol: Option<String>,
-    /// Program that runs as each node: serf, nomad, alertmanager, redis-cluster, chitchat, libp2p-gossipsub, or your own recipe
+    /// Program that runs as each node. Takes a recipe file, or a built-in recipe
     #[arg(long, value_name = "NAME|FILE.toml", conflicts_with_all = ["protocol", "on", "processes"])]
     pub(crate) program: Option<String>,
     /// Command that starts your library as all nodes in virtual time, such as "python3 gossip.py". docs/guide/LIBRARY.md explains it
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["protocol", "program", "processes"])]
     pub(crate) library: Option<String>,
     #[command(flatten)]
-    pub(crate) common: Common,
+    pub(crate) options: RunOptions,
     #[command(flatten)]
-    pub(crate) fleet: FleetArguments,
+    pub(crate) fleet: FleetOptions,
 }
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
-pub(crate) fn run(mut run: RunArgs, registry: &Registry) -> Result<u8, Error> {
-    if run.list {
+pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
+    if args.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
-    if let Some(program) = run.program.take() {
-        run.protocol = Some(programs::protocol(&program));
-        programs::set_options(&mut run.common);
+    let matrix = args.matrix(registry)?;
+    if args.options.preview.print {
+        return output::print(&matrix.to_toml()).map(|()| DONE);
     }
-    if run.library.is_some() {
-        run.protocol = Some(LIBRARY.to_owned());
-        run.common.on.get_or_insert_with(|| SIM.to_owned());
+    let first = &matrix.cells[0].scenario;
+    backends::refuse_fleet_options(first.run.on, &args.fleet)?;
+    if args.fleet.dry_run && first.epidemic.is_none() {
+        return output::print(&args.fleet.fleet(&first.name)?.dry_run()).map(|()| DONE);
     }
-    let series = series(&run.source, &run.common, run.protocol.as_slice(), registry)?;
-    if run.print {
-        return output::print(&series.to_toml()).map(|()| DONE);
-    }
-    let first = &series.cells[0].scenario;
-    backends::refuse_fleet_options(first.run.on, &run.fleet)?;
-    if run.fleet.dry_run && first.epidemic.is_none() {
-        return output::print(&run.fleet.fleet(&first.name)?.dry_run()).map(|()| DONE);
-    }
-    let plan = Plan::new(&series, registry, |scenario| experiment(scenario, &run, registry))?;
+    let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
     let changes = import::changes(first, registry.protocols())?;
-    let code = sweep::execute(plan, &run.common, registry)?;
+    let code = sweep::measure_and_print(plan, &args.options, registry)?;
     // Each cell of a matrix has its own settings.
-    if !run.common.json && series.cells.len() == 1 {
+    if !args.options.output.json && matrix.cells.len() == 1 {
         output::print(&changes)?;
     }
     Ok(code)
 }
 
-fn experiment(scenario: Scenario, run: &RunArgs, registry: &Registry) -> Result<Experiment, Error> {
-    if scenario.epidemic.is_some() {
-        refuse_options_of_clusters(&run.common)?;
-        return backends::simulated(scenario, registry);
+impl RunArgs {
+    /// Fills in the defaults of the command, and reads the scenario.
+    fn matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
+        if self.options.use_default_scenario() {
+            self.options.scenario.set_defaults(&DEFAULT_SETTINGS);
+        }
+        if let Some(program) = &self.program {
+            self.protocol = Some(programs::protocol(program));
+            programs::set_options(&mut self.options);
+        }
+        if self.library.is_some() {
+            self.protocol = Some(LIBRARY.to_owned());
+            self.options.backend.on.get_or_insert_with(|| BackendKind::Sim.to_string());
+        }
+        self.options.matrix(self.protocol.as_slice(), registry)
     }
-    let variants = vec![backends::variant(&scenario, &run.common, Some(&run.fleet), registry)?];
-    backends::refuse_stray_options(&scenario, &variants, &run.common)?;
-    Experiment::new(scenario, variants)
+
+    fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
+        if scenario.epidemic.is_some() {
+            refuse_cluster_options(&self.options)?;
+            return backends::simulated(scenario, registry);
+        }
+        let backends = Backends { options: &self.options.backend, fleet: Some(&self.fleet) };
+        let variants = vec![backends.variant(&scenario, registry)?];
+        backends.refuse_stray_options(&scenario, &variants)?;
+        Experiment::new(scenario, variants)
+    }
 }
 
 /// Returns an error if an option only makes sense for clusters. An epidemic has none.
-fn refuse_options_of_clusters(common: &Common) -> Result<(), Error> {
-    let problem = if let Some(backend) = common.on.as_ref().filter(|backend| *backend != "sim") {
+fn refuse_cluster_options(options: &RunOptions) -> Result<(), Error> {
+    let problem = if let Some(backend) = options.backend.on.as_ref().filter(|backend| *backend != "sim") {
         format!("--on {backend}: epidemic scenarios only run in the backend sim")
-    } else if let Some(option) = common.option_of_sim() {
+    } else if let Some(option) = options.backend.first_sim_option() {
         format!("{option} is an option for clusters, and an epidemic has none")
-    } else if common.watch.watch.is_some() {
+    } else if options.watch.watch.is_some() {
         "--watch shows the nodes of a cluster, and an epidemic has none".to_owned()
     } else {
         return Ok(());
@@ -139,9 +147,9 @@ mod tests {
 
     fn experiment(options: &str) -> Result<Experiment, Error> {
         let registry = crate::standard_registry();
-        let CliCommand::Run(run) = parse(options) else { panic!("another command") };
-        let series = series(&run.source, &run.common, run.protocol.as_slice(), &registry)?;
-        super::experiment(series.cells[0].scenario.clone(), &run, &registry)
+        let CliCommand::Run(mut args) = parse(options) else { panic!("another command") };
+        let matrix = args.matrix(&registry)?;
+        args.experiment(matrix.cells[0].scenario.clone(), &registry)
     }
 
     #[test]

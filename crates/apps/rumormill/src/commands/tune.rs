@@ -11,7 +11,7 @@ use rumormill_tune::Tune;
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},
     monitor::Monitor,
-    options::{apply_config, overlay, set},
+    options::{apply_config, apply_file, set},
     sweep::COMMIT,
     terminal::output,
 };
@@ -115,8 +115,7 @@ fn pause(args: &TuneArgs) -> Result<Option<Duration>, Error> {
 fn builder(args: &TuneArgs, registry: &Registry) -> Result<ScenarioBuilder, Error> {
     let mut builder = registry.builder();
     match &args.file {
-        Some(path) => overlay(&mut builder, path)
-            .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?,
+        Some(path) => apply_file(&mut builder, path)?,
         None => builder.set("protocol=consul")?,
     }
     builder.set("on=sim")?;

@@ -33,9 +33,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
-    again,
     exit_code::DONE,
-    options::overlay,
+    options::apply_file,
+    replay,
     server::{Lines, Server},
     terminal::{interruption, output},
 };
@@ -201,8 +201,7 @@ fn routes(args: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Resul
         (Some(path), _) if path.is_dir() => open_result(path, registry)?,
         (Some(path), _) => {
             let mut builder = registry.builder();
-            overlay(&mut builder, path)
-                .map_err(|problem| Error::BadInput(format!("{}: {problem}", path.display())))?;
+            apply_file(&mut builder, path)?;
             (json!({"scenario": simulated(builder, registry)?}), None)
         }
     };
@@ -302,10 +301,10 @@ fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(Str
     builder.overlay(&read_text(path).map_err(Error::BadInput)?)?;
     let mut other = String::new();
     if let [first, second, ..] = &result.variants[..] {
-        if let Some(own) = again::own_setting(result, first) {
+        if let Some(own) = replay::own_setting(result, first) {
             builder.set(&own)?;
         }
-        other = match again::own_setting(result, second) {
+        other = match replay::own_setting(result, second) {
             Some(setting) if setting == format!("protocol={}", second.protocol) => second.protocol.clone(),
             setting => setting.unwrap_or_default(),
         };

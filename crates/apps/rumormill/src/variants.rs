@@ -1,0 +1,205 @@
+//! The options that choose the variants of an experiment: ways to share state, protocols, programs, libraries or backends.
+
+mod strategies;
+
+use std::{fmt::Display, path::Path};
+
+use clap::Args;
+use rumormill_harness::{Error, Registry, Variant};
+use rumormill_metrics::Strategy;
+use rumormill_scenario::{BackendKind, Matrix, Scenario};
+
+use crate::{
+    backends::{BackendChoice, Backends, programs},
+    options::RunOptions,
+};
+
+/// The variants that run side by side. The singular names of `run`, such as --protocol, work too.
+#[derive(Debug, Default, Args)]
+pub(crate) struct VariantOptions {
+    /// Compares ways to share state
+    #[arg(long, alias = "variant", value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["protocols", "programs", "libraries", "backends"])]
+    pub(crate) variants: Vec<Strategy>,
+    /// Compares protocols
+    #[arg(long, alias = "protocol", value_name = "NAME,...", value_delimiter = ',')]
+    pub(crate) protocols: Vec<String>,
+    /// Compares programs that run as nodes, also with --protocols. Takes recipe files, and built-in recipes
+    #[arg(
+        long,
+        alias = "program",
+        value_name = "NAME|FILE.toml,...",
+        value_delimiter = ',',
+        conflicts_with = "backends"
+    )]
+    pub(crate) programs: Vec<String>,
+    /// Commands that start libraries as all nodes, such as ./my-library. Can be combined with --protocols, in virtual time
+    #[arg(long, alias = "library", value_name = "COMMAND,...", value_delimiter = ',', conflicts_with_all = ["backends", "programs", "on"])]
+    pub(crate) libraries: Vec<String>,
+    /// Compares one protocol in several backends
+    #[arg(
+        long,
+        alias = "worlds",
+        value_name = "BACKEND,...",
+        value_delimiter = ',',
+        conflicts_with = "on",
+        hide_short_help = true
+    )]
+    pub(crate) backends: Vec<BackendChoice>,
+}
+
+impl VariantOptions {
+    /// Whether the user chose no variant.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.variants.is_empty()
+            && self.protocols.is_empty()
+            && self.programs.is_empty()
+            && self.libraries.is_empty()
+            && self.backends.is_empty()
+    }
+
+    /// The scenarios that all variants have in common. Changes `options` to the backend that the variants need.
+    pub(crate) fn matrix(&self, options: &mut RunOptions, registry: &Registry) -> Result<Matrix, Error> {
+        // With --backends, the scenario gets the default latency of virtual time, which then applies in all of them.
+        if !self.backends.is_empty() || !self.libraries.is_empty() {
+            options.backend.on = Some(BackendKind::Sim.to_string());
+        }
+        let mut names = self.protocol_names(registry);
+        if !self.programs.is_empty() {
+            let on = options.backend.on.take();
+            programs::set_options(options);
+            if !names.is_empty() {
+                // Programs have their own backend, so the option --on applies to the protocols.
+                options.backend.on = on;
+            }
+        }
+        names.extend(self.programs.iter().map(|program| programs::protocol(program)));
+        options.matrix(&names, registry)
+    }
+
+    /// Creates the chosen variants of a scenario from [`Self::matrix`]. Without a choice, this is one variant with the protocol of the
+    /// scenario.
+    pub(crate) fn create(
+        &self,
+        scenario: &Scenario,
+        backends: Backends<'_>,
+        registry: &Registry,
+    ) -> Result<Vec<Variant>, Error> {
+        let variants = if self.is_empty() {
+            vec![backends.variant(scenario, registry)?]
+        } else if !self.backends.is_empty() {
+            self.for_backends(scenario, backends, registry)?
+        } else if !self.variants.is_empty() {
+            refuse_duplicates("--variants", self.variants.iter())?;
+            strategies::variants(&self.variants, scenario, &backends.backend(scenario)?, registry)?
+        } else {
+            self.for_protocols(scenario, backends, registry)?
+        };
+        backends.refuse_stray_options(scenario, &variants)?;
+        Ok(variants)
+    }
+
+    /// The names of the chosen protocols and libraries in the registry.
+    fn protocol_names(&self, registry: &Registry) -> Vec<String> {
+        let mut names = self.protocols.clone();
+        if !self.libraries.is_empty() {
+            names.extend(registry.libraries().map(str::to_owned));
+        }
+        names
+    }
+
+    /// Creates a variant for each protocol, library and program.
+    fn for_protocols(
+        &self,
+        scenario: &Scenario,
+        backends: Backends<'_>,
+        registry: &Registry,
+    ) -> Result<Vec<Variant>, Error> {
+        let mut variants = Vec::new();
+        for name in self.protocol_names(registry) {
+            let factory = registry.named("--protocols", &name)?;
+            let scenario = with_protocol(scenario, &name, registry)?;
+            let backend = backends.backend(&scenario)?;
+            let mut variant = Variant::new(scenario, factory, backend);
+            if let Some(command) = factory.command() {
+                variant.name = library_name(command).leak();
+            }
+            variants.push(variant);
+        }
+        refuse_duplicates("--protocols", variants.iter().map(|variant| variant.name))?;
+        let protocol_count = variants.len();
+        for program in &self.programs {
+            let recipe = programs::protocol(program);
+            let variant = programs::variant(&with_protocol(scenario, &recipe, registry)?)?;
+            // A protocol that simulates a program can have its name.
+            let is_simulated = variants[..protocol_count].iter().any(|other| other.name == variant.name);
+            let name = if is_simulated { format!("{}-program", variant.name).leak() } else { variant.name };
+            variants.push(Variant { name, ..variant });
+        }
+        refuse_duplicates("--programs", variants.iter().map(|variant| variant.name))?;
+        // A program can need a longer warm-up. All variants are measured after the same time.
+        let warm_up =
+            variants.iter().map(|variant| variant.scenario.phases.warm_up).max().unwrap_or_default();
+        for variant in &mut variants {
+            variant.scenario.phases.warm_up = warm_up;
+        }
+        Ok(variants)
+    }
+
+    /// Creates a variant of one protocol for each backend.
+    fn for_backends(
+        &self,
+        scenario: &Scenario,
+        backends: Backends<'_>,
+        registry: &Registry,
+    ) -> Result<Vec<Variant>, Error> {
+        let factory = match &self.protocols[..] {
+            [] => registry.named("protocol", &scenario.protocol)?,
+            [only] => registry.named("--protocols", only)?,
+            several => {
+                return Err(Error::BadInput(format!(
+                    "--backends takes one protocol to several backends, but --protocols names {}",
+                    several.len()
+                )));
+            }
+        };
+        if self.backends.len() < 2 {
+            return Err(Error::BadInput(
+                "--backends names one backend, but takes two at least, such as sim,local".into(),
+            ));
+        }
+        let mut variants = Vec::new();
+        for choice in &self.backends {
+            let mut scenario = scenario.clone();
+            choice.apply(&mut scenario);
+            let backend = backends.backend(&scenario)?;
+            variants.push(Variant { name: choice.name(), ..Variant::new(scenario, factory, backend) });
+        }
+        refuse_duplicates("--backends", variants.iter().map(|variant| variant.backend.to_string()))?;
+        Ok(variants)
+    }
+}
+
+/// A short name of a library: `gossip` for `python3 ./gossip.py --fast`.
+fn library_name(command: &str) -> String {
+    let file = command.split_whitespace().rfind(|word| !word.starts_with('-')).unwrap_or(command);
+    Path::new(file).file_stem().map_or_else(|| file.to_owned(), |stem| stem.to_string_lossy().into_owned())
+}
+
+fn with_protocol(scenario: &Scenario, name: &str, registry: &Registry) -> Result<Scenario, Error> {
+    let scenario = scenario.with_protocol(name, registry.protocols());
+    scenario.map_err(|error| Error::BadInput(format!("{name}: {error}")))
+}
+
+fn refuse_duplicates<T: PartialEq + Display>(
+    option: &str,
+    names: impl Iterator<Item = T>,
+) -> Result<(), Error> {
+    let mut seen = Vec::new();
+    for name in names {
+        if seen.contains(&name) {
+            return Err(Error::BadInput(format!("{option} names {name} twice")));
+        }
+        seen.push(name);
+    }
+    Ok(())
+}
