@@ -131,7 +131,7 @@ impl Published {
             (None, None, Some(value)) => (Target::AtLeast, value),
             _ => return Err("give one of value, at_most and at_least".to_owned()),
         };
-        unit.parse(&text(value)).map(make)
+        unit.parse(&text(value)).map(make).map_err(|error| error.to_string())
     }
 
     /// The metric in a cell, or its multiple of the metric in another cell.
@@ -153,7 +153,12 @@ impl Published {
         let unit = if self.relative_to.is_some() { Unit::Share } else { metric.unit };
         let target = self.target(unit)?;
         let tolerance = self.tolerance.unwrap_or(TOLERANCE);
-        let here = self.here.as_ref().map(|here| unit.parse(&text(here))).transpose()?;
+        let here = self
+            .here
+            .as_ref()
+            .map(|here| unit.parse(&text(here)))
+            .transpose()
+            .map_err(|error| error.to_string())?;
         if tolerance > TOLERANCE && self.because.is_none() {
             return Err(format!("a tolerance of {} needs a reason in `because`", units::percent(tolerance)));
         }

@@ -12,7 +12,7 @@ use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario};
 use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch};
 
 /// The file extension of recipes.
-const ENDING: &str = ".toml";
+const ENDING: &str = rumormill_protocol::RECIPE_SUFFIX;
 
 /// How long the failure detector of a program may learn. chitchat needs this long at its default interval.
 const LEARNING_MAX: Duration = Duration::from_secs(120);

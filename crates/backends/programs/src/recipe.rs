@@ -9,6 +9,7 @@ use std::{
 
 use regex_lite::Regex;
 use rumormill_metrics::stem;
+use rumormill_protocol::{NodeKind, RECIPE_SUFFIX};
 use serde::Deserialize;
 
 use crate::{
@@ -123,11 +124,11 @@ impl Recipe {
     pub fn load(given: &str) -> Result<(String, Self), String> {
         let path = Path::new(given);
         for (name, text) in BUILT_IN {
-            if given.strip_suffix(".toml").unwrap_or(given) == name {
+            if given.strip_suffix(RECIPE_SUFFIX).unwrap_or(given) == name {
                 return Self::parse(text).map(|recipe| (name.to_owned(), recipe));
             }
         }
-        if !given.ends_with(".toml") {
+        if NodeKind::from_name(given) != NodeKind::Program {
             let names: Vec<_> = Self::built_in().collect();
             return Err(format!(
                 "there is no recipe \"{}\"; built in are {}, and a file of your own ends with .toml",

@@ -161,7 +161,7 @@ impl Experiment {
         let variants = self.variants.iter().filter(|variant| variant.has_programs() == programs);
         let mut names = Vec::new();
         for Variant { scenario, .. } in variants {
-            let protocol = scenario.protocol.trim_end_matches(".toml");
+            let protocol = scenario.protocol.trim_end_matches(rumormill_protocol::RECIPE_SUFFIX);
             names.push(scenario.node.product.map_or(protocol, |product| product.name));
         }
         if names.is_empty() { String::new() } else { format!(" {option} {}", names.join(",")) }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rumormill_metrics::{self as measure, Problem, Record, Reduction, ReplicationResult};
+use rumormill_protocol::NodeKind;
 use rumormill_scenario::{Scenario, without_effect};
 
 use crate::{Backend, Capabilities, Cluster, Error, NodeFactory, Observer, Progress, Registry, run_variant};
@@ -66,7 +67,7 @@ impl Variant {
 
     /// Whether the nodes are programs, which a scenario names by their recipe.
     pub fn has_programs(&self) -> bool {
-        self.scenario.protocol.ends_with(".toml")
+        self.scenario.node.kind == NodeKind::Program
     }
 
     /// Returns the factory of the nodes, for a backend that runs a protocol.

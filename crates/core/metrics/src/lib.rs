@@ -76,7 +76,7 @@ pub use judge::{
     LAG_SATURATED_US, LAG_WARNING_US, Learning, LongestStall, ProbeTimeoutTooShort, RealTime,
     STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, StallEffect, judge,
 };
-pub use limit::Limit;
+pub use limit::{Limit, LimitError};
 pub use load::LoadReport;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::MembershipResult;

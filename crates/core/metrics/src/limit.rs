@@ -1,6 +1,7 @@
 use std::fmt;
 
-use rumormill_protocol::{Unit, units};
+use rumormill_protocol::{ParseNumberError, Unit, units};
+use thiserror::Error;
 
 use crate::{Metric, MetricValue, VariantResult};
 
@@ -10,6 +11,8 @@ use crate::{Metric, MetricValue, VariantResult};
 pub struct Limit {
     metric: Box<Metric>,
     is_upper: bool,
+    /// Whether a value that equals the bound breaks the limit.
+    is_strict: bool,
     bound: Bound,
     text: String,
 }
@@ -21,33 +24,48 @@ enum Bound {
     Change(f64),
 }
 
+/// A mistake in a limit. The message continues a sentence that begins with the text of the limit.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum LimitError {
+    /// The text has no comparison.
+    #[error("needs <= or >=, or < or >, as in \"detection-p99 <= 15s\"")]
+    NoComparison,
+    /// No metric has this name.
+    #[error(
+        "has an unknown metric \"{0}\". Use a short name such as bandwidth, convergence-p99 or detection, or a path in \
+         result.json. rumormill keys metrics lists them"
+    )]
+    UnknownMetric(String),
+    /// The limit is relative, but there is only one result.
+    #[error("limits a change, so it needs a second result. Use diff")]
+    NoSecondResult,
+    /// The value does not have the unit of the metric.
+    #[error(transparent)]
+    Value(#[from] ParseNumberError),
+}
+
 impl Limit {
-    /// Parses a limit: the short name or path of a metric, `<=` or `>=`, and a value. A change such as `+10%`
-    /// is allowed only if `compares` is set.
+    /// Parses a limit: the short name or path of a metric, `<`, `<=`, `>` or `>=`, and a value. A change such as
+    /// `+10%` is allowed only if `compares` is set.
     ///
     /// # Errors
-    /// A sentence that explains the mistake. The caller puts the text of the limit before it.
-    pub fn parse(text: &str, compares: bool) -> Result<Self, String> {
-        let (name, is_upper, value) = match (text.split_once("<="), text.split_once(">=")) {
-            (Some((name, value)), _) => (name.trim(), true, value.trim()),
-            (None, Some((name, value))) => (name.trim(), false, value.trim()),
-            (None, None) => return Err("needs <= or >=, as in \"detection-p99 <= 15s\"".to_owned()),
-        };
-        let metric = Metric::find(name).ok_or_else(|| {
-            format!(
-                "has an unknown metric \"{name}\". Use a short name such as bandwidth, convergence-p99 or detection, or a path in \
-                 result.json. rumormill keys metrics lists them"
-            )
-        })?;
+    /// If one of the three parts is missing or wrong.
+    pub fn parse(text: &str, compares: bool) -> Result<Self, LimitError> {
+        let (name, rest) = text.split_once(['<', '>']).ok_or(LimitError::NoComparison)?;
+        let is_upper = text[name.len()..].starts_with('<');
+        let is_strict = !rest.starts_with('=');
+        let name = name.trim();
+        let value = rest.strip_prefix('=').unwrap_or(rest).trim();
+        let metric = Metric::find(name).ok_or_else(|| LimitError::UnknownMetric(name.to_owned()))?;
         let bound = if value.starts_with(['+', '-']) && value.ends_with('%') {
             if !compares {
-                return Err("limits a change, so it needs a second result. Use diff".to_owned());
+                return Err(LimitError::NoSecondResult);
             }
-            Bound::Change(Unit::Share.parse(value.trim_start_matches('+'))?)
+            Bound::Change(Unit::Share.parse(value)?)
         } else {
             Bound::Value(metric.unit.parse(value)?)
         };
-        Ok(Self { metric: Box::new(metric), is_upper, bound, text: text.trim().to_owned() })
+        Ok(Self { metric: Box::new(metric), is_upper, is_strict, bound, text: text.trim().to_owned() })
     }
 
     /// Explains how a variant breaks the limit. `None` if it keeps the limit. `old` is the value in the
@@ -86,7 +104,7 @@ impl Limit {
             }
         };
         let exceeds = if self.is_upper { found > bound } else { found < bound };
-        exceeds.then_some(text)
+        (exceeds || self.is_strict && found == bound).then_some(text)
     }
 
     /// Whether the limit is relative to an old value.
@@ -134,8 +152,27 @@ mod tests {
             ("bandwidth <= 3s", "\"3s\" is not a value such as"),
             ("bandwidth <= +10%", "Use diff"),
         ] {
-            let sentence = Limit::parse(text, false).expect_err(text);
+            let sentence = Limit::parse(text, false).expect_err(text).to_string();
             assert!(sentence.contains(part), "{sentence}");
+        }
+    }
+
+    #[test]
+    fn only_a_strict_limit_is_broken_by_its_own_value() {
+        for (text, is_broken) in [
+            ("detection < 15s", true),
+            ("detection > 15.0 s", true),
+            ("detection <= 15 s", false),
+            ("detection >= 15s", false),
+            ("detection < 1 min 5 s", false),
+            ("detection > 250 µs", false),
+        ] {
+            let limit = Limit::parse(text, false).expect("a valid limit");
+            assert_eq!(
+                limit.broken_by_value("delta", Some((15e6, false)), None).is_some(),
+                is_broken,
+                "{text}"
+            );
         }
     }
 

@@ -14,7 +14,7 @@ mod zones;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{IpVersion, LIBRARY};
+use rumormill_protocol::{IpVersion, NodeKind};
 use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
@@ -208,7 +208,7 @@ pub struct VariantResult {
 impl VariantResult {
     /// Whether the nodes were a library in another process. A result shows this only in the name of the protocol.
     pub fn is_library(&self) -> bool {
-        self.protocol.starts_with(LIBRARY)
+        NodeKind::from_name(&self.protocol) == NodeKind::Library
     }
 
     /// The mean number of bytes on the wire per node and second.

@@ -15,8 +15,10 @@ mod id;
 mod ip;
 mod later;
 mod link_config;
+mod node_kind;
 mod node_set;
 mod output;
+mod parse;
 mod printable;
 mod product;
 mod protocol;
@@ -47,8 +49,12 @@ pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::IpVersion;
 pub use later::Later;
 pub use link_config::{BACKLOG_BYTES, LinkConfig, connections_kept};
+pub use node_kind::{NodeKind, RECIPE_SUFFIX};
 pub use node_set::NodeSet;
 pub use output::{Channel, LinkEvent, Output, Transport};
+pub use parse::{
+    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_number, parse_share, whole,
+};
 pub use printable::{is_hidden, printable, printable_lines};
 pub use product::{FileFormat, Notation, Product, ProductKey, Similar};
 pub use protocol::{ExternalDriver, Protocol, Start, StreamLimits};

@@ -1,4 +1,4 @@
-use crate::units;
+use crate::{ParseNumberError, parse, units};
 
 /// The unit of a number in `result.json`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,24 +40,26 @@ impl Unit {
     ///
     /// # Errors
     /// If the text is no number or has another unit.
-    pub fn parse(self, text: &str) -> Result<f64, String> {
-        let suffixes: &[(&str, f64)] = match self {
-            Self::Bytes => &[("B", 1.0), ("kB", 1e3), ("MB", 1e6), ("GB", 1e9)],
-            Self::Rate => &[("B/s", 1.0), ("kB/s", 1e3), ("MB/s", 1e6), ("GB/s", 1e9)],
-            Self::Micros => &[("us", 1.0), ("µs", 1.0), ("ms", 1e3), ("s", 1e6), ("min", 6e7)],
-            Self::Seconds => &[("ms", 1e-3), ("s", 1.0), ("min", 60.0)],
-            Self::Share => &[("%", 0.01), ("", 1.0)],
-            Self::Count | Self::Plain | Self::Precise => &[("", 1.0)],
-        };
-        let end = text.trim_end_matches(|c: char| c.is_alphabetic() || "/% ".contains(c)).len();
-        let number = text[..end].trim();
-        let unit = text[end..].trim();
-        let number = number.parse::<f64>().ok().filter(|number| number.is_finite());
-        let factor = suffixes.iter().find(|(suffix, _)| *suffix == unit);
-        number.zip(factor).map(|(number, (_, factor))| number * factor).ok_or_else(|| {
-            let known: Vec<_> = suffixes.iter().map(|(suffix, _)| format!("3{suffix}")).collect();
-            format!("\"{text}\" is not a value such as {}", known.join(" or "))
-        })
+    pub fn parse(self, text: &str) -> Result<f64, ParseNumberError> {
+        match self {
+            Self::Bytes => parse::parse_bytes(text),
+            Self::Rate => parse::parse_bytes_per_second(text),
+            Self::Micros => parse_micros(text),
+            Self::Seconds => parse_micros(text).map(|micros| micros / 1e6),
+            Self::Share => parse::parse_share(text),
+            Self::Count | Self::Plain | Self::Precise => parse::parse_number(text),
+        }
+    }
+}
+
+/// Parses a time such as `1.5 s` or `2 min 5 s`. Returns microseconds.
+fn parse_micros(text: &str) -> Result<f64, ParseNumberError> {
+    if let Some(micros) = parse::with_suffix(text, parse::MICROS) {
+        return Ok(micros);
+    }
+    match humantime::parse_duration(text) {
+        Ok(duration) => Ok(duration.as_nanos() as f64 / 1e3),
+        Err(_) => Err(ParseNumberError::new(text, "a value such as 3ms or 3s or 3min")),
     }
 }
 
@@ -71,6 +73,8 @@ mod tests {
             (Unit::Micros, "15s", 15e6),
             (Unit::Micros, "2.5 ms", 2_500.0),
             (Unit::Rate, "1.5 kB/s", 1_500.0),
+            (Unit::Seconds, "2 min 5 s", 125.0),
+            (Unit::Rate, "10 Mbit/s", 1_250_000.0),
             (Unit::Share, "10%", 0.1),
             (Unit::Count, "0", 0.0),
         ] {
@@ -82,7 +86,7 @@ mod tests {
             assert!(unit.parse(text).is_err(), "{text}");
         }
         assert_eq!(
-            Unit::Seconds.parse("3"),
+            Unit::Seconds.parse("3").map_err(|error| error.to_string()),
             Err("\"3\" is not a value such as 3ms or 3s or 3min".to_owned())
         );
     }
@@ -95,7 +99,10 @@ mod tests {
             (Unit::Micros, 12_300.0),
             (Unit::Seconds, 30.0),
             (Unit::Share, 0.0123),
+            (Unit::Micros, 85.0),
             (Unit::Count, 12.0),
+            (Unit::Count, 12_345.0),
+            (Unit::Precise, 0.000_2),
         ] {
             let read = unit.parse(&unit.show(value)).expect("a shown value");
             assert!((read / value - 1.0).abs() < 1e-9, "{value}: {read}");

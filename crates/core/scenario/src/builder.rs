@@ -4,7 +4,7 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, Product};
+use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, NodeKind, Product};
 use toml::{Table, Value};
 
 use crate::{
@@ -375,7 +375,7 @@ impl ScenarioBuilder {
         let own = std::slice::from_ref(&scenario.protocol);
         let names = if self.compared.is_empty() { own } else { &self.compared };
         let protocols = names.iter().map(|name| self.protocols.find(name)).collect::<Result<Vec<_>, _>>()?;
-        if protocols.iter().any(|protocol| protocol.is_open) {
+        if protocols.iter().any(|protocol| protocol.kind == NodeKind::Library) {
             return Ok(());
         }
         let common = scenario.node.asked.keys().map(|name| ("node", name));

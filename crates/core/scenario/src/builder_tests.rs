@@ -314,6 +314,39 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
 }
 
 #[test]
+fn a_number_can_have_the_form_in_which_it_is_printed() {
+    let scenario = |setting: &str| {
+        let mut builder = testing::preset("crash");
+        builder.set(setting).expect(setting);
+        builder.finish().expect(setting).to_common_toml()
+    };
+    for (key, printed, plain) in [
+        ("cluster.nodes", "10,000", "10000"),
+        ("cluster.nodes", "10k", "10000"),
+        ("cluster.value_bytes", "1kB", "1000"),
+        ("cluster.value_bytes", "1.50 kB", "1500"),
+        ("workload.writes_per_second", "1.5k", "1500"),
+        ("network.loss", "5%", "0.05"),
+        ("network.loss", "0.700 %", "0.007"),
+        ("network.rate", "10.0 Mbit/s", "10mbit"),
+        ("network.rate", "125 kB/s", "1mbit"),
+        ("network.latency", "85.0 µs", "85us"),
+        ("network.latency", "1.05 s", "1050ms"),
+        ("phases.measure", "2 min 5 s", "125s"),
+        ("node.fanout", "\"4\"", "4"),
+        ("fault.nodes", "5.00 %", "5%"),
+        ("fault.nodes", "0.01k", "10"),
+    ] {
+        assert_eq!(scenario(&format!("{key}={printed}")), scenario(&format!("{key}={plain}")), "{printed}");
+    }
+    for setting in
+        ["cluster.nodes=100,1000", "cluster.nodes=5%", "cluster.value_bytes=1.5B", "network.burst=200%"]
+    {
+        assert!(testing::builder().set(setting).is_err(), "{setting}");
+    }
+}
+
+#[test]
 fn the_default_probe_timeout_is_half_of_a_short_period() {
     let timeout = |settings: &[&str]| {
         let mut builder = testing::preset("idle");

@@ -118,10 +118,7 @@ pub(crate) fn accept(
     protocols: &Protocols,
 ) -> Result<Value, ScenarioError> {
     let (accepted, wanted) = match path.split_once('.') {
-        Some(("node", name)) => {
-            let (is_accepted, wanted) = protocols.accepts(name, &value);
-            (is_accepted.then(|| value.clone()), wanted)
-        }
+        Some(("node", name)) => (protocols.accept(name, &value), protocols.wanted(name)),
         Some(("fault", name)) => {
             let key = fault::key(name).expect("the key exists");
             (key.accept(&value), key.wanted())

@@ -56,7 +56,7 @@ pub use plan::FaultPlan;
 pub use planned_fault::PlannedFault;
 pub use preset::{PRESETS, presets};
 pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL};
-pub use rate::Rate;
+pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
 pub use search::{MatchingKey, search};
 pub use settings::{
@@ -66,6 +66,6 @@ pub use settings::{
 pub use shipped::{FOUND, LEAGUE, LIBRARIES, PAPERS, REAL_NODES};
 pub use topology::topologies;
 pub use trace::Move;
-pub use victims::Victims;
+pub use victims::{ParseVictimsError, Victims};
 pub use writes::FixedWrites;
 pub use zones::{Between, Zone};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    AnySpec, Contradiction, Declaration, Declared, Preset, Product, ProtocolTraits, Resolved, Setting,
-    SettingValue, Settings,
+    AnySpec, Contradiction, Declaration, Declared, NodeKind, Preset, Product, ProtocolTraits, Resolved,
+    Setting, SettingValue, Settings,
 };
 use toml::{Table, Value};
 
@@ -38,21 +38,21 @@ pub struct DeclaredProtocol {
     pub(crate) products: &'static [Product],
     /// The product, if the scenario names one instead of the protocol.
     pub product: Option<&'static Product>,
-    /// Whether `[node]` can have any other keys too. The nodes get them as text.
-    pub(crate) is_open: bool,
+    /// The code that the nodes run. With a library, `[node]` can have any other keys too, and the nodes get them as text.
+    pub kind: NodeKind,
     declaration: Declaration,
 }
 
 impl Protocols {
     /// Adds a protocol. It replaces an earlier one with the same name.
     pub fn add<S: Settings>(&mut self, name: &'static str) {
-        self.declare(DeclaredProtocol::new(name, Declaration::new::<S>()));
+        self.declare(DeclaredProtocol::new(name, NodeKind::Protocol, Declaration::new::<S>()));
     }
 
     /// Like [`add`](Self::add), for a protocol whose type is not known.
     pub fn insert(&mut self, spec: &dyn AnySpec) {
-        let is_open = spec.command().is_some();
-        self.declare(DeclaredProtocol { is_open, ..DeclaredProtocol::new(spec.name(), spec.declaration()) });
+        let kind = if spec.command().is_some() { NodeKind::Library } else { NodeKind::Protocol };
+        self.declare(DeclaredProtocol::new(spec.name(), kind, spec.declaration()));
     }
 
     fn declare(&mut self, protocol: DeclaredProtocol) {
@@ -89,7 +89,7 @@ impl Protocols {
     /// # Errors
     /// If there is no such protocol.
     pub fn find(&self, name: &str) -> Result<&DeclaredProtocol, ScenarioError> {
-        if name.ends_with(".toml") {
+        if NodeKind::from_name(name) == NodeKind::Program {
             return Ok(&PROGRAM);
         }
         let found = self.named.iter().find(|(own, _)| *own == name);
@@ -135,17 +135,22 @@ impl Protocols {
 
     /// Whether at least one protocol has this setting.
     pub(crate) fn declares(&self, name: &str) -> bool {
-        self.iter().any(|protocol| protocol.is_open || protocol.takes(name).is_some())
+        self.iter().any(|protocol| protocol.kind == NodeKind::Library || protocol.takes(name).is_some())
     }
 
-    /// Whether at least one protocol accepts a value of `[node]`, and the values that the first one accepts.
-    pub(crate) fn accepts(&self, name: &str, value: &Value) -> (bool, String) {
+    /// Checks and normalises a value of `[node]`. `None` if no protocol accepts it.
+    pub(crate) fn accept(&self, name: &str, value: &Value) -> Option<Value> {
         let mut takers = self.iter().filter_map(|protocol| protocol.takes(name)).peekable();
-        let wanted = takers.peek().map_or_else(String::new, Taken::wanted);
-        if takers.peek().is_none() && self.iter().any(|protocol| protocol.is_open) {
-            return (!value.is_table() && !value.is_array(), "a single value".to_owned());
+        if takers.peek().is_none() && self.iter().any(|protocol| protocol.kind == NodeKind::Library) {
+            return (!value.is_table() && !value.is_array()).then(|| value.clone());
         }
-        (takers.any(|taken| taken.accepts(value)), wanted)
+        takers.find_map(|taken| taken.accept(value))
+    }
+
+    /// The values that the first protocol with this setting accepts, as text after "must be".
+    pub(crate) fn wanted(&self, name: &str) -> String {
+        let taken = self.iter().find_map(|protocol| protocol.takes(name));
+        taken.map_or_else(|| "a single value".to_owned(), |taken| taken.wanted())
     }
 }
 
@@ -153,7 +158,8 @@ impl Protocols {
 #[derive(Clone, Debug, Default, PartialEq)]
 struct ProgramSettings;
 
-static PROGRAM: DeclaredProtocol = DeclaredProtocol::new("program", Declaration::new::<ProgramSettings>());
+static PROGRAM: DeclaredProtocol =
+    DeclaredProtocol::new("program", NodeKind::Program, Declaration::new::<ProgramSettings>());
 
 impl Declared for ProgramSettings {
     const SETTINGS: &'static [Setting] = &[];
@@ -186,10 +192,18 @@ pub(crate) enum Taken {
 }
 
 impl Taken {
-    fn accepts(&self, value: &Value) -> bool {
+    /// Checks a value. A text such as `"1kB"` becomes a number, because a library gets the values without their types.
+    fn accept(&self, value: &Value) -> Option<Value> {
         match self {
-            Self::Setting(setting) => values::read(&setting.range, value).is_some(),
-            Self::Preset(presets) => presets.iter().any(|preset| value.as_str() == Some(preset.name)),
+            Self::Setting(setting) => match values::read(&setting.range, value)? {
+                number @ (SettingValue::Whole(_) | SettingValue::Number(_)) if value.is_str() => {
+                    Some(values::written(number))
+                }
+                _ => Some(value.clone()),
+            },
+            Self::Preset(presets) => {
+                presets.iter().any(|preset| value.as_str() == Some(preset.name)).then(|| value.clone())
+            }
         }
     }
 
@@ -205,9 +219,9 @@ impl Taken {
 }
 
 impl DeclaredProtocol {
-    const fn new(name: &'static str, declaration: Declaration) -> Self {
+    const fn new(name: &'static str, kind: NodeKind, declaration: Declaration) -> Self {
         let Declaration { settings, presets, products, .. } = declaration;
-        Self { name, settings, presets, products, product: None, is_open: false, declaration }
+        Self { name, settings, presets, products, product: None, kind, declaration }
     }
 
     /// The values of the product. A scenario can replace them.
@@ -259,7 +273,7 @@ impl DeclaredProtocol {
         }
         for (name, value) in &asked {
             if let Some(taken) = self.takes(name)
-                && !taken.accepts(value)
+                && taken.accept(value).is_none()
             {
                 let key = format!("node.{name}");
                 let found = value.to_string();
@@ -279,7 +293,7 @@ impl DeclaredProtocol {
             preset: preset.map(|preset| preset.name),
             values: names.zip(values).collect(),
             asked,
-            is_open: self.is_open,
+            kind: self.kind,
             traits,
         })
     }
@@ -295,8 +309,8 @@ pub struct ProtocolSettings {
     values: Vec<(&'static str, SettingValue)>,
     /// The values in `[node]` of the scenario, for all protocols, and those of the product.
     pub(crate) asked: Table,
-    /// Whether the nodes also get the keys that the protocol does not declare.
-    pub(crate) is_open: bool,
+    /// The code that the nodes run.
+    pub kind: NodeKind,
     /// Properties that the measurement needs.
     pub traits: ProtocolTraits,
 }

@@ -1,8 +1,9 @@
 use std::{fmt, str::FromStr};
 
-use rumormill_protocol::{SettingType, SettingValue};
+use rumormill_protocol::{SettingType, SettingValue, parse_bytes_per_second, whole};
+use thiserror::Error;
 
-/// A data rate. In a scenario, this is `"none"` for no limit, or an integer with a unit, such as `"512kbit"`.
+/// A data rate. In a scenario, this is `"none"` for no limit, or a number with a unit, such as `"512kbit"` or `"2.4 kB/s"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rate {
     /// The limit in bits per second, at least 1,000. `None` for no limit.
@@ -12,6 +13,9 @@ pub struct Rate {
 /// The units in ascending order.
 const UNITS: [(&str, u64); 3] = [("kbit", 1_000), ("mbit", 1_000_000), ("gbit", 1_000_000_000)];
 
+/// 1 kbit/s.
+const BITS_PER_SECOND_MIN: u64 = 1_000;
+
 /// 1,000 Gbit/s.
 const BITS_PER_SECOND_MAX: u64 = 1_000_000_000_000;
 
@@ -20,22 +24,25 @@ impl Rate {
     pub(crate) const WANTED: &str = "\"none\" or a rate from \"1kbit\" to \"1000gbit\", such as \"10mbit\"";
 }
 
-impl FromStr for Rate {
-    type Err = String;
+/// A text that is not a [`Rate`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("not {}", Rate::WANTED)]
+pub struct ParseRateError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Rate {
+    type Err = ParseRateError;
+
+    fn from_str(text: &str) -> Result<Self, ParseRateError> {
         if text == "none" {
             return Ok(Self::default());
         }
-        for (unit, factor) in UNITS {
-            if let Some(number) = text.strip_suffix(unit)
-                && let Ok(number) = number.trim_end().parse::<u64>()
-                && let Some(bits @ 1..=BITS_PER_SECOND_MAX) = number.checked_mul(factor)
-            {
-                return Ok(Self { bits_per_second: Some(bits) });
+        let bytes = parse_bytes_per_second(text).map_err(|_| ParseRateError)?;
+        match whole((bytes * 8.0).round()) {
+            Some(bits @ BITS_PER_SECOND_MIN..=BITS_PER_SECOND_MAX) => {
+                Ok(Self { bits_per_second: Some(bits) })
             }
+            _ => Err(ParseRateError),
         }
-        Err(format!("not {}", Self::WANTED))
     }
 }
 
@@ -69,6 +76,9 @@ mod tests {
             ("none", None, "none"),
             ("512kbit", Some(512_000), "512kbit"),
             ("10 mbit", Some(10_000_000), "10mbit"),
+            ("10.0 Mbit/s", Some(10_000_000), "10mbit"),
+            ("1.5mbit", Some(1_500_000), "1500kbit"),
+            ("2.4 kB/s", Some(19_200), "19200bit"),
             ("3000kbit", Some(3_000_000), "3mbit"),
             ("1000gbit", Some(1_000_000_000_000), "1000gbit"),
         ] {
@@ -77,7 +87,7 @@ mod tests {
             assert_eq!(printed.parse(), Ok(rate));
         }
         for text in
-            ["", "10", "0kbit", "-1mbit", "1.5mbit", "10MB", "mbit", "1001gbit", "99999999999999999999gbit"]
+            ["", "10", "0kbit", "-1mbit", "999bit", "10MB", "mbit", "1001gbit", "99999999999999999999gbit"]
         {
             assert!(text.parse::<Rate>().is_err(), "{text}");
         }

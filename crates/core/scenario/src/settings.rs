@@ -1,7 +1,8 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Declared, IpVersion, MAX_VALUE_BYTES, NodeId, NodeSet, Range, SettingValue, Topics, choices, settings,
+    Declared, IpVersion, MAX_VALUE_BYTES, NodeId, NodeKind, NodeSet, Range, SettingValue, Topics, choices,
+    settings,
 };
 use toml::{Table, Value};
 
@@ -245,8 +246,8 @@ impl Scenario {
         let node = asked.get("node").and_then(Value::as_table).unwrap_or(&empty);
         let declared = protocols.find(&asked_protocol)?;
         // For a recipe, the scenario keeps the file name. For a product, it has the name of the protocol.
-        let is_recipe = asked_protocol.ends_with(".toml");
-        let protocol = if is_recipe { asked_protocol } else { declared.name.to_owned() };
+        let protocol =
+            if declared.kind == NodeKind::Program { asked_protocol } else { declared.name.to_owned() };
         let faults = asked.get("fault").and_then(Value::as_array).into_iter().flatten();
         let between = asked.get("network").and_then(|network| network.get("between"));
         let mut scenario = Self {
@@ -283,7 +284,7 @@ impl Scenario {
     pub fn with_protocol(&self, name: &str, protocols: &Protocols) -> Result<Self, ScenarioError> {
         let protocol = protocols.find(name)?;
         // A product runs as its protocol. A program keeps the name of its recipe.
-        let own = if name.ends_with(".toml") { name } else { protocol.name };
+        let own = if protocol.kind == NodeKind::Program { name } else { protocol.name };
         let groups = self.groups.iter().map(|group| group.resolved(&self.node.asked, protocol));
         let node = protocol.settings(&self.node.asked)?;
         let groups = groups.collect::<Result<_, _>>()?;
@@ -359,7 +360,7 @@ impl Scenario {
 
     /// The scenario as a file. It reads back as the same scenario.
     pub fn to_toml(&self) -> String {
-        if self.node.is_open {
+        if self.node.kind == NodeKind::Library {
             // A library has settings of its own.
             return self.to_common_toml();
         }

@@ -3,7 +3,9 @@
 use std::{collections::BTreeSet, sync::Mutex};
 
 use humantime::{format_duration, parse_duration};
-use rumormill_protocol::{Declared, Range, SettingValue, units};
+use rumormill_protocol::{
+    Declared, Range, SettingValue, parse_bytes, parse_count, parse_number, parse_share, units, whole,
+};
 use toml::{Table, Value};
 
 use crate::Rate;
@@ -22,6 +24,15 @@ pub(crate) fn read(range: &Range, value: &Value) -> Option<SettingValue> {
         (Range::Numbers(numbers), Value::Integer(number)) => {
             let number = u64::try_from(*number).ok().filter(|number| numbers.contains(number))?;
             Some(SettingValue::Whole(number))
+        }
+        (Range::Whole { .. } | Range::Numbers(_), Value::String(text)) => {
+            let number = parse_count(text).ok().or_else(|| whole(parse_bytes(text).ok()?))?;
+            read(range, &Value::Integer(i64::try_from(number).ok()?))
+        }
+        (Range::Number { most, .. }, Value::String(text)) => {
+            let is_share = *most <= 1.0;
+            let number = if is_share { parse_share(text) } else { parse_number(text) };
+            read(range, &Value::Float(number.ok()?))
         }
         (Range::Number { .. }, Value::Integer(number)) => read(range, &Value::Float(*number as f64)),
         (Range::Number { least, most }, Value::Float(number)) => {
@@ -75,8 +86,7 @@ pub(crate) fn written(value: SettingValue) -> Value {
 pub(crate) fn wanted(range: &Range) -> String {
     match range {
         Range::Duration { least, most } => {
-            let [least, most] = [*least, *most].map(format_duration);
-            format!("a duration from \"{least}\" to \"{most}\"")
+            format!("a duration from \"{}\" to \"{}\"", format_duration(*least), format_duration(*most))
         }
         Range::Whole { least, most } => {
             format!("a whole number from {} to {}", units::count(*least), units::count(*most))

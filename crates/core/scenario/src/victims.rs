@@ -1,7 +1,8 @@
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{NodeId, parse_count};
 use serde::{Deserialize, Serialize};
+use thiserror::Error;
 use toml::Value;
 
 use crate::limits::NODES_MAX;
@@ -71,11 +72,16 @@ impl Victims {
     }
 }
 
-impl TryFrom<Value> for Victims {
-    type Error = String;
+/// A value that is not [`Victims`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("not {}", Victims::WANTED)]
+pub struct ParseVictimsError;
 
-    fn try_from(value: Value) -> Result<Self, String> {
-        read(&value).ok_or_else(|| format!("not {}", Self::WANTED))
+impl TryFrom<Value> for Victims {
+    type Error = ParseVictimsError;
+
+    fn try_from(value: Value) -> Result<Self, ParseVictimsError> {
+        read(&value).ok_or(ParseVictimsError)
     }
 }
 
@@ -122,7 +128,10 @@ fn read(value: &Value) -> Option<Victims> {
             Some(Victims::Places { names: vec![value.clone()], nodes: Vec::new() })
         }
         Value::String(text) => {
-            let percent: f64 = text.strip_suffix('%')?.trim().parse().ok()?;
+            let Some(percent) = text.strip_suffix('%') else {
+                return Some(Victims::Count(usize::try_from(parse_count(text).ok()?).ok()?));
+            };
+            let percent: f64 = percent.trim().parse().ok()?;
             (0.0..=100.0).contains(&percent).then_some(Victims::Percent(percent))
         }
         Value::Array(list) if list.iter().any(is_place) => {

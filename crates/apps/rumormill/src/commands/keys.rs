@@ -114,6 +114,10 @@ const HEAD: &str = "\
 sets it too, and `rumormill run --preset NAME --print` shows a whole file. `repetitions = 5` runs any scenario five times, each with another
 seed. If a product accepts a setting, its meaning ends with the name in the configuration file of that product.
 
+Numbers can have the forms that rumormill prints: `10,000`, `10k`, `1.5 kB`, `5%`, `2.4 kB/s`, `10 Mbit/s`, `250 µs` and `2 min 5 s`. A file needs
+quotation marks around them, as in `loss = \"5%\"`. A comma separates thousands only before exactly three digits, so `100,200` is one number.
+In a list, each comma separates two items, so write `10k` there.
+
 [METHOD.md](../design/METHOD.md) explains faults, networks and writes. [PRESETS.md](PRESETS.md) shows what the presets of `[node]` cost.
 ";
 

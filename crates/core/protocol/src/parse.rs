@@ -1,0 +1,204 @@
+//! Parses the numbers that [`units`](crate::units) formats, and the shorter forms that people type.
+//!
+//! A comma separates thousands only if exactly three digits follow it, as in `10,000`. A space can stand before a unit.
+
+use thiserror::Error;
+
+/// A text that is not a number of the expected kind.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("\"{text}\" is not {expected}")]
+pub struct ParseNumberError {
+    text: String,
+    expected: &'static str,
+}
+
+impl ParseNumberError {
+    pub(crate) fn new(text: &str, expected: &'static str) -> Self {
+        Self { text: text.to_owned(), expected }
+    }
+}
+
+/// A unit after a number. Its size is `factor` × 10^`exponent` base units.
+#[derive(Clone, Copy)]
+pub(crate) struct Suffix {
+    name: &'static str,
+    exponent: i32,
+    factor: f64,
+}
+
+impl Suffix {
+    const fn decimal(name: &'static str, exponent: i32) -> Self {
+        Self { name, exponent, factor: 1.0 }
+    }
+
+    const fn times(name: &'static str, factor: f64) -> Self {
+        Self { name, exponent: 0, factor }
+    }
+}
+
+const NUMBER: &[Suffix] =
+    &[Suffix::decimal("", 0), Suffix::decimal("k", 3), Suffix::decimal("M", 6), Suffix::decimal("G", 9)];
+
+const SHARE: &[Suffix] = &[Suffix::decimal("", 0), Suffix::decimal("%", -2)];
+
+const BYTES: &[Suffix] = &[
+    Suffix::decimal("B", 0),
+    Suffix::decimal("kB", 3),
+    Suffix::decimal("MB", 6),
+    Suffix::decimal("GB", 9),
+    Suffix::decimal("TB", 12),
+    Suffix::decimal("PB", 15),
+    Suffix::times("KiB", 1_024.0),
+    Suffix::times("MiB", 1_048_576.0),
+    Suffix::times("GiB", 1_073_741_824.0),
+];
+
+/// In lower case.
+const BITS: &[Suffix] = &[
+    Suffix::decimal("bit", 0),
+    Suffix::decimal("kbit", 3),
+    Suffix::decimal("mbit", 6),
+    Suffix::decimal("gbit", 9),
+    Suffix::decimal("tbit", 12),
+];
+
+/// The base unit is the microsecond.
+pub(crate) const MICROS: &[Suffix] =
+    &[Suffix::decimal("us", 0), Suffix::decimal("µs", 0), Suffix::decimal("ms", 3), Suffix::decimal("s", 6)];
+
+/// A float represents each whole number up to 2^53 exactly.
+const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
+
+/// Parses a whole number such as `10000`, `10,000`, `10k` or `1.5M`.
+///
+/// # Errors
+/// If the text is no number, is negative, or has a fraction.
+pub fn parse_count(text: &str) -> Result<u64, ParseNumberError> {
+    let exact = ungrouped(text.trim()).and_then(|digits| digits.parse().ok());
+    let count = exact.or_else(|| whole(with_suffix(text, NUMBER)?));
+    count.ok_or_else(|| ParseNumberError::new(text, "a whole number such as 100, 10,000 or 10k"))
+}
+
+/// Parses a number such as `0.5`, `10,000`, `10k` or `1.5M`.
+///
+/// # Errors
+/// If the text is no finite number.
+pub fn parse_number(text: &str) -> Result<f64, ParseNumberError> {
+    with_suffix(text, NUMBER)
+        .ok_or_else(|| ParseNumberError::new(text, "a number such as 0.5, 10,000 or 10k"))
+}
+
+/// Parses a share such as `0.05`, `5%` or `5 %`. Returns 1 for 100 %.
+///
+/// # Errors
+/// If the text is no finite number.
+pub fn parse_share(text: &str) -> Result<f64, ParseNumberError> {
+    with_suffix(text, SHARE).ok_or_else(|| ParseNumberError::new(text, "a value such as 3% or 0.03"))
+}
+
+/// Parses a size such as `1kB`, `1.5 MB` or `64 KiB`. Returns bytes.
+///
+/// # Errors
+/// If the text is no number with a unit of bytes.
+pub fn parse_bytes(text: &str) -> Result<f64, ParseNumberError> {
+    with_suffix(text, BYTES).ok_or_else(|| ParseNumberError::new(text, "a value such as 3B or 3kB or 3MB"))
+}
+
+/// Parses a data rate such as `2.4 kB/s`, `10 Mbit/s` or `10mbit`. Returns bytes per second.
+///
+/// # Errors
+/// If the text is no number with a unit of a data rate.
+pub fn parse_bytes_per_second(text: &str) -> Result<f64, ParseNumberError> {
+    let amount = text.trim().strip_suffix("/s");
+    let bytes = amount.and_then(|amount| with_suffix(amount, BYTES));
+    let bits = with_suffix(&amount.unwrap_or(text).to_lowercase(), BITS);
+    let rate = bytes.or(bits.map(|bits| bits / 8.0));
+    rate.ok_or_else(|| ParseNumberError::new(text, "a value such as 3B/s or 3kB/s or 3Mbit/s"))
+}
+
+/// Converts a number without a fraction. `None` for other numbers, and for negative or very large ones.
+pub fn whole(number: f64) -> Option<u64> {
+    (number.fract() == 0.0 && (0.0..=WHOLE_MAX).contains(&number)).then_some(number as u64)
+}
+
+/// Parses a finite number with one of these units, and returns it in the base unit.
+pub(crate) fn with_suffix(text: &str, suffixes: &[Suffix]) -> Option<f64> {
+    let text = text.trim();
+    let (digits, unit) = text.split_at(text.trim_end_matches(|c: char| !c.is_ascii_digit()).len());
+    let suffix = suffixes.iter().find(|suffix| suffix.name == unit.trim_start())?;
+    let number: f64 = ungrouped(digits)?.parse().ok()?;
+    // The parser rounds only once, so 0.7 % is the same number as 0.007. A multiplication would round twice.
+    let scaled: f64 = format!("{number}e{}", suffix.exponent).parse().ok()?;
+    Some(scaled * suffix.factor).filter(|value| value.is_finite())
+}
+
+/// Removes the commas between thousands. `None` if a comma stands elsewhere, as in `1,5`, `0,500` or `100,1000`.
+fn ungrouped(number: &str) -> Option<String> {
+    let Some((first, rest)) = number.split_once(',') else { return Some(number.to_owned()) };
+    let (groups, fraction) = rest.split_once('.').unwrap_or((rest, ""));
+    let first = first.trim_start_matches(['+', '-']);
+    let is_grouped = (1..=3).contains(&first.len())
+        && !first.starts_with('0')
+        && is_digits(first)
+        && groups.split(',').all(|group| group.len() == 3 && is_digits(group))
+        && is_digits(fraction);
+    is_grouped.then(|| number.replace(',', ""))
+}
+
+fn is_digits(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::units;
+
+    #[test]
+    fn a_count_can_have_commas_or_a_prefix() {
+        for (text, count) in
+            [("7", 7), ("10,000", 10_000), ("10k", 10_000), ("1.1 k", 1_100), ("1.5M", 1_500_000)]
+        {
+            assert_eq!(parse_count(text), Ok(count), "{text}");
+        }
+        for text in ["", "k", "-1", "1.5", "10m", "1kB", "5%", "inf", "1e999"] {
+            assert!(parse_count(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_comma_stands_only_between_thousands() {
+        assert_eq!(parse_number("-1,234,567.5"), Ok(-1_234_567.5));
+        for text in
+            ["1,5", "0,500", "100,1000", "1000,000", "10,20,30", ",100", "100,", "1.5,000", "1,000.0,0"]
+        {
+            assert!(parse_number(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_unit_adds_no_rounding_error() {
+        assert_eq!(parse_share("0.7%"), Ok(0.007));
+        assert_eq!(parse_bytes("1.1 kB"), Ok(1_100.0));
+        assert_eq!(parse_bytes("64KiB"), Ok(65_536.0));
+        assert_eq!(parse_bytes_per_second("10mbit"), Ok(1_250_000.0));
+    }
+
+    #[test]
+    fn printed_numbers_are_parsed_back() {
+        for count in [0, 999, 1_000, 12_345_678, u64::MAX] {
+            assert_eq!(parse_count(&units::count(count)), Ok(count));
+        }
+        for value in [0.0, 0.25, 57.0, 1_230.0, 4.5e6, 7.5e9, 2.5e12, 3e15] {
+            assert_eq!(parse_bytes(&units::bytes(value)), Ok(value));
+            assert_eq!(parse_bytes_per_second(&units::bytes_per_second(value)), Ok(value));
+            assert_eq!(parse_bytes_per_second(&units::bits_per_second(value)), Ok(value));
+            assert_eq!(parse_number(&units::significant(value)), Ok(value));
+        }
+        for value in [-0.5, 0.0, 0.000_4, 0.123, 1.0] {
+            assert_eq!(parse_share(&units::percent(value)), Ok(value));
+            assert_eq!(parse_share(&units::change(value)), Ok(value));
+            assert_eq!(parse_number(&units::precise(value)), Ok(value));
+        }
+    }
+}
