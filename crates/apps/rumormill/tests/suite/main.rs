@@ -15,6 +15,7 @@ mod layers;
 mod limits;
 mod main_table;
 mod overwrite;
+mod profiles;
 mod programs;
 mod protocols;
 mod report;

@@ -1,0 +1,85 @@
+//! A benchmark is optimised: the profiles in Cargo.toml lower no code that runs during a measurement.
+
+use std::{collections::BTreeSet, fs, path::Path};
+
+use toml::{Table, Value};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
+
+/// The crates that `release` may lower, besides those in `crates/analysis`.
+const UNMEASURED_CRATES: [&str; 3] = ["report", "scenario", "sweep"];
+
+/// Direct dependencies of the measured crates that only read settings, create certificates or directories, or serve the user.
+const UNMEASURED_LIBRARIES: [&str; 9] = [
+    "anyhow",
+    "axum",
+    "clap_complete",
+    "csv",
+    "indicatif",
+    "rcgen",
+    "tempfile",
+    "toml",
+    "tracing-subscriber",
+];
+
+/// Libraries that do the work of a direct dependency.
+const INDIRECT_LIBRARIES: [&str; 4] = ["libmimalloc-sys", "mio", "zstd-safe", "zstd-sys"];
+
+fn manifest(directory: &Path) -> Table {
+    let text = fs::read_to_string(directory.join("Cargo.toml")).expect("a manifest");
+    toml::from_str(&text).expect("TOML")
+}
+
+/// The packages that a profile compiles below level 3, with those that it inherits. "*" stands for all.
+fn lowered(profiles: &Value, name: &str) -> BTreeSet<String> {
+    let profile = &profiles[name];
+    let mut packages = match profile.get("inherits").and_then(Value::as_str) {
+        Some(parent) => lowered(profiles, parent),
+        None => BTreeSet::new(),
+    };
+    if profile.get("opt-level").is_some_and(|level| level.as_integer() != Some(3)) {
+        packages.insert("*".to_owned());
+    }
+    for (package, settings) in profile.get("package").and_then(Value::as_table).into_iter().flatten() {
+        let Some(level) = settings.get("opt-level") else { continue };
+        if level.as_integer() == Some(3) {
+            packages.remove(package);
+        } else {
+            packages.insert(package.clone());
+        }
+    }
+    packages
+}
+
+/// The crates that run during a measurement, and their libraries.
+fn measured_packages() -> BTreeSet<String> {
+    let mut packages = BTreeSet::from(INDIRECT_LIBRARIES.map(str::to_owned));
+    for folder in ["core", "protocols", "backends", "apps"] {
+        for entry in fs::read_dir(Path::new(ROOT).join("crates").join(folder)).expect("a folder") {
+            let directory = entry.expect("an entry").path();
+            if UNMEASURED_CRATES.iter().any(|name| directory.ends_with(name)) {
+                continue;
+            }
+            let manifest = manifest(&directory);
+            packages.insert(manifest["package"]["name"].as_str().expect("a name").to_owned());
+            let dependencies = manifest["dependencies"].as_table().expect("a table");
+            packages.extend(dependencies.keys().filter(|name| !name.starts_with("rumormill")).cloned());
+        }
+    }
+    packages.retain(|name| !UNMEASURED_LIBRARIES.contains(&name.as_str()));
+    packages
+}
+
+#[test]
+fn release_lowers_no_code_that_runs_during_a_measurement() {
+    let measured = measured_packages();
+    for package in lowered(&manifest(Path::new(ROOT))["profile"], "release") {
+        assert!(package != "*" && !measured.contains(&package), "[profile.release] lowers {package}");
+    }
+}
+
+#[test]
+fn dist_lowers_nothing() {
+    let packages = lowered(&manifest(Path::new(ROOT))["profile"], "dist");
+    assert!(packages.is_empty(), "set these to level 3 in [profile.dist.package]: {packages:?}");
+}
