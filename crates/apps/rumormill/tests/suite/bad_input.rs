@@ -6,8 +6,10 @@ use std::{
     process::{Command, Output},
 };
 
+use crate::support::BINARY;
+
 fn rumormill(home: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
+    let mut command = Command::new(BINARY);
     command.current_dir(home).args(arguments).output().expect("the binary runs")
 }
 

@@ -4,6 +4,8 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
+use crate::support::BINARY;
+
 /// A row of `nodes.csv`.
 struct Node {
     zone: String,
@@ -13,7 +15,7 @@ struct Node {
 
 /// Runs 12 simulated nodes. Returns the terminal's text, the variant and its nodes.
 fn run(home: &Path, options: &str) -> (String, Value, Vec<Node>) {
-    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let output = Command::new(BINARY)
         .current_dir(home)
         .args(["run", "--on", "sim", "--nodes", "12", "--quiet", "--overwrite", "--out", "out"])
         .args(options.split_whitespace())
@@ -87,7 +89,7 @@ fn a_run_has_the_name_of_its_product_and_shows_three_histograms() {
 #[test]
 fn handshakes_count_as_first_contacts_if_nodes_keep_all_connections() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let output = Command::new(BINARY)
         .current_dir(home.path())
         .args("run --preset idle --on sim --quiet --json --set node.dissemination=push".split(' '))
         .output()

@@ -12,6 +12,8 @@ use std::{env, fs, process::Command};
 
 use serde_json::Value;
 
+use crate::support::BINARY;
+
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
 
 /// Full state, deltas and digests with writes and a crash; a boot; gossip with random peers; and elections and consensus. Three
@@ -51,7 +53,7 @@ fn clusters_send_the_committed_number_of_bytes() {
 /// One line per variant, then one per cause, layer and boot phase with its bytes.
 fn measured(arguments: &str) -> String {
     let out = tempfile::tempdir().expect("a temporary directory");
-    let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let run = Command::new(BINARY)
         .args(arguments.split(' '))
         .args(["--on", "sim", "--seed", "1", "--json", "--quiet", "--out"])
         .arg(out.path().join("run"))

@@ -4,10 +4,13 @@ use std::{fs, process::Command};
 
 use serde_json::Value;
 
+use crate::support::{BINARY, share_machine};
+
 #[test]
 fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
+    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let output = Command::new(BINARY)
         .current_dir(home.path())
         .args(["compare", "--nodes", "6", "--seconds", "3", "--json", "--quiet", "--out", "result"])
         .args(["--set", "node.full_interval=200ms"])
@@ -67,7 +70,7 @@ fn is_near(value: f64, expected: f64, share: f64) -> bool {
 /// The variants of a simulated comparison.
 fn simulated(options: &str) -> Vec<Value> {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let output = Command::new(BINARY)
         .current_dir(home.path())
         .args(["compare", "--on", "sim", "--json", "--quiet"])
         .args(options.split_whitespace())

@@ -1,17 +1,13 @@
 //! Epidemic scenarios on the command line: metrics, files and error messages.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Output},
-};
+use std::{fs, path::Path, process::Output};
 
 use serde_json::Value;
 
+use crate::support;
+
 fn run(home: &Path, options: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
-    let arguments = format!("run {options} --quiet");
-    command.current_dir(home).args(arguments.split_whitespace()).output().expect("the binary runs")
+    support::output(home, &format!("run {options} --quiet"))
 }
 
 fn measured(home: &Path, options: &str) -> Value {

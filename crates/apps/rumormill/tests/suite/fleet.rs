@@ -17,6 +17,8 @@ use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::support::{BINARY, share_machine};
+
 /// Time limit between two lines of output. Generous, because the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -46,7 +48,7 @@ exec sh -c \"exec $3\"
 ";
 
 fn command(home: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
+    let mut command = Command::new(BINARY);
     command.current_dir(home).args(arguments);
     command
 }
@@ -65,6 +67,7 @@ fn assert_measured(output: &Output, result: &Value) {
 
 #[test]
 fn two_processes_run_one_cluster_with_faults() {
+    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(
         home.path().join("s.toml"),
@@ -112,7 +115,7 @@ impl Coordinator {
         fs::write(&ssh, SSH).expect("it can be written");
         fs::set_permissions(&ssh, Permissions::from_mode(0o755)).expect("it is ours");
         let path = format!("{}:{}", home.path().display(), env::var("PATH").unwrap_or_default());
-        let program = env!("CARGO_BIN_EXE_rumormill");
+        let program = BINARY;
         let order =
             ["run", "--preset", "idle", "--on", "fleet", "--hosts", "a,b", "--agent-program", program];
         let mut command = command(home.path(), &order);
@@ -175,6 +178,7 @@ fn signal(signal: &str, process: &str) {
 
 #[test]
 fn agents_work_over_ipv6() {
+    let _machine = share_machine();
     if UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_err() {
         eprintln!("not checked: there is no IPv6 here");
         return;
@@ -194,6 +198,7 @@ fn agents_work_over_ipv6() {
 /// The tests run in parallel, because each waits for a timeout.
 #[test]
 fn lost_processes_are_detected() {
+    let _machine = share_machine();
     thread::scope(|scope| {
         let losses = [
             agents_end_by_themselves_when_the_coordinator_is_killed,

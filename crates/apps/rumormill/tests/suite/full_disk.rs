@@ -6,7 +6,7 @@ use std::{
     process::{Command, Output},
 };
 
-const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
+use crate::support::BINARY;
 
 /// Runs a script on a disk with room for 100 KiB, which is the directory `small`. `None` if this machine cannot mount one.
 fn on_small_disk(home: &Path, script: &str) -> Option<Output> {

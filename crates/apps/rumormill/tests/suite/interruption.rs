@@ -12,12 +12,14 @@ use std::{
 
 use serde_json::Value;
 
+use crate::support::{BINARY, share_machine};
+
 /// A run that only ends when it is interrupted.
 const LONG: [&str; 8] =
     ["compare", "--nodes", "10", "--seconds", "3600", "--out", "result", "--set=phases.warm_up=100ms"];
 
 fn command(home: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
+    let mut command = Command::new(BINARY);
     command.current_dir(home).args(arguments).stdout(Stdio::null()).stderr(Stdio::piped());
     command
 }
@@ -33,6 +35,7 @@ fn send(signal: &str, run: &Child) {
 
 /// Sends the signals when standard error shows this phase. Returns the exit code and the result.
 fn interrupt_in(phase: &str, signals: &[&str]) -> (Option<i32>, Value) {
+    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let mut run = begin(home.path(), &LONG);
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
@@ -131,6 +134,7 @@ fault = [{ at = "10s", kind = "partition", nodes = 6, for = "6s" }]
 
 #[test]
 fn a_search_ends_without_an_answer() {
+    let _machine = share_machine();
     for (line, text) in [
         ("hunt --protocol foca --nodes 30 --budget 10m", None),
         ("tune --protocol consul --nodes 60 --detect-within 10s", None),
@@ -176,8 +180,9 @@ fn a_library_without_answer_ends_with_all_its_processes() {
 
 #[test]
 fn a_run_under_nohup_ignores_sighup() {
+    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
-    let command = [env!("CARGO_BIN_EXE_rumormill")].into_iter().chain(LONG);
+    let command = [BINARY].into_iter().chain(LONG);
     let mut run = Command::new("nohup")
         .current_dir(home.path())
         .args(command)

@@ -4,20 +4,12 @@ use std::{
     fs,
     net::{Ipv6Addr, UdpSocket},
     path::Path,
-    process::{Command, Output},
+    process::Command,
 };
 
 use serde_json::Value;
 
-const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
-
-fn rumormill(home: &Path, arguments: &str) -> Output {
-    Command::new(BINARY)
-        .current_dir(home)
-        .args(arguments.split_whitespace())
-        .output()
-        .expect("the binary runs")
-}
+use crate::support::{self, BINARY, reserve_machine};
 
 fn result(directory: &Path) -> Value {
     let text = fs::read(directory.join("result.json")).expect("it is saved");
@@ -26,7 +18,7 @@ fn result(directory: &Path) -> Value {
 
 /// The only variant of a simulated run.
 fn simulated(home: &Path, name: &str, options: &str) -> Value {
-    let output = rumormill(home, &format!("run --on sim --quiet --out {name} {options}"));
+    let output = support::output(home, &format!("run --on sim --quiet --out {name} {options}"));
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     result(&home.join(name))["variants"][0].take()
 }
@@ -43,12 +35,12 @@ const PACKETS: &str = "/bandwidth/packets_per_node_per_second";
 fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for fidelity in ["message", "quic"] {
-        let of = |ip: u8| {
+        let run_with_ip = |ip: u8| {
             let options = format!("--preset writes --nodes 20 --seconds 10 --fidelity {fidelity}");
             simulated(home.path(), &format!("{fidelity}-{ip}"), &format!("{options} --set network.ip={ip}"))
         };
-        let four = of(4);
-        let six = of(6);
+        let four = run_with_ip(4);
+        let six = run_with_ip(6);
         assert_eq!([&four["ip"], &six["ip"]], [4, 6]);
         let packets = number(&four, PACKETS) * NODE_SECONDS;
         assert!(packets > 1_000.0, "{packets}");
@@ -62,23 +54,23 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
             assert_eq!(number(&four, &layer), number(&six, &layer), "{fidelity}");
         }
     }
-    let compared = rumormill(home.path(), "diff message-4 message-6");
-    let said = String::from_utf8_lossy(&compared.stdout).into_owned();
-    assert_eq!(compared.status.code(), Some(4), "{said}");
-    assert!(said.contains("the version of IP of \"rumormill\" is 4 in OLD and 6 in NEW"), "{said}");
-    assert!(rumormill(home.path(), "diff message-6 message-6").status.success());
+    let compared = support::output(home.path(), "diff message-4 message-6");
+    let text = String::from_utf8_lossy(&compared.stdout).into_owned();
+    assert_eq!(compared.status.code(), Some(4), "{text}");
+    assert!(text.contains("the version of IP of \"rumormill\" is 4 in OLD and 6 in NEW"), "{text}");
+    assert!(support::output(home.path(), "diff message-6 message-6").status.success());
 }
 
 #[test]
 fn addresses_in_messages_are_longer() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let of = |ip: u8| {
+    let run_with_ip = |ip: u8| {
         let options = format!("--preset join --nodes 20 --seconds 1 --set network.ip={ip}");
         number(&simulated(home.path(), &ip.to_string(), &options), "/boot/by_cause_bytes/members")
     };
     // Each address has 12 more bytes before compression.
-    let four = of(4);
-    let six = of(6);
+    let four = run_with_ip(4);
+    let six = run_with_ip(6);
     assert!(six > four, "{six} B, and {four} B on IPv4");
 }
 
@@ -93,8 +85,8 @@ fn a_result_without_an_ip_version_counts_as_ipv4() {
     assert!(without.len() < text.len() - 14, "both were there");
     fs::create_dir(home.path().join("older")).expect("there is room");
     fs::write(home.path().join("older/result.json"), without).expect("there is room");
-    assert!(rumormill(home.path(), "diff older old").status.success());
-    assert_eq!(rumormill(home.path(), "diff older six").status.code(), Some(4));
+    assert!(support::output(home.path(), "diff older old").status.success());
+    assert_eq!(support::output(home.path(), "diff older six").status.code(), Some(4));
 }
 
 /// The kernel's counters in a network namespace that only this program uses. `None` if no namespace can be
@@ -122,6 +114,7 @@ fn has_ipv6() -> bool {
 
 #[test]
 fn the_kernel_counts_the_same_bytes_for_real_nodes() {
+    let _machine = reserve_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let counted = has_ipv6().then(|| alone(home.path(), "--set network.ip=6")).flatten();
     let Some(counted) = counted else {
@@ -141,16 +134,16 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     };
     let packets = number(&variant, PACKETS) * number(&variant, "/measured_seconds") * 10.0;
     assert!(column("Udp6OutDatagrams") as f64 >= packets, "{packets} packets, {counted}");
-    let of_ipv4: Vec<_> = counted.lines().filter(|line| line.starts_with("Udp: ")).collect();
-    assert!(of_ipv4.last().is_some_and(|line| line.starts_with("Udp: 0 0 0 0 ")), "{of_ipv4:?}");
+    let ipv4_lines: Vec<_> = counted.lines().filter(|line| line.starts_with("Udp: ")).collect();
+    assert!(ipv4_lines.last().is_some_and(|line| line.starts_with("Udp: 0 0 0 0 ")), "{ipv4_lines:?}");
 }
 
 #[test]
 fn doctor_checks_for_ipv6() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = rumormill(home.path(), "doctor --nodes 2 --set network.ip=6");
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    let row: Vec<&str> = said
+    let output = support::output(home.path(), "doctor --nodes 2 --set network.ip=6");
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let row: Vec<&str> = text
         .lines()
         .find(|line| line.trim().starts_with("IPv6"))
         .expect("a row")
@@ -168,10 +161,10 @@ fn doctor_checks_for_ipv6() {
 fn other_ip_versions_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for wrong in ["5", "46", "-6", "4.0", "v6"] {
-        let output = rumormill(home.path(), &format!("run --preset idle --set network.ip={wrong}"));
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{said}");
-        assert!(said.contains("network.ip is ") && said.contains("but must be 4 or 6"), "{said}");
-        assert_eq!(said.lines().count(), 1, "{said}");
+        let output = support::output(home.path(), &format!("run --preset idle --set network.ip={wrong}"));
+        let text = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(2), "{text}");
+        assert!(text.contains("network.ip is ") && text.contains("but must be 4 or 6"), "{text}");
+        assert_eq!(text.lines().count(), 1, "{text}");
     }
 }

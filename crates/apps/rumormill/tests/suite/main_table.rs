@@ -4,10 +4,12 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
+use crate::support::BINARY;
+
 /// Runs a preset in virtual time. Returns the text and the variant in `result.json`.
 fn run(home: &Path, options: &str) -> (String, Value) {
     let out = home.join("out");
-    let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let run = Command::new(BINARY)
         .args(["run", "--on", "sim", "--quiet", "--overwrite", "--out"])
         .arg(&out)
         .args(options.split(' '))
@@ -150,7 +152,7 @@ fn told(home: &Path, scenario: &str, options: &str) -> [String; 3] {
     let file = home.join("scenario.toml");
     let out = home.join("told");
     fs::write(&file, scenario).expect("writable");
-    let program = || Command::new(env!("CARGO_BIN_EXE_rumormill"));
+    let program = || Command::new(BINARY);
     let mut run = program();
     run.arg("run").arg(&file).args(["--on", "sim", "--quiet", "--overwrite", "--out"]).arg(&out);
     let run = run.args(options.split_whitespace()).output().expect("the binary runs");

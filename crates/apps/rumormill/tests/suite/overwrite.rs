@@ -5,25 +5,17 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     path::Path,
-    process::{Child, Command, Output, Stdio},
+    process::{Child, Command, Stdio},
 };
 
 use serde_json::Value;
+
+use crate::support::{command, output};
 
 const SHORT: &str = "run --preset idle --nodes 5 --seconds 1 --on sim --out out";
 
 /// A run that lasts longer than its test.
 const LONG: &str = "run --preset idle --nodes 100 --seconds 86400 --on sim --out out";
-
-fn rumormill(home: &Path, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
-    command.current_dir(home).args(arguments.split(' '));
-    command
-}
-
-fn output(home: &Path, arguments: &str) -> Output {
-    rumormill(home, arguments).output().expect("the binary runs")
-}
 
 fn done(home: &Path, arguments: &str) {
     let output = output(home, arguments);
@@ -32,7 +24,7 @@ fn done(home: &Path, arguments: &str) {
 
 /// Starts a run and waits until standard error contains this text.
 fn begin(home: &Path, arguments: &str, text: &str) -> Child {
-    let mut command = rumormill(home, arguments);
+    let mut command = command(home, arguments);
     let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
     assert!(lines.any(|line| line.expect("text").contains(text)), "the run ended before {text}");

@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::Value;
 
-const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
+use crate::support::BINARY;
 
 /// Runs a scenario in a directory and returns its variant.
 fn measure(home: &Path, options: &str) -> Value {

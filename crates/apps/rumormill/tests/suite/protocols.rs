@@ -5,6 +5,8 @@ use std::{fs, process::Command, thread};
 use rumormill_scenario::presets;
 use serde_json::Value;
 
+use crate::support::BINARY;
+
 /// The coordinator of the protocol central crashes, and later three other nodes.
 const COORDINATOR_DEATH: &str = r#"
 fault = [{ at = "5s", kind = "crash", nodes = [0] }, { at = "15s", kind = "crash", nodes = [7, 8, 9] }]
@@ -30,7 +32,7 @@ phases = { measure = "60s", cool_down = "60s" }
 fn variants(arguments: &[&str]) -> Vec<Value> {
     let out = tempfile::tempdir().expect("a temporary directory");
     let path = out.path().join("run");
-    let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let run = Command::new(BINARY)
         .args(arguments)
         .args(["--on", "sim", "--json", "--quiet", "--out"])
         .arg(&path)
@@ -106,7 +108,7 @@ fn a_setting_without_effect_causes_a_warning() {
 fn a_setting_that_no_protocol_has_is_refused() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let refused = |protocols: &str| {
-        let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+        let run = Command::new(BINARY)
             .args([
                 "compare",
                 "--protocols",
@@ -165,7 +167,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let run = |arguments: &[&str], name: &str| {
         let path = out.path().join(name);
-        let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+        let run = Command::new(BINARY)
             .args(arguments)
             .args(["--json", "--quiet", "--out"])
             .arg(&path)
@@ -190,7 +192,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
 #[test]
 fn the_help_names_each_protocol() {
     for command in ["run", "compare"] {
-        let output = Command::new(env!("CARGO_BIN_EXE_rumormill")).args([command, "--help"]).output();
+        let output = Command::new(BINARY).args([command, "--help"]).output();
         let help = String::from_utf8(output.expect("the program runs").stdout).expect("text");
         for protocol in rumormill::standard_registry().protocols().iter() {
             assert!(help.contains(protocol.name), "{command} --help lacks {}", protocol.name);
@@ -208,7 +210,7 @@ fn each_preset_and_many_faults_fit_each_protocol() {
         let mut scenarios = vec![vec![trouble.to_str().expect("a path")]];
         scenarios.extend(presets().map(|preset| vec!["--preset", preset]));
         for scenario in scenarios {
-            let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+            let run = Command::new(BINARY)
                 .arg("run")
                 .args(&scenario)
                 .args(["--protocol", protocol, "--nodes", "12", "--on", "sim"])

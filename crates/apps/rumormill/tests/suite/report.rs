@@ -4,12 +4,10 @@ use std::{collections::BTreeMap, fs, path::Path, process::Command};
 
 use serde_json::Value;
 
+use crate::support::BINARY;
+
 fn rumormill(home: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
-        .current_dir(home)
-        .args(arguments)
-        .output()
-        .expect("the binary runs");
+    let output = Command::new(BINARY).current_dir(home).args(arguments).output().expect("the binary runs");
     let said = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8(said).expect("text"))
 }
@@ -73,7 +71,7 @@ fn a_run_without_writes_has_a_chart() {
     assert_eq!(code, Some(2));
     assert!(said.contains("must end in .svg, .pdf or .png") && said.lines().count() == 1, "{said}");
     // No program is on an empty path.
-    let output = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let output = Command::new(BINARY)
         .current_dir(home.path())
         .env("PATH", "")
         .args(["report", "idle", "--picture", "p.pdf"])

@@ -1,12 +1,10 @@
 //! Published results: their files, and the exit code of `reproduce`.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Output},
-};
+use std::{fs, path::Path, process::Output};
 
 use rumormill_scenario::PAPERS;
+
+use crate::support::{self, share_machine};
 
 /// A published value that depends on `VALUE`. The true residue is e^(−traffic), about 0.2.
 const FILE: &str = r#"
@@ -25,9 +23,8 @@ published = [{ metric = "residue", VALUE }]
 "#;
 
 fn reproduce(home: &Path, arguments: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
-    let arguments = format!("reproduce {arguments}");
-    command.current_dir(home).args(arguments.split_whitespace()).output().expect("the binary runs")
+    let _machine = share_machine();
+    support::output(home, &format!("reproduce {arguments}"))
 }
 
 #[test]

@@ -4,6 +4,8 @@ use std::{fs, path::Path, process::Command, thread};
 
 use toml::{Table, Value};
 
+use crate::support::{BINARY, reserve_machine};
+
 const NODES: i64 = 12;
 
 /// The length of the measured phase in real time, in seconds.
@@ -102,6 +104,7 @@ fn shrunk(text: &str, pace: f64) -> String {
 
 #[test]
 fn each_scenario_file_runs_in_its_backends() {
+    let _machine = reserve_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     let mut runs = Vec::new();
@@ -128,7 +131,7 @@ fn each_scenario_file_runs_in_its_backends() {
                     let out = file.replace(".toml", "");
                     let arguments =
                         ["run", file.as_str(), "--on", backend.as_str(), "--quiet", "--out", out.as_str()];
-                    let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+                    let run = Command::new(BINARY)
                         .current_dir(home)
                         .args(arguments)
                         .output()
@@ -149,7 +152,7 @@ fn a_command_in_a_scenario_is_shown_before_it_starts() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let text = "protocol = \"library\"\non = \"sim\"\nlibrary.command = \"python3 gossip.py\"\n";
     fs::write(home.path().join("gossip.toml"), text).expect("writable");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
+    let mut command = Command::new(BINARY);
     let output = command.current_dir(home.path()).args(["run", "gossip.toml", "--print"]).output();
     let said = String::from_utf8(output.expect("the binary runs").stderr).expect("text");
     assert_eq!(said, "rumormill: gossip.toml names this command, which runs all nodes: python3 gossip.py\n");

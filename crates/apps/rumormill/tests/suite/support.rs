@@ -1,13 +1,48 @@
-use std::{fs, path::Path, process::Command};
+//! Helpers that run the program.
+
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Output},
+    sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
 
 use serde_json::Value;
+
+/// The path of the program.
+pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
+
+/// Tests run in parallel. This lock keeps real nodes and long simulations away from the few tests that need the cores for themselves.
+static MACHINE: RwLock<()> = RwLock::new(());
+
+/// For a test that runs real nodes, or keeps all cores busy. Call it only once in a test, because a second call can deadlock.
+pub(crate) fn share_machine() -> RwLockReadGuard<'static, ()> {
+    MACHINE.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// For a test that reads the kernel's counters, or runs many real clusters at the same time.
+pub(crate) fn reserve_machine() -> RwLockWriteGuard<'static, ()> {
+    MACHINE.write().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The program in the directory `home`. Spaces separate the arguments.
+pub(crate) fn command(home: &Path, arguments: &str) -> Command {
+    let mut command = Command::new(BINARY);
+    command.current_dir(home).args(arguments.split_whitespace());
+    command
+}
+
+/// Runs the program until it ends.
+pub(crate) fn output(home: &Path, arguments: &str) -> Output {
+    command(home, arguments).output().expect("the binary runs")
+}
 
 /// Runs a scenario in the simulator, and returns the variant of its result.
 pub(crate) fn run(home: &Path, scenario: &str, options: &[&str]) -> Value {
     let file = home.join("scenario.toml");
     fs::write(&file, scenario).expect("writable");
     let out = home.join("out");
-    let run = Command::new(env!("CARGO_BIN_EXE_rumormill"))
+    let run = Command::new(BINARY)
         .args(["run", file.to_str().expect("a plain path"), "--on", "sim", "--quiet", "--overwrite", "--out"])
         .arg(&out)
         .args(options)
@@ -18,6 +53,6 @@ pub(crate) fn run(home: &Path, scenario: &str, options: &[&str]) -> Value {
     serde_json::from_str::<Value>(&text).expect("JSON")["variants"][0].clone()
 }
 
-pub(crate) fn count(of: &Value) -> u64 {
-    of.as_u64().unwrap_or_else(|| panic!("a count: {of}"))
+pub(crate) fn count(value: &Value) -> u64 {
+    value.as_u64().unwrap_or_else(|| panic!("a count: {value}"))
 }

@@ -4,12 +4,14 @@ use std::{
     collections::BTreeMap,
     fs,
     path::Path,
-    process::{Command, Output, Stdio},
+    process::{Command, Stdio},
     thread,
     time::{Duration, Instant, SystemTime},
 };
 
 use serde_json::Value;
+
+use crate::support::{BINARY, command, output};
 
 const FILE: &str = r#"
 name = "many"
@@ -23,16 +25,6 @@ measure = "4s"
 nodes = [10, 20]
 "node.dissemination" = ["push", "pull"]
 "#;
-
-fn rumormill(home: &Path, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
-    command.current_dir(home).args(arguments.split(' '));
-    command
-}
-
-fn output(home: &Path, arguments: &str) -> Output {
-    rumormill(home, arguments).output().expect("the binary runs")
-}
 
 /// The results below a directory, by their own directory.
 fn results(home: &Path) -> BTreeMap<String, Vec<u8>> {
@@ -155,7 +147,7 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     let home = home.path();
     fs::write(home.join("many.toml"), FILE.replace("\"4s\"", "\"60s\"").replace("[10, 20]", "[60, 80]"))
         .expect("writable");
-    let mut run = rumormill(home, "run many.toml --on sim --out out --quiet")
+    let mut run = command(home, "run many.toml --on sim --out out --quiet")
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
@@ -215,8 +207,7 @@ fn an_exceeded_limit_causes_exit_code_1() {
     let code_of = |command: &str, limit: &str| {
         let mut arguments: Vec<_> = command.split(' ').collect();
         arguments.extend(["--require", limit]);
-        let run =
-            Command::new(env!("CARGO_BIN_EXE_rumormill")).args(arguments).current_dir(home.path()).output();
+        let run = Command::new(BINARY).args(arguments).current_dir(home.path()).output();
         let run = run.expect("the program runs");
         (run.status.code(), String::from_utf8_lossy(&run.stderr).into_owned())
     };

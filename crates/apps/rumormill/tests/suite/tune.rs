@@ -1,10 +1,8 @@
 //! `tune` finds settings that keep the limits, and says when there are none.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Output},
-};
+use std::{fs, path::Path, process::Output};
+
+use crate::support::{self, share_machine};
 
 /// A small cluster in which nodes stop and packets are lost.
 const SCENARIO: &str = r#"
@@ -46,8 +44,8 @@ fault = [{ at = "10s", kind = "partition", nodes = 3, for = "6s" }]
 fn rumormill(home: &Path, arguments: &str) -> Output {
     fs::write(home.join("monday.toml"), SCENARIO).expect("writable");
     fs::write(home.join("incident.toml"), INCIDENT).expect("writable");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
-    command.current_dir(home).args(arguments.split_whitespace()).output().expect("the binary runs")
+    let _machine = share_machine();
+    support::output(home, arguments)
 }
 
 fn tune(home: &Path, arguments: &str) -> Output {

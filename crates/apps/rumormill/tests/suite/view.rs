@@ -5,10 +5,12 @@ use std::{
     io::{BufRead, BufReader, Read, Write},
     net::TcpStream,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
 };
 
 use serde_json::{Value, json};
+
+use crate::support::{command, share_machine};
 
 const SCENARIO: &str = r#"
 on = "sim"
@@ -18,12 +20,6 @@ phases = {warm_up = "0s", measure = "20s"}
 write = [{at = "1s"}]
 fault = [{at = "2s", kind = "crash", nodes = [7]}]
 "#;
-
-fn rumormill(home: &Path, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
-    command.current_dir(home).args(arguments.split_whitespace());
-    command
-}
 
 /// A command that serves a page. It is ended when this is dropped.
 struct Page {
@@ -42,7 +38,7 @@ impl Drop for Page {
 
 impl Page {
     fn open(home: &Path, arguments: &str) -> Self {
-        let mut process = rumormill(home, arguments).stdout(Stdio::piped()).spawn().expect("the binary runs");
+        let mut process = command(home, arguments).stdout(Stdio::piped()).spawn().expect("the binary runs");
         let mut said = String::new();
         BufReader::new(process.stdout.take().expect("it is piped")).read_line(&mut said).expect("text");
         let address = said.split('/').nth(2).expect("an address").to_owned();
@@ -86,7 +82,7 @@ fn count(messages: &[Value], kind: u64) -> usize {
 fn the_page_simulates_the_same_run_as_the_command_line() {
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(home.path().join("own.toml"), SCENARIO).expect("writable");
-    let run = rumormill(home.path(), "run own.toml --json --quiet").output().expect("the binary runs");
+    let run = command(home.path(), "run own.toml --json --quiet").output().expect("the binary runs");
     let result: Value = serde_json::from_slice(&run.stdout).expect("a result");
     let page = Page::open(home.path(), "view own.toml");
     assert!(page.ask("GET /", "").1.contains("<title>"));
@@ -119,13 +115,11 @@ fn the_page_opens_at_a_time_with_a_node_and_tells_its_story() {
 
 #[test]
 fn a_watched_run_of_real_nodes_can_be_viewed_again() {
+    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let watched = "run --preset writes --nodes 5 --seconds 4 --set phases.warm_up=100ms --watch --out kept";
-    let mut run = rumormill(home.path(), watched)
-        .stderr(Stdio::piped())
-        .stdout(Stdio::null())
-        .spawn()
-        .expect("it runs");
+    let mut run =
+        command(home.path(), watched).stderr(Stdio::piped()).stdout(Stdio::null()).spawn().expect("it runs");
     let mut said =
         BufReader::new(run.stderr.take().expect("it is piped")).lines().map(|line| line.expect("text"));
     let line = said.find(|line| line.contains("http://")).expect("an address");

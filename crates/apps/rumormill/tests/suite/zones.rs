@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{count, run};
+use crate::support::{BINARY, count, run};
 
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in microseconds.
 const LATENCIES_US: [(&str, &str, u64); 3] = [("a", "b", 16_000), ("b", "c", 49_000), ("a", "c", 61_500)];
@@ -70,7 +70,7 @@ phases.measure = "10s"
     write("churn.csv", "2,a,joins\n4,7,leaves\n8,a,leaves\n");
     fs::write(home.path().join("there/scenario.toml"), SCENARIO).expect("writable");
     let run = |scenario: &str, out: &str| -> Value {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
+        let mut command = Command::new(BINARY);
         command.current_dir(home.path()).args(["run", scenario, "--json", "--quiet", "--out", out]);
         let output = command.output().expect("the binary runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -21,17 +21,17 @@ pub(crate) const BUSY: Duration = Duration::from_millis(700);
 
 /// The received messages of all nodes, in order.
 #[derive(Clone, Default)]
-pub(crate) struct Diary(Arc<Mutex<Vec<Entry>>>);
+pub(crate) struct InputLog(Arc<Mutex<Vec<Entry>>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) at: NodeId,
     pub(crate) from: NodeId,
-    pub(crate) heard: Heard,
+    pub(crate) input: Input,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Heard {
+pub(crate) enum Input {
     Link(LinkEvent),
     Greeting(Greeting),
 }
@@ -42,7 +42,7 @@ pub(crate) struct Greeting(pub(crate) Vec<u8>);
 pub(crate) struct Chatter {
     me: NodeId,
     generation: u32,
-    diary: Diary,
+    inputs: InputLog,
     /// The last generation of each peer that sent a greeting.
     lives: BTreeMap<NodeId, u32>,
     outputs: VecDeque<Output<Greeting>>,
@@ -51,33 +51,33 @@ pub(crate) struct Chatter {
     rounds: u64,
 }
 
-impl Diary {
+impl InputLog {
     pub(crate) fn entries(&self) -> MutexGuard<'_, Vec<Entry>> {
         self.0.lock().expect("no panic happens while the lock is held")
     }
 
-    pub(crate) fn count(&self, at: u32, from: u32, matches: impl Fn(&Heard) -> bool) -> usize {
-        let of =
-            |entry: &&Entry| entry.at == NodeId(at) && entry.from == NodeId(from) && matches(&entry.heard);
-        self.entries().iter().filter(of).count()
+    pub(crate) fn count(&self, at: u32, from: u32, matches: impl Fn(&Input) -> bool) -> usize {
+        let is_counted =
+            |entry: &&Entry| entry.at == NodeId(at) && entry.from == NodeId(from) && matches(&entry.input);
+        self.entries().iter().filter(is_counted).count()
     }
 }
 
 impl Chatter {
-    fn write(&self, from: NodeId, heard: Heard) {
-        self.diary.entries().push(Entry { at: self.me, from, heard });
+    fn write(&self, from: NodeId, input: Input) {
+        self.inputs.entries().push(Entry { at: self.me, from, input });
     }
 }
 
 impl Protocol for Chatter {
-    type Config = Diary;
+    type Config = InputLog;
     type Message = Greeting;
 
-    fn new(diary: &Diary, start: &Start, _: Time) -> Self {
+    fn new(inputs: &InputLog, start: &Start, _: Time) -> Self {
         Self {
             me: start.me,
             generation: start.generation,
-            diary: diary.clone(),
+            inputs: inputs.clone(),
             lives: BTreeMap::new(),
             outputs: VecDeque::new(),
             friends: Vec::new(),
@@ -88,11 +88,11 @@ impl Protocol for Chatter {
 
     fn handle_message(&mut self, _: Time, from: NodeId, message: Greeting) {
         self.lives.insert(from, message.0.first().copied().map_or(0, u32::from));
-        self.write(from, Heard::Greeting(message));
+        self.write(from, Input::Greeting(message));
     }
 
     fn handle_link(&mut self, _: Time, peer: NodeId, link: LinkEvent) {
-        self.write(peer, Heard::Link(link));
+        self.write(peer, Input::Link(link));
     }
 
     fn handle_timeout(&mut self, now: Time) {

@@ -11,15 +11,15 @@ use rumormill_local::LocalCluster;
 use rumormill_net::{frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
 
-use crate::chatter::{BUSY, Diary, FRIENDS, Greeting, Heard};
+use crate::chatter::{BUSY, FRIENDS, Greeting, Input, InputLog};
 use crate::outsider;
-use crate::stage::{command_all, is_greeting, launch, run_until, snapshot, warm};
+use crate::support::{command_all, is_greeting, launch, run_until, snapshot, warm};
 
 #[test]
 fn ten_nodes_boot_and_exchange_messages() {
-    let diary = Diary::default();
-    let mut cluster = launch(10, &diary);
-    assert!(diary.entries().is_empty(), "nodes send nothing before they are started");
+    let inputs = InputLog::default();
+    let mut cluster = launch(10, &inputs);
+    assert!(inputs.entries().is_empty(), "nodes send nothing before they are started");
     let capabilities = cluster.capabilities();
     assert!(capabilities.real_time && capabilities.crypto_provider.is_some());
     assert!(
@@ -30,7 +30,7 @@ fn ten_nodes_boot_and_exchange_messages() {
     // On a slow machine, nodes drop greetings until they are connected. This snapshot has their number.
     let connected = snapshot(&mut cluster);
     run_until(&mut cluster, |_| {
-        (0..10).all(|node| (1..=FRIENDS).all(|step| diary.count((node + step) % 10, node, is_greeting) >= 5))
+        (0..10).all(|node| (1..=FRIENDS).all(|step| inputs.count((node + step) % 10, node, is_greeting) >= 5))
     });
     let now = snapshot(&mut cluster);
     for (node, before) in now.nodes.iter().zip(&connected.nodes) {
@@ -70,10 +70,10 @@ fn ten_nodes_boot_and_exchange_messages() {
 
 #[test]
 fn nodes_receive_all_sent_packets() {
-    let diary = Diary::default();
-    let mut cluster = launch(8, &diary);
+    let inputs = InputLog::default();
+    let mut cluster = launch(8, &inputs);
     warm(&mut cluster);
-    run_until(&mut cluster, |_| diary.entries().len() > 500);
+    run_until(&mut cluster, |_| inputs.entries().len() > 500);
     command_all(&mut cluster, &Command::Leave);
     let totals = |snapshot: &CounterSnapshot| {
         let sum = |count: fn(&rumormill_harness::NodeSnapshot) -> u64| {
@@ -100,26 +100,26 @@ fn nodes_receive_all_sent_packets() {
 
 #[test]
 fn a_crashed_node_sends_nothing() {
-    let diary = Diary::default();
-    let mut cluster = launch(5, &diary);
+    let inputs = InputLog::default();
+    let mut cluster = launch(5, &inputs);
     warm(&mut cluster);
-    run_until(&mut cluster, |_| (1..=FRIENDS).all(|step| diary.count(step, 0, is_greeting) > 0));
+    run_until(&mut cluster, |_| (1..=FRIENDS).all(|step| inputs.count(step, 0, is_greeting) > 0));
     cluster.act(NodeId(0), Action::Crash).expect("the cluster runs");
     let crashed = snapshot(&mut cluster).nodes[0].clone();
     assert!(crashed.crashed);
     let ended = |peer| {
-        let entries = diary.entries();
+        let entries = inputs.entries();
         let mut links = entries.iter().filter(|entry| entry.at == NodeId(peer) && entry.from == NodeId(0));
         links
-            .rfind(|entry| !is_greeting(&entry.heard))
-            .is_some_and(|entry| entry.heard != Heard::Link(LinkEvent::Up))
+            .rfind(|entry| !is_greeting(&entry.input))
+            .is_some_and(|entry| entry.input != Input::Link(LinkEvent::Up))
     };
     run_until(&mut cluster, |_| (1..5).all(ended));
     let now = snapshot(&mut cluster);
     assert_eq!(now.nodes[0].traffic_counters, crashed.traffic_counters);
     assert_eq!(now.nodes[0].links_up, 0);
     assert_eq!(cluster.inspect(&[], &[]).expect("the cluster runs").len(), 4);
-    let greetings = || (1..5).map(|peer| diary.count(peer, 0, is_greeting)).sum::<usize>();
+    let greetings = || (1..5).map(|peer| inputs.count(peer, 0, is_greeting)).sum::<usize>();
     let before = greetings();
     cluster.advance_to(cluster.now() + Duration::from_millis(200)).expect("the cluster runs");
     assert_eq!(greetings(), before);
@@ -127,7 +127,7 @@ fn a_crashed_node_sends_nothing() {
 
 #[test]
 fn a_panic_in_a_node_is_reported() {
-    let mut cluster = launch(4, &Diary::default());
+    let mut cluster = launch(4, &InputLog::default());
     let put = Command::Put { number: 1, key: "key".into(), value: Arc::new([]) };
     cluster.act(NodeId(2), Action::Command(put)).expect("the cluster runs");
     let lost = cluster.advance_to(cluster.now() + Duration::from_secs(60)).expect_err("the shard has ended");
@@ -137,8 +137,8 @@ fn a_panic_in_a_node_is_reported() {
 
 #[test]
 fn invalid_packets_are_counted_and_ignored() {
-    let diary = Diary::default();
-    let mut cluster = launch(1, &diary);
+    let inputs = InputLog::default();
+    let mut cluster = launch(1, &inputs);
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let garbage: [&[u8]; 4] = [&[], &[0; 1], &[0xff; 1_200], &[0x40; 2_000]];
     for bytes in garbage {
@@ -147,17 +147,17 @@ fn invalid_packets_are_counted_and_ignored() {
     run_until(&mut cluster, |cluster| snapshot(cluster).nodes[0].traffic_counters.garbage_packets == 4);
     let node = &snapshot(&mut cluster).nodes[0];
     assert_eq!((node.links_up, node.traffic_counters.handshakes_failed), (0, 0));
-    assert!(diary.entries().is_empty());
+    assert!(inputs.entries().is_empty());
 }
 
 #[test]
 fn a_client_without_a_valid_certificate_is_refused() {
-    let diary = Diary::default();
-    let mut cluster = started(&diary);
+    let inputs = InputLog::default();
+    let mut cluster = started(&inputs);
     let address = cluster.contacts()[0].address;
     let other_run = Authority::new().expect("the cryptography works");
     let credentials = other_run.credentials(NodeId(7)).expect("the cryptography works");
-    let clients = [outsider::nobody(), outsider::impostor(NodeId(7)), credentials.client];
+    let clients = [outsider::without_certificate(), outsider::self_signed(NodeId(7)), credentials.client];
     let failures = clients.len() as u64;
     runtime().block_on(async {
         for crypto in clients {
@@ -173,20 +173,20 @@ fn a_client_without_a_valid_certificate_is_refused() {
         snapshot(cluster).nodes[0].traffic_counters.handshakes_failed == failures
     });
     assert_eq!(snapshot(&mut cluster).nodes[0].links_up, 0);
-    assert!(diary.entries().is_empty());
+    assert!(inputs.entries().is_empty());
 }
 
 #[test]
 fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
-    let diary = Diary::default();
-    let cluster = started(&diary);
+    let inputs = InputLog::default();
+    let cluster = started(&inputs);
     let address = cluster.contacts()[0].address;
     let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
-    let heard = |heard: Heard| {
-        let diary = &diary;
+    let input = |input: Input| {
+        let inputs = &inputs;
         async move {
             let begun = Instant::now();
-            while diary.count(0, 7, |other| *other == heard) == 0 {
+            while inputs.count(0, 7, |other| *other == input) == 0 {
                 assert!(begun.elapsed() < Duration::from_secs(60), "the message did not arrive");
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
@@ -196,22 +196,22 @@ fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
         let endpoint = outsider::endpoint(credentials.client);
         let connecting = endpoint.connect(address, &server_name(NodeId(0))).expect("a valid name");
         let connection = connecting.await.expect("the node accepts the certificate");
-        heard(Heard::Link(LinkEvent::Up)).await;
+        input(Input::Link(LinkEvent::Up)).await;
         let mut stream = connection.open_uni().await.expect("the node allows a stream");
         stream.write_all(&frame(&[3; 5_000])).await.expect("the node reads");
         connection.send_datagram(vec![4; 100].into()).expect("the node takes datagrams");
-        heard(Heard::Greeting(Greeting(vec![3; 5_000]))).await;
-        heard(Heard::Greeting(Greeting(vec![4; 100]))).await;
+        input(Input::Greeting(Greeting(vec![3; 5_000]))).await;
+        input(Input::Greeting(Greeting(vec![4; 100]))).await;
         connection.close(0u32.into(), b"");
-        heard(Heard::Link(LinkEvent::Down)).await;
+        input(Input::Link(LinkEvent::Down)).await;
     });
-    assert_eq!(diary.entries().len(), 4);
+    assert_eq!(inputs.entries().len(), 4);
 }
 
 #[test]
 fn a_node_refuses_connections_before_its_start() {
-    let diary = Diary::default();
-    let cluster = launch(1, &diary);
+    let inputs = InputLog::default();
+    let cluster = launch(1, &inputs);
     let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
     runtime().block_on(async {
         let endpoint = outsider::endpoint(credentials.client);
@@ -220,12 +220,12 @@ fn a_node_refuses_connections_before_its_start() {
         let refused = connecting.await.expect_err("the node has not started");
         assert!(matches!(refused, quinn::ConnectionError::ConnectionClosed(_)), "{refused}");
     });
-    assert!(diary.entries().is_empty());
+    assert!(inputs.entries().is_empty());
 }
 
 /// A cluster with one node that has started and knows no other node.
-fn started(diary: &Diary) -> LocalCluster {
-    let mut cluster = launch(1, diary);
+fn started(inputs: &InputLog) -> LocalCluster {
+    let mut cluster = launch(1, inputs);
     cluster.act(NodeId(0), Action::Command(Command::Join { seeds: Vec::new() })).expect("the cluster runs");
     // The answer comes after the command was executed.
     snapshot(&mut cluster);
@@ -238,7 +238,7 @@ fn runtime() -> tokio::runtime::Runtime {
 
 #[test]
 fn a_busy_thread_is_reported_as_a_stall() {
-    let mut cluster = launch(2, &Diary::default());
+    let mut cluster = launch(2, &InputLog::default());
     run_until(&mut cluster, |cluster| cluster.now() > Time::ZERO + Duration::from_millis(100));
     let begun = cluster.now();
     cluster

@@ -7,8 +7,8 @@ use rumormill_local::LocalCluster;
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, IpVersion, LinkEvent, NodeId, WarmBoot};
 
-use crate::chatter::{Diary, FRIENDS, Greeting, Heard};
-use crate::stage::{command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
+use crate::chatter::{FRIENDS, Greeting, Input, InputLog};
+use crate::support::{command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
 
 const ZERO: NodeId = NodeId(0);
 
@@ -30,22 +30,22 @@ fn traffic_counters(cluster: &mut LocalCluster, node: NodeId) -> TrafficCounters
 }
 
 /// Number of greetings at one node from this generation of another.
-fn greetings(diary: &Diary, at: u32, from: u32, life: u8) -> usize {
-    diary.count(at, from, |heard| *heard == Heard::Greeting(Greeting(vec![life; 100])))
+fn greetings(inputs: &InputLog, at: u32, from: u32, life: u8) -> usize {
+    inputs.count(at, from, |input| *input == Input::Greeting(Greeting(vec![life; 100])))
 }
 
 /// A cluster in which node 0 has sent greetings to its friends.
-fn acquainted(nodes: usize, diary: &Diary) -> LocalCluster {
-    let mut cluster = launch(nodes, diary);
+fn acquainted(nodes: usize, inputs: &InputLog) -> LocalCluster {
+    let mut cluster = launch(nodes, inputs);
     warm(&mut cluster);
-    run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| diary.count(friend, 0, is_greeting) > 2));
+    run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| inputs.count(friend, 0, is_greeting) > 2));
     cluster
 }
 
 #[test]
 fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
-    let diary = Diary::default();
-    let mut cluster = acquainted(5, &diary);
+    let inputs = InputLog::default();
+    let mut cluster = acquainted(5, &inputs);
     let mut before = traffic_counters(&mut cluster, ZERO);
     for (life, crash_first) in [(1, false), (2, true)] {
         if crash_first {
@@ -56,16 +56,16 @@ fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
         let restarted = snapshot(&mut cluster).nodes[0].clone();
         assert!(!restarted.crashed);
         assert_eq!(restarted.alive, 1, "a restarted node knows only itself");
-        assert!((1..5).all(|peer| greetings(&diary, peer, 0, life) == 0), "a restarted node is idle");
+        assert!((1..5).all(|peer| greetings(&inputs, peer, 0, life) == 0), "a restarted node is idle");
         warm_again(&mut cluster, ZERO);
-        run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| greetings(&diary, friend, 0, life) > 2));
+        run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| greetings(&inputs, friend, 0, life) > 2));
         let after = traffic_counters(&mut cluster, ZERO);
         assert!(after.packets > before.packets && after.quic_bytes > before.quic_bytes);
         assert!(after.dials >= before.dials + u64::from(FRIENDS));
         assert!(after.packets_received > before.packets_received);
         before = after;
         for friend in 1..=FRIENDS {
-            assert_eq!(turns(&diary, friend, life), (1, 1), "friend {friend}, life {life}");
+            assert_eq!(turns(&inputs, friend, life), (1, 1), "friend {friend}, life {life}");
         }
         let views = cluster.inspect(&[ZERO, NodeId(4)], &[ZERO]).expect("the cluster runs");
         assert_eq!(views[1].lives, [u32::from(life), 0]);
@@ -74,32 +74,33 @@ fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
 
 /// Whether a `Down` event came between the last greeting of the previous generation and the first of this
 /// one. The second value is whether an `Up` event followed it. Both values are 0 or 1.
-fn turns(diary: &Diary, at: u32, life: u8) -> (usize, usize) {
-    let entries = diary.entries();
-    let heard: Vec<_> = entries
+fn turns(inputs: &InputLog, at: u32, life: u8) -> (usize, usize) {
+    let entries = inputs.entries();
+    let received: Vec<_> = entries
         .iter()
         .filter(|entry| entry.at == NodeId(at) && entry.from == ZERO)
-        .map(|entry| &entry.heard)
+        .map(|entry| &entry.input)
         .collect();
-    let greeting = |life: u8| Heard::Greeting(Greeting(vec![life; 100]));
+    let greeting = |life: u8| Input::Greeting(Greeting(vec![life; 100]));
     let last =
-        heard.iter().rposition(|heard| **heard == greeting(life - 1)).expect("the greeting was received");
-    let first = heard.iter().position(|heard| **heard == greeting(life)).expect("the greeting was received");
-    let between = &heard[last..first];
-    let down = between.iter().position(|heard| **heard == Heard::Link(LinkEvent::Down));
-    let up = between.iter().rposition(|heard| **heard == Heard::Link(LinkEvent::Up));
+        received.iter().rposition(|input| **input == greeting(life - 1)).expect("the greeting was received");
+    let first =
+        received.iter().position(|input| **input == greeting(life)).expect("the greeting was received");
+    let between = &received[last..first];
+    let down = between.iter().position(|input| **input == Input::Link(LinkEvent::Down));
+    let up = between.iter().rposition(|input| **input == Input::Link(LinkEvent::Up));
     (usize::from(down.is_some()), usize::from(up > down))
 }
 
 #[test]
 fn a_paused_node_handles_waiting_packets_afterwards() {
-    let diary = Diary::default();
-    let mut cluster = acquainted(5, &diary);
-    run_until(&mut cluster, |_| diary.count(0, 2, is_greeting) > 2);
+    let inputs = InputLog::default();
+    let mut cluster = acquainted(5, &inputs);
+    run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
     act(&mut cluster, ZERO, Action::Pause);
     act(&mut cluster, ZERO, Action::Command(Command::Leave));
     let still = snapshot(&mut cluster).nodes[0].clone();
-    let heard = diary.count(0, 2, is_greeting);
+    let received = inputs.count(0, 2, is_greeting);
     rest(&mut cluster, Duration::from_millis(300));
     for peer in 1..5 {
         act(&mut cluster, NodeId(peer), Action::Command(Command::Leave));
@@ -109,17 +110,17 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
         (&now.traffic_counters, now.alive, now.crashed),
         (&still.traffic_counters, 1 + FRIENDS as usize, false)
     );
-    assert_eq!(diary.count(0, 2, is_greeting), heard);
+    assert_eq!(inputs.count(0, 2, is_greeting), received);
     // No node sends greetings any more. So later messages were sent during the pause.
     act(&mut cluster, ZERO, Action::Resume);
-    run_until(&mut cluster, |_| diary.count(0, 2, is_greeting) > heard);
+    run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > received);
     assert_eq!(snapshot(&mut cluster).nodes[0].alive, 1, "the leave command was executed");
 }
 
 #[test]
 fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
-    let diary = Diary::default();
-    let mut cluster = acquainted(5, &diary);
+    let inputs = InputLog::default();
+    let mut cluster = acquainted(5, &inputs);
     act(&mut cluster, ZERO, Action::Pace(Pace::from_share(0.1)));
     let before = traffic_counters(&mut cluster, ZERO);
     let begun = cluster.now();
@@ -129,30 +130,30 @@ fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     let rounds = ((cluster.now() - begun).as_millis() / 10).div_ceil(20) as u64 + 1;
     assert!(sent <= rounds * u64::from(FRIENDS), "{sent} messages in {rounds} rounds");
     act(&mut cluster, ZERO, Action::Pace(Pace::from_share(1.0)));
-    let heard = diary.count(1, 0, is_greeting);
-    run_until(&mut cluster, |_| diary.count(1, 0, is_greeting) > heard + 10);
+    let received = inputs.count(1, 0, is_greeting);
+    run_until(&mut cluster, |_| inputs.count(1, 0, is_greeting) > received + 10);
 }
 
 #[test]
 fn waiting_packets_of_a_blocked_node_are_delivered_afterwards() {
-    let diary = Diary::default();
-    let mut cluster = acquainted(5, &diary);
-    run_until(&mut cluster, |_| diary.count(0, 2, is_greeting) > 2);
+    let inputs = InputLog::default();
+    let mut cluster = acquainted(5, &inputs);
+    run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
     act(&mut cluster, ZERO, Action::Block { reading: Duration::ZERO });
     rest(&mut cluster, Duration::from_millis(100));
-    let heard = [diary.count(0, 2, is_greeting), diary.count(2, 0, is_greeting)];
+    let received = [inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)];
     rest(&mut cluster, Duration::from_millis(300));
-    assert_eq!([diary.count(0, 2, is_greeting), diary.count(2, 0, is_greeting)], heard);
+    assert_eq!([inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)], received);
     act(&mut cluster, ZERO, Action::Unblock);
     run_until(&mut cluster, |_| {
-        diary.count(0, 2, is_greeting) > heard[0] && diary.count(2, 0, is_greeting) > heard[1]
+        inputs.count(0, 2, is_greeting) > received[0] && inputs.count(2, 0, is_greeting) > received[1]
     });
 }
 
 #[test]
 fn a_node_may_crash_or_restart_while_it_is_paused() {
-    let diary = Diary::default();
-    let mut cluster = acquainted(5, &diary);
+    let inputs = InputLog::default();
+    let mut cluster = acquainted(5, &inputs);
     act(&mut cluster, ZERO, Action::Pause);
     act(&mut cluster, ZERO, Action::Crash);
     act(&mut cluster, ZERO, Action::Resume);
@@ -162,22 +163,22 @@ fn a_node_may_crash_or_restart_while_it_is_paused() {
     act(&mut cluster, ZERO, Action::Pause);
     act(&mut cluster, ZERO, Action::Restart { moves: 0 });
     warm_again(&mut cluster, ZERO);
-    run_until(&mut cluster, |_| greetings(&diary, 1, 0, 2) > 0);
-    assert_eq!(greetings(&diary, 1, 0, 1), 0);
+    run_until(&mut cluster, |_| greetings(&inputs, 1, 0, 2) > 0);
+    assert_eq!(greetings(&inputs, 1, 0, 1), 0);
 }
 
 #[test]
 fn a_one_way_partition_blocks_one_direction() {
-    let diary = Diary::default();
-    let mut cluster = acquainted(4, &diary);
-    run_until(&mut cluster, |_| diary.count(0, 1, is_greeting) > 2);
+    let inputs = InputLog::default();
+    let mut cluster = acquainted(4, &inputs);
+    run_until(&mut cluster, |_| inputs.count(0, 1, is_greeting) > 2);
     let impairment = Impairment {
         toward: Some(Arc::new([NodeId(1)].into_iter().collect())),
         loss: 1.0,
         ..Impairment::default()
     };
     act(&mut cluster, ZERO, Action::Impair { fault: 7, impairment });
-    let count = |at, from| diary.count(at, from, is_greeting);
+    let count = |at, from| inputs.count(at, from, is_greeting);
     let back = count(0, 1);
     let aside = count(2, 0);
     run_until(&mut cluster, |_| count(0, 1) >= back + 5 && count(2, 0) >= aside + 5);
@@ -194,20 +195,20 @@ fn a_one_way_partition_blocks_one_direction() {
 
 #[test]
 fn the_first_message_takes_three_times_the_latency() {
-    let diary = Diary::default();
+    let inputs = InputLog::default();
     let latency = Duration::from_millis(60);
-    let mut cluster = launch_on(NetworkConfig { latency, ..NetworkConfig::default() }, 5, &diary);
+    let mut cluster = launch_on(NetworkConfig { latency, ..NetworkConfig::default() }, 5, &inputs);
     let begun = cluster.now();
     warm(&mut cluster);
-    run_until(&mut cluster, |_| !diary.entries().is_empty());
+    run_until(&mut cluster, |_| !inputs.entries().is_empty());
     assert!(cluster.now() - begun >= 2 * latency, "a connection takes a round trip");
-    run_until(&mut cluster, |_| diary.entries().iter().any(|entry| is_greeting(&entry.heard)));
+    run_until(&mut cluster, |_| inputs.entries().iter().any(|entry| is_greeting(&entry.input)));
     assert!(cluster.now() - begun >= 3 * latency, "a message takes one more way");
 }
 
 #[test]
 fn packets_that_were_not_lost_are_received() {
-    let diary = Diary::default();
+    let inputs = InputLog::default();
     let network = NetworkConfig {
         latency: Duration::from_millis(1),
         jitter: Duration::from_millis(2),
@@ -215,9 +216,9 @@ fn packets_that_were_not_lost_are_received() {
         duplicate: 0.05,
         ..NetworkConfig::default()
     };
-    let mut cluster = launch_on(network, 5, &diary);
+    let mut cluster = launch_on(network, 5, &inputs);
     warm(&mut cluster);
-    run_until(&mut cluster, |_| diary.entries().len() > 500);
+    run_until(&mut cluster, |_| inputs.entries().len() > 500);
     command_all(&mut cluster, &Command::Leave);
     run_until(&mut cluster, |cluster| {
         let snapshot = snapshot(cluster);
@@ -237,13 +238,13 @@ fn the_interface_carries_at_least_what_the_nodes_sent() {
             eprintln!("not checked, because {ip} is not available");
             continue;
         }
-        let diary = Diary::default();
-        let mut cluster = launch_on(NetworkConfig { ip, ..NetworkConfig::default() }, 5, &diary);
+        let inputs = InputLog::default();
+        let mut cluster = launch_on(NetworkConfig { ip, ..NetworkConfig::default() }, 5, &inputs);
         assert!(cluster.contacts().iter().all(|contact| contact.address.ip() == ip.loopback()));
         // Without the kernel's counters there is nothing to compare.
         let Some(before) = snapshot(&mut cluster).interface else { return };
         warm(&mut cluster);
-        run_until(&mut cluster, |_| diary.entries().len() > 200);
+        run_until(&mut cluster, |_| inputs.entries().len() > 200);
         let now = snapshot(&mut cluster);
         let after = now.interface.expect("the counters were readable before");
         let sent: u64 = now.nodes.iter().map(|node| node.traffic_counters.kernel_bytes(ip)).sum();

@@ -4,4 +4,4 @@ mod chatter;
 mod cluster;
 mod faults;
 mod outsider;
-mod stage;
+mod support;

@@ -21,12 +21,12 @@ pub(crate) fn endpoint(crypto: Arc<dyn ClientConfig>) -> quinn::Endpoint {
 }
 
 /// The configuration of a client without a certificate.
-pub(crate) fn nobody() -> Arc<dyn ClientConfig> {
+pub(crate) fn without_certificate() -> Arc<dyn ClientConfig> {
     client(Builder::with_no_client_auth)
 }
 
 /// The configuration of a client with a self-signed certificate.
-pub(crate) fn impostor(node: NodeId) -> Arc<dyn ClientConfig> {
+pub(crate) fn self_signed(node: NodeId) -> Arc<dyn ClientConfig> {
     let key = KeyPair::generate().expect("ring can create keys");
     let params = CertificateParams::new([server_name(node)]).expect("a valid name");
     let chain = vec![params.self_signed(&key).expect("valid parameters").der().clone()];
@@ -42,7 +42,7 @@ fn client(finish: impl FnOnce(Builder) -> rustls::ClientConfig) -> Arc<dyn Clien
         .with_protocol_versions(&[&TLS13])
         .expect("ring supports TLS 1.3")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Gullible(provider)));
+        .with_custom_certificate_verifier(Arc::new(AnyCertificate(provider)));
     let mut config = finish(builder);
     config.alpn_protocols = vec![ALPN.to_vec()];
     Arc::new(QuicClientConfig::try_from(config).expect("AES-128-GCM is there"))
@@ -50,9 +50,9 @@ fn client(finish: impl FnOnce(Builder) -> rustls::ClientConfig) -> Arc<dyn Clien
 
 /// Accepts every server certificate.
 #[derive(Debug)]
-struct Gullible(Arc<CryptoProvider>);
+struct AnyCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for Gullible {
+impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

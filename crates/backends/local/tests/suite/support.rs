@@ -10,17 +10,20 @@ use rumormill_local::{LocalCluster, LocalSpec};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot, make_nodes};
 
-use crate::chatter::{Chatter, Diary, Heard};
+use crate::chatter::{Chatter, Input, InputLog};
 
 /// Nodes on a perfect network.
-pub(crate) fn launch(nodes: usize, diary: &Diary) -> LocalCluster {
-    launch_on(NetworkConfig::default(), nodes, diary)
+pub(crate) fn launch(nodes: usize, inputs: &InputLog) -> LocalCluster {
+    launch_on(NetworkConfig::default(), nodes, inputs)
 }
 
-pub(crate) fn launch_on(network: NetworkConfig, nodes: usize, diary: &Diary) -> LocalCluster {
+pub(crate) fn launch_on(network: NetworkConfig, nodes: usize, inputs: &InputLog) -> LocalCluster {
     let idle_timeout = Duration::from_secs(2);
-    let spec =
-        LocalSpec { idle_timeout, network, ..LocalSpec::new(nodes, 1, make_nodes::<Chatter>(diary.clone())) };
+    let spec = LocalSpec {
+        idle_timeout,
+        network,
+        ..LocalSpec::new(nodes, 1, make_nodes::<Chatter>(inputs.clone()))
+    };
     LocalCluster::launch(spec).expect("every machine can run a few nodes")
 }
 
@@ -48,6 +51,6 @@ pub(crate) fn run_until(cluster: &mut LocalCluster, mut done: impl FnMut(&mut Lo
     }
 }
 
-pub(crate) fn is_greeting(heard: &Heard) -> bool {
-    matches!(heard, Heard::Greeting(_))
+pub(crate) fn is_greeting(input: &Input) -> bool {
+    matches!(input, Input::Greeting(_))
 }

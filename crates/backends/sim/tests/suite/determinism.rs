@@ -8,7 +8,7 @@ use rumormill_net::NetworkConfig;
 use rumormill_node::{Config, Peers, StateTransfer};
 use rumormill_protocol::{Command, IpVersion};
 
-use crate::stage::{Fidelity, Plan, act, bytes_to_all_zones_are_all_bytes, event_hash, live, zones};
+use crate::support::{Fidelity, Plan, act, bytes_to_all_zones_are_all_bytes, event_hash, live, zones};
 
 /// A network with all kinds of problems.
 fn rough() -> NetworkConfig {

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use rumormill_harness::{Action, Cluster, Impairment, Pace, TimedEvent};
 use rumormill_protocol::{Command, Event, NodeId, NodeSet, Status};
 
-use crate::stage::{Fidelity, Plan, act, live};
+use crate::support::{Fidelity, Plan, act, live};
 
 const BOTH: [Fidelity; 2] = [Fidelity::Message, Fidelity::Quic];
 

@@ -8,7 +8,7 @@ use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_node::{Config, Peers, StateTransfer};
 use rumormill_protocol::{Command, Event, IpVersion, Time, generator};
 
-use crate::stage::{Fidelity, Plan, act, live};
+use crate::support::{Fidelity, Plan, act, live};
 
 /// The traffic of all nodes together.
 fn sent(cluster: &mut dyn Cluster) -> TrafficCounters {

@@ -15,6 +15,6 @@ mod memory;
 mod shards;
 mod simulated;
 mod sockets;
-mod stage;
 mod streams;
+mod support;
 mod zones;

@@ -11,7 +11,7 @@ use rumormill_protocol::{
 };
 use rumormill_sim::{Template, Threads, address, cluster};
 
-use crate::stage::{act, bytes_to_all_zones_are_all_bytes, event_hash, live, zones};
+use crate::support::{act, bytes_to_all_zones_are_all_bytes, event_hash, live, zones};
 
 fn boot(nodes: usize, shards: usize, network: &NetworkConfig) -> Box<dyn Cluster> {
     let settings = GossipsubSettings { connection_timeout: Duration::from_secs(60), ..Default::default() };

@@ -107,8 +107,8 @@ pub(crate) fn zones(nodes: usize) -> Arc<Zones> {
         rate_bits_per_second: Some(10_000_000),
         ..near
     };
-    let of = (0..nodes).map(|node| u8::from(node % 3 == 0)).collect();
-    Arc::new(Zones::new(of, vec![vec![near, far], vec![far, near]]))
+    let zone_of_nodes = (0..nodes).map(|node| u8::from(node % 3 == 0)).collect();
+    Arc::new(Zones::new(zone_of_nodes, vec![vec![near, far], vec![far, near]]))
 }
 
 /// Checks that the bytes to all zones add up to all bytes on the wire.

@@ -8,7 +8,7 @@ use rumormill_net::{Path, Zones};
 use rumormill_node::{Config, NodeSettings};
 use rumormill_protocol::{Command, Dot, Event, NodeId, generator};
 
-use crate::stage::{Fidelity, Plan, act, live};
+use crate::support::{Fidelity, Plan, act, live};
 
 /// Time for a write after the crash. Partners that have crashed are found by then, and new ones are connected.
 const SECONDS: f64 = 20.0;

@@ -12,8 +12,8 @@ use crate::world::{IDLE, Note, World, at, connect, send};
 /// Two hosts that have dialled each other at the same time. All packets have been delivered.
 fn pair() -> World {
     let mut world = World::new(2);
-    world.want(0, [connect(1)]);
-    world.want(1, [connect(0)]);
+    world.emit(0, [connect(1)]);
+    world.emit(1, [connect(0)]);
     world.run_until(at(1.0));
     assert_eq!((world.hosts[0].links_up(), world.hosts[1].links_up()), (1, 1));
     world
@@ -22,12 +22,12 @@ fn pair() -> World {
 #[test]
 fn both_ends_report_a_connection_once() {
     let mut world = World::new(2);
-    world.want(0, [connect(1)]);
+    world.emit(0, [connect(1)]);
     assert_eq!(world.hosts[0].links_pending(), 1);
     world.run_until(at(1.0));
     for (node, peer) in [(0, 1), (1, 0)] {
-        assert_eq!(world.heard_link(node, peer, LinkEvent::Up), 1);
-        assert_eq!(world.heard_link(node, peer, LinkEvent::Down), 0);
+        assert_eq!(world.link_events(node, peer, LinkEvent::Up), 1);
+        assert_eq!(world.link_events(node, peer, LinkEvent::Down), 0);
         assert_eq!(world.hosts[node].links_up(), 1);
         assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }
@@ -39,12 +39,12 @@ fn both_ends_report_a_connection_once() {
 fn a_message_without_a_connection_dials_and_arrives() {
     let mut world = World::new(2);
     let notes = [vec![1; 10], vec![2; 5_000]];
-    world.want(0, notes.clone().map(|note| send(1, Channel::Datagram, note)));
+    world.emit(0, notes.clone().map(|note| send(1, Channel::Datagram, note)));
     world.run_until(at(1.0));
-    assert_eq!(world.heard_notes(1, 0), notes, "one datagram, and one message that is too large for it");
+    assert_eq!(world.received_notes(1, 0), notes, "one datagram, and one message that is too large for it");
     world.run_until(at(40.0));
     assert_eq!(world.hosts[0].links_up(), 0, "the protocol did not request the connection");
-    assert_eq!(world.heard_link(1, 0, LinkEvent::Down), 1);
+    assert_eq!(world.link_events(1, 0, LinkEvent::Down), 1);
 }
 
 #[test]
@@ -52,15 +52,15 @@ fn two_simultaneous_dials_leave_one_connection() {
     let mut world = pair();
     assert_eq!((world.hosts[0].traffic_counters().dials, world.hosts[1].traffic_counters().dials), (1, 1));
     for (node, peer) in [(0, 1), (1, 0)] {
-        let ups = world.heard_link(node, peer, LinkEvent::Up);
-        let downs = world.heard_link(node, peer, LinkEvent::Down);
+        let ups = world.link_events(node, peer, LinkEvent::Up);
+        let downs = world.link_events(node, peer, LinkEvent::Down);
         assert_eq!(ups, downs + 1);
         assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }
-    world.want(0, [send(1, Channel::Stream, vec![1])]);
-    world.want(1, [send(0, Channel::Stream, vec![2])]);
+    world.emit(0, [send(1, Channel::Stream, vec![1])]);
+    world.emit(1, [send(0, Channel::Stream, vec![2])]);
     world.run_until(at(2.0));
-    assert_eq!((world.heard_notes(1, 0), world.heard_notes(0, 1)), (vec![vec![1]], vec![vec![2]]));
+    assert_eq!((world.received_notes(1, 0), world.received_notes(0, 1)), (vec![vec![1]], vec![vec![2]]));
 }
 
 #[test]
@@ -68,27 +68,27 @@ fn messages_of_the_same_time_share_a_packet() {
     let mut world = pair();
     let before = world.sent(0).1;
     let notes = [(Channel::Datagram, 1), (Channel::Stream, 2), (Channel::Datagram, 3)];
-    world.want(0, notes.map(|(channel, note)| send(1, channel, vec![note; 50])));
+    world.emit(0, notes.map(|(channel, note)| send(1, channel, vec![note; 50])));
     assert_eq!(world.sent(0).1 - before, 1);
     world.run_until(world.now + Duration::from_secs(1));
     assert_eq!(world.sent(0).1 - before, 1);
-    assert_eq!(world.heard_notes(1, 0).len(), 3);
+    assert_eq!(world.received_notes(1, 0).len(), 3);
 }
 
 #[test]
 fn a_dial_without_an_answer_fails_after_three_seconds() {
     let mut world = World::new(2);
     world.deaf.insert(1);
-    world.want(0, [send(1, Channel::Datagram, vec![1])]);
+    world.emit(0, [send(1, Channel::Datagram, vec![1])]);
     world.run_until(at(2.99));
-    assert_eq!(world.heard_link(0, 1, LinkEvent::DialFailed), 0);
+    assert_eq!(world.link_events(0, 1, LinkEvent::DialFailed), 0);
     world.run_until(at(3.01));
-    assert_eq!(world.heard_link(0, 1, LinkEvent::DialFailed), 1);
+    assert_eq!(world.link_events(0, 1, LinkEvent::DialFailed), 1);
     assert_eq!(world.hosts[0].traffic_counters().handshakes_failed, 1);
     assert_eq!(world.hosts[0].messages_dropped(), 1);
     world.run_until(at(60.0));
     assert_eq!(
-        world.heard_link(0, 1, LinkEvent::DialFailed),
+        world.link_events(0, 1, LinkEvent::DialFailed),
         1,
         "the protocol did not request another attempt"
     );
@@ -98,14 +98,14 @@ fn a_dial_without_an_answer_fails_after_three_seconds() {
 #[test]
 fn a_handshake_with_lost_confirmation_is_repeated() {
     let mut world = World::new(2);
-    world.want(0, [connect(1)]);
+    world.emit(0, [connect(1)]);
     // The server's answer is in flight. The client's next packets are lost.
     world.run_until(at(0.015));
     world.deaf.insert(1);
     world.run_until(at(3.0));
-    assert_eq!((world.heard_link(0, 1, LinkEvent::Up), world.heard_link(1, 0, LinkEvent::Up)), (1, 0));
+    assert_eq!((world.link_events(0, 1, LinkEvent::Up), world.link_events(1, 0, LinkEvent::Up)), (1, 0));
     world.run_until(at(3.1));
-    assert_eq!(world.heard_link(0, 1, LinkEvent::Down), 1);
+    assert_eq!(world.link_events(0, 1, LinkEvent::Down), 1);
     world.deaf.clear();
     world.run_until(at(10.0));
     assert_eq!((world.hosts[0].links_up(), world.hosts[1].links_up()), (1, 1));
@@ -114,50 +114,50 @@ fn a_handshake_with_lost_confirmation_is_repeated() {
 #[test]
 fn a_silent_peer_is_down_after_the_idle_timeout_and_dialled_again() {
     let mut world = pair();
-    let ups = world.heard_link(0, 1, LinkEvent::Up);
-    let downs = world.heard_link(0, 1, LinkEvent::Down);
+    let ups = world.link_events(0, 1, LinkEvent::Up);
+    let downs = world.link_events(0, 1, LinkEvent::Down);
     world.deaf.insert(1);
     world.run_until(world.now + IDLE + Duration::from_secs(1));
-    assert_eq!(world.heard_link(0, 1, LinkEvent::Down), downs + 1);
+    assert_eq!(world.link_events(0, 1, LinkEvent::Down), downs + 1);
     assert_eq!(world.hosts[0].links_pending(), 1);
     world.deaf.clear();
     world.run_until(world.now + Duration::from_secs(10));
     // Both dial again, possibly at the same time.
-    assert!(world.heard_link(0, 1, LinkEvent::Up) > ups);
+    assert!(world.link_events(0, 1, LinkEvent::Up) > ups);
     assert_eq!((world.hosts[0].links_up(), world.hosts[1].links_up()), (1, 1));
 }
 
 #[test]
 fn a_connection_is_closed_if_the_peer_does_not_keep_up() {
     let mut world = pair();
-    let downs = world.heard_link(0, 1, LinkEvent::Down);
+    let downs = world.link_events(0, 1, LinkEvent::Down);
     world.deaf.insert(1);
     let megabyte = || send(1, Channel::Stream, vec![1; MAX_MESSAGE_BYTES]);
-    world.want(0, (0..16).map(|_| megabyte()));
+    world.emit(0, (0..16).map(|_| megabyte()));
     assert_eq!(world.hosts[0].traffic_counters().overflows, 0);
-    world.want(0, (0..2).map(|_| megabyte()));
+    world.emit(0, (0..2).map(|_| megabyte()));
     assert_eq!(world.hosts[0].traffic_counters().overflows, 1);
     assert!(world.hosts[0].traffic_counters().close_bytes > 0, "the close packet must be counted");
-    assert_eq!(world.heard_link(0, 1, LinkEvent::Down), downs + 1);
+    assert_eq!(world.link_events(0, 1, LinkEvent::Down), downs + 1);
 }
 
 #[test]
 fn a_stream_delivers_large_messages_in_order() {
     let mut world = pair();
     let notes: Vec<Vec<u8>> = (0..40).map(|note| vec![note; 80_000 * usize::from(note % 5)]).collect();
-    world.want(0, notes.iter().map(|note| send(1, Channel::Stream, note.clone())));
+    world.emit(0, notes.iter().map(|note| send(1, Channel::Stream, note.clone())));
     world.run_until(world.now + Duration::from_secs(60));
-    assert!(world.heard_notes(1, 0) == notes);
+    assert!(world.received_notes(1, 0) == notes);
     assert_eq!(world.hosts[0].traffic_counters().messages[Cause::Other.index()], 40);
 }
 
 #[test]
 fn the_traffic_counters_counts_every_byte_once_at_its_sender() {
     let mut world = World::new(3);
-    world.want(0, [connect(1), connect(2)]);
+    world.emit(0, [connect(1), connect(2)]);
     for round in 0..20 {
-        world.want(0, [send(1, Channel::Datagram, vec![1; 300]), send(2, Channel::Stream, vec![2; 3_000])]);
-        world.want(1, [send(0, Channel::Datagram, vec![1; 100])]);
+        world.emit(0, [send(1, Channel::Datagram, vec![1; 300]), send(2, Channel::Stream, vec![2; 3_000])]);
+        world.emit(1, [send(0, Channel::Datagram, vec![1; 100])]);
         world.run_until(at(f64::from(round) * 0.3));
     }
     world.run_until(at(60.0));
@@ -188,16 +188,16 @@ fn the_traffic_counters_counts_every_byte_once_at_its_sender() {
 #[test]
 fn invalid_messages_are_counted_and_too_many_close_the_connection() {
     let mut world = pair();
-    let before = world.strings[1].heard().len();
+    let before = world.scripts[1].inputs().len();
     world.inject(1, &[0; 50]);
     world.inject(1, &[0xc3; 1_300]);
     assert_eq!(world.hosts[1].traffic_counters().garbage_packets, 2);
-    assert_eq!(world.strings[1].heard().len(), before);
+    assert_eq!(world.scripts[1].inputs().len(), before);
     for (round, downs) in [(50, 0), (50, 0), (1, 1)] {
-        let before = world.heard_link(1, 0, LinkEvent::Down);
-        world.want(0, (0..round).map(|_| send(1, Channel::Stream, vec![0xff])));
+        let before = world.link_events(1, 0, LinkEvent::Down);
+        world.emit(0, (0..round).map(|_| send(1, Channel::Stream, vec![0xff])));
         world.run_until(world.now + Duration::from_millis(500));
-        assert_eq!(world.heard_link(1, 0, LinkEvent::Down) - before, downs);
+        assert_eq!(world.link_events(1, 0, LinkEvent::Down) - before, downs);
     }
     assert_eq!(world.hosts[1].traffic_counters().garbage_messages, 101);
 }
@@ -206,20 +206,20 @@ fn invalid_messages_are_counted_and_too_many_close_the_connection() {
 fn a_node_at_the_address_of_another_is_rejected() {
     let mut world = World::new(3);
     let address = std::net::SocketAddr::from(([10, 0, 0, 1], 1_002));
-    world.want(0, [Output::Introduce { id: NodeId(1), address }, connect(1)]);
+    world.emit(0, [Output::Introduce { id: NodeId(1), address }, connect(1)]);
     world.run_until(at(0.5));
-    assert_eq!(world.heard_link(0, 1, LinkEvent::DialFailed), 1);
+    assert_eq!(world.link_events(0, 1, LinkEvent::DialFailed), 1);
     assert_eq!(world.hosts[0].traffic_counters().handshakes_failed, 1);
     assert_eq!(world.hosts[2].traffic_counters().handshakes_failed, 1);
-    assert!(world.strings[2].heard().is_empty());
+    assert!(world.scripts[2].inputs().is_empty());
 }
 
 #[test]
 fn a_dial_without_an_address_fails_immediately() {
     let mut world = World::new(1);
-    world.want(0, [connect(77), send(88, Channel::Stream, vec![1])]);
-    assert_eq!(world.heard_link(0, 77, LinkEvent::DialFailed), 1);
-    assert_eq!(world.heard_link(0, 88, LinkEvent::DialFailed), 1);
+    world.emit(0, [connect(77), send(88, Channel::Stream, vec![1])]);
+    assert_eq!(world.link_events(0, 77, LinkEvent::DialFailed), 1);
+    assert_eq!(world.link_events(0, 88, LinkEvent::DialFailed), 1);
     assert_eq!(world.sent(0), (0, 0));
 }
 
@@ -232,7 +232,7 @@ fn checks_count_when_requested_and_messages_when_sent() {
         cause: Cause::Probe,
         message: Note(vec![1]),
     };
-    world.want(0, [probe(), probe(), send(88, Channel::Datagram, vec![1])]);
+    world.emit(0, [probe(), probe(), send(88, Channel::Datagram, vec![1])]);
     let traffic_counters = world.hosts[0].traffic_counters();
     assert_eq!((traffic_counters.checks, traffic_counters.messages), (2, [0; Cause::ALL.len()]));
 }
@@ -240,14 +240,14 @@ fn checks_count_when_requested_and_messages_when_sent() {
 #[test]
 fn a_full_host_neither_dials_nor_accepts() {
     let mut world = World::with(4, &LinkConfig { connections: 1, ..LinkConfig::default() });
-    world.want(0, [connect(1)]);
+    world.emit(0, [connect(1)]);
     world.run_until(at(0.5));
-    world.want(0, [connect(2)]);
-    world.want(3, [connect(1)]);
+    world.emit(0, [connect(2)]);
+    world.emit(3, [connect(1)]);
     world.run_until(at(1.0));
     assert_eq!((world.hosts[0].links_up(), world.hosts[0].traffic_counters().dials), (1, 1));
     assert_eq!(
-        (world.heard_link(0, 2, LinkEvent::DialFailed), world.heard_link(3, 1, LinkEvent::Up)),
+        (world.link_events(0, 2, LinkEvent::DialFailed), world.link_events(3, 1, LinkEvent::Up)),
         (1, 0)
     );
     assert_eq!((world.hosts[1].links_up(), world.hosts[3].traffic_counters().dials), (1, 1));

@@ -1,6 +1,6 @@
 //! Hosts in virtual time with real QUIC. The network is a queue of packets.
 
-mod puppet;
+mod scripted;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,6 @@ use std::{
 };
 
 use bytes::BytesMut;
-pub(crate) use puppet::{Heard, Note, Puppet, Strings};
 use quinn_proto::EndpointConfig;
 use rumormill_net::{
     Credentials, Generation, Identify, NodeGeneration, QuicNode, QuicTemplate, tls::null,
@@ -18,11 +17,12 @@ use rumormill_net::{
 use rumormill_protocol::{
     Cause, Channel, Command, Configs, Contact, LinkConfig, LinkEvent, NodeId, Output, Time, make_nodes, mix,
 };
+pub(crate) use scripted::{Input, Note, Script, Scripted};
 
 pub(crate) const LATENCY: Duration = Duration::from_millis(10);
 pub(crate) const IDLE: Duration = Duration::from_secs(30);
 
-/// The cryptography of a world.
+/// The cryptography of the hosts.
 pub(crate) struct Crypto {
     credentials: Box<dyn Fn(NodeId) -> Credentials + Send + Sync>,
     endpoint: EndpointConfig,
@@ -51,7 +51,7 @@ impl Crypto {
 pub(crate) struct World {
     pub(crate) now: Time,
     pub(crate) hosts: Vec<QuicNode>,
-    pub(crate) strings: Vec<Strings>,
+    pub(crate) scripts: Vec<Script>,
     /// The time, sender, destination and UDP payload bytes of each packet that a host has sent.
     pub(crate) packets: Vec<(Time, usize, SocketAddr, usize)>,
     /// Hosts that lose all incoming and outgoing packets.
@@ -59,7 +59,7 @@ pub(crate) struct World {
     loss_percent: u64,
     template: QuicTemplate,
     restarts: u32,
-    flying: BTreeMap<(Time, usize), Packet>,
+    in_flight: BTreeMap<(Time, usize), Packet>,
     buffer: Vec<u8>,
 }
 
@@ -98,13 +98,13 @@ impl World {
         seed: u64,
         loss_percent: u64,
     ) -> Self {
-        let strings: Vec<Strings> = (0..nodes).map(|_| Strings::default()).collect();
+        let scripts: Vec<Script> = (0..nodes).map(|_| Script::default()).collect();
         let groups = (0..nodes as u32).map(|node| [NodeId(node)].into_iter().collect());
-        let configs = Configs::new(Strings::default(), groups.zip(strings.iter().cloned()).collect());
+        let configs = Configs::new(Script::default(), groups.zip(scripts.iter().cloned()).collect());
         #[expect(clippy::disallowed_methods, reason = "an instant to count from; nothing reads it")]
         let template = QuicTemplate {
             seed,
-            make: make_nodes::<Puppet>(configs),
+            make: make_nodes::<Scripted>(configs),
             links: links.clone(),
             transport: transport(IDLE),
             epoch: Instant::now(),
@@ -118,13 +118,13 @@ impl World {
         Self {
             now: Time::ZERO,
             hosts,
-            strings,
+            scripts,
             packets: Vec::new(),
             deaf: BTreeSet::new(),
             loss_percent,
             template,
             restarts: 0,
-            flying: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             buffer: Vec::new(),
         }
     }
@@ -144,14 +144,14 @@ impl World {
     }
 
     /// Queues outputs of a node's protocol, which are read together, and sends the resulting packets.
-    pub(crate) fn want(&mut self, node: usize, outputs: impl IntoIterator<Item = Output<Note>>) {
-        self.strings[node].pull(outputs);
+    pub(crate) fn emit(&mut self, node: usize, outputs: impl IntoIterator<Item = Output<Note>>) {
+        self.scripts[node].push_outputs(outputs);
         self.command(node, Command::Leave);
     }
 
     pub(crate) fn command(&mut self, node: usize, command: Command) {
         self.hosts[node].handle_command(self.now, command);
-        self.launch(node);
+        self.transmit(node);
     }
 
     pub(crate) fn run_for(&mut self, seconds: f64) {
@@ -160,7 +160,7 @@ impl World {
 
     pub(crate) fn run_until(&mut self, until: Time) {
         loop {
-            let arrival = self.flying.keys().next().map(|&(time, _)| time);
+            let arrival = self.in_flight.keys().next().map(|&(time, _)| time);
             let timeouts =
                 self.hosts.iter().enumerate().filter_map(|(node, host)| Some((host.poll_timeout()?, node)));
             let timeout = timeouts.min();
@@ -168,10 +168,10 @@ impl World {
             let Some(next) = next.filter(|&next| next <= until) else { break };
             self.now = self.now.max(next);
             if arrival == Some(next) {
-                self.land();
+                self.deliver();
             } else if let Some((_, node)) = timeout {
                 self.hosts[node].handle_timeout(self.now);
-                self.launch(node);
+                self.transmit(node);
             }
         }
         self.now = until;
@@ -181,50 +181,50 @@ impl World {
     pub(crate) fn inject(&mut self, node: usize, data: &[u8]) {
         let from = SocketAddr::from(([10, 9, 9, 9], 9));
         self.hosts[node].handle_datagram(self.now, from, None, BytesMut::from(data));
-        self.launch(node);
+        self.transmit(node);
     }
 
     /// UDP payload bytes and number of the packets that a host has sent.
     pub(crate) fn sent(&self, node: usize) -> (u64, u64) {
-        let of_node = self.packets.iter().filter(|(_, from, ..)| *from == node);
-        of_node.fold((0, 0), |(bytes, packets), (.., size)| (bytes + *size as u64, packets + 1))
+        let from_node = self.packets.iter().filter(|(_, from, ..)| *from == node);
+        from_node.fold((0, 0), |(bytes, packets), (.., size)| (bytes + *size as u64, packets + 1))
     }
 
     /// How often a node's protocol got this event about a peer.
-    pub(crate) fn heard_link(&self, node: usize, peer: usize, link: LinkEvent) -> usize {
-        let heard = Heard::Link(NodeId(peer as u32), link);
-        self.strings[node].heard().iter().filter(|(_, other)| *other == heard).count()
+    pub(crate) fn link_events(&self, node: usize, peer: usize, link: LinkEvent) -> usize {
+        let input = Input::Link(NodeId(peer as u32), link);
+        self.scripts[node].inputs().iter().filter(|(_, other)| *other == input).count()
     }
 
     /// The messages that a node got from a peer.
-    pub(crate) fn heard_notes(&self, node: usize, peer: usize) -> Vec<Vec<u8>> {
+    pub(crate) fn received_notes(&self, node: usize, peer: usize) -> Vec<Vec<u8>> {
         let from = NodeId(peer as u32);
-        let notes = self.strings[node].heard().into_iter().filter_map(|(_, heard)| match heard {
-            Heard::Note(sender, note) if sender == from => Some(note.0),
+        let notes = self.scripts[node].inputs().into_iter().filter_map(|(_, input)| match input {
+            Input::Note(sender, note) if sender == from => Some(note.0),
             _ => None,
         });
         notes.collect()
     }
 
     /// Delivers all packets for one host at this time, before the host sends anything.
-    fn land(&mut self) {
-        let Some(first) = self.flying.first_entry() else { return };
+    fn deliver(&mut self) {
+        let Some(first) = self.in_flight.first_entry() else { return };
         let time = first.key().0;
         let node = first.get().to;
         let batch: Vec<_> = self
-            .flying
+            .in_flight
             .range((time, 0)..=(time, usize::MAX))
             .filter(|(_, packet)| packet.to == node)
             .map(|(&key, _)| key)
             .collect();
         for key in batch {
-            let packet = self.flying.remove(&key).expect("the key exists");
+            let packet = self.in_flight.remove(&key).expect("the key exists");
             self.hosts[node].handle_datagram(self.now, packet.from, None, packet.data);
         }
-        self.launch(node);
+        self.transmit(node);
     }
 
-    fn launch(&mut self, node: usize) {
+    fn transmit(&mut self, node: usize) {
         while let Some(transmit) = self.hosts[node].poll_transmit(self.now, &mut self.buffer) {
             assert_eq!(transmit.size, self.buffer.len());
             assert!(transmit.size <= usize::from(rumormill_net::MAX_PACKET_BYTES));
@@ -236,7 +236,7 @@ impl World {
                 continue;
             }
             let packet = Packet { from: address(node), to, data: BytesMut::from(&self.buffer[..]) };
-            self.flying.insert((self.now + LATENCY, number), packet);
+            self.in_flight.insert((self.now + LATENCY, number), packet);
         }
     }
 }

@@ -8,22 +8,22 @@ use rumormill_protocol::{
 };
 
 /// A protocol that produces the given outputs and records its inputs.
-pub(crate) struct Puppet {
-    strings: Strings,
+pub(crate) struct Scripted {
+    script: Script,
 }
 
-/// Lets a test set the outputs of a puppet and read its inputs.
+/// Lets a test set the outputs of a scripted protocol and read its inputs.
 #[derive(Clone, Default)]
-pub(crate) struct Strings(Arc<Mutex<Knots>>);
+pub(crate) struct Script(Arc<Mutex<Queues>>);
 
 #[derive(Default)]
-struct Knots {
+struct Queues {
     outputs: VecDeque<Output<Note>>,
-    heard: Vec<(Time, Heard)>,
+    inputs: Vec<(Time, Input)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Heard {
+pub(crate) enum Input {
     Link(NodeId, LinkEvent),
     Note(NodeId, Note),
 }
@@ -32,34 +32,34 @@ pub(crate) enum Heard {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Note(pub(crate) Vec<u8>);
 
-impl Strings {
-    pub(crate) fn pull(&self, outputs: impl IntoIterator<Item = Output<Note>>) {
-        self.knots().outputs.extend(outputs);
+impl Script {
+    pub(crate) fn push_outputs(&self, outputs: impl IntoIterator<Item = Output<Note>>) {
+        self.queues().outputs.extend(outputs);
     }
 
-    pub(crate) fn heard(&self) -> Vec<(Time, Heard)> {
-        self.knots().heard.clone()
+    pub(crate) fn inputs(&self) -> Vec<(Time, Input)> {
+        self.queues().inputs.clone()
     }
 
-    fn knots(&self) -> MutexGuard<'_, Knots> {
-        self.0.lock().expect("no test panics while it holds the strings")
+    fn queues(&self) -> MutexGuard<'_, Queues> {
+        self.0.lock().expect("no test panics while it holds the lock")
     }
 }
 
-impl Protocol for Puppet {
-    type Config = Strings;
+impl Protocol for Scripted {
+    type Config = Script;
     type Message = Note;
 
-    fn new(config: &Strings, _: &Start, _: Time) -> Self {
-        Self { strings: config.clone() }
+    fn new(config: &Script, _: &Start, _: Time) -> Self {
+        Self { script: config.clone() }
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, message: Note) {
-        self.strings.knots().heard.push((now, Heard::Note(from, message)));
+        self.script.queues().inputs.push((now, Input::Note(from, message)));
     }
 
     fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
-        self.strings.knots().heard.push((now, Heard::Link(peer, link)));
+        self.script.queues().inputs.push((now, Input::Link(peer, link)));
     }
 
     fn handle_timeout(&mut self, _: Time) {}
@@ -67,7 +67,7 @@ impl Protocol for Puppet {
     fn handle_command(&mut self, _: Time, _: Command) {}
 
     fn poll_output(&mut self) -> Option<Output<Note>> {
-        self.strings.knots().outputs.pop_front()
+        self.script.queues().outputs.pop_front()
     }
 
     fn poll_timeout(&self) -> Option<Time> {
@@ -79,7 +79,7 @@ impl Protocol for Puppet {
     }
 }
 
-impl View for Puppet {
+impl View for Scripted {
     fn status(&self, _: NodeId) -> Status {
         Status::Unknown
     }
