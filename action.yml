@@ -123,7 +123,7 @@ runs:
         # Finds the comment of an earlier run.
         MARK: "<!-- rumormill ${{ github.job }} ${{ inputs.run }}${{ inputs.after }} -->"
       run: |
-        printf '\n[Picture and all metrics](%s)\n%s\n' "$KEPT" "$MARK" >>"$COMMENT"
+        printf '\n[Chart and all metrics](%s)\n%s\n' "$KEPT" "$MARK" >>"$COMMENT"
         comments=repos/$GITHUB_REPOSITORY/issues
         earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.body | contains(env.MARK)) | .id' | tail -n 1)
         if [[ -n $earlier ]]; then

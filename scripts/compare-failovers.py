@@ -18,6 +18,7 @@ import random
 import re
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 
@@ -25,6 +26,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 BINARY = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 # Time until replicas have their data and pings have their usual rhythm.
 SETTLES_SECONDS = 15
+# A failover that takes longer ends the script.
+LONGEST_SECONDS = 300
 LINE = re.compile(r"\d+:\w (\d+ \w+ \d+ [\d:.]+) . (.*)")
 
 
@@ -35,10 +38,10 @@ def main():
     parser.add_argument("--dead", type=int, default=1, help="number of primaries that fail")
     parser.add_argument("--timeout", type=float, default=15, help="cluster-node-timeout in seconds")
     parser.add_argument("--runs", type=int, default=10)
-    asked = parser.parse_args()
-    protocol = "valkey" if "valkey" in pathlib.Path(asked.server).name else "redis"
+    args = parser.parse_args()
+    protocol = "valkey" if "valkey" in pathlib.Path(args.server).name else "redis"
     print("| | without a primary, median | slowest shard | all queries refused | runs |\n|---|---:|---:|---:|---:|")
-    for side, runs in [("real", real(asked)), ("simulated", simulated(asked, protocol))]:
+    for side, runs in [("real", real(args)), ("simulated", simulated(args, protocol))]:
         served, slowest, refused = zip(*runs)
         print(f"| {side} | {shown(served)} | {shown(slowest)} | {shown(refused)} | {len(served)} |", flush=True)
 
@@ -48,13 +51,13 @@ def shown(times):
     return f"{statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f})"
 
 
-def simulated(asked, protocol):
+def simulated(args, protocol):
     """For each run, the median and the longest time without a primary, and the time in which all queries were refused."""
-    fault = f'fault=[{{at = "5s", kind = "crash", nodes = "0-{asked.dead - 1}"}}]'
-    settings = [f"node.node_timeout={asked.timeout}s", "phases.measure=30s", "phases.cool_down=5m", fault]
-    for seed in range(1, asked.runs + 1):
+    fault = f'fault=[{{at = "5s", kind = "crash", nodes = "0-{args.dead - 1}"}}]'
+    settings = [f"node.node_timeout={args.timeout}s", "phases.measure=30s", "phases.cool_down=5m", fault]
+    for seed in range(1, args.runs + 1):
         with tempfile.TemporaryDirectory() as folder:
-            command = [BINARY, "run", "--preset", "crash", "--on", "sim", "--protocol", protocol, "--nodes", str(asked.nodes)]
+            command = [BINARY, "run", "--preset", "crash", "--on", "sim", "--protocol", protocol, "--nodes", str(args.nodes)]
             command += ["--seed", str(seed), "--out", f"{folder}/run"]
             command += [part for setting in settings for part in ("--set", setting)]
             subprocess.run(command, check=True, capture_output=True)
@@ -64,24 +67,24 @@ def simulated(asked, protocol):
         yield [time_us / 1e6 for time_us in times]
 
 
-def real(asked):
+def real(args):
     """The same for real servers."""
-    for _ in range(asked.runs):
-        cluster = Cluster(asked)
+    for _ in range(args.runs):
+        cluster = Cluster(args)
         try:
-            cluster.start(asked)
-            yield cluster.fail(asked.dead)
+            cluster.start(args)
+            yield cluster.fail(args.dead)
         finally:
             cluster.end()
 
 
 class Cluster:
-    def __init__(self, asked):
-        self.nodes, self.primaries = asked.nodes, asked.nodes // 2
+    def __init__(self, args):
+        self.nodes, self.primaries = args.nodes, args.nodes // 2
         self.name, self.folder = f"failover{os.getpid()}", tempfile.TemporaryDirectory()
         self.servers = []
 
-    def start(self, asked):
+    def start(self, args):
         ip(f"netns add {self.name}", f"-n {self.name} link add bridge type bridge", f"-n {self.name} link set bridge up")
         for node in range(self.nodes):
             self.connect(node)
@@ -90,11 +93,11 @@ class Cluster:
             home.mkdir()
             (home / "nodes.conf").write_text(self.members(node))
             options = {"cluster-enabled": "yes", "protected-mode": "no", "save": "", "dir": home, "logfile": home / "log"}
-            options["cluster-node-timeout"] = int(asked.timeout * 1_000)
-            command = ["ip", "netns", "exec", f"{self.name}-{node}", asked.server]
+            options["cluster-node-timeout"] = int(args.timeout * 1_000)
+            command = ["ip", "netns", "exec", f"{self.name}-{node}", args.server]
             command += [str(part) for key, value in options.items() for part in (f"--{key}", value)]
             self.servers.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
-        time.sleep(SETTLES_SECONDS + random.random() * asked.timeout)
+        time.sleep(SETTLES_SECONDS + random.random() * args.timeout)
 
     def connect(self, node):
         """Gives a node its own network. A host that is gone keeps its address, so that it is silent instead of unreachable."""

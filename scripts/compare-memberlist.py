@@ -34,12 +34,12 @@ def main():
     parser.add_argument("comparison", choices=["agents", "lifeguard", "storm"])
     parser.add_argument("--runs", type=int, help="runs on each side: 5, or 20 of a storm")
     parser.add_argument("--first-seed", type=int, default=1, help="adds runs from this seed on to the kept ones")
-    asked = parser.parse_args()
-    runs = asked.runs or (20 if asked.comparison == "storm" else 5)
-    seeds = range(asked.first_seed, asked.first_seed + runs)
-    path = KEPT / {"agents": "agents.csv", "lifeguard": "runs.csv", "storm": "storm.csv"}[asked.comparison]
-    rows = read(path) if asked.first_seed > 1 else []
-    for row in {"agents": agents, "lifeguard": lifeguard, "storm": storm}[asked.comparison](seeds):
+    args = parser.parse_args()
+    runs = args.runs or (20 if args.comparison == "storm" else 5)
+    seeds = range(args.first_seed, args.first_seed + runs)
+    path = KEPT / {"agents": "agents.csv", "lifeguard": "runs.csv", "storm": "storm.csv"}[args.comparison]
+    rows = read(path) if args.first_seed > 1 else []
+    for row in {"agents": agents, "lifeguard": lifeguard, "storm": storm}[args.comparison](seeds):
         rows.append(row)
         write(path, rows)
         print(*row.values(), sep=",", file=sys.stderr)
@@ -112,7 +112,7 @@ def storm(seeds):
 
 
 def measure(scenario, seed, *options):
-    """The figures of one run."""
+    """The metrics of one run."""
     with tempfile.TemporaryDirectory() as out:
         command = [BINARY, "run", str(scenario), *options, "--seed", str(seed), "--quiet", "--json", "--overwrite", "--out", out]
         done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
@@ -135,13 +135,13 @@ def write(path, rows):
 
 
 def table(rows):
-    """The mean of each figure with its 95 % interval, for each kind of run."""
+    """The mean of each metric with its 95 % interval, for each kind of run."""
     names = [name for name in ("side", "config", "duration_ms") if name in rows[0]]
-    figures = [name for name in rows[0] if name not in (*names, "seed", "blocked", "interval_ms")]
-    print(*names, "runs", *figures, sep=" | ")
+    metrics = [name for name in rows[0] if name not in (*names, "seed", "blocked", "interval_ms")]
+    print(*names, "runs", *metrics, sep=" | ")
     for kind in sorted({tuple(str(row[name]) for name in names) for row in rows}):
         alike = [row for row in rows if tuple(str(row[name]) for name in names) == kind]
-        print(*kind, len(alike), *(interval([float(row[name]) for row in alike]) for name in figures), sep=" | ")
+        print(*kind, len(alike), *(interval([float(row[name]) for row in alike]) for name in metrics), sep=" | ")
 
 
 def interval(values):

@@ -54,7 +54,7 @@ def simulate(program, options, seed, out):
 
 
 def worse(program, old, new):
-    """The figures that `diff` reports as regressions."""
+    """The metrics that `diff` reports as regressions."""
     found = subprocess.run([program, "diff", old, new, "--json"], capture_output=True, text=True)
     rows = json.loads(found.stdout)["diff"]["rows"]
     return [row["figure"] for row in rows if row["finding"] == "worse"]
@@ -77,15 +77,15 @@ def main():
     program = str(Path(sys.argv[1]).resolve())
     tries = int(sys.argv[2]) if len(sys.argv) > 2 else 10
     alarms_total, found_total, total = 0, 0, 0
-    print("| scenario | repetitions | false alarms | rises of 10 % found | figures of the false alarms |\n|---|---|---|---|---|")
+    print("| scenario | repetitions | false alarms | rises of 10 % found | metrics of the false alarms |\n|---|---|---|---|---|")
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for name, options in SCENARIOS.items():
             attempts = list(pool.map(lambda number: attempt(program, options, number), range(1, tries + 1)))
             for repetitions in (1, REPETITIONS):
                 alarms = [alarms[repetitions] for alarms, _ in attempts if alarms[repetitions]]
                 found = sum(bool(found[repetitions]) for _, found in attempts)
-                figures = ", ".join(f"{figure} {count}" for figure, count in Counter(sum(alarms, [])).items())
-                print(f"| {name} | {repetitions} | {len(alarms)} of {tries} | {found} of {tries} | {figures} |", flush=True)
+                metrics = ", ".join(f"{metric} {count}" for metric, count in Counter(sum(alarms, [])).items())
+                print(f"| {name} | {repetitions} | {len(alarms)} of {tries} | {found} of {tries} | {metrics} |", flush=True)
                 alarms_total, found_total, total = alarms_total + len(alarms), found_total + found, total + tries
     print(f"| all | | {alarms_total} of {total} | {found_total} of {total} | |")
 

@@ -2,10 +2,10 @@
 """Repeats the experiment in Lifeguard's paper (arXiv 1707.00788, section 5) in the simulator.
 
   cargo build --release -p rumormill
-  scripts/lifeguard-table.py bench-results/lifeguard
+  scripts/lifeguard-table.py runs/lifeguard
 
 Runs scenarios/lifeguard.toml with the five configurations, and with several numbers of blocked members (C), durations (D) and
-intervals (I). Adds up the figures as the paper does, and writes table.json and cells.csv into the directory. Runs that are
+intervals (I). Adds up the metrics as the paper does, and writes table.json and cells.csv into the directory. Runs that are
 already in cells.csv are not repeated.
 """
 
@@ -20,10 +20,10 @@ import subprocess
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 CONFIGURATIONS = ["off", "probe", "suspicion", "buddy", "all"]
-FIGURES = ["fp", "fp_healthy", "messages", "udp_bytes", "payload_bytes"]
-COLUMNS = ["config", "blocked", "duration_ms", "interval_ms", *FIGURES]
+METRICS = ["fp", "fp_healthy", "messages", "udp_bytes", "payload_bytes"]
+COLUMNS = ["config", "blocked", "duration_ms", "interval_ms", *METRICS]
 
-# The paper's figures in percent of SWIM: false positives, false positives at healthy members, messages, and bytes of UDP
+# The paper's values in percent of SWIM: false positives, false positives at healthy members, messages, and bytes of UDP
 # payload.
 PAPER = {
     "off": (100, 100, 100, 100),
@@ -47,14 +47,14 @@ def arguments():
     return parser.parse_args()
 
 
-def run(asked, config, blocked, duration, interval):
+def run(options, config, blocked, duration, interval):
     fault = (
         f'fault=[{{at = "0s", kind = "block", nodes = {blocked}, for = "{duration}ms", '
-        f'every = "{duration + interval}ms", during = "120s", timing = "together", reading = "{asked.reading_us}us"}}]'
+        f'every = "{duration + interval}ms", during = "120s", timing = "together", reading = "{options.reading_us}us"}}]'
     )
     command = [
-        asked.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on", "sim",
-        "--shards", "1", "--json", "--quiet", "--seed", str(asked.seed),
+        options.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on", "sim",
+        "--shards", "1", "--json", "--quiet", "--seed", str(options.seed),
         # All connections exist before the first block, because the members in the paper need none.
         "--set", "phases.warm_up=300s", "--set", f"node.lifeguard={config}", "--set", fault,
     ]  # fmt: skip
@@ -80,35 +80,35 @@ def known_cells(path):
 
 
 def table(cells):
-    sums = {config: [sum(cell[name] for cell in cells if cell["config"] == config) for name in FIGURES] for config in CONFIGURATIONS}
+    sums = {config: [sum(cell[name] for cell in cells if cell["config"] == config) for name in METRICS] for config in CONFIGURATIONS}
     rows = {}
     for config in CONFIGURATIONS:
         percent = [round(100 * own / swim, 1) if swim else None for own, swim in zip(sums[config], sums["off"])]
-        rows[config] = {**dict(zip(FIGURES, sums[config])), "percent_of_swim": percent, "paper_percent": PAPER[config]}
+        rows[config] = {**dict(zip(METRICS, sums[config])), "percent_of_swim": percent, "paper_percent": PAPER[config]}
     return rows
 
 
 def main():
-    asked = arguments()
-    asked.directory.mkdir(parents=True, exist_ok=True)
-    path = asked.directory / "cells.csv"
+    options = arguments()
+    options.directory.mkdir(parents=True, exist_ok=True)
+    path = options.directory / "cells.csv"
     cells = known_cells(path)
     have = {(cell["config"], cell["blocked"], cell["duration_ms"], cell["interval_ms"]) for cell in cells}
     with path.open("a", newline="") as file:
         writer = csv.DictWriter(file, COLUMNS)
         if not cells:
             writer.writeheader()
-        grid = itertools.product(asked.durations_ms, asked.intervals_ms, asked.blocked, CONFIGURATIONS)
+        grid = itertools.product(options.durations_ms, options.intervals_ms, options.blocked, CONFIGURATIONS)
         wanted = [(config, blocked, duration, interval) for duration, interval, blocked, config in grid]
         wanted = [cell for cell in wanted if cell not in have]
         # Each thread waits for one process. There is one thread per core.
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as workers:
-            for cell in workers.map(lambda cell: run(asked, *cell), wanted):
+            for cell in workers.map(lambda cell: run(options, *cell), wanted):
                 cells.append(cell)
                 writer.writerow(cell)
                 file.flush()
     rows = table(cells)
-    (asked.directory / "table.json").write_text(json.dumps(rows, indent=1) + "\n")
+    (options.directory / "table.json").write_text(json.dumps(rows, indent=1) + "\n")
     for config, row in rows.items():
         print(f"{config:10}", row["fp"], row["fp_healthy"], row["percent_of_swim"], "paper", row["paper_percent"])
 

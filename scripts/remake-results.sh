@@ -8,9 +8,9 @@
 # RUMORMILL names the program. Without it the script builds one. The tables of docs/results/MEASUREMENTS.md come from these results. A
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
-# The script keeps result.json of each run. For compare-10000 it also keeps the data of the report, and draws the picture
-# of the README. All runs except `backends`, `gossipsub` and `chitchat` are simulated, so the same code gives the same figures on any machine.
-# Only figures about the machine itself differ.
+# The script keeps result.json of each run. For compare-10000 it also keeps the data of the report, and draws the chart
+# of the README. All runs except `backends`, `gossipsub` and `chitchat` are simulated, so the same code gives the same values on any machine.
+# Only metrics about the machine itself differ.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -62,9 +62,9 @@ compare_10000() {
     [[ -z $quick ]] || nodes=20
     run compare --nodes "$nodes" --on sim
     keep result.json scenario.toml series.csv convergence.csv full.hlog digest.hlog delta.hlog delta-tree.hlog
-    local picture=docs/images/compare-10000.svg
-    [[ -z $quick ]] || picture=$scratch/picture.svg
-    "$RUMORMILL" report "$scratch/run" --picture "$picture" --chart bandwidth >/dev/null
+    local chart=docs/images/compare-10000.svg
+    [[ -z $quick ]] || chart=$scratch/chart.svg
+    "$RUMORMILL" report "$scratch/run" --picture "$chart" --chart bandwidth >/dev/null
 }
 
 state() {

@@ -22,8 +22,8 @@ good=0
 
 say() { printf '%s\n' "$*" | tee -a "$summary"; }
 
-# figures FILE: prints the main figures of a result.
-figures() {
+# metrics FILE: prints the main metrics of a result.
+metrics() {
     python3 - "$1" <<'PYTHON' | tee -a "$summary"
 import json, sys
 variant = json.load(open(sys.argv[1]))["variants"][0]
@@ -43,7 +43,7 @@ for reason in variant["verdict"]["reasons"]:
 PYTHON
 }
 
-# try NAME EXPECTED ARGUMENTS...: runs a scenario, and prints its exit code and figures. EXPECTED lists the allowed exit codes.
+# try NAME EXPECTED ARGUMENTS...: runs a scenario, and prints its exit code and metrics. EXPECTED lists the allowed exit codes.
 try() {
     name=$1 expected=$2
     shift 2
@@ -53,7 +53,7 @@ try() {
     code=$?
     say "  exit code $code"
     case " $expected " in *" $code "*) ;; *) good=1 ;; esac
-    if [ -f "$out/$name/result.json" ]; then figures "$out/$name/result.json"; fi
+    if [ -f "$out/$name/result.json" ]; then metrics "$out/$name/result.json"; fi
 }
 
 "$RUMORMILL" doctor --nodes "$nodes" >"$out/doctor.txt" 2>&1

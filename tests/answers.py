@@ -42,8 +42,8 @@ def contradictions(variant, printed, explained):
         if count > 0 and explained and NOTHING in explained.stderr:
             found.append(f"{label}: {count} in the table, but explain says that {NOTHING}")
     deaths = number(row(table, COUNTS[0][1]))
-    if deaths and (said := said_deaths(words)) not in (None, deaths):
-        found.append(f"{deaths} false deaths in the table, but {said} in the sentence: {words}")
+    if deaths and (stated := stated_deaths(words)) not in (None, deaths):
+        found.append(f"{deaths} false deaths in the table, but {stated} in the sentence: {words}")
     for sentence, label in TIMES:
         time, cell = re.search(sentence, words), row(table, label)
         if time and cell and cell != time[1]:
@@ -65,7 +65,7 @@ def number(cell):
     return int(cell.replace(",", "")) if cell and re.fullmatch(r"[\d,]+", cell) else None
 
 
-def said_deaths(words):
+def stated_deaths(words):
     """The number of live nodes that the sentences call dead. `None` if no sentence counts them."""
     counts = re.findall(r"([\d,]+) (?:healthy|live) nodes? [^.]*?declared dead|So (?:was|were) ([\d,]+)|([\d,]+) more nodes?", words)
     return sum(number("".join(count)) for count in counts) if counts else None

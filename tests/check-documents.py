@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs every command of README.md and docs/guide/ with few nodes.
 
-    tests/check-documents.py [DOCUMENT.md...]
+    tests/check-documents.py [PAGE...]
 
 A code block holds commands if it begins with `rumormill` or `cargo`. A block without a language after ``` shows their output: the real
 output must have the same rows. Readers do not see the words after the language:

@@ -28,10 +28,10 @@ HOSTS = 4
 CHECK_SECONDS_MAX = 120
 # Agents without a coordinator must end within this time.
 END_SECONDS_MAX = 10
-NODES_OF_A_HOST = 6
+NODES_PER_HOST = 6
 # A small cluster that detects failures within seconds.
 SMALL = [
-    "--preset", "idle", "--nodes", str(HOSTS * NODES_OF_A_HOST),
+    "--preset", "idle", "--nodes", str(HOSTS * NODES_PER_HOST),
     "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms",
     "--set", "node.suspicion_max_mult=2", "--set", "phases.warm_up=1s",
 ]  # fmt: skip
@@ -59,38 +59,38 @@ def main():
     parser.add_argument("--nodes", default=200, type=int, help="the nodes of the checks ssh and slurm")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("checks", nargs="+", choices=sorted(CHECKS), metavar="CHECK", help=", ".join(CHECKS))
-    asked = parser.parse_args()
-    if asked.inside:
-        inside(asked)
+    args = parser.parse_args()
+    if args.inside:
+        inside(args)
         return 0
-    asked.program = asked.program.resolve(strict=True)
-    measure = [name for name in asked.checks if name in MEASURING]
-    wait = [name for name in asked.checks if name not in MEASURING]
-    passed = [outside(name, asked) for name in measure]
+    args.program = args.program.resolve(strict=True)
+    measure = [name for name in args.checks if name in MEASURING]
+    wait = [name for name in args.checks if name not in MEASURING]
+    passed = [outside(name, args) for name in measure]
     with concurrent.futures.ThreadPoolExecutor(max_workers=len(CHECKS)) as beside:
-        passed += beside.map(lambda name: outside(name, asked), wait)
+        passed += beside.map(lambda name: outside(name, args), wait)
     return 0 if all(passed) else 1
 
 
-def outside(name, asked):
+def outside(name, args):
     """Runs a check on new hosts, and prints its result. Fails if a host still exists afterwards."""
-    own = [__file__, "--inside", "--program", asked.program, "--seconds", str(asked.seconds), "--nodes", str(asked.nodes), name]
+    own = [__file__, "--inside", "--program", args.program, "--seconds", str(args.seconds), "--nodes", str(args.nodes), name]
     command = [HOSTS_SH, "run", str(HOSTS), *([SLURM_SH] if name == "slurm" else []), *own]
     begun = time.monotonic()
-    limit = CHECK_SECONDS_MAX + (asked.seconds if name in MEASURING else 0)
+    limit = CHECK_SECONDS_MAX + (args.seconds if name in MEASURING else 0)
     # The child is in the same process group, so a signal to the group also ends the child.
     child = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     try:
-        said, _ = child.communicate(timeout=limit)
+        output, _ = child.communicate(timeout=limit)
     except subprocess.TimeoutExpired:
         # hosts.sh removes the hosts and their processes when it is terminated.
         child.terminate()
-        said, _ = child.communicate(timeout=END_SECONDS_MAX * 3)
-        said += f"the check was ended after {limit} s\n"
+        output, _ = child.communicate(timeout=END_SECONDS_MAX * 3)
+        output += f"the check was ended after {limit} s\n"
     left = [space for space in spaces() if space.split("-")[0] == f"rmh{child.pid}"]
     passed = child.returncode == 0 and not left
     took = time.monotonic() - begun
-    text = f"-- {name}: {'passed' if passed else 'FAILED'} in {took:.0f} s\n{said}"
+    text = f"-- {name}: {'passed' if passed else 'FAILED'} in {took:.0f} s\n{output}"
     print(text + "".join(f"the namespace {space} still exists\n" for space in left), end="", flush=True)
     return passed
 
@@ -100,29 +100,29 @@ def spaces():
     return [line.split()[0] for line in listed.stdout.splitlines() if line.strip()]
 
 
-def inside(asked):
+def inside(args):
     os.chdir(os.environ["HOSTS_STATE"])
-    for name in asked.checks:
+    for name in args.checks:
         try:
-            CHECKS[name](asked)
+            CHECKS[name](args)
         except Wrong as wrong:
             sys.exit(f"check-hosts: {name}: {wrong}")
 
 
-def ssh(asked):
+def ssh(args):
     """Runs the demonstration scenario through ssh. The nodes and the kernel must count the same bytes."""
-    demo(asked, ssh_options(asked.program))
+    demo(args, ssh_options(args.program))
 
 
-def slurm(asked):
+def slurm(args):
     """Runs the demonstration scenario with Slurm."""
-    demo(asked, ["--engine", "slurm", "--agents", str(HOSTS), "--agent-program", asked.program])
+    demo(args, ["--engine", "slurm", "--agents", str(HOSTS), "--agent-program", args.program])
 
 
-def demo(asked, engine):
+def demo(args, engine):
     for host in range(1, HOSTS + 1):
         nft(host, "-f", "-", rules=UDP_COUNTER)
-    run = Run(asked, ["run", DEMO, "--on", "fleet", "--seconds", str(asked.seconds), "--nodes", str(asked.nodes), *engine])
+    run = Run(args, ["run", DEMO, "--on", "fleet", "--seconds", str(args.seconds), "--nodes", str(args.nodes), *engine])
     run.wait_for(": measure")
     before = udp_bytes()
     run.wait_for(": cool-down")
@@ -139,7 +139,7 @@ def demo(asked, engine):
     if is_valid(variant):
         expect(detection["undetected"] == 0, f"not all failures were detected: {detection}")
         expect(convergence["unconverged_writes"] == 0, f"some writes did not reach all nodes: {convergence}")
-    agents_are_gone(asked)
+    agents_are_gone(args)
 
 
 def udp_bytes():
@@ -156,11 +156,11 @@ def nft(host, *words, rules=None):
     return subprocess.run(command, input=rules, check=True, capture_output=True, text=True, timeout=10).stdout
 
 
-def partition(asked):
+def partition(args):
     """Separates two hosts from the other two. At the end, every node must consider its own side alive and the other side dead.
     No agent may be lost, because agents can still reach the coordinator."""
     options = [*SMALL, "--seconds", "25", "--set", "phases.cool_down=5s"]
-    run = Run(asked, ["run", *options, "--on", "fleet", *ssh_options(asked.program)])
+    run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
     run.wait_for(": measure")
     one, other = (", ".join(side) for side in (addresses()[: HOSTS // 2], addresses()[HOSTS // 2 :]))
     # These rules drop packets between the hosts. Packets to the head do not pass this chain.
@@ -174,7 +174,7 @@ def partition(asked):
     subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True, timeout=10)
     variant = run.measured()
     detection, membership = variant["detection"], variant["membership"]
-    side = HOSTS // 2 * NODES_OF_A_HOST
+    side = HOSTS // 2 * NODES_PER_HOST
     print(f"{detection['false_positives']} of {2 * side} nodes were declared dead; at the end {membership}")
     expect(membership["observers"] == 2 * side, f"some nodes are gone: {membership}")
     if is_valid(variant):
@@ -184,20 +184,20 @@ def partition(asked):
     # If only one side declares the other one dead, there are at most side² such pairs.
     expect(membership["wrongly_gone_pairs"] > side * side, f"only one side declared the other one dead: {membership}")
     expect(not any(agent["lost"] for agent in variant["fleet"]["agents"]), "an agent was lost, although it could reach the coordinator")
-    agents_are_gone(asked)
+    agents_are_gone(args)
 
 
-def link_down(asked):
+def link_down(args):
     """Turns off a host's network interface. The other nodes must declare its nodes dead, its agent must end, and the result must
     be invalid."""
     options = [*SMALL, "--seconds", "20", "--set", "phases.cool_down=5s", "--on-lost-agent", "go-on"]
-    run = Run(asked, ["run", *options, "--on", "fleet", *ssh_options(asked.program)])
+    run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
     run.wait_for(": measure")
     time.sleep(1)
-    expect(len(programs(asked, 2)) == 1, "host 2 does not run exactly one agent")
+    expect(len(programs(args, 2)) == 1, "host 2 does not run exactly one agent")
     subprocess.run(["ip", "link", "set", "host2", "down"], check=True, timeout=10)
     down = time.monotonic()
-    while programs(asked, 2):
+    while programs(args, 2):
         expect(time.monotonic() < down + END_SECONDS_MAX + 1, "the agent of host 2 does not end")
         time.sleep(0.1)
     print(f"the agent of host 2 ended after {time.monotonic() - down:.1f} s")
@@ -206,50 +206,50 @@ def link_down(asked):
     lost = [agent["address"] for agent in variant["fleet"]["agents"] if agent["lost"]]
     expect(lost == [addresses()[1]], f"the lost agents are {lost}")
     reasons = json.dumps(variant["verdict"]["reasons"])
-    expect(f"{NODES_OF_A_HOST} of {HOSTS * NODES_OF_A_HOST} nodes ended" in reasons, f"the reasons are {reasons}")
+    expect(f"{NODES_PER_HOST} of {HOSTS * NODES_PER_HOST} nodes ended" in reasons, f"the reasons are {reasons}")
     membership = variant["membership"]
-    expect(membership["observers"] == (HOSTS - 1) * NODES_OF_A_HOST, f"the number of observers is wrong: {membership}")
+    expect(membership["observers"] == (HOSTS - 1) * NODES_PER_HOST, f"the number of observers is wrong: {membership}")
     expect(membership["phantom_pairs"] == 0, f"some nodes still consider the lost nodes alive: {membership}")
-    agents_are_gone(asked)
+    agents_are_gone(args)
 
 
-def agent_killed(asked):
+def agent_killed(args):
     """Kills an agent. The run must end with exit code 5 and name the agent, and no process may be left."""
-    run = Run(asked, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(asked.program)])
+    run = Run(args, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(args.program)])
     run.wait_for(": measure")
-    victims = programs(asked, 3)
+    victims = programs(args, 3)
     expect(len(victims) == 1, f"host 3 does not run exactly one agent: {victims}")
     os.kill(victims[0], signal.SIGKILL)
     killed = time.monotonic()
     code, _ = run.ended()
     print(f"the run ended {time.monotonic() - killed:.1f} s after the agent was killed")
     expect(code == 5, f"exit code {code}")
-    expect(f"({addresses()[2]})" in run.said[-1] and "lost agent" in run.said[-1], f"the last message is: {run.said[-1]}")
+    expect(f"({addresses()[2]})" in run.stderr_lines[-1] and "lost agent" in run.stderr_lines[-1], f"the last message is: {run.stderr_lines[-1]}")
     expect(time.monotonic() < killed + 15, "the run took too long to end")
-    agents_are_gone(asked)
+    agents_are_gone(args)
 
 
-def coordinator_killed(asked):
+def coordinator_killed(args):
     """Kills the coordinator. All agents must end within 10 s, and the ssh processes that started them as well."""
-    run = Run(asked, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(asked.program)])
+    run = Run(args, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(args.program)])
     run.wait_for(": measure")
-    agents = [len(programs(asked, number)) for number in range(1, HOSTS + 1)]
+    agents = [len(programs(args, number)) for number in range(1, HOSTS + 1)]
     expect(agents == [1] * HOSTS, f"the numbers of agents per host are {agents}")
     run.child.kill()
     killed = time.monotonic()
     run.child.wait(timeout=10)
-    took = agents_are_gone(asked)
+    took = agents_are_gone(args)
     print(f"all agents ended within {took:.1f} s after the coordinator was killed")
     while started := running("ssh", os.environ["HOSTS_NAME"]):
         expect(time.monotonic() < killed + END_SECONDS_MAX + 2, f"ssh processes are left: {started}")
         time.sleep(0.1)
 
 
-def clock(asked):
+def clock(args):
     """Runs a scenario with a clock that is 250 ms ahead on one host. The measured offset must be correct within its stated
     uncertainty. Each host is a zone. Without a correction of the times, even the fastest write to this host would seem to take
     250 ms."""
-    variant = with_clock_ahead(asked)
+    variant = with_clock_ahead(args)
     fleet = variant["fleet"]
     for agent in fleet["agents"]:
         truth_us = CLOCK_AHEAD_US if agent["address"] == addresses()[1] else 0
@@ -265,18 +265,18 @@ def clock(asked):
     expect(max(fastest_us.values()) < CLOCK_AHEAD_US // 2, "the clock offset is not corrected")
 
 
-def with_clock_ahead(asked):
+def with_clock_ahead(args):
     """Runs a scenario with many writes. The clock of the second host is ahead."""
     program = pathlib.Path("ahead").resolve()
     program.write_text(f"""#!/bin/sh
 case $SSH_CONNECTION in *" {addresses()[1]} "*) set -- "$@" --clock-ahead {CLOCK_AHEAD_US}us ;; esac
-exec {asked.program} "$@"
+exec {args.program} "$@"
 """)
     program.chmod(0o755)
     zones = ", ".join(f'{{name="host{number}", nodes="{100 // HOSTS}%"}}' for number in range(1, HOSTS + 1))
     options = [*SMALL, "--set", "workload.writes_per_second=20", "--seconds", "10", "--set", "phases.cool_down=10s"]
     options += ["--set", f"zones=[{zones}]", *ssh_options(program)]
-    return Run(asked, ["run", "--on", "fleet", *options]).measured()
+    return Run(args, ["run", "--on", "fleet", *options]).measured()
 
 
 MEASURING = ["ssh", "slurm"]
@@ -294,22 +294,22 @@ CHECKS = {
 class Run:
     """A running rumormill and its messages."""
 
-    def __init__(self, asked, arguments):
-        self.said = []
-        command = [asked.program, *arguments, "--out", "result", "--overwrite"]
+    def __init__(self, args, arguments):
+        self.stderr_lines = []
+        command = [args.program, *arguments, "--out", "result", "--overwrite"]
         self.child = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
     def wait_for(self, text):
         # This loop ends at the latest when the run ends.
         for line in self.child.stderr:
-            self.said.append(line.rstrip())
+            self.stderr_lines.append(line.rstrip())
             if text in line:
                 return
-        raise Wrong(f"the run ended before it printed '{text}': {self.said[-3:]}")
+        raise Wrong(f"the run ended before it printed '{text}': {self.stderr_lines[-3:]}")
 
     def ended(self):
         """Waits for the end of the run. Returns its exit code, and the variant of its result if there is one."""
-        self.said += [line.rstrip() for line in self.child.stderr]
+        self.stderr_lines += [line.rstrip() for line in self.child.stderr]
         code = self.child.wait(timeout=10)
         result = pathlib.Path("result/result.json")
         variant = json.loads(result.read_text(encoding="utf-8"))["variants"][0] if result.exists() else None
@@ -318,7 +318,7 @@ class Run:
     def measured(self):
         """Waits for the end of the run, and returns its variant. The result must be valid or saturated."""
         code, variant = self.ended()
-        expect(variant is not None, f"exit code {code}: {self.said[-3:]}")
+        expect(variant is not None, f"exit code {code}: {self.stderr_lines[-3:]}")
         verdict = variant["verdict"]
         expect({"valid": 0, "saturated": 3}.get(verdict["status"]) == code, f"exit code {code}, {verdict}")
         print(f"{variant['nodes']} nodes on {len(variant['fleet']['agents'])} hosts: {verdict['status']} {verdict['reasons'] or ''}")
@@ -338,9 +338,9 @@ def addresses():
     return os.environ["HOSTS"].split(",")
 
 
-def programs(asked, host):
+def programs(args, host):
     """The IDs of the rumormill processes on a host."""
-    return running(asked.program.name, f"{os.environ['HOSTS_NAME']}-{host}")
+    return running(args.program.name, f"{os.environ['HOSTS_NAME']}-{host}")
 
 
 def running(program, space):
@@ -358,10 +358,10 @@ def running(program, space):
     return found
 
 
-def agents_are_gone(asked):
+def agents_are_gone(args):
     """Waits until no agent runs on any host. Returns the seconds that this took."""
     begun = time.monotonic()
-    while left := {host: found for host in range(1, HOSTS + 1) if (found := programs(asked, host))}:
+    while left := {host: found for host in range(1, HOSTS + 1) if (found := programs(args, host))}:
         expect(time.monotonic() < begun + END_SECONDS_MAX, f"agents still run, by host: {left}")
         time.sleep(0.1)
     return time.monotonic() - begun

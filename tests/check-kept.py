@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Checks that the kept figures of docs/results/PAPERS.md and docs/results/COMPARISON.md fit the program.
+"""Checks that the kept values in docs/results/PAPERS.md and docs/results/COMPARISON.md fit the program.
 
     tests/check-kept.py                  checks all
     tests/check-kept.py --renew [NAME...]  measures these results again, or all, and makes both documents from them
 
-Measuring again takes an hour. The check takes seconds, because the same simulated run always has the same packets, events and figures. A small
+Measuring again takes an hour. The check takes seconds, because the same simulated run always has the same packets, events and metrics. A small
 run of each scenario and of each library has a fingerprint in bench-results/fingerprints.json. If it differs, the code has changed since then.
 Then measure the result again. If there is no time for it, delete the fingerprint: the check then lists the result as outdated, until somebody
 measures it.
@@ -34,9 +34,9 @@ LEAGUE = "league"
 # The size of the small runs, and the repetitions of an epidemic.
 NODES, REPETITIONS = 50, 20
 # The tables of a file that are not about a single run.
-NOT_OF_RUN = {"paper", "question", "matrix", "repetitions"}
-# These figures depend on the machine.
-OF_MACHINE = {"cpu_seconds", "peak_rss_bytes"}
+SWEEP_TABLES = {"paper", "question", "matrix", "repetitions"}
+# These metrics depend on the machine.
+MACHINE_METRICS = {"cpu_seconds", "peak_rss_bytes"}
 
 
 def main():
@@ -64,7 +64,7 @@ def main():
         print(f"Outdated, because older code measured them: {', '.join(outdated)}")
     changed = [key for key, value in found.items() if value and key in known and known[key] != value]
     for key in changed:
-        print(f"{key}: the kept figures come from other code. Run tests/check-kept.py --renew {key.split('/')[0]}")
+        print(f"{key}: the kept values come from other code. Run tests/check-kept.py --renew {key.split('/')[0]}")
     print(f"{len(found)} kept results checked, {len(changed)} do not fit")
     return 1 if changed else 0
 
@@ -85,7 +85,7 @@ def small_runs():
             scenario["topology"] = "three-zones"
         runs[f"{LEAGUE}/{library['name']}"] = scenario
     for name, scenario in runs.items():
-        for key in NOT_OF_RUN & scenario.keys():
+        for key in SWEEP_TABLES & scenario.keys():
             del scenario[key]
         scenario.setdefault("cluster", {})["nodes"] = NODES
         if "spread" in scenario:
@@ -93,21 +93,21 @@ def small_runs():
     return runs
 
 
-def kept_figures(name):
-    """The paths of the figures that the kept result has."""
+def kept_metrics(name):
+    """The paths of the metrics that the kept result has."""
     place = KEPT / LEAGUE / "loss" if name.startswith(LEAGUE) else KEPT / "papers" / name
     [variant] = json.loads((place / "index.json").read_text())["runs"][0]["variants"]
-    return sorted(variant["figures"].keys() - OF_MACHINE)
+    return sorted(variant["figures"].keys() - MACHINE_METRICS)
 
 
-def figure(variant, path):
+def metric(variant, path):
     for key in path.split("."):
         variant = variant.get(key) if isinstance(variant, dict) else None
     return variant
 
 
 def fingerprint(name, scenario):
-    """A hash of the packets, events and figures of a run, or the reason why it does not run. `None` if the program lacks the protocol."""
+    """A hash of the packets, events and metrics of a run, or the reason why it does not run. `None` if the program lacks the protocol."""
     with tempfile.TemporaryDirectory() as home:
         file = pathlib.Path(home, "scenario.toml")
         file.write_text(toml(scenario))
@@ -117,7 +117,7 @@ def fingerprint(name, scenario):
     if done.returncode:
         return None if scenario.get("protocol") == "iroh" else done.stderr.strip()
     [variant] = json.loads(done.stdout)["variants"]
-    measured = [figure(variant, path) for path in ("packet_hash", "event_hash", *kept_figures(name))]
+    measured = [metric(variant, path) for path in ("packet_hash", "event_hash", *kept_metrics(name))]
     return hashlib.sha256(json.dumps(measured).encode()).hexdigest()[:16]
 
 

@@ -19,7 +19,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 BACKEND = re.compile(r"\bBackendKind::(Sim|Local|Fleet|Programs)\b")
 # The names of backends in scenarios, the backends, and their list.
-OF_BACKENDS = ["core/scenario/src/backend.rs", "backends/", "apps/rumormill/src/backends"]
+BACKEND_PATHS = ["core/scenario/src/backend.rs", "backends/", "apps/rumormill/src/backends"]
 ACYCLIC = ["core/report", "core/sweep", "protocols/node", "apps/rumormill", "analysis/reproduce"]
 
 
@@ -45,7 +45,7 @@ def check(root):
         file = str(path.relative_to(root / "crates"))
         is_test = path.stem == "tests" or "tests" in path.parts
         named = BACKEND.search(without_comments(path.read_text()))
-        if named and not is_test and not file.startswith(tuple(OF_BACKENDS)):
+        if named and not is_test and not file.startswith(tuple(BACKEND_PATHS)):
             errors.append(f"crates/{file} names a backend: {named[0]}")
     return sorted(errors)
 

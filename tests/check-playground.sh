@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the web page with the simulator, and checks it in a headless Chromium (tests/playground-in-chromium.py).
 #
-# usage: check-playground.sh [RUMORMILL]     RUMORMILL is the program whose figures the page must have [target/release/rumormill]
+# usage: check-playground.sh [RUMORMILL]     RUMORMILL is the program whose metrics the page must have [target/release/rumormill]
 #
 # The script needs Debian or Ubuntu with python3. It installs Chromium, clang and the Rust target if necessary, and a Python
 # package into a temporary directory. SCREENSHOTS=DIR saves screenshots there. Exit code 69 means that a requirement cannot be

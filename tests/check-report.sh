@@ -4,7 +4,7 @@
 # - An independent implementation of HdrHistogram reads the histograms.
 # - A headless Chromium shows the report without errors, at two widths, in light and dark colours.
 # - The page and the tables of a matrix agree with the results of its runs.
-# - rsvg-convert, CairoSVG and Chromium draw the pictures in the same way.
+# - rsvg-convert, CairoSVG and Chromium draw the charts in the same way.
 #
 # usage: check-report.sh [RUMORMILL]     RUMORMILL is the program [target/release/rumormill]
 #
@@ -58,7 +58,7 @@ for run in runs:
         assert measured == value == float(row[path]), (run["directory"], path, measured, value, row[path])
         compared += 1
 assert not rows and compared > 10 * len(runs)
-print(f"{compared} figures of {len(runs)} runs agree with their results")
+print(f"{compared} metrics of {len(runs)} runs agree with their results")
 PYTHON
     "$python" tests/read-histograms.py "$home/compare" "$home/faults"
     # The program of the guide.
@@ -70,16 +70,16 @@ PYTHON
     "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts matrix "$home/many"
     "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts totals,causes "$home/old"
 
-    local pictures=()
+    local charts=()
     for run in compare faults epidemic many; do
         "$rumormill" report "$home/$run" --picture "$home/$run.svg" >/dev/null
-        pictures+=("$home/$run.svg")
+        charts+=("$home/$run.svg")
     done
     for chart in bandwidth convergence detection; do
         "$rumormill" report "$home/compare" --picture "$home/$chart.svg" --chart "$chart" >/dev/null
-        pictures+=("$home/$chart.svg")
+        charts+=("$home/$chart.svg")
     done
-    "$python" tests/check-report-pictures.py "${pictures[@]}"
+    "$python" tests/check-report-charts.py "${charts[@]}"
 }
 
 # Exit code 3 means that the result is not valid. Its files can be checked all the same.

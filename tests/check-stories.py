@@ -46,15 +46,15 @@ def scenario(seed):
     for _ in range(chance.choice([1, 1, 2])):
         kind = chance.choice(FAULTS)
         hit = chance.choice([1, 1, 1, 2]) if nodes > 4 else 1
-        one = {"at": chance.randrange(5_000_000, 15_000_000), "kind": kind, "nodes": sorted(chance.sample(range(1, nodes), hit))}
+        fault = {"at": chance.randrange(5_000_000, 15_000_000), "kind": kind, "nodes": sorted(chance.sample(range(1, nodes), hit))}
         if kind not in ("crash", "leave"):
-            one["for"] = chance.choice([1, 2, 3, 8, 15, 30]) * 1_000_000
+            fault["for"] = chance.choice([1, 2, 3, 8, 15, 30]) * 1_000_000
         if kind == "loss":
-            one["loss"] = 0.8
+            fault["loss"] = 0.8
         if kind == "slow":
-            one["delay"] = 1_000_000
+            fault["delay"] = 1_000_000
         if kind not in ENDS_LIFE or not any(other["kind"] in ENDS_LIFE for other in faults):
-            faults.append(one)
+            faults.append(fault)
     writes = [{"at": at * 1_000_000, "node": 0} for at in sorted(chance.sample(range(4, 55), 3))]
     return {
         "protocol": chance.choice(PROTOCOLS),
@@ -66,7 +66,7 @@ def scenario(seed):
     }
 
 
-def to_toml(one):
+def to_toml(settings):
     """The scenario file. Times are in microseconds."""
 
     def table(values):
@@ -74,20 +74,20 @@ def to_toml(one):
         return "{" + ", ".join(f"{key} = {value}" for key, value in shown.items()) + "}"
 
     return f"""on = "sim"
-protocol = "{one['protocol']}"
-seed = {one['seed']}
-cluster = {{nodes = {one['nodes']}, seeds = [0]}}
-network.loss = {one['loss']}
+protocol = "{settings['protocol']}"
+seed = {settings['seed']}
+cluster = {{nodes = {settings['nodes']}, seeds = [0]}}
+network.loss = {settings['loss']}
 phases = {{measure = "60s", cool_down = "60s"}}
-fault = [{', '.join(map(table, one['fault']))}]
-write = [{', '.join(map(table, one['write']))}]
+fault = [{', '.join(map(table, settings['fault']))}]
+write = [{', '.join(map(table, settings['write']))}]
 """
 
 
-def run(one, home, name):
+def run(settings, home, name):
     """Runs a scenario, and returns the directory of its result. `None` if it is refused, such as a fault of less than 1 ms."""
     file, out = home / f"{name}.toml", home / name
-    file.write_text(to_toml(one))
+    file.write_text(to_toml(settings))
     command = [PROGRAM, "run", file, "--quiet", "--overwrite", "--shards", "1", "--out", out]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode == 2:
@@ -95,38 +95,38 @@ def run(one, home, name):
     return out
 
 
-def has_trouble(concern, out):
-    """Whether a result has the concern of another one."""
+def has_trouble(anomaly, out):
+    """Whether a result has the anomaly of another one."""
     variant = json.loads((out / "result.json").read_text())["variants"][0]
-    concerns = variant.get("concerns", [])
-    if concern["kind"] in DEATHS:
+    anomalies = variant.get("concerns", [])
+    if anomaly["kind"] in DEATHS:
         with open(out / "events.csv", encoding="utf-8") as events:
-            deaths = [row for row in list(csv.reader(events))[1:] if row[3] == "dead" and row[4] == str(concern["node"])]
-        return any(one["kind"] in DEATHS and one["node"] == concern["node"] for one in concerns) or bool(deaths)
-    keys = ("kind", "at_us") if "write" in concern else ("kind", "node")
-    return any(all(one[key] == concern[key] for key in keys) for one in concerns)
+            deaths = [row for row in list(csv.reader(events))[1:] if row[3] == "dead" and row[4] == str(anomaly["node"])]
+        return any(other["kind"] in DEATHS and other["node"] == anomaly["node"] for other in anomalies) or bool(deaths)
+    keys = ("kind", "at_us") if "write" in anomaly else ("kind", "node")
+    return any(all(other[key] == anomaly[key] for key in keys) for other in anomalies)
 
 
-def changed(one, proof):
+def changed(settings, proof):
     """Scenarios without a cause. Each of them must prevent the trouble. Empty if no scenario file can do this."""
     scenarios = []
     if "fault" in proof:
-        order = sorted(range(len(one["fault"])), key=lambda index: one["fault"][index]["at"])
+        order = sorted(range(len(settings["fault"])), key=lambda index: settings["fault"][index]["at"])
         for node in proof.get("spared") or [None]:
-            other = copy.deepcopy(one)
+            other = copy.deepcopy(settings)
             fault = other["fault"][order[proof["fault"]]]
             fault["nodes"] = [] if node is None else [hit for hit in fault["nodes"] if hit != node]
             other["fault"] = [fault for fault in other["fault"] if fault["nodes"]]
             scenarios.append(other)
     elif "write" in proof:
-        other = copy.deepcopy(one)
+        other = copy.deepcopy(settings)
         write = other["write"].pop(proof["write"])
         if "later_us" in proof:
             other["write"].append({**write, "at": write["at"] + proof["later_us"]})
         scenarios.append(other)
     else:
         for message in proof["messages"][:3]:
-            other = copy.deepcopy(one)
+            other = copy.deepcopy(settings)
             ends, sent = {message["from"], message["to"]}, message["sent_us"]
             if not message["is_lost"]:
                 between = [[message["from"]], [message["to"]]]
@@ -155,29 +155,29 @@ def changed(one, proof):
 
 def check(seed, keep):
     """Returns the number of proofs, of tested ones, and a line for each false one."""
-    one = scenario(seed)
+    settings = scenario(seed)
     with tempfile.TemporaryDirectory() as scratch:
         home = pathlib.Path(keep or scratch, str(seed))
         home.mkdir(parents=True, exist_ok=True)
-        out = run(one, home, "usual")
-        concerns = json.loads((out / "result.json").read_text())["variants"][0].get("concerns", []) if out else []
-        if not concerns or concerns[0]["kind"] in ("slowest-write", "restart-missing"):
+        out = run(settings, home, "usual")
+        anomalies = json.loads((out / "result.json").read_text())["variants"][0].get("concerns", []) if out else []
+        if not anomalies or anomalies[0]["kind"] in ("slowest-write", "restart-missing"):
             return None
-        told = subprocess.run([PROGRAM, "explain", out, "--json"], capture_output=True, text=True, check=False)
-        if told.returncode != 0:
-            return 0, 0, [f"{seed}: explain ends with exit code {told.returncode}: {told.stderr}"]
-        proofs = [step for step in json.loads(told.stdout)["steps"] if "proof" in step]
+        explained = subprocess.run([PROGRAM, "explain", out, "--json"], capture_output=True, text=True, check=False)
+        if explained.returncode != 0:
+            return 0, 0, [f"{seed}: explain ends with exit code {explained.returncode}: {explained.stderr}"]
+        proofs = [step for step in json.loads(explained.stdout)["steps"] if "proof" in step]
         tested, false = 0, []
         for number, step in enumerate(proofs):
-            others = changed(one, step["proof"])
+            others = changed(settings, step["proof"])
             results = [run(other, home, f"{number}-{index}") for index, other in enumerate(others)]
             results = [result for result in results if result]
             tested += bool(results)
             # A message that passes the pause can still be lost by chance.
-            allowed = len(results) // 2 if one["loss"] and any(lost["is_lost"] for lost in step["proof"].get("messages", [])) else 0
-            if sum(has_trouble(concerns[0], result) for result in results) > allowed:
+            allowed = len(results) // 2 if settings["loss"] and any(lost["is_lost"] for lost in step["proof"].get("messages", [])) else 0
+            if sum(has_trouble(anomalies[0], result) for result in results) > allowed:
                 text = f"{step['text']} → {step['proof']['text']}"
-                false.append(f"{seed} ({one['protocol']}, {one['nodes']} nodes): {text}")
+                false.append(f"{seed} ({settings['protocol']}, {settings['nodes']} nodes): {text}")
         return len(proofs), tested, false
 
 

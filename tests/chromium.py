@@ -69,17 +69,17 @@ class Browser:
 
     def complaints(self, url: str) -> list[str]:
         """Returns the page's console messages, and its network requests outside of `url`."""
-        said = []
+        messages = []
         for event in self.events:
             params = event.get("params", {})
             match event.get("method"):
                 case "Runtime.consoleAPICalled" | "Runtime.exceptionThrown":
-                    said.append(f"console: {json.dumps(params)[:200]}")
+                    messages.append(f"console: {json.dumps(params)[:200]}")
                 case "Log.entryAdded":
-                    said.append(f"log: {params['entry']['text'][:200]}")
+                    messages.append(f"log: {params['entry']['text'][:200]}")
                 case "Network.requestWillBeSent" if not params["request"]["url"].startswith((url, "data:", "blob:")):
-                    said.append(f"a request to {params['request']['url'][:200]}")
-        return said
+                    messages.append(f"a request to {params['request']['url'][:200]}")
+        return messages
 
     def screenshot(self, path: pathlib.Path, width: int) -> None:
         height = self.call("Page.getLayoutMetrics")["cssContentSize"]["height"]

@@ -5,8 +5,8 @@ usage: playground-in-chromium.py [--screenshots DIR] [--program RUMORMILL] SITE
 
 SITE is the folder that scripts/playground.sh makes. The script checks that
 
-- runs in the page have the same event hash and the same figures as those of the program;
-- the first picture appears, and the console shows no error;
+- runs in the page have the same event hash and the same metrics as those of the program;
+- the first frame appears, and the console shows no error;
 - a click on a node opens its menu, which crashes the node and tells its story;
 - the page fits into the window, at two widths, in light and dark colours;
 - the page of `rumormill view` works too, and can open at a time and with a node;
@@ -36,7 +36,7 @@ RUNS = [(preset, protocol, nodes)
         for preset in ("crash", "writes") for protocol in ("rumormill", "memberlist") for nodes in (100, 1000)]
 
 # These values depend on the machine and the build, not on the simulated cluster.
-OF_MACHINE = ["wall_seconds", "cpu_seconds", "machine_busy_share", "foreign_share", "swapped_in_pages",
+MACHINE_METRICS = ["wall_seconds", "cpu_seconds", "machine_busy_share", "foreign_share", "swapped_in_pages",
               "memory_stalled_share", "memory_available_bytes", "peak_rss_bytes"]
 
 # Runs a scenario in a worker of the page, and returns its last message.
@@ -92,10 +92,10 @@ class Quiet(http.server.SimpleHTTPRequestHandler):
         pass
 
 
-def figures(result: dict) -> dict:
+def metrics(result: dict) -> dict:
     """The parts of a result that must be the same everywhere."""
     [variant] = result["variants"]
-    return {key: value for key, value in variant.items() if key not in OF_MACHINE}
+    return {key: value for key, value in variant.items() if key not in MACHINE_METRICS}
 
 
 def differences(here, there, path: str = "") -> list[str]:
@@ -122,10 +122,10 @@ def same_runs(browser: Browser, program: str) -> list[str]:
         if "problem" in page:
             problems.append(f"{name}: {page['problem']}")
             continue
-        found = differences(figures(page["result"]), figures(native))
+        found = differences(metrics(page["result"]), metrics(native))
         problems += [f"{name}: {difference}" for difference in found]
         simulated = page["result"]["variants"][0]["measured_seconds"]
-        print(f"{name}: {len(found)} differences, event hash {figures(native)['event_hash']}, {page['seconds']:.1f} s "
+        print(f"{name}: {len(found)} differences, event hash {metrics(native)['event_hash']}, {page['seconds']:.1f} s "
               f"for {simulated:.0f} s and more, {page['memory'] / 1e6:.0f} MB")
     return problems
 
@@ -173,9 +173,9 @@ def click_a_node(browser: Browser, url: str, width: int, screenshots: pathlib.Pa
     click(browser, "#tell")
     if not wait_for(browser, "document.getElementById('diagram').naturalWidth > 0", 60):
         return [f"the page shows no diagram of a story: {text(browser, '#steps')}"]
-    told = text(browser, "#steps")
-    if not re.search(rf"n{clicked[1]} crashes\n(.*\n)*.* dead", told):
-        return [f"the story of a crashed node lacks its crash or its detection: {told}"]
+    story = text(browser, "#steps")
+    if not re.search(rf"n{clicked[1]} crashes\n(.*\n)*.* dead", story):
+        return [f"the story of a crashed node lacks its crash or its detection: {story}"]
     print("a clicked node crashes, all others declare it dead, and its story says so")
     if screenshots:
         browser.screenshot(screenshots / f"story-{width}.png", width)
@@ -258,8 +258,8 @@ def look(browser: Browser, url: str, screenshots: pathlib.Path | None) -> list[s
             began = time.monotonic()
             browser.open(url, width, scheme)
             if not wait_for(browser, "document.getElementById('time')?.value > 0", 30):
-                problems.append(f"no picture at {width} px")
-            print(f"{width} px, {scheme}: first picture after {time.monotonic() - began:.1f} s")
+                problems.append(f"no frame at {width} px")
+            print(f"{width} px, {scheme}: first frame after {time.monotonic() - began:.1f} s")
             problems += too_wide(browser, width) + browser.complaints(url)
             if screenshots:
                 time.sleep(1.5)

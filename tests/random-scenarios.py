@@ -17,7 +17,7 @@ The rules are:
 - no healthy node declared a healthy node dead, if a protocol period is at least three round trips. If packets are lost, this needs
   indirect probes and suspicions that wait for confirmations (plain SWIM has false deaths then);
 - every scheduled write was made, refused, or reported as never made;
-- no figure is negative, the bytes by cause add up to the wire bytes, and each layer contains the one before;
+- no metric is negative, the bytes by cause add up to the wire bytes, and each layer contains the one before;
 - the first sentences, the table, `--require` and `explain` do not contradict each other (tests/answers.py);
 - in one of four scenarios: the run is the same on two shards;
 - without faults and loss, no message was dropped. If a protocol period is at least three round trips, the probes suspected nobody.
@@ -270,7 +270,7 @@ DEVIATIONS = {"wire_parts"}
 
 
 def negative(name, value):
-    """The names of all negative figures."""
+    """The names of all negative metrics."""
     if isinstance(value, dict):
         return [found for key, of in value.items() if key not in DEVIATIONS for found in negative(f"{name}.{key}", of)]
     if isinstance(value, list):
@@ -334,7 +334,7 @@ def check(seed, home):
         if measured is None:
             return None
         variant, printed = measured
-        # Without a concern, there is nothing to simulate again. Others take as long as the run.
+        # Without an anomaly, there is nothing to simulate again. Others take as long as the run.
         explained = None
         if seed % 4 == 1 or not variant.get("concerns"):
             explained = carry_out(["explain", folder / "result"], 0, 2)

@@ -119,9 +119,9 @@ def check(directory: pathlib.Path) -> tuple[int, list[str]]:
             elif metric in log:
                 read += 1
                 problems += [f"{name}: {metric}: {wrong}" for wrong in wrong_summary(summary, log[metric])]
-        of_samples = log[BANDWIDTH].get_mean_value() * log[BANDWIDTH].get_total_count()
-        if not math.isclose(of_samples, of_run := variant["bandwidth"]["reported_wire_bytes"], rel_tol=0.01):
-            problems.append(f"{name}: the samples of bandwidth add up to {of_samples} B, but the run sent {of_run} B")
+        sampled_bytes = log[BANDWIDTH].get_mean_value() * log[BANDWIDTH].get_total_count()
+        if not math.isclose(sampled_bytes, sent_bytes := variant["bandwidth"]["reported_wire_bytes"], rel_tol=0.01):
+            problems.append(f"{name}: the samples of bandwidth add up to {sampled_bytes} B, but the run sent {sent_bytes} B")
         for file, metric in PLOTTED.items():
             path = directory / f"{name}.{file}.hgrm"
             if path.exists() != (metric in log):

@@ -9,7 +9,7 @@ The page is report.html, or index.html for a matrix. The script checks that
 - the answer stands on the first screen;
 - every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
-- every figure agrees with result.json, or with the mean over the valid runs of a matrix in index.json.
+- every metric agrees with result.json, or with the mean over the valid runs of a matrix in index.json.
 
 It needs Chromium and the Python package websocket-client.
 """
@@ -25,7 +25,7 @@ from chromium import Browser
 
 VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark")]
 
-# This script runs in the page. It returns layout errors, the kinds of charts, and all figures.
+# This script runs in the page. It returns layout errors, the kinds of charts, and all metrics.
 INSPECTION = r"""
 (() => {
   const problems = [];
@@ -38,7 +38,7 @@ INSPECTION = r"""
   const charts = [...document.querySelectorAll('figure[data-chart]')].map(figure => {
     const drawn = [...figure.querySelectorAll('svg')].filter(shown);
     const marks = drawn.length === 1 ? drawn[0].querySelectorAll('path, rect, circle').length : 0;
-    if (drawn.length !== 1) problems.push(`${figure.dataset.chart}: ${drawn.length} pictures are shown`);
+    if (drawn.length !== 1) problems.push(`${figure.dataset.chart}: ${drawn.length} drawings are shown`);
     else if (marks === 0) problems.push(`${figure.dataset.chart}: nothing is drawn`);
     for (const mark of drawn.flatMap(svg => [...svg.querySelectorAll('.line, .fill')])) {
       const style = getComputedStyle(mark);
@@ -79,8 +79,8 @@ INSPECTION = r"""
       }
     }
   });
-  const figures = [...document.querySelectorAll('[data-path]')].map(element => ({...element.dataset, text: element.textContent}));
-  return {problems, charts, figures, result: document.getElementById('result')?.textContent,
+  const metrics = [...document.querySelectorAll('[data-path]')].map(element => ({...element.dataset, text: element.textContent}));
+  return {problems, charts, metrics, result: document.getElementById('result')?.textContent,
     status: document.getElementById('verdict').dataset.status};
 })()
 """
@@ -93,41 +93,41 @@ for power, prefix in enumerate("kMGTP", start=1):
 OWN = {"micros": 1e-6}
 
 
-def wrong_figures(figures: list[dict], result: dict) -> list[str]:
-    """Returns an error for each figure of the page that differs from result.json."""
+def wrong_metrics(metrics: list[dict], result: dict) -> list[str]:
+    """Returns an error for each metric of the page that differs from result.json."""
     wrong = []
-    for figure in figures:
-        value = result["variants"][int(figure["variant"])]
-        where = f"{value['name']} {figure['path']}"
-        for key in figure["path"].split("."):
+    for metric in metrics:
+        value = result["variants"][int(metric["variant"])]
+        where = f"{value['name']} {metric['path']}"
+        for key in metric["path"].split("."):
             value = value[int(key)] if isinstance(value, list) else value[key]
-        if float(figure["value"]) != float(value):
-            wrong.append(f"{where} is {figure['value']}, but {value} in result.json")
-        if "unit" in figure:
-            number, _, unit = figure["text"].replace("!", "").replace(">", "").strip().replace(",", "").partition(" ")
-            shown, expected = float(number) * UNITS[unit], value * OWN.get(figure["unit"], 1)
+        if float(metric["value"]) != float(value):
+            wrong.append(f"{where} is {metric['value']}, but {value} in result.json")
+        if "unit" in metric:
+            number, _, unit = metric["text"].replace("!", "").replace(">", "").strip().replace(",", "").partition(" ")
+            shown, expected = float(number) * UNITS[unit], value * OWN.get(metric["unit"], 1)
             # The page shows three significant digits, or three decimals.
             if abs(shown - expected) > max(0.0051 * abs(expected), 0.00051 * UNITS[unit]):
-                wrong.append(f"{where} reads {figure['text']}, but is {value} in result.json")
+                wrong.append(f"{where} reads {metric['text']}, but is {value} in result.json")
     return wrong
 
 
-def wrong_means(figures: list[dict], index: dict) -> list[str]:
-    """Returns an error for each figure that is not the mean over the valid runs of its cell, or over all runs if none is valid."""
+def wrong_means(metrics: list[dict], index: dict) -> list[str]:
+    """Returns an error for each metric that is not the mean over the valid runs of its cell, or over all runs if none is valid."""
     wrong = []
-    for figure in figures:
-        own = [variant for run in index["runs"] if run["cell"] == figure["cell"]
-               for variant in run["variants"] if variant["name"] == figure["variant"]]
+    for metric in metrics:
+        own = [variant for run in index["runs"] if run["cell"] == metric["cell"]
+               for variant in run["variants"] if variant["name"] == metric["variant"]]
         valid = [variant for variant in own if variant["verdict"] == "valid"] or own
-        expected = statistics.fmean(v["figures"][figure["path"]] for v in valid if figure["path"] in v["figures"])
-        if not math.isclose(float(figure["value"]), expected, rel_tol=1e-12):
-            wrong.append(f"{figure['cell']} {figure['path']} is {figure['value']}, but {expected} by index.json")
+        expected = statistics.fmean(v["figures"][metric["path"]] for v in valid if metric["path"] in v["figures"])
+        if not math.isclose(float(metric["value"]), expected, rel_tol=1e-12):
+            wrong.append(f"{metric['cell']} {metric['path']} is {metric['value']}, but {expected} by index.json")
     return wrong
 
 
 def wrong_in_result(page: dict, result: dict) -> list[str]:
     """Returns the differences between a report and its result."""
-    wrong = wrong_figures(page["figures"], result)
+    wrong = wrong_metrics(page["metrics"], result)
     if json.loads(page["result"]) != result:
         wrong.append("the embedded result differs from result.json")
     if page["status"] != result["verdict"]["status"]:
@@ -137,7 +137,7 @@ def wrong_in_result(page: dict, result: dict) -> list[str]:
 
 def check(browser: Browser, directory: pathlib.Path, kinds: list[str], screenshots: pathlib.Path | None) -> list[str]:
     many = (directory / "index.json").exists()
-    shown, source, wrong = ("index.html", "index.json", lambda page, index: wrong_means(page["figures"], index)) if many \
+    shown, source, wrong = ("index.html", "index.json", lambda page, index: wrong_means(page["metrics"], index)) if many \
         else ("report.html", "result.json", wrong_in_result)
     url = (directory / shown).resolve().as_uri()
     data = json.loads((directory / source).read_text(encoding="utf-8"))
@@ -147,10 +147,10 @@ def check(browser: Browser, directory: pathlib.Path, kinds: list[str], screensho
         page = browser.evaluate(INSPECTION)
         found = page["problems"] + browser.complaints(url) + wrong(page, data)
         found += [f"there is no chart {kind}" for kind in kinds if kind not in page["charts"]]
-        if len(page["figures"]) < 5:
-            found.append(f"the page has only {len(page['figures'])} figures")
+        if len(page["metrics"]) < 5:
+            found.append(f"the page has only {len(page['metrics'])} metrics")
         problems += [f"{directory.name} at {width} px, {scheme}: {problem}" for problem in found]
-        print(f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(page['figures'])} figures, "
+        print(f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(page['metrics'])} metrics, "
               f"{len(found)} problems")
         if screenshots:
             browser.screenshot(screenshots / f"{directory.name}-{width}-{scheme}.png", width)

@@ -29,7 +29,7 @@ KEYS = (
     "peak_rss_bytes commit compiler"
 ).split()
 LABELS = ["on the wall clock", "CPU time", "Cores busy", "Peak memory", "Commit"]
-OF_MACHINE = re.compile("|".join(KEYS + LABELS + ["rumormill_(cpu|peak|wall|machine|foreign|memory|busy)"]))
+MACHINE_METRICS = re.compile("|".join(KEYS + LABELS + ["rumormill_(cpu|peak|wall|machine|foreign|memory|busy)"]))
 FIGURE = re.compile(r"<figure.*?</figure>", re.S)
 
 
@@ -85,13 +85,13 @@ def without_machine(name, text):
     lines = text.splitlines()
     if name.endswith(".csv") and lines:
         head = lines[0].split(",")
-        kept = [index for index, column in enumerate(head) if column != "wall_s" and not OF_MACHINE.search(column)]
+        kept = [index for index, column in enumerate(head) if column != "wall_s" and not MACHINE_METRICS.search(column)]
         if len(kept) < len(head):
             return [",".join(cell for index, cell in enumerate(line.split(",")) if index in kept) for line in lines]
     if name.endswith("index.html"):
-        lines = FIGURE.sub(lambda figure: "" if OF_MACHINE.search(figure[0]) else figure[0], text).splitlines()
+        lines = FIGURE.sub(lambda figure: "" if MACHINE_METRICS.search(figure[0]) else figure[0], text).splitlines()
     # Wide numbers change the width of their column.
-    return [re.sub(r" +", " ", line) for line in lines if not OF_MACHINE.search(line) and ", commit " not in line]
+    return [re.sub(r" +", " ", line) for line in lines if not MACHINE_METRICS.search(line) and ", commit " not in line]
 
 
 def cached(path, measure):

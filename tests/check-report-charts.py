@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Checks that rsvg-convert, CairoSVG and Chromium draw pictures of `rumormill report --picture` in the same way.
+"""Checks that rsvg-convert, CairoSVG and Chromium draw charts of `rumormill report --picture` in the same way.
 
-usage: check-report-pictures.py FILE.svg...
+usage: check-report-charts.py FILE.svg...
 
 It needs these three programs, the font DejaVu Sans, and the Python packages cairosvg and pillow.
 """
@@ -17,8 +17,8 @@ import tempfile
 import cairosvg
 from PIL import Image, ImageChops, ImageFilter
 
-# The programs smooth and place letters a little differently, so the pictures are compared after blurring. A missing or moved text or
-# bar changes the blurred picture by more than this, of 255.
+# The programs smooth and place letters a little differently, so the charts are compared after blurring. A missing or moved text or
+# bar changes the blurred chart by more than this, of 255.
 BLUR_PX = 7
 DIFFERENCE_MAX = 50
 # CairoSVG reads only the first font of a list. If a machine has a later one, the programs would choose different fonts.
@@ -31,11 +31,11 @@ ONE_FONT = """<fontconfig>
 
 
 def drawn(file: pathlib.Path, home: pathlib.Path) -> dict[str, Image.Image]:
-    """Draws the picture with each program, in grey."""
+    """Draws the chart with each program, in grey."""
     width, height = re.search(r'width="([\d.]+)" height="([\d.]+)"', file.read_text(encoding="utf-8")).groups()
     size = int(float(width)), int(float(height))
     subprocess.run(["rsvg-convert", file, "--output", home / "rsvg.png"], check=True)
-    # Cairo rounds the width of each letter to whole pixels. In a large picture, this does not move the end of a line.
+    # Cairo rounds the width of each letter to whole pixels. In a large chart, this does not move the end of a line.
     cairosvg.svg2png(url=str(file), write_to=str(home / "large.png"), scale=4)
     Image.open(home / "large.png").reduce(4).save(home / "cairo.png")
     browser = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))))
@@ -43,11 +43,11 @@ def drawn(file: pathlib.Path, home: pathlib.Path) -> dict[str, Image.Image]:
     subprocess.run([browser, "--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", f"--user-data-dir={home}/browser",
                     f"--window-size={size[0]},{size[1] + 200}", f"--screenshot={home / 'chromium.png'}", file.resolve().as_uri()],
                    check=True, stderr=subprocess.DEVNULL)
-    pictures = {}
+    charts = {}
     for name in ("rsvg", "cairo", "chromium"):
-        pictures[name] = Image.open(home / f"{name}.png").convert("RGB").crop((0, 0, *size)).convert("L") \
+        charts[name] = Image.open(home / f"{name}.png").convert("RGB").crop((0, 0, *size)).convert("L") \
             .filter(ImageFilter.BoxBlur(BLUR_PX))
-    return pictures
+    return charts
 
 
 def main() -> None:
@@ -62,9 +62,9 @@ def are_alike(paths: list[str]) -> bool:
     is_wrong = False
     for file in map(pathlib.Path, paths):
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home:
-            pictures = drawn(file, pathlib.Path(home))
+            charts = drawn(file, pathlib.Path(home))
         for name in ("cairo", "chromium"):
-            difference = ImageChops.difference(pictures["rsvg"], pictures[name]).getextrema()[1]
+            difference = ImageChops.difference(charts["rsvg"], charts[name]).getextrema()[1]
             print(f"{file.name}: {name} differs from rsvg by at most {difference} of 255")
             is_wrong |= difference > DIFFERENCE_MAX
     return not is_wrong
