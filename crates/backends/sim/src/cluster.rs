@@ -242,9 +242,9 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let now = self.now;
         let nodes = self.ask(|shard| shard.nodes().iter().map(|node| node.snapshot(now)).collect::<Vec<_>>());
         snapshot.nodes = by_number(nodes);
-        if let Some(shortcut) = M::shortcut(&self.template) {
+        if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
-                node.traffic_counters.wire_bytes_received += shortcut.received_wire_bytes(id);
+                shortcut.count_in(id, &mut node.traffic_counters);
             }
         }
         Ok(snapshot)
@@ -269,9 +269,10 @@ impl<M: Simulated> Cluster for SimCluster<M> {
             sent.add(&of_shard);
             nodes.push(looks);
         }
-        if let Some(shortcut) = M::shortcut(&self.template) {
-            sent.wire_bytes_received +=
-                (0..self.nodes as u32).map(|id| shortcut.received_wire_bytes(NodeId(id))).sum::<u64>();
+        if let Some(shortcut) = M::shortcut_counters(&self.template) {
+            for id in (0..self.nodes as u32).map(NodeId) {
+                shortcut.count_in(id, &mut sent);
+            }
         }
         Ok(Look { sent, nodes: by_number(nodes), ..Look::default() })
     }

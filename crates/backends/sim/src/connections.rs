@@ -15,6 +15,7 @@ use rumormill_protocol::{
 use crate::{
     connection_id::ConnectionId,
     message::{QuicModel, Template},
+    shortcut::Shortcut,
 };
 
 /// Models how messages travel over connections.
@@ -117,6 +118,7 @@ pub(crate) struct ConnectedNode<T: ConnectionModel> {
     /// The next timeout of any end, or an earlier time.
     pub(crate) wake: Option<Time>,
     pub(crate) model: Arc<QuicModel>,
+    pub(crate) shortcut: Shortcut,
     pub(crate) transport: T,
 }
 
@@ -142,6 +144,7 @@ impl<T: ConnectionModel> NodeGeneration for ConnectedNode<T> {
             dropped: 0,
             wake: None,
             model: Arc::clone(&template.model),
+            shortcut: Shortcut::new(&template.model.shortcut_counters),
             transport: T::new(generation, start.address.port()),
         }
     }

@@ -34,6 +34,7 @@ mod cluster;
 mod connection_id;
 mod connections;
 mod contention;
+mod cpu;
 mod fingerprint;
 mod fragments;
 mod memory;

@@ -6,10 +6,11 @@ use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
 
 use crate::{
     blocked::{Blocked, PACKETS_HELD_MAX},
-    simulated::{Incoming, Outbox, SentPacket, Simulated, micros},
+    cpu::Cpu,
+    simulated::{Incoming, Load, Outbox, SendBuffers, SentPacket, Simulated, micros},
 };
 
-/// A node with its packets.
+/// A node with its packets. They pass the CPU and the uplink of their sender, and then the downlink and the CPU of their receiver.
 pub(crate) struct SimNode<M: Simulated> {
     pub(crate) life: Lifecycle<M>,
     /// Packets that arrived during a pause.
@@ -23,6 +24,8 @@ pub(crate) struct SimNode<M: Simulated> {
     uplink: Uplink,
     /// `None` without a limit.
     downlink: Option<Box<Downlink>>,
+    /// `None` if packets need no time.
+    cpu: Option<Box<Cpu<M::Packet>>>,
     /// Number of packets sent so far.
     sent: u64,
     /// Bytes of the packets that arrived while the node was up, with UDP and IP headers.
@@ -42,6 +45,13 @@ struct Arrived {
     lost: Duration,
 }
 
+/// Packets that only take CPU time at their receiver, because their content took a shortcut.
+pub(crate) struct Work {
+    pub(crate) to: NodeId,
+    pub(crate) arrival: Time,
+    pub(crate) packets: u32,
+}
+
 impl<M: Simulated> SimNode<M> {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(template: &M::Template, me: NodeId, network: Arc<NetworkConfig>, seed: u64) -> Self {
@@ -51,6 +61,7 @@ impl<M: Simulated> SimNode<M> {
             blocked: None,
             released: Vec::new(),
             downlink: Downlink::for_node(me, &network).map(Box::new),
+            cpu: Cpu::new(network.cpu_per_packet).map(Box::new),
             uplink: Uplink::new(network, me, stream(seed, Purpose::Network, Some(me))),
             sent: 0,
             received_wire_bytes: 0,
@@ -68,14 +79,23 @@ impl<M: Simulated> SimNode<M> {
     /// The next time at which the node must be woken, apart from incoming packets.
     pub(crate) fn deadline(&self) -> Option<Time> {
         let due = self.life.poll_timeout();
-        match self.blocked.as_ref().and_then(|blocked| blocked.next_read()) {
-            Some(read) if !self.life.is_paused() => Some(due.map_or(read, |due| due.min(read))),
-            _ => due,
+        if self.life.is_paused() {
+            return due;
         }
+        let read = self.blocked.as_ref().and_then(|blocked| blocked.next_read());
+        let handled = self.cpu.as_ref().and_then(|cpu| cpu.poll_timeout());
+        earlier(earlier(due, read), handled)
     }
 
-    /// Packets arrive now. Returns when they have passed the downlink, or `None` without a limit. See [`Downlink::pass`].
-    pub(crate) fn arrive(&mut self, now: Time, (packets, bytes): (u32, u32)) -> Option<Result<Time, Time>> {
+    pub(crate) const fn has_cpu(&self) -> bool {
+        self.cpu.is_some()
+    }
+
+    /// Packets arrive now. Returns when they have passed the downlink, or `None` if they need not pass one. See [`Downlink::pass`].
+    pub(crate) fn arrive(&mut self, now: Time, Load { packets, bytes }: Load) -> Option<Result<Time, Time>> {
+        if packets == 0 {
+            return None;
+        }
         let passed =
             self.downlink.as_mut().map(|downlink| downlink.pass(now, packets as usize, bytes as usize));
         // A notice of a loss has no bytes, and is no packet of the network.
@@ -86,16 +106,50 @@ impl<M: Simulated> SimNode<M> {
         passed
     }
 
-    /// Tells the sender that the downlink had no room for a packet. Later packets reveal the loss. They pass at `revealed`.
-    pub(crate) fn report_loss(&mut self, revealed: Time, from: NodeId, packet: M::Packet, load: (u32, u32)) {
+    /// Tells the sender that a queue had no room for a packet. Later packets reveal the loss. They pass at `revealed`.
+    pub(crate) fn report_loss(&mut self, revealed: Time, from: NodeId, packet: M::Packet, load: Load) {
         if let Some(packet) = M::notice_of_loss(packet, load) {
             let arrival = revealed + self.uplink.latency_to(from);
             self.released.push(SentPacket { to: from, arrival, packets: 0, bytes: 0, packet });
         }
     }
 
-    /// Handles an incoming packet.
-    pub(crate) fn handle_packet(&mut self, now: Time, packet: Incoming<M::Packet>) {
+    /// Takes a packet that has passed the downlink. It waits for the CPU, if the node has one.
+    pub(crate) fn receive(&mut self, now: Time, incoming: Incoming<M::Packet>) {
+        match &mut self.cpu {
+            Some(cpu) if incoming.load.packets > 0 && self.life.running(now).is_some() => {
+                if let Err(Incoming { from, load, packet, .. }) = cpu.receive(now, incoming) {
+                    let revealed = cpu.free_at();
+                    self.report_loss(revealed, from, packet, load);
+                }
+            }
+            _ => self.handle_packet(now, incoming),
+        }
+    }
+
+    /// Spends CPU time for received packets whose content took a shortcut.
+    pub(crate) fn work(&mut self, now: Time, packets: u32) {
+        if let Some(cpu) = &mut self.cpu
+            && self.life.running(now).is_some()
+        {
+            cpu.reserve(now, packets);
+        }
+    }
+
+    /// Spends CPU time for sent packets whose content took a shortcut. Returns the work for their receiver.
+    pub(crate) fn poll_work(&mut self, now: Time) -> Option<Work> {
+        let cpu = self.cpu.as_mut()?;
+        let shortcut = self.life.running(now)?.0.shortcut()?;
+        loop {
+            let (to, packets) = shortcut.poll_unpaid()?;
+            if let Some(ready_at) = cpu.reserve(now, packets) {
+                return Some(Work { to, arrival: ready_at + self.uplink.latency_to(to), packets });
+            }
+        }
+    }
+
+    /// Passes a packet to the node, unless a fault holds it up.
+    fn handle_packet(&mut self, now: Time, packet: Incoming<M::Packet>) {
         let reads = self.blocked.is_none() || M::is_for_kernel(&packet.packet);
         if reads && !self.life.is_paused() {
             self.read(now, packet);
@@ -107,7 +161,7 @@ impl<M: Simulated> SimNode<M> {
     }
 
     /// Passes a packet to the node.
-    fn read(&mut self, now: Time, Incoming { from, travelled, packet }: Incoming<M::Packet>) {
+    fn read(&mut self, now: Time, Incoming { from, travelled, packet, .. }: Incoming<M::Packet>) {
         self.collect_events(now);
         let Some((current, own)) = self.life.running(now) else { return };
         let lost = M::delayed_by_losses(&packet);
@@ -133,12 +187,18 @@ impl<M: Simulated> SimNode<M> {
         if self.life.is_paused() {
             return;
         }
+        while let Some(packet) = self.cpu.as_mut().and_then(|cpu| cpu.poll_received(now)) {
+            self.handle_packet(now, packet);
+        }
         while let Some(packet) = self.blocked.as_mut().and_then(|blocked| blocked.read(now)) {
             self.read(now, packet);
         }
-        self.collect_events(now);
-        let Some((current, own)) = self.life.running(now) else { return };
-        current.handle_timeout(own);
+        // A CPU wakes its node for each packet.
+        if !self.has_cpu() || self.life.poll_timeout().is_some_and(|due| due <= now) {
+            self.collect_events(now);
+            let Some((current, own)) = self.life.running(now) else { return };
+            current.handle_timeout(own);
+        }
         self.blocked.take_if(|blocked| blocked.is_over());
     }
 
@@ -152,7 +212,7 @@ impl<M: Simulated> SimNode<M> {
                 self.crash(now);
                 self.life.restart(now, template, moves);
             }
-            Action::Pause => self.life.pause(now),
+            Action::Pause => self.pause(now),
             Action::Resume => self.resume(now),
             Action::Block { reading } => self.block(now, reading),
             Action::Unblock => self.unblock(now),
@@ -163,16 +223,14 @@ impl<M: Simulated> SimNode<M> {
     }
 
     /// Sends all packets.
-    pub(crate) fn transmit(
-        &mut self,
-        now: Time,
-        (sent, lost): (&mut Vec<SentPacket<M::Packet>>, &mut Vec<NodeId>),
-        scratch: &mut Vec<u8>,
-    ) {
-        sent.append(&mut self.released);
+    pub(crate) fn transmit(&mut self, now: Time, buffers: &mut SendBuffers<M::Packet>) {
+        buffers.sent.append(&mut self.released);
         if let Some((current, own)) = self.life.running(now) {
             let held = self.blocked.as_mut().and_then(|blocked| blocked.outgoing());
-            current.transmit(own, &mut Outbox::new(now, &mut self.uplink, (sent, lost), held, scratch));
+            current.transmit(
+                own,
+                &mut Outbox::new(now, self.cpu.as_deref_mut(), &mut self.uplink, buffers, held),
+            );
         }
     }
 
@@ -198,7 +256,7 @@ impl<M: Simulated> SimNode<M> {
     /// Where the time of a packet went.
     fn times(&self, &Arrived { from, travelled, lost }: &Arrived) -> TransitTimes {
         let path = self.uplink.network().path(from, self.life.node());
-        let is_limited = self.downlink.is_some() || self.uplink.is_limited();
+        let is_limited = self.downlink.is_some() || self.uplink.is_limited() || self.has_cpu();
         let distance = if is_limited { travelled.min(path.latency + path.jitter) } else { travelled };
         TransitTimes {
             distance_us: micros(distance),
@@ -214,6 +272,9 @@ impl<M: Simulated> SimNode<M> {
         snapshot.traffic_counters.wire_bytes_received = self.received_wire_bytes;
         snapshot.traffic_counters.downlink_drops +=
             self.downlink.as_ref().map_or(0, |downlink| downlink.dropped());
+        if let Some(cpu) = &self.cpu {
+            cpu.count_in(now, &mut snapshot.traffic_counters);
+        }
         snapshot
     }
 
@@ -226,6 +287,18 @@ impl<M: Simulated> SimNode<M> {
         self.life.crash(now);
         self.paused.clear();
         self.blocked = None;
+        if let Some(cpu) = &mut self.cpu {
+            cpu.crash(now);
+        }
+    }
+
+    fn pause(&mut self, now: Time) {
+        self.life.pause(now);
+        if let Some(cpu) = &mut self.cpu
+            && self.life.is_paused()
+        {
+            cpu.pause(now);
+        }
     }
 
     fn is_blocked(&self) -> bool {
@@ -257,8 +330,11 @@ impl<M: Simulated> SimNode<M> {
     /// during the pause.
     fn resume(&mut self, now: Time) {
         let Some(commands) = self.life.resume(now, self.is_blocked()) else { return };
+        if let Some(cpu) = &mut self.cpu {
+            cpu.resume(now);
+        }
         for packet in std::mem::take(&mut self.paused) {
-            self.handle_packet(now, packet);
+            self.receive(now, packet);
         }
         self.handle_due(now);
         for command in commands {
@@ -270,5 +346,13 @@ impl<M: Simulated> SimNode<M> {
         if self.deadline().is_some_and(|deadline| deadline <= now) {
             self.handle_timeout(now);
         }
+    }
+}
+
+/// The earlier of two deadlines.
+fn earlier(first: Option<Time>, second: Option<Time>) -> Option<Time> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(first.min(second)),
+        _ => first.or(second),
     }
 }

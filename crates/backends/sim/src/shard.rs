@@ -5,8 +5,8 @@ use rumormill_protocol::{ExternalDriver, NodeId, NodeSet, Time};
 
 use crate::{
     fingerprint::Fingerprint,
-    node::SimNode,
-    simulated::{Incoming, SentPacket, Simulated},
+    node::{SimNode, Work},
+    simulated::{Incoming, Load, SendBuffers, SentPacket, Simulated},
     wheel::{QueuedEvent, What, Wheel},
 };
 
@@ -34,12 +34,8 @@ pub(crate) struct Shard<M: Simulated> {
     pub(crate) packets: Fingerprint,
     /// Hash of the events in nodes.
     pub(crate) happened: Fingerprint,
-    /// Reused buffer for the packets that a node has just sent.
-    sent: Vec<SentPacket<M::Packet>>,
-    /// Reused buffer for the receivers of lost packets.
-    lost: Vec<NodeId>,
-    /// Reused buffer to build a packet.
-    packet: Vec<u8>,
+    /// The packets that a node has just sent.
+    buffers: SendBuffers<M::Packet>,
     /// The driver of nodes that keep their own time.
     pub(crate) driver: Option<Arc<dyn ExternalDriver>>,
 }
@@ -72,9 +68,7 @@ impl<M: Simulated> Shard<M> {
             followed: None,
             packets: Fingerprint::default(),
             happened: Fingerprint::default(),
-            sent: Vec::new(),
-            lost: Vec::new(),
-            packet: Vec::new(),
+            buffers: SendBuffers::default(),
             driver: None,
         }
     }
@@ -113,12 +107,12 @@ impl<M: Simulated> Shard<M> {
             let now = entry.at;
             let id = entry.to;
             let index = self.index(id);
-            let mut met = self.meet(index, entry);
+            let mut has_effect = self.handle_event(index, entry);
             // Inputs at the same time are handled together.
             while let Some(entry) = self.wheel.pop_same(now, id) {
-                met |= self.meet(index, entry);
+                has_effect |= self.handle_event(index, entry);
             }
-            if met {
+            if has_effect {
                 self.settle(now, id, index);
             }
         }
@@ -164,36 +158,39 @@ impl<M: Simulated> Shard<M> {
     }
 
     /// Handles an event. Returns whether it had an effect.
-    fn meet(&mut self, index: usize, entry: QueuedEvent<M::Packet>) -> bool {
+    fn handle_event(&mut self, index: usize, entry: QueuedEvent<M::Packet>) -> bool {
+        let QueuedEvent { at: now, from, sent, load, .. } = entry;
+        let node = &mut self.nodes[index];
         match entry.what {
             // The timeout is outdated, because the node was woken earlier.
-            What::Timeout if self.armed[index] != entry.at => return false,
+            What::Timeout if self.armed[index] != now => return false,
             What::Timeout => {
                 self.armed[index] = NEVER;
-                if self.due[index] > entry.at {
+                if self.due[index] > now {
                     self.arm(entry.to, index);
                     return false;
                 }
-                self.nodes[index].handle_timeout(entry.at);
+                node.handle_timeout(now);
             }
-            What::Packet(packet)
-                if entry.load.0 > 0
-                    && let Some(passed) = self.nodes[index].arrive(entry.at, entry.load) =>
-            {
-                match passed {
-                    Ok(at) => {
-                        let what = What::Packet(packet);
-                        self.wheel.push(QueuedEvent { at, load: (0, 0), what, ..entry });
-                        return false;
-                    }
-                    Err(revealed) => {
-                        self.nodes[index].report_loss(revealed, entry.from, packet, entry.load);
-                    }
+            What::Packet(packet) => match node.arrive(now, load) {
+                None => node.receive(now, Incoming { from, travelled: now - sent, load, packet }),
+                Some(Ok(at)) => {
+                    let passed = if node.has_cpu() {
+                        QueuedEvent { at, what: What::PastDownlink(Box::new(packet)), ..entry }
+                    } else {
+                        QueuedEvent { at, load: Load::NONE, what: What::Packet(packet), ..entry }
+                    };
+                    self.wheel.push(passed);
+                    return false;
                 }
+                Some(Err(revealed)) => node.report_loss(revealed, from, packet, load),
+            },
+            What::PastDownlink(packet) => {
+                node.receive(now, Incoming { from, travelled: now - sent, load, packet: *packet });
             }
-            What::Packet(packet) => {
-                let packet = Incoming { from: entry.from, travelled: entry.at - entry.sent, packet };
-                self.nodes[index].handle_packet(entry.at, packet);
+            What::Work => {
+                node.work(now, load.packets);
+                return false;
             }
         }
         true
@@ -202,29 +199,42 @@ impl<M: Simulated> Shard<M> {
     /// Sends a node's packets, records its events, and sets its next timeout.
     fn settle(&mut self, now: Time, id: NodeId, index: usize) {
         let node = &mut self.nodes[index];
-        node.transmit(now, (&mut self.sent, &mut self.lost), &mut self.packet);
+        node.transmit(now, &mut self.buffers);
         while let Some((event, delivery)) = node.poll_event(now) {
             self.happened.event(now, id, &event);
             self.events.push(TimedEvent { at: now, node: id, event, delivery });
         }
         if let Some(followed) = &mut self.followed {
-            let lost = self.lost.iter().map(|&to| (to, None));
-            for (to, arrives) in lost.chain(self.sent.iter().map(|sent| (sent.to, Some(sent.arrival)))) {
+            let lost = self.buffers.lost.iter().map(|&to| (to, None));
+            let sent = self.buffers.sent.iter().map(|sent| (sent.to, Some(sent.arrival)));
+            for (to, arrives) in lost.chain(sent) {
                 followed.add(Transfer { from: id, to, sent: now, arrives });
             }
         }
-        self.lost.clear();
-        for SentPacket { to, arrival, packets, bytes, packet } in self.sent.drain(..) {
+        self.buffers.lost.clear();
+        let mut send = |entry: QueuedEvent<M::Packet>| match entry.to.index() % self.shards {
+            shard if shard == self.number => self.wheel.push(entry),
+            shard => self.departures[shard].push(entry),
+        };
+        for SentPacket { to, arrival, packets, bytes, packet } in self.buffers.sent.drain(..) {
             self.packets.packet(now, id, to, bytes);
             let sequence = node.next_sent();
             // A duplicate has 0 packets.
-            let load = M::load(&packet).unwrap_or((packets.max(1) as u32, bytes as u32));
-            let what = What::Packet(packet);
-            let entry = QueuedEvent { at: arrival, to, from: id, sequence, sent: now, load, what };
-            match to.index() % self.shards {
-                shard if shard == self.number => self.wheel.push(entry),
-                shard => self.departures[shard].push(entry),
-            }
+            let load = M::load(&packet).unwrap_or(Load::new(packets.max(1), bytes));
+            send(QueuedEvent {
+                at: arrival,
+                to,
+                from: id,
+                sequence,
+                sent: now,
+                load,
+                what: What::Packet(packet),
+            });
+        }
+        while let Some(Work { to, arrival, packets }) = node.poll_work(now) {
+            let sequence = node.next_sent();
+            let load = Load { packets, bytes: 0 };
+            send(QueuedEvent { at: arrival, to, from: id, sequence, sent: now, load, what: What::Work });
         }
         self.due[index] = node.deadline().map_or(NEVER, |deadline| deadline.max(now));
         self.arm(id, index);
@@ -243,7 +253,7 @@ impl<M: Simulated> Shard<M> {
                 from: id,
                 sequence: 0,
                 sent: at,
-                load: (0, 0),
+                load: Load::NONE,
                 what: What::Timeout,
             });
         }
@@ -251,8 +261,8 @@ impl<M: Simulated> Shard<M> {
 }
 
 /// Sorts values by node number. The input has one list per shard, in the order of the shard's nodes.
-pub(crate) fn by_number<T>(of_shards: Vec<Vec<T>>) -> Vec<T> {
-    let mut shards: Vec<_> = of_shards.into_iter().map(Vec::into_iter).collect();
+pub(crate) fn by_number<T>(by_shard: Vec<Vec<T>>) -> Vec<T> {
+    let mut shards: Vec<_> = by_shard.into_iter().map(Vec::into_iter).collect();
     let mut nodes = Vec::with_capacity(shards.iter().map(ExactSizeIterator::len).sum());
     // The first shard has the most nodes, or as many as the others.
     while shards.first().is_some_and(|first| first.len() > 0) {

@@ -4,7 +4,11 @@ use rumormill_harness::TransitTimes;
 use rumormill_net::{Carrier, NodeGeneration, Uplink};
 use rumormill_protocol::{Event, ExternalDriver, NodeId, Time};
 
-use crate::{blocked::Outgoing, shortcut::Shortcut};
+use crate::{
+    blocked::Outgoing,
+    cpu::Cpu,
+    shortcut::{Shortcut, ShortcutCounters},
+};
 
 /// A [`NodeGeneration`] on the simulated network. Each kind of node defines its own type of packet.
 ///
@@ -19,15 +23,15 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     /// receiver and size of all packets.
     const EVERY_PACKET: bool;
 
-    /// The packets and bytes of UDP payload that pass the receiver's downlink, if they are more than the last ones that left. This is the
-    /// case after a retransmission.
-    fn load(_packet: &Self::Packet) -> Option<(u32, u32)> {
+    /// The packets that pass the receiver's downlink and CPU, if they are more than the last ones that left. This is the case after a
+    /// retransmission.
+    fn load(_packet: &Self::Packet) -> Option<Load> {
         None
     }
 
-    /// Returns the notice that the sender receives if the receiver's downlink had no room for its packet. `None` if the sender learns
-    /// nothing, as with UDP. `load` has the number of lost packets and their UDP payload.
-    fn notice_of_loss(_packet: Self::Packet, _load: (u32, u32)) -> Option<Self::Packet> {
+    /// Returns the notice that the sender receives if the receiver's downlink or CPU had no room for its packet. `None` if the sender
+    /// learns nothing, as with UDP.
+    fn notice_of_loss(_packet: Self::Packet, _load: Load) -> Option<Self::Packet> {
         None
     }
 
@@ -48,7 +52,12 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     }
 
     /// The counters of packets that are not delivered one by one. `None` if all packets are.
-    fn shortcut(_template: &Self::Template) -> Option<&Shortcut> {
+    fn shortcut_counters(_template: &Self::Template) -> Option<&ShortcutCounters> {
+        None
+    }
+
+    /// The node's access to these counters.
+    fn shortcut(&mut self) -> Option<&mut Shortcut> {
         None
     }
 
@@ -65,18 +74,48 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>);
 }
 
-/// Sends the packets of a node. It applies the sender's network conditions and computes the arrival time.
+/// A number of network packets, and their size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Load {
+    pub(crate) packets: u32,
+    /// The total UDP payload.
+    pub(crate) bytes: u32,
+}
+
+impl Load {
+    /// The load of something that is no packet of the network, such as a notice of a loss.
+    pub(crate) const NONE: Self = Self { packets: 0, bytes: 0 };
+
+    pub(crate) const fn new(packets: usize, bytes: usize) -> Self {
+        Self { packets: packets as u32, bytes: bytes as u32 }
+    }
+}
+
+/// The results of a node's sending. All nodes of a shard use the same buffers.
+pub(crate) struct SendBuffers<P> {
+    pub(crate) sent: Vec<SentPacket<P>>,
+    /// The receivers of lost packets.
+    pub(crate) lost: Vec<NodeId>,
+    /// Room to build a packet.
+    scratch: Vec<u8>,
+}
+
+impl<P> Default for SendBuffers<P> {
+    fn default() -> Self {
+        Self { sent: Vec::new(), lost: Vec::new(), scratch: Vec::new() }
+    }
+}
+
+/// Sends the packets of a node. It applies the sender's CPU and network conditions, and computes the arrival time.
 pub(crate) struct Outbox<'a, P> {
     now: Time,
+    cpu: Option<&'a mut Cpu<P>>,
     uplink: &'a mut Uplink,
-    sent: &'a mut Vec<SentPacket<P>>,
-    /// The receivers of lost packets.
-    lost: &'a mut Vec<NodeId>,
+    buffers: &'a mut SendBuffers<P>,
     /// Index of the first packet whose share of the sender's rate is not final.
     unshared: usize,
     /// The queue for packets while the sender is blocked.
     held: Option<&'a mut Outgoing<P>>,
-    scratch: &'a mut Vec<u8>,
 }
 
 /// A packet that has arrived.
@@ -84,6 +123,7 @@ pub(crate) struct Incoming<P> {
     pub(crate) from: NodeId,
     /// The time since it left its sender.
     pub(crate) travelled: Duration,
+    pub(crate) load: Load,
     pub(crate) packet: P,
 }
 
@@ -101,18 +141,18 @@ pub(crate) struct SentPacket<P> {
 impl<'a, P> Outbox<'a, P> {
     pub(crate) const fn new(
         now: Time,
+        cpu: Option<&'a mut Cpu<P>>,
         uplink: &'a mut Uplink,
-        (sent, lost): (&'a mut Vec<SentPacket<P>>, &'a mut Vec<NodeId>),
+        buffers: &'a mut SendBuffers<P>,
         held: Option<&'a mut Outgoing<P>>,
-        scratch: &'a mut Vec<u8>,
     ) -> Self {
-        let unshared = sent.len();
-        Self { now, uplink, sent, lost, unshared, held, scratch }
+        let unshared = buffers.sent.len();
+        Self { now, cpu, uplink, buffers, unshared, held }
     }
 
     /// A shared buffer to build packets.
     pub(crate) const fn scratch(&mut self) -> &mut Vec<u8> {
-        self.scratch
+        &mut self.buffers.scratch
     }
 
     /// Sends a flight of several UDP packets. `bytes` is their total payload. The flight arrives with its last packet.
@@ -151,6 +191,14 @@ impl<'a, P> Outbox<'a, P> {
             self.uplink.withdraw(packets, bytes);
             return Err(Undelivered { lost: packets, crowded_out: packets, flight });
         }
+        if let Some(cpu) = &mut self.cpu {
+            let Some(ready_at) = cpu.reserve(self.now, packets as u32) else {
+                self.uplink.withdraw(packets, bytes);
+                self.buffers.lost.push(to);
+                return Err(Undelivered { lost: packets, crowded_out: packets, flight });
+            };
+            self.uplink.delay_until(ready_at);
+        }
         let crowded_out = self.uplink.crowded_out();
         let (arrival, lost) = if packets == 1 {
             let fate = self.uplink.send(self.now, Some(to), carrier, bytes);
@@ -167,7 +215,7 @@ impl<'a, P> Outbox<'a, P> {
                 Ok(())
             }
             _ => {
-                self.lost.push(to);
+                self.buffers.lost.push(to);
                 let crowded_out = (self.uplink.crowded_out() - crowded_out) as usize;
                 Err(Undelivered { lost, crowded_out, flight })
             }
@@ -208,8 +256,8 @@ impl<'a, P> Outbox<'a, P> {
     /// Lets all flights of the same time share the sender's rate packet by packet, instead of one after the
     /// other. Call this after all flights were sent.
     pub(crate) fn take_turns(&mut self) {
-        let first = std::mem::replace(&mut self.unshared, self.sent.len());
-        let sent = &mut self.sent[first..];
+        let first = std::mem::replace(&mut self.unshared, self.buffers.sent.len());
+        let sent = &mut self.buffers.sent[first..];
         // Flights of a single packet keep their order.
         if !self.uplink.is_limited() || sent.iter().all(|flight| flight.packets <= 1) {
             return;
@@ -227,7 +275,7 @@ impl<'a, P> Outbox<'a, P> {
     fn leave(&mut self, sent: SentPacket<P>) {
         match &mut self.held {
             Some(held) => held.hold(self.now, sent),
-            None => self.sent.push(sent),
+            None => self.buffers.sent.push(sent),
         }
     }
 }
@@ -237,7 +285,7 @@ impl<'a, P> Outbox<'a, P> {
 pub(crate) struct Undelivered<P> {
     /// Number of lost packets.
     pub(crate) lost: usize,
-    /// Part of `lost`: packets that exceeded the sender's rate and never left.
+    /// Part of `lost`: packets that never left, because a queue of the sender was full.
     pub(crate) crowded_out: usize,
     /// The flight, to send it again.
     pub(crate) flight: P,

@@ -18,8 +18,8 @@ use crate::{
     Template,
     connection_id::ConnectionId,
     fragments::fragments,
-    shortcut::Shortcut,
-    simulated::{Outbox, Simulated, Undelivered},
+    shortcut::{Shortcut, ShortcutCounters},
+    simulated::{Load, Outbox, Simulated, Undelivered},
     tcp::{self, TcpTimeouts},
 };
 
@@ -69,7 +69,7 @@ pub(crate) struct SocketNode {
     traffic_counters: TrafficCounters,
     dials: u64,
     network: Arc<NetworkConfig>,
-    shortcut: Arc<Shortcut>,
+    shortcut: Shortcut,
 }
 
 /// An exchange at its client.
@@ -110,8 +110,8 @@ enum FlightContent {
     Note(ConnectionId, BoxedMessage),
     /// Closes the connection, with or without a message.
     Answer(ConnectionId, Option<BoxedMessage>),
-    /// The receiver's downlink had no room for these segments. Has their number and size.
-    Lost(Box<FlightContent>, (u32, u32)),
+    /// The receiver's downlink or CPU had no room for these segments.
+    Lost(Box<FlightContent>, Load),
 }
 
 struct Departure {
@@ -155,7 +155,7 @@ impl NodeGeneration for SocketNode {
             traffic_counters: TrafficCounters::default(),
             dials: 0,
             network: Arc::clone(&template.model.network),
-            shortcut: Arc::clone(&template.model.shortcut),
+            shortcut: Shortcut::new(&template.model.shortcut_counters),
         }
     }
 
@@ -218,19 +218,23 @@ impl Simulated for SocketNode {
 
     const EVERY_PACKET: bool = false;
 
-    fn shortcut(template: &Template) -> Option<&Shortcut> {
-        Some(&template.model.shortcut)
+    fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
+        Some(&template.model.shortcut_counters)
     }
 
-    fn load(flight: &Self::Packet) -> Option<(u32, u32)> {
-        matches!(flight.content, FlightContent::Lost(..)).then_some((0, 0))
+    fn shortcut(&mut self) -> Option<&mut Shortcut> {
+        Some(&mut self.shortcut)
+    }
+
+    fn load(flight: &Self::Packet) -> Option<Load> {
+        matches!(flight.content, FlightContent::Lost(..)).then_some(Load::NONE)
     }
 
     fn delayed_by_losses(flight: &Self::Packet) -> Duration {
         flight.delayed
     }
 
-    fn notice_of_loss(flight: Self::Packet, load: (u32, u32)) -> Option<Self::Packet> {
+    fn notice_of_loss(flight: Self::Packet, load: Load) -> Option<Self::Packet> {
         let is_tcp = !matches!(flight.content, FlightContent::Datagram(_));
         is_tcp
             .then(|| SocketFlight { content: FlightContent::Lost(Box::new(flight.content), load), ..flight })
@@ -456,7 +460,7 @@ impl SocketNode {
         let peer = exchange.peer;
         let has_answer = exchange.has_answer;
         let sizes = message.sizes();
-        tcp::count_segments(&self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
+        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
         let content = match has_answer {
             true => FlightContent::Request(name, message),
             false => FlightContent::Note(name, message),
@@ -471,7 +475,7 @@ impl SocketNode {
         name: ConnectionId,
         message: Option<(Cause, BoxedMessage)>,
     ) {
-        tcp::count_segments(&self.shortcut, &mut self.traffic_counters, peer, tcp::CLOSE_ACCEPTOR);
+        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CLOSE_ACCEPTOR);
         let sizes = message.as_ref().map(|(cause, message)| (*cause, message.sizes()));
         let content = FlightContent::Answer(name, message.map(|(_, message)| message));
         self.push_message(now, peer, content, sizes);
@@ -573,16 +577,16 @@ impl SocketNode {
             (Ok(()), None) => return,
         };
         if !is_datagram {
-            self.repeat(now, to, flight, (lost as u32, (lost * (bytes / packets)) as u32));
+            self.repeat(now, to, flight, Load::new(lost, lost * (bytes / packets)));
         }
     }
 
     /// Sends lost segments of a flight again after TCP has noticed the loss, unless TCP gives up.
-    fn repeat(&mut self, now: Time, to: NodeId, flight: SocketFlight, (packets, bytes): (u32, u32)) {
+    fn repeat(&mut self, now: Time, to: NodeId, flight: SocketFlight, load: Load) {
         let SocketFlight { packets: packets_of_all, moves, tries, delayed, content } = flight;
         let packets_of_all = packets_of_all as usize;
-        let mut packets = packets as usize;
-        let mut bytes = bytes as usize;
+        let mut packets = load.packets as usize;
+        let mut bytes = load.bytes as usize;
         let gives_up =
             self.is_current(to, &content).map_or(tries >= tcp::TRIES_MAX, |is_current| !is_current);
         if gives_up {
@@ -590,7 +594,8 @@ impl SocketNode {
         }
         if matches!(content, FlightContent::Message(..)) && packets == packets_of_all {
             // Without any answer, TCP repeats only the first segment.
-            (packets, bytes) = (1, bytes / packets);
+            bytes /= packets;
+            packets = 1;
         }
         let is_handshake = matches!(content, FlightContent::Hello(_) | FlightContent::Welcome(..));
         let wait = self.timeouts(to).repeats_after(is_handshake, packets_of_all, tries);
@@ -603,7 +608,7 @@ impl SocketNode {
 
     /// Sends acknowledgements.
     fn acknowledge(&mut self, to: NodeId, segments: u32) {
-        tcp::count_segments(&self.shortcut, &mut self.traffic_counters, to, segments);
+        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, to, segments);
     }
 
     /// TCP's timeouts between this node and another.
@@ -619,7 +624,7 @@ mod tests {
     use rumormill_protocol::{LinkConfig, make_nodes};
 
     use super::*;
-    use crate::address;
+    use crate::{address, simulated::SendBuffers};
 
     #[test]
     fn segments_that_never_left_do_not_count() {
@@ -631,11 +636,9 @@ mod tests {
         // The sender's queue has room for 256 KiB.
         let answer = FlightContent::Answer(ConnectionId::new(NodeId(1), 0, 1), None);
         node.push_segments(Time::ZERO, NodeId(1), answer, 1_000, 1_000_000);
-        let mut lost = Vec::new();
         let mut uplink = Uplink::new(network, NodeId(0), 1);
-        let mut sent = Vec::new();
-        let mut scratch = Vec::new();
-        let mut outbox = Outbox::new(Time::ZERO, &mut uplink, (&mut sent, &mut lost), None, &mut scratch);
+        let mut buffers = SendBuffers::default();
+        let mut outbox = Outbox::new(Time::ZERO, None, &mut uplink, &mut buffers, None);
         node.transmit(Time::ZERO, &mut outbox);
         let mut traffic_counters = TrafficCounters::default();
         node.count_in(Time::ZERO, &mut traffic_counters);

@@ -10,8 +10,8 @@ use crate::{
     connection_id::ConnectionId,
     connections::{ConnectedNode, ConnectionModel, Control, OutgoingMessage, Stage},
     message::Template,
-    shortcut::Shortcut,
-    simulated::{Outbox, Simulated},
+    shortcut::{Shortcut, ShortcutCounters},
+    simulated::{Load, Outbox, Simulated},
     tcp::{self, TcpTimeouts},
 };
 
@@ -67,7 +67,7 @@ enum Content {
     },
     /// The number of segments that have arrived so far, and the number of equal acknowledgements that could replace this one.
     Acknowledgement(u64, u32),
-    /// The receiver's downlink had no room for these segments.
+    /// The receiver's downlink or CPU had no room for these segments.
     Lost(Box<StreamFlight>),
     /// The sender has closed the connection, or does not know it.
     Close,
@@ -131,15 +131,19 @@ impl Simulated for StreamNode {
 
     const EVERY_PACKET: bool = false;
 
-    fn shortcut(template: &Template) -> Option<&Shortcut> {
-        Some(&template.model.shortcut)
+    fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
+        Some(&template.model.shortcut_counters)
     }
 
-    fn load(segments: &Self::Packet) -> Option<(u32, u32)> {
-        Some((segments.packets, segments.bytes))
+    fn shortcut(&mut self) -> Option<&mut Shortcut> {
+        Some(&mut self.shortcut)
     }
 
-    fn notice_of_loss(segments: Self::Packet, _load: (u32, u32)) -> Option<Self::Packet> {
+    fn load(segments: &Self::Packet) -> Option<Load> {
+        Some(Load { packets: segments.packets, bytes: segments.bytes })
+    }
+
+    fn notice_of_loss(segments: Self::Packet, _load: Load) -> Option<Self::Packet> {
         let name = segments.name;
         Some(StreamFlight { name, packets: 0, bytes: 0, content: Content::Lost(Box::new(segments)) })
     }
@@ -206,7 +210,7 @@ impl StreamNode {
     /// Acknowledges every second segment. Only the last acknowledgement is simulated as an event.
     fn acknowledge(&mut self, now: Time, to: NodeId, name: ConnectionId, segments: u32, total: u64) {
         let others = segments.div_ceil(2) - 1;
-        tcp::count_segments(&self.model.shortcut, &mut self.traffic_counters, to, others);
+        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, to, others);
         self.send_segments(now, to, name, Content::Acknowledgement(total, others), (1, 0));
     }
 

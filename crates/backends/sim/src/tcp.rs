@@ -32,7 +32,7 @@ pub(crate) const TRIES_MAX: u32 = 5;
 
 /// Counts segments without payload, such as acknowledgements. They are not simulated as events, so they count as received immediately.
 pub(crate) fn count_segments(
-    shortcut: &Shortcut,
+    shortcut: &mut Shortcut,
     traffic_counters: &mut TrafficCounters,
     to: NodeId,
     segments: u32,
@@ -40,7 +40,6 @@ pub(crate) fn count_segments(
     let bytes = u64::from(segments) * SEGMENT_OVERHEAD_BYTES as u64;
     let segments = u64::from(segments);
     shortcut.send(traffic_counters, to, segments, bytes);
-    traffic_counters.packets_received += segments;
     traffic_counters.tcp_packets += segments;
     traffic_counters.tcp_bytes += bytes;
     traffic_counters.tcp_overhead_bytes += bytes;

@@ -5,6 +5,8 @@ use std::{
 
 use rumormill_protocol::{NodeId, Time};
 
+use crate::simulated::Load;
+
 /// A bucket covers 2¹⁹ ns, which is 0.5 ms. So buckets contain few events, and the next buckets stay in the
 /// CPU cache.
 const BUCKET_BITS: u32 = 19;
@@ -25,8 +27,8 @@ pub(crate) struct QueuedEvent<P> {
     pub(crate) sequence: u64,
     /// When the packet left its sender.
     pub(crate) sent: Time,
-    /// Packets that must still pass the node's downlink, and their UDP payload in bytes. 0 for a timeout.
-    pub(crate) load: (u32, u32),
+    /// The packets that must still pass the node's downlink or CPU.
+    pub(crate) load: Load,
     pub(crate) what: What<P>,
 }
 
@@ -37,6 +39,10 @@ pub(crate) enum What<P> {
     Timeout,
     /// An incoming packet.
     Packet(P),
+    /// A packet has passed the downlink, and needs the CPU. The box keeps all other events small.
+    PastDownlink(Box<P>),
+    /// Packets that only take CPU time, because their content took a shortcut.
+    Work,
 }
 
 impl<P> QueuedEvent<P> {
@@ -240,7 +246,7 @@ mod tests {
             from: NodeId(to),
             sequence,
             sent: Time::ZERO,
-            load: (0, 0),
+            load: Load::NONE,
             what: What::Timeout,
         }
     }

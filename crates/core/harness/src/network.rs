@@ -35,6 +35,7 @@ pub fn network(scenario: &Scenario) -> NetworkConfig {
         burst,
         rate_bits_per_second: rate.bits_per_second,
         down_bits_per_second: down.bits_per_second,
+        cpu_per_packet: scenario.cluster.cpu_per_packet,
         groups: groups.collect(),
         reorder,
         duplicate,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
     Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus,
-    convergence, detection, election, epidemic, fault, load, membership, queues, shards,
+    convergence, detection, election, epidemic, fault, load, membership, queues, shards, utilization,
 };
 
 /// All metrics, with those of the causes, failures and faults of these variants.
@@ -29,6 +29,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         conflicts::section(),
         epidemic::section(),
         boot::section(variants),
+        utilization::section(),
         load::section(),
     ]
 }

@@ -12,6 +12,8 @@ pub enum Family {
     Bandwidth,
     /// Connections and their queues.
     Transport,
+    /// The busiest links and CPUs.
+    Utilization,
     /// The dissemination of writes.
     Convergence,
     /// Stale reads.

@@ -161,6 +161,8 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     completeness(&mut verdict, variant, conditions);
     if let Some(real_time) = &conditions.real_time {
         machine::judge(&mut verdict, variant, real_time, conditions.held_up);
+    } else {
+        variant.utilization.judge_simulation(&mut verdict);
     }
     writes(&mut verdict, variant, conditions);
     transport(&mut verdict, variant, conditions);

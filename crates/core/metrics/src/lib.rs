@@ -51,6 +51,7 @@ mod time;
 mod traffic;
 mod truth;
 mod unreported;
+pub mod utilization;
 mod zone_times;
 
 pub use bandwidth::{Bandwidth, Layers, bytes_by_cause, cause_path, causes, wire_bytes_by_cause};
@@ -100,3 +101,4 @@ pub use shards::{Shards, UnservedAt};
 pub use snapshot::{Capabilities, CounterSnapshot, Interface, Look, TimedSnapshot};
 pub use split::{Leaderless, Split};
 pub use stall::Stall;
+pub use utilization::{Busiest, Utilization};

@@ -25,6 +25,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, Convergence, Detection, Difference,
     ElectionResult, EpidemicResult, FaultReport, Gap, LoadReport, MembershipResult, QueueDepths, Shards,
+    Utilization,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -169,6 +170,9 @@ pub struct VariantResult {
     /// Connections and packets.
     #[serde(default)]
     pub transport: TransportCounts,
+    /// The busiest links and CPUs.
+    #[serde(default)]
+    pub utilization: Utilization,
     /// Load of the machine in the measured phase. The fields are part of this object.
     #[serde(flatten)]
     pub load: LoadReport,

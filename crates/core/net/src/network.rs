@@ -45,6 +45,8 @@ pub struct NetworkConfig {
     /// Maximum rate of a receiver in bits per second. Its queue has the same size as that of a sender. Further packets are lost. Only a
     /// simulation has it.
     pub down_bits_per_second: Option<u64>,
+    /// The CPU time that a node needs to send a packet, or to receive one. Only a simulation has it.
+    pub cpu_per_packet: Duration,
     /// Nodes with other rates.
     pub groups: Vec<(NodeSet, Access)>,
     /// Probability that a packet is held back, so that later packets can overtake it. Its additional delay is
@@ -67,6 +69,7 @@ impl Default for NetworkConfig {
             burst: 1.0,
             rate_bits_per_second: None,
             down_bits_per_second: None,
+            cpu_per_packet: Duration::ZERO,
             groups: Vec::new(),
             reorder: 0.0,
             duplicate: 0.0,
@@ -78,8 +81,9 @@ impl Default for NetworkConfig {
 impl NetworkConfig {
     /// Whether every packet arrives immediately and exactly once.
     pub fn is_perfect(&self) -> bool {
-        // `burst` has no effect without loss, and `ip` has no effect without a rate limit.
-        *self == Self { burst: self.burst, ip: self.ip, ..Self::default() }
+        // `burst` has no effect without loss, and `ip` has no effect without a rate limit. The CPU belongs to the nodes.
+        *self
+            == Self { burst: self.burst, ip: self.ip, cpu_per_packet: self.cpu_per_packet, ..Self::default() }
     }
 
     /// The rates of a node.

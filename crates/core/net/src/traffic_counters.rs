@@ -64,6 +64,10 @@ pub struct TrafficCounters {
     pub crowded_out: u64,
     /// Packets to this node that were dropped because the queue of its downlink was full.
     pub downlink_drops: u64,
+    /// Packets from and to this node that were dropped because too much work waited for its simulated CPU.
+    pub cpu_drops: u64,
+    /// The time for which the simulated CPU has worked, in nanoseconds.
+    pub cpu_busy_ns: u64,
     /// Duplicates that the modelled network made. They reached the kernel, but do not count in `packets`.
     pub copied_packets: u64,
     /// UDP payload bytes of the duplicates.
@@ -109,6 +113,8 @@ macro_rules! parts {
             lost_quic_bytes,
             crowded_out,
             downlink_drops,
+            cpu_drops,
+            cpu_busy_ns,
             copied_packets,
             copied_quic_bytes,
             send_refused,

@@ -61,7 +61,7 @@ pub use recurrence::Recurrence;
 pub use search::{MatchingKey, search};
 pub use settings::{
     Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Phases,
-    RunSettings, Scenario, WorkloadSettings,
+    RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WorkloadSettings,
 };
 pub use shipped::{FOUND, LEAGUE, LIBRARIES, PAPERS, REAL_NODES};
 pub use topology::topologies;

@@ -59,6 +59,7 @@ const SHARE: Range = Range::number(0.0, 1.0);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: DAY };
 /// The maximum is low because packets in flight are stored in memory.
+const CPU_PER_PACKET: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(1) };
 const DELAY: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(60) };
 const RATE: Range = Range::number(0.0, 1_000.0);
 const VALUE_BYTES: Range = Range::whole(1, MAX_VALUE_BYTES as u64);
@@ -116,8 +117,17 @@ settings! {
         keys_per_node: usize = 8, Range::whole(0, 1024);
         /// Size of each value in bytes. Values are random, so compression does not reduce them.
         value_bytes: usize = 128, VALUE_BYTES;
+        /// CPU time that a simulated node needs for each packet that it sends, and for each packet that it receives. Acknowledgements
+        /// count, and a long message counts as all its packets. A node handles one packet after the other, so it manages 1 s /
+        /// `cpu_per_packet` packets per second, sent and received together. It drops packets while more than 1 s of work waits. With 0,
+        /// nodes need no CPU time. Real nodes need about "25us". Only a simulation has this limit.
+        cpu_per_packet: Duration = Duration::ZERO, CPU_PER_PACKET;
     }
 }
+
+/// The CPU time that a real node needs to send a packet, or to receive one. It is a constant, so that no simulated result depends on the
+/// machine. On a Xeon with 2 GHz, 10,000 nodes need 1.5 cores to send and receive 30,000 packets per second.
+pub const TYPICAL_CPU_PER_PACKET: Duration = Duration::from_micros(25);
 
 choices! {
     /// How nodes become a cluster.

@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::BoxedMessage;
 
 use super::cost;
-use crate::connection_id::ConnectionId;
+use crate::{connection_id::ConnectionId, simulated::Load};
 
 /// A transfer between two nodes. It consists of one or several QUIC packets.
 #[derive(Clone, Debug)]
@@ -36,7 +36,7 @@ pub(super) enum FlightContent {
         delayed: Duration,
         messages: Vec<BoxedMessage>,
     },
-    /// The receiver's downlink had no room for a flight. Its sender gets the stream messages back.
+    /// The receiver's downlink or CPU had no room for a flight. Its sender gets the stream messages back.
     Lost(LostFlight),
     /// The sender has closed the connection.
     Close,
@@ -47,8 +47,7 @@ pub(super) enum FlightContent {
 /// Stream messages of a flight that the sender must send again.
 #[derive(Clone, Debug)]
 pub(super) struct LostFlight {
-    /// Number of QUIC packets, and their size.
-    pub(super) load: (u32, u32),
+    pub(super) load: Load,
     /// See [`FlightContent::Data`].
     pub(super) sequence: u32,
     pub(super) messages: Vec<BoxedMessage>,

@@ -13,8 +13,8 @@ use super::{
 use crate::{
     connection_id::ConnectionId,
     connections::{ConnectedNode, ConnectionModel, Control, OutgoingMessage, Stage},
-    shortcut::Shortcut,
-    simulated::{Outbox, Simulated},
+    shortcut::{Shortcut, ShortcutCounters},
+    simulated::{Load, Outbox, Simulated},
 };
 
 /// The usual longest queue of a downlink.
@@ -52,8 +52,8 @@ impl Template {
         };
         let links = Arc::new(links);
         let network = Arc::new(network);
-        let shortcut = Arc::new(Shortcut::new(Arc::clone(&network), book.len()));
-        let model = QuicModel { links, idle_timeout, network, shortcut, timeouts };
+        let shortcut_counters = Arc::new(ShortcutCounters::new(Arc::clone(&network), book.len()));
+        let model = QuicModel { links, idle_timeout, network, shortcut_counters, timeouts };
         Self { seed, make, book, model: Arc::new(model) }
     }
 }
@@ -63,7 +63,7 @@ pub(crate) struct QuicModel {
     pub(crate) links: Arc<LinkConfig>,
     pub(super) idle_timeout: Duration,
     pub(crate) network: Arc<NetworkConfig>,
-    pub(crate) shortcut: Arc<Shortcut>,
+    pub(crate) shortcut_counters: Arc<ShortcutCounters>,
     /// By zone of this node and of the peer. One entry without zones.
     timeouts: Vec<QuicTimeouts>,
 }
@@ -153,7 +153,7 @@ impl ConnectionModel for QuicMessages {
             end.says_done = true;
         }
         let (packets, bytes) = cost::DONE;
-        node.model.shortcut.send(&mut node.traffic_counters, from, packets as u64, bytes as u64);
+        node.shortcut.send_ahead(&mut node.traffic_counters, from, packets as u64, bytes as u64);
         node.traffic_counters.handshake_bytes += bytes as u64;
         node.wake_by(now + node.model.idle_timeout);
     }
@@ -194,12 +194,16 @@ impl Simulated for MessageNode {
 
     const EVERY_PACKET: bool = false;
 
-    fn shortcut(template: &Template) -> Option<&Shortcut> {
-        Some(&template.model.shortcut)
+    fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
+        Some(&template.model.shortcut_counters)
     }
 
-    fn load(flight: &Self::Packet) -> Option<(u32, u32)> {
-        matches!(flight.content, FlightContent::Lost(_)).then_some((0, 0))
+    fn shortcut(&mut self) -> Option<&mut Shortcut> {
+        Some(&mut self.shortcut)
+    }
+
+    fn load(flight: &Self::Packet) -> Option<Load> {
+        matches!(flight.content, FlightContent::Lost(_)).then_some(Load::NONE)
     }
 
     fn delayed_by_losses(flight: &Self::Packet) -> Duration {
@@ -209,7 +213,7 @@ impl Simulated for MessageNode {
         }
     }
 
-    fn notice_of_loss(flight: Self::Packet, load: (u32, u32)) -> Option<Self::Packet> {
+    fn notice_of_loss(flight: Self::Packet, load: Load) -> Option<Self::Packet> {
         let FlightContent::Data { datagrams, sequence, failures, delayed, mut messages, .. } = flight.content
         else {
             return None;

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     connection_id::ConnectionId,
     connections::{Control, OutgoingMessage, Stage},
-    simulated::{Outbox, Undelivered},
+    simulated::{Load, Outbox, Undelivered},
 };
 
 /// Maximum number of times that the retransmission timeout is doubled.
@@ -44,10 +44,9 @@ impl MessageNode {
         for (to, bytes) in self.transport.acks.drain(..) {
             if outbox.occupy(to, bytes) {
                 self.traffic_counters.packets += 1;
-                self.traffic_counters.packets_received += 1;
                 self.traffic_counters.quic_bytes += bytes as u64;
                 self.traffic_counters.ack_bytes += bytes as u64;
-                self.model.shortcut.receive(to, 1, bytes as u64);
+                self.shortcut.receive(to, 1, bytes as u64);
             }
         }
         outbox.take_turns();
@@ -63,7 +62,7 @@ impl MessageNode {
     ) {
         flight.delayed += wait;
         let Some(end) = self.ends.get_mut(&name) else { return };
-        end.lost_bytes += flight.load.1 as usize;
+        end.lost_bytes += flight.load.bytes as usize;
         if end.lost_bytes > BACKLOG_BYTES {
             self.break_off(now, name, CloseReason::Overflow);
         } else {
@@ -80,7 +79,8 @@ impl MessageNode {
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
         let Some(end) = self.ends.get_mut(&name) else { return };
-        let LostFlight { load: (packets, bytes), sequence, messages, failures, delayed } = flight;
+        let LostFlight { load, sequence, messages, failures, delayed } = flight;
+        let Load { packets, bytes } = load;
         end.lost_bytes -= bytes as usize;
         end.number += 1;
         end.sends(now);
@@ -96,7 +96,7 @@ impl MessageNode {
             let timeout = self.model.timeouts(self.me, end.peer).probe_timeout;
             let wait = timeout * (1 << failures.min(BACK_OFF_MAX));
             let failures = failures + 1;
-            let flight = LostFlight { load: (packets, bytes), sequence, messages, failures, delayed };
+            let flight = LostFlight { load, sequence, messages, failures, delayed };
             self.repeat_after(now, wait, name, flight);
         }
     }
@@ -244,9 +244,8 @@ impl MessageNode {
         let again_at = now + self.model.timeouts(self.me, end.peer).probe_timeout;
         // If the rate limit dropped the packets, it would also drop probes.
         let probes = ((lost - crowded_out) * cost::PACKETS_A_LOSS) as u64;
-        self.traffic_counters.packets_received += probes;
         let bytes_of_probes = probes * cost::PROBE_PACKET_BYTES as u64;
-        self.model.shortcut.send(&mut self.traffic_counters, end.peer, probes, bytes_of_probes);
+        self.shortcut.send(&mut self.traffic_counters, end.peer, probes, bytes_of_probes);
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
         if !has_stream {
             return;

@@ -53,7 +53,7 @@ impl SocketNode {
         }
         let link = if let Some(life) = life {
             open.connection.receiver = life;
-            tcp::count_segments(&self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
+            tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
             LinkEvent::Up
         } else {
             self.traffic_counters.handshakes_failed += 1;

@@ -19,6 +19,7 @@ fn rough() -> NetworkConfig {
         loss: 0.02,
         burst: 2.0,
         rate_bits_per_second: Some(50_000_000),
+        cpu_per_packet: Duration::ZERO,
         down_bits_per_second: Some(40_000_000),
         groups: Vec::new(),
         reorder: 0.02,

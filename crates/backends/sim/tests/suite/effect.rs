@@ -19,13 +19,14 @@ const COMMON: [&str; 9] = [
 ];
 
 /// Keys with another value than the default. `crypto` is not in the list, because its packets have the same size.
-const CHANGES: [&str; 17] = [
+const CHANGES: [&str; 18] = [
     "price_per_gb=1",
     "fidelity=quic",
     "cluster.seeds=2",
     "cluster.connections=2",
     "cluster.keys_per_node=3",
     "cluster.value_bytes=500",
+    "cluster.cpu_per_packet=1ms",
     "network.ip=6",
     "network.burst=4",
     "network.reorder=0.3",

@@ -17,4 +17,5 @@ mod simulated;
 mod sockets;
 mod streams;
 mod support;
+mod utilization;
 mod zones;

@@ -19,6 +19,7 @@ use crate::{
     shards::ShardsCollector,
     traffic::checks_per_period,
     truth::GroundTruth,
+    utilization,
 };
 
 #[derive(Debug)]
@@ -110,6 +111,7 @@ impl Collectors {
             wire_parts: bandwidth::wire_parts(end),
             seed_differences: bandwidth::seed_differences(traffic, detection.false_suspicions),
             transport: traffic.transport(),
+            utilization: utilization::finish(end),
             checks_per_period: checks_per_period(
                 &traffic.counters_by_node,
                 traffic.seconds(),

@@ -321,6 +321,7 @@ fn the_same_seed_gives_the_same_results() {
         loss: 0.1,
         burst: 3.0,
         rate_bits_per_second: Some(100_000_000),
+        cpu_per_packet: Duration::ZERO,
         down_bits_per_second: None,
         groups: Vec::new(),
         reorder: 0.1,

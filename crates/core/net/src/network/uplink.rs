@@ -32,6 +32,8 @@ pub struct Uplink {
     /// The active network faults, by number.
     impairments: BTreeMap<u32, Impairment>,
     floors: Floors,
+    /// See [`delay_until`](Self::delay_until).
+    ready_at: Time,
     counters: LossCounters,
 }
 
@@ -129,6 +131,7 @@ impl Uplink {
             random,
             impairments: BTreeMap::new(),
             floors: Floors::default(),
+            ready_at: Time::ZERO,
             counters: LossCounters::default(),
         }
     }
@@ -141,6 +144,11 @@ impl Uplink {
     /// Removes a fault. Packets that it delayed stay late, and later packets do not overtake them.
     pub fn repair(&mut self, fault: u32) {
         self.impairments.remove(&fault);
+    }
+
+    /// Lets the next packets reach the uplink no earlier than `ready_at`, because the sender's CPU is busy until then.
+    pub const fn delay_until(&mut self, ready_at: Time) {
+        self.ready_at = ready_at;
     }
 
     /// Whether a packet would arrive immediately, unless an earlier one delays it.
@@ -164,9 +172,10 @@ impl Uplink {
 
     fn usual_fate(&mut self, now: Time, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> Fate {
         let zone = self.zone_of(to);
+        let ready_at = now.max(self.ready_at);
         let departure = match self.line_to(zone) {
-            Some(line) => line.pass(now, zone, bytes),
-            None => Some(now),
+            Some(line) => line.pass(ready_at, zone, bytes),
+            None => Some(ready_at),
         };
         let Some(departure) = departure else {
             self.counters.crowded_out += 1;
@@ -224,7 +233,8 @@ impl Uplink {
     /// queue had room.
     pub fn occupy(&mut self, now: Time, to: Option<NodeId>, bytes: usize) -> bool {
         let zone = self.zone_of(to);
-        let has_room = self.line_to(zone).is_none_or(|line| line.pass(now, zone, bytes).is_some());
+        let ready_at = now.max(self.ready_at);
+        let has_room = self.line_to(zone).is_none_or(|line| line.pass(ready_at, zone, bytes).is_some());
         if has_room {
             self.count(zone, 1, bytes);
         } else {

@@ -1,0 +1,165 @@
+//! The CPU of a simulated node, with `cluster.cpu_per_packet`.
+
+use std::{collections::VecDeque, time::Duration};
+
+use rumormill_net::TrafficCounters;
+use rumormill_protocol::Time;
+
+use crate::simulated::Incoming;
+
+/// A packet is dropped if the work before it takes longer than this. The queues of links have the same length.
+const QUEUE_MAX: Duration = Duration::from_secs(1);
+
+/// Handles one packet after the other. Sent and received packets wait in the same queue, and each takes the same time.
+pub(crate) struct Cpu<P> {
+    per_packet: Duration,
+    /// When all accepted work is done.
+    free_at: Time,
+    /// The sum of all accepted work.
+    accepted: Duration,
+    /// Received packets, each with the time at which it is handled.
+    received: VecDeque<(Time, Incoming<P>)>,
+    /// The beginning of the present pause.
+    paused_at: Option<Time>,
+    dropped: u64,
+}
+
+impl<P> Cpu<P> {
+    /// Returns `None` if packets need no time.
+    pub(crate) fn new(per_packet: Duration) -> Option<Self> {
+        (!per_packet.is_zero()).then(|| Self {
+            per_packet,
+            free_at: Time::ZERO,
+            accepted: Duration::ZERO,
+            received: VecDeque::new(),
+            paused_at: None,
+            dropped: 0,
+        })
+    }
+
+    /// Accepts the work for some packets, and returns when it is done. `None` if the queue is full. Then all of them are dropped.
+    pub(crate) fn reserve(&mut self, now: Time, packets: u32) -> Option<Time> {
+        if self.free_at.since(now) > QUEUE_MAX {
+            self.dropped += u64::from(packets);
+            return None;
+        }
+        let work = self.per_packet * packets;
+        self.accepted += work;
+        self.free_at = self.free_at.max(now) + work;
+        Some(self.free_at)
+    }
+
+    /// Queues a received packet.
+    ///
+    /// # Errors
+    /// Returns the packet if the queue is full.
+    pub(crate) fn receive(&mut self, now: Time, mut incoming: Incoming<P>) -> Result<(), Incoming<P>> {
+        let Some(handled_at) = self.reserve(now, incoming.load.packets) else { return Err(incoming) };
+        incoming.travelled += handled_at - now;
+        self.received.push_back((handled_at, incoming));
+        Ok(())
+    }
+
+    /// When all accepted work is done.
+    pub(crate) const fn free_at(&self) -> Time {
+        self.free_at
+    }
+
+    /// When the next received packet is handled.
+    pub(crate) fn poll_timeout(&self) -> Option<Time> {
+        self.received.front().map(|(handled_at, _)| *handled_at)
+    }
+
+    /// The next received packet that is handled by `now`.
+    pub(crate) fn poll_received(&mut self, now: Time) -> Option<Incoming<P>> {
+        self.poll_timeout().filter(|handled_at| *handled_at <= now)?;
+        self.received.pop_front().map(|(_, incoming)| incoming)
+    }
+
+    /// Stops all work until [`resume`](Self::resume).
+    pub(crate) fn pause(&mut self, now: Time) {
+        self.paused_at.get_or_insert(now);
+    }
+
+    /// Continues the work where the pause stopped it.
+    pub(crate) fn resume(&mut self, now: Time) {
+        let Some(paused_at) = self.paused_at.take() else { return };
+        let pause = now - paused_at;
+        self.free_at += pause;
+        for (handled_at, _) in &mut self.received {
+            *handled_at += pause;
+        }
+    }
+
+    /// Forgets all waiting work. Sent packets still leave, as they do from the queue of the uplink.
+    pub(crate) fn crash(&mut self, now: Time) {
+        self.accepted = self.busy_time(now);
+        self.free_at = now;
+        self.received.clear();
+        self.paused_at = None;
+    }
+
+    /// Adds the busy time and the dropped packets.
+    pub(crate) fn count_in(&self, now: Time, counters: &mut TrafficCounters) {
+        counters.cpu_busy_ns += self.busy_time(now).as_nanos() as u64;
+        counters.cpu_drops += self.dropped;
+    }
+
+    fn busy_time(&self, now: Time) -> Duration {
+        self.accepted - self.free_at.since(self.paused_at.unwrap_or(now))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rumormill_protocol::NodeId;
+
+    use super::*;
+    use crate::simulated::Load;
+
+    fn at_ms(ms: u64) -> Time {
+        Time::ZERO + Duration::from_millis(ms)
+    }
+
+    fn cpu() -> Cpu<()> {
+        Cpu::new(Duration::from_millis(10)).expect("packets need time")
+    }
+
+    fn incoming(packets: u32) -> Incoming<()> {
+        Incoming { from: NodeId(1), travelled: Duration::ZERO, load: Load { packets, bytes: 1 }, packet: () }
+    }
+
+    #[test]
+    fn sent_and_received_packets_wait_for_each_other() {
+        let mut cpu = cpu();
+        assert_eq!(cpu.reserve(at_ms(0), 3), Some(at_ms(30)));
+        assert!(cpu.receive(at_ms(5), incoming(2)).is_ok());
+        assert!(cpu.poll_received(at_ms(49)).is_none());
+        let handled = cpu.poll_received(at_ms(50)).expect("its time has come");
+        assert_eq!(handled.travelled, Duration::from_millis(45));
+        assert_eq!(cpu.reserve(at_ms(100), 1), Some(at_ms(110)));
+        assert_eq!(cpu.busy_time(at_ms(104)), Duration::from_millis(54));
+    }
+
+    #[test]
+    fn packets_are_dropped_while_more_than_a_second_of_work_waits() {
+        let mut cpu = cpu();
+        assert_eq!(cpu.reserve(at_ms(0), 150), Some(at_ms(1_500)));
+        assert!(cpu.receive(at_ms(499), incoming(2)).is_err());
+        assert!(cpu.receive(at_ms(500), incoming(1)).is_ok());
+        assert_eq!(cpu.dropped, 2);
+    }
+
+    #[test]
+    fn a_pause_delays_waiting_packets_and_a_crash_loses_them() {
+        let mut cpu = cpu();
+        assert!(cpu.receive(at_ms(0), incoming(5)).is_ok());
+        cpu.pause(at_ms(20));
+        assert_eq!(cpu.busy_time(at_ms(500)), Duration::from_millis(20));
+        cpu.resume(at_ms(1_020));
+        assert_eq!(cpu.poll_timeout(), Some(at_ms(1_050)));
+        cpu.crash(at_ms(1_030));
+        assert_eq!(cpu.poll_timeout(), None);
+        assert_eq!(cpu.busy_time(at_ms(2_000)), Duration::from_millis(30));
+    }
+}

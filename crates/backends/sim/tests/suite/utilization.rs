@@ -1,0 +1,91 @@
+//! The CPU of simulated nodes, and the busiest links.
+
+use std::sync::Arc;
+
+use rumormill_harness::{Silent, Variant};
+use rumormill_metrics::VariantResult;
+use rumormill_sim::Sim;
+
+use crate::simulated::registry;
+
+/// The four transports of the simulator.
+const TRANSPORTS: [&[&str]; 4] = [
+    &["protocol=all-to-all"],
+    &["protocol=all-to-all", "fidelity=quic"],
+    &["protocol=memberlist"],
+    &["protocol=gossipsub"],
+];
+
+/// Measures 10 nodes for 5 s.
+fn measure_on(shards: usize, settings: &[&str], more: &[&str]) -> VariantResult {
+    let registry = registry();
+    let mut builder = registry.builder();
+    let usual = ["on=sim", "cluster.nodes=10", "phases.measure=5s", "workload.writes_per_second=20"];
+    for setting in usual.iter().chain(settings).chain(more) {
+        builder.set(setting).expect("a valid setting");
+    }
+    let scenario = builder.finish().expect("a valid scenario");
+    let factory = registry.named("protocol", &scenario.protocol).expect("a protocol");
+    let backend = Sim { shards: Some(shards), ..Sim::from_settings(&scenario.run) };
+    Variant::new(scenario, factory, Arc::new(backend)).measure(&mut Silent).expect("the run ends").variant
+}
+
+fn measure(settings: &[&str], more: &[&str]) -> VariantResult {
+    measure_on(1, settings, more)
+}
+
+#[test]
+fn a_scenario_without_limits_has_no_busiest_node() {
+    let utilization = measure(&[], &[]).utilization;
+    assert_eq!((utilization.uplink, utilization.downlink, utilization.cpu), (None, None, None));
+    assert!(utilization.packets_per_second_max > 0.0);
+}
+
+#[test]
+fn a_cpu_works_for_each_sent_and_each_received_packet() {
+    for transport in TRANSPORTS {
+        let variant = measure(transport, &["cluster.cpu_per_packet=1ms"]);
+        let cpu = variant.utilization.cpu.expect("nodes have a CPU");
+        let packets = variant.transport.packets_sent + variant.transport.packets_received;
+        let expected = packets as f64 * 0.001 / (10.0 * 5.0);
+        let mean = cpu.share / cpu.times_mean;
+        assert!((mean / expected - 1.0).abs() < 0.03, "{transport:?}: {mean} instead of {expected}");
+        assert_eq!(variant.utilization.dropped_by_cpu, 0, "{transport:?}");
+    }
+}
+
+#[test]
+fn the_server_of_central_is_the_busiest_node() {
+    let limits = ["cluster.cpu_per_packet=1ms", "network.rate=1mbit", "network.down=1mbit"];
+    let variant = measure(&["protocol=central"], &limits);
+    let utilization = variant.utilization;
+    for busiest in [utilization.uplink, utilization.downlink, utilization.cpu] {
+        let busiest = busiest.expect("the resource has a limit");
+        assert!(busiest.node == 0 && busiest.times_mean > 1.5, "{utilization:?}");
+    }
+    let expected = variant.bandwidth.wire_bytes_per_node_per_second.max * 8.0 / 1e6;
+    assert!(utilization.uplink.is_some_and(|uplink| (uplink.share - expected).abs() < 1e-6));
+}
+
+#[test]
+fn a_path_between_zones_is_a_link_of_its_own() {
+    let zones = r#"zones=[{name="a", nodes="50%"}, {name="b", nodes="50%"}]"#;
+    let path = r#"network.between=[{zones=["a", "b"], rate="100kbit"}]"#;
+    let variant = measure(&["protocol=all-to-all", "network.rate=1gbit"], &[zones, path]);
+    // Each node sends 2 writes per second to 5 nodes of the other zone, and each takes about 200 B.
+    assert!(variant.utilization.uplink.is_some_and(|uplink| (0.16..0.6).contains(&uplink.share)));
+}
+
+#[test]
+fn an_overloaded_cpu_is_full_and_drops_the_same_packets_with_any_number_of_shards() {
+    let faults = r#"fault=[{kind="pause", at="1s", for="1s", nodes=[3]}, {kind="restart", at="2s", for="500ms", nodes=[4]}]"#;
+    for transport in TRANSPORTS {
+        let more =
+            ["cluster.cpu_per_packet=20ms", "network.down=1mbit", "workload.writes_per_second=100", faults];
+        let variant = measure(transport, &more);
+        let utilization = variant.utilization;
+        assert!(utilization.cpu.is_some_and(|cpu| cpu.share > 0.9), "{transport:?}: {utilization:?}");
+        assert!(utilization.dropped_by_cpu > 0, "{transport:?}: {utilization:?}");
+        assert_eq!(measure_on(3, transport, &more).event_hash, variant.event_hash, "{transport:?}");
+    }
+}

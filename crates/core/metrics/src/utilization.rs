@@ -1,0 +1,110 @@
+//! Metrics about the busiest links and CPUs: their block of `result.json` and their rows of the catalogue.
+
+mod collector;
+
+use rumormill_protocol::{
+    Unit::{Count, Plain, Share},
+    units::{count, duration_us, percent},
+};
+use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Basis, Better::Lower, Family, Level::Full, Problem, Section, Verdict, field::field, metric::Cases,
+    metric_spec::MetricGroup, time::micros,
+};
+
+pub(crate) use collector::finish;
+
+/// A simulation without CPU time has a warning if a real node would need more than this share of a core.
+const CORE_WARNING_SHARE: f64 = 0.3;
+
+/// How much of their links and CPUs the busiest nodes used in the measured phase.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Utilization {
+    /// The fullest uplink. Missing if no node has a limited rate to send.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uplink: Option<Busiest>,
+    /// The fullest downlink. Missing if no node has a limited rate to receive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub downlink: Option<Busiest>,
+    /// The busiest simulated CPU. Missing without `cluster.cpu_per_packet`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu: Option<Busiest>,
+    /// Packets that all nodes dropped, because too much work waited for their simulated CPUs.
+    pub dropped_by_cpu: u64,
+    /// The most packets that one node sent and received per second, as a mean over the time in which it was up.
+    pub packets_per_second_max: f64,
+}
+
+/// The node that uses the largest share of a link or a CPU.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Busiest {
+    /// The number of the node.
+    pub node: u32,
+    /// The share of the capacity that it used while it was up, from 0 to 1. Dropped packets use nothing.
+    pub share: f64,
+    /// Its bytes or its CPU time, as a multiple of the mean of all nodes.
+    pub times_mean: f64,
+}
+
+const ROW: MetricGroup = MetricGroup::new(Family::Utilization, Basis::Bytes, Cases::None);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("The busiest nodes")
+        .with(ROW.one(field!(utilization.uplink?.share), "uplink", "Fullest uplink", Share, Lower, Full))
+        .with(ROW.one(field!(utilization.uplink?.times_mean), "uplink-times-mean", "Fullest uplink, bytes as a multiple of the mean", Plain, Lower, Full))
+        .with(ROW.one(field!(utilization.downlink?.share), "downlink", "Fullest downlink", Share, Lower, Full))
+        .with(ROW.one(field!(utilization.downlink?.times_mean), "downlink-times-mean", "Fullest downlink, bytes as a multiple of the mean", Plain, Lower, Full))
+        .with(ROW.one(field!(utilization.cpu?.share), "node-cpu", "Busiest simulated CPU", Share, Lower, Full))
+        .with(ROW.one(field!(utilization.cpu?.times_mean), "node-cpu-times-mean", "Busiest simulated CPU, as a multiple of the mean", Plain, Lower, Full))
+        .with(ROW.one(field!(@ [utilization dropped_by_cpu], |variant| variant.utilization.cpu.map(|_| variant.utilization.dropped_by_cpu)), "dropped-by-cpu", "Packets dropped by busy CPUs", Count, Lower, Full))
+        .with(ROW.one(field!(utilization.packets_per_second_max), "packets-node-max", "Packets sent and received per second, busiest node", Plain, Lower, Full))
+}
+
+impl Utilization {
+    /// Warns if simulated nodes had too little CPU time, or if they would have needed some.
+    pub(crate) fn judge_simulation(&self, verdict: &mut Verdict) {
+        if self.dropped_by_cpu > 0 {
+            verdict.add(Problem::warning(format!(
+                "{} packets were dropped because nodes could not handle them in time. Lower cluster.cpu_per_packet, or reduce the \
+                 traffic.",
+                count(self.dropped_by_cpu)
+            )));
+        }
+        let cores = self.packets_per_second_max * TYPICAL_CPU_PER_PACKET.as_secs_f64();
+        if self.cpu.is_none() && cores > CORE_WARNING_SHARE {
+            let typical_us = micros(TYPICAL_CPU_PER_PACKET);
+            verdict.add(Problem::warning(format!(
+                "The busiest node sent and received {} packets per second, and simulated nodes need no CPU time. At {} per packet, a \
+                 real node would need {} of a core, and may not keep up. Set cluster.cpu_per_packet={typical_us}us to simulate this.",
+                count(self.packets_per_second_max as u64),
+                duration_us(typical_us),
+                percent(cores)
+            )));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn warnings(utilization: Utilization) -> String {
+        let mut verdict = Verdict::default();
+        utilization.judge_simulation(&mut verdict);
+        verdict.warnings.concat()
+    }
+
+    #[test]
+    fn many_packets_without_cpu_time_have_a_warning() {
+        let many = Utilization { packets_per_second_max: 15_000.0, ..Utilization::default() };
+        assert!(warnings(many).contains("Set cluster.cpu_per_packet=25us"));
+        assert_eq!(warnings(Utilization { packets_per_second_max: 11_000.0, ..many }), "");
+        assert_eq!(warnings(Utilization { cpu: Some(Busiest::default()), ..many }), "");
+    }
+}

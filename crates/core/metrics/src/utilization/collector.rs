@@ -1,0 +1,136 @@
+//! Computes the utilization from the counters of the measured phase. It needs no observations, so it is no `Collector`.
+
+use rumormill_net::{Access, TrafficCounters};
+use rumormill_protocol::{IpVersion, NodeId, NodeSet};
+use rumormill_scenario::Scenario;
+
+use super::{Busiest, Utilization};
+use crate::{collector::End, traffic::Traffic};
+
+/// A node that was up for a smaller share of the phase is never the busiest one, because its rates say little.
+const SHORTEST_SHARE: f64 = 0.1;
+
+/// What one node took from a link or a CPU.
+struct Usage {
+    /// Bytes or nanoseconds.
+    amount: u64,
+    /// The time for which the resource was busy. `None` if it has no limit.
+    busy_seconds: Option<f64>,
+}
+
+/// Computes the block.
+pub(crate) fn finish(end: &End<'_>) -> Utilization {
+    let traffic = end.traffic;
+    let links = LinkRates::from_scenario(end.scenario);
+    let has_cpu = !end.capabilities.real_time && !end.scenario.cluster.cpu_per_packet.is_zero();
+    let mut packets_per_second_max = 0.0f64;
+    for (_, counters, seconds) in lasting_nodes(traffic) {
+        let packets = counters.packets + counters.packets_received;
+        packets_per_second_max = packets_per_second_max.max(packets as f64 / seconds);
+    }
+    Utilization {
+        uplink: busiest(traffic, |node, counters| links.uplink(node, counters)),
+        downlink: busiest(traffic, |node, counters| links.downlink(node, counters)),
+        cpu: busiest(traffic, |_, counters| Usage {
+            amount: counters.cpu_busy_ns,
+            busy_seconds: has_cpu.then(|| counters.cpu_busy_ns as f64 / 1e9),
+        }),
+        dropped_by_cpu: traffic.counters_by_node.iter().map(|counters| counters.cpu_drops).sum(),
+        packets_per_second_max,
+    }
+}
+
+/// The nodes that were up for long enough, with their counters and these seconds.
+fn lasting_nodes<'a>(traffic: &'a Traffic<'_>) -> impl Iterator<Item = (NodeId, &'a TrafficCounters, f64)> {
+    let shortest = traffic.seconds() * SHORTEST_SHARE;
+    let nodes = (0..).map(NodeId).zip(&traffic.counters_by_node).zip(&traffic.live_seconds);
+    nodes
+        .filter(move |&(_, &seconds)| seconds > shortest)
+        .map(|((node, counters), &seconds)| (node, counters, seconds))
+}
+
+/// The node whose resource was busy for the largest share of its time. `None` if no node has a limit.
+fn busiest(traffic: &Traffic<'_>, usage: impl Fn(NodeId, &TrafficCounters) -> Usage) -> Option<Busiest> {
+    let mut total_amount = 0.0;
+    let mut total_seconds = 0.0;
+    let mut fullest: Option<(NodeId, f64)> = None;
+    let mut its_rate = 0.0;
+    for (node, counters, seconds) in lasting_nodes(traffic) {
+        let Usage { amount, busy_seconds } = usage(node, counters);
+        total_amount += amount as f64;
+        total_seconds += seconds;
+        let Some(share) = busy_seconds.map(|busy| busy / seconds) else { continue };
+        if fullest.is_none_or(|(_, largest)| share > largest) {
+            fullest = Some((node, share));
+            its_rate = amount as f64 / seconds;
+        }
+    }
+    let (node, share) = fullest?;
+    let times_mean = if total_amount > 0.0 { its_rate * total_seconds / total_amount } else { 1.0 };
+    // Received bytes count when they enter the queue, and modelled acknowledgements pass no queue. So a share can exceed 1.
+    Some(Busiest { node: node.0, share: share.min(1.0), times_mean })
+}
+
+/// The limits of all links, in bits per second.
+struct LinkRates {
+    ip: IpVersion,
+    usual: Access,
+    groups: Vec<(NodeSet, Access)>,
+    /// By the number of the node. Empty without zones.
+    zone_by_node: Vec<u8>,
+    /// By the zones of the sender and of the receiver. A path with a rate is a link of its own at each sender.
+    paths: Vec<Vec<Option<u64>>>,
+}
+
+impl LinkRates {
+    fn from_scenario(scenario: &Scenario) -> Self {
+        let network = &scenario.network;
+        let groups = scenario.rates().map(|(nodes, [up, down])| {
+            (nodes, Access { up: up.bits_per_second, down: down.bits_per_second })
+        });
+        let zones = scenario.zones.len();
+        let mut paths = Vec::new();
+        for from in 0..zones {
+            paths
+                .push((0..zones).map(|to| scenario.network_between(from, to).rate.bits_per_second).collect());
+        }
+        Self {
+            ip: network.ip,
+            usual: Access { up: network.rate.bits_per_second, down: network.down.bits_per_second },
+            groups: groups.collect(),
+            zone_by_node: if zones > 0 { scenario.zone_of_nodes() } else { Vec::new() },
+            paths,
+        }
+    }
+
+    fn access(&self, node: NodeId) -> Access {
+        let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
+        group.map_or(self.usual, |(_, access)| *access)
+    }
+
+    /// The usage of the fullest link over which a node sends.
+    fn uplink(&self, node: NodeId, counters: &TrafficCounters) -> Usage {
+        let amount = counters.wire_bytes(self.ip);
+        let paths =
+            self.zone_by_node.get(node.index()).map_or(&[][..], |&zone| &self.paths[usize::from(zone)]);
+        let mut common_bytes = amount;
+        let mut busy_seconds = Vec::new();
+        for (zone, rate) in paths.iter().enumerate() {
+            let Some(rate) = *rate else { continue };
+            let bytes = counters.wire_bytes_to_zones.get(zone).copied().unwrap_or(0);
+            common_bytes = common_bytes.saturating_sub(bytes);
+            busy_seconds.push(seconds_on_link(bytes, rate));
+        }
+        busy_seconds.extend(self.access(node).up.map(|rate| seconds_on_link(common_bytes, rate)));
+        Usage { amount, busy_seconds: busy_seconds.into_iter().reduce(f64::max) }
+    }
+
+    fn downlink(&self, node: NodeId, counters: &TrafficCounters) -> Usage {
+        let amount = counters.wire_bytes_received;
+        Usage { amount, busy_seconds: self.access(node).down.map(|rate| seconds_on_link(amount, rate)) }
+    }
+}
+
+fn seconds_on_link(bytes: u64, bits_per_second: u64) -> f64 {
+    bytes as f64 * 8.0 / bits_per_second.max(1) as f64
+}
