@@ -29,8 +29,8 @@ impl Measurement for CpuTime {
         self.start() - begun
     }
 
-    fn add(&self, one: &Duration, other: &Duration) -> Duration {
-        *one + *other
+    fn add(&self, left: &Duration, right: &Duration) -> Duration {
+        *left + *right
     }
 
     fn zero(&self) -> Duration {

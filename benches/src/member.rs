@@ -1,4 +1,4 @@
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{net::Ipv4Addr, collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_node::{Body, Compression, Config, Hello, Message, Names, Node};
 use rumormill_protocol::{
@@ -128,8 +128,7 @@ impl BenchNode {
 }
 
 fn contact(number: u32) -> Contact {
-    let [.., high, low] = number.to_be_bytes();
-    Contact { id: NodeId(number), address: ([10, 0, high, low], 7_946).into() }
+    let ip = Ipv4Addr::from(10 << 24 | number & 0xffff); Contact { id: NodeId(number), address: (ip, 7_946).into() }
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use chitchat::{
     NodeState, ProtocolVersion, spawn_chitchat,
     transport::{ChannelTransport, RecvOutcome, SendOutcome, Socket, Transport},
 };
-use rumormill::{Command, Node};
+use rumormill::{UserCommand, NodeHandle};
 use tokio::{sync::mpsc, time::interval};
 
 /// In this time, nodes learn the interval between heartbeats. The interval that they assume at first then changes the mean by less than
@@ -38,7 +38,7 @@ fn main() {
     rumormill::run(BOOT, member);
 }
 
-async fn member(node: Node) {
+async fn member(node: NodeHandle) {
     let defaults = FailureDetectorConfig::default();
     let address = rumormill::address(node.id);
     let me = ChitchatId::new(format!("n{}", node.id), FIRST_START + u64::from(node.generation), address);
@@ -101,7 +101,7 @@ async fn member(node: Node) {
                 versions.iter_mut().for_each(|(writer, version)| follow(&node, &chitchat, writer, version));
             }
             command = node.command() => match command {
-                Command::Put { count, key, value } => {
+                UserCommand::Put { count, key, value } => {
                     let letter = |byte: &u8| char::from(LETTERS[usize::from(*byte) % LETTERS.len()]);
                     let mut chitchat = chitchat.lock().await;
                     let state = chitchat.self_node_state();
@@ -111,7 +111,7 @@ async fn member(node: Node) {
                     }
                 }
                 // chitchat has no goodbye.
-                Command::Leave => break,
+                UserCommand::Leave => break,
             }
         }
     }
@@ -127,7 +127,7 @@ fn count_of(writer: &ChitchatId, version: u64) -> u64 {
 }
 
 /// Reports the changes between two sets of live members.
-fn report(node: &Node, before: &BTreeMap<usize, u32>, now: &BTreeMap<usize, u32>) {
+fn report(node: &NodeHandle, before: &BTreeMap<usize, u32>, now: &BTreeMap<usize, u32>) {
     for (&member, &generation) in now.iter().filter(|(member, _)| **member != node.id) {
         if before.get(&member) != Some(&generation) {
             node.alive(member, generation);
@@ -137,7 +137,7 @@ fn report(node: &Node, before: &BTreeMap<usize, u32>, now: &BTreeMap<usize, u32>
 }
 
 /// Reports the writes that this node has got or lost since it had this version of the writer.
-fn follow(node: &Node, chitchat: &Chitchat, writer: &ChitchatId, version: &mut u64) {
+fn follow(node: &NodeHandle, chitchat: &Chitchat, writer: &ChitchatId, version: &mut u64) {
     let id = member_of(writer).0;
     let before = *version;
     *version = chitchat.node_state(writer).map_or(0, NodeState::max_version);
@@ -147,10 +147,10 @@ fn follow(node: &Node, chitchat: &Chitchat, writer: &ChitchatId, version: &mut u
 
 /// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes each message, and reports the length. So a
 /// datagram of rumormill has this length, and begins with the number of a message in `SENT`.
-struct Network(Node);
+struct Network(NodeHandle);
 
 struct NodeSocket {
-    node: Node,
+    node: NodeHandle,
     codec: Box<dyn Socket>,
 }
 

@@ -8,7 +8,7 @@
 //! }
 //!
 //! /// A node, from its start to its crash.
-//! async fn member(node: rumormill::Node) { ... }
+//! async fn member(node: rumormill::NodeHandle) { ... }
 //! ```
 //!
 //! Each node has a tokio runtime of its own, and all of them share one thread. This file replaces three functions of the C library: the
@@ -42,25 +42,25 @@ compile_error!("this file replaces functions of 64-bit Linux");
 
 /// The network of one node. It also reports what the node knows.
 #[derive(Clone)]
-pub struct Node {
+pub struct NodeHandle {
     pub id: usize,
     /// The number of earlier starts.
     pub generation: u32,
     /// The node joins the cluster through these nodes.
     pub seeds: Vec<usize>,
     packets: Arc<Queue<(usize, Vec<u8>)>>,
-    commands: Arc<Queue<Command>>,
+    commands: Arc<Queue<UserCommand>>,
 }
 
 /// An order of the user.
-pub enum Command {
-    /// Writes a value. The other nodes call [`Node::received`] or [`Node::applied`] with this node and `count` when they have it.
+pub enum UserCommand {
+    /// Writes a value. The other nodes call [`NodeHandle::received`] or [`NodeHandle::applied`] with this node and `count` when they have it.
     Put { count: u64, key: String, value: Vec<u8> },
     /// Says goodbye to the other nodes.
     Leave,
 }
 
-impl Node {
+impl NodeHandle {
     /// Sends a datagram. Results split the traffic by `cause`: probe, ack, news, delta, heartbeat, other and more.
     pub fn send(&self, to: usize, data: &[u8], cause: &str) {
         if to == self.id {
@@ -76,7 +76,7 @@ impl Node {
     }
 
     /// Waits for the next command.
-    pub async fn command(&self) -> Command {
+    pub async fn command(&self) -> UserCommand {
         self.commands.next().await
     }
 
@@ -150,7 +150,7 @@ pub fn lacks(word: &str) {
     println!("lacks {word}");
 }
 
-/// Reports that nodes call [`Node::lost`]. Call it before [`run`].
+/// Reports that nodes call [`NodeHandle::lost`]. Call it before [`run`].
 pub fn reports_lost() {
     println!("reports lost");
 }
@@ -201,7 +201,7 @@ const PROCESS_START: Duration = Duration::from_millis(100);
 
 /// A running node.
 struct Process {
-    node: Node,
+    node: NodeHandle,
     runtime: Runtime,
     starts: u64,
     /// The time of the next timer or input.
@@ -220,7 +220,7 @@ impl Process {
 
 /// Runs nodes until rumormill ends. `member` is a node, and a crash drops it with its runtime. Nodes that know each other first run for the
 /// duration `boot` in a cluster of their own, which they join through node 0.
-pub fn run<F>(boot: Duration, member: impl Fn(Node) -> F)
+pub fn run<F>(boot: Duration, member: impl Fn(NodeHandle) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -254,7 +254,7 @@ where
                     builder.enable_all().on_thread_unpark(|| WAITED.notify_waiters()).build().unwrap_or_else(
                         |error| fail(&format!("node {id} needs three file descriptors: {error}")),
                     );
-                let node = Node {
+                let node = NodeHandle {
                     id,
                     generation: number(generation) as u32,
                     seeds,
@@ -295,12 +295,12 @@ fn tell(nodes: &mut BTreeMap<usize, Process>, what: &str, id: &str, rest: &[&str
     let data = |index| BASE64_STANDARD.decode(rest.get(index).unwrap_or(&"")).expect("base64");
     match what {
         "packet" => process.node.packets.put((number(rest[0]) as usize, data(1))),
-        "put" => process.node.commands.put(Command::Put {
+        "put" => process.node.commands.put(UserCommand::Put {
             count: number(rest[0]),
             key: rest[1].to_owned(),
             value: data(2),
         }),
-        "leave" => process.node.commands.put(Command::Leave),
+        "leave" => process.node.commands.put(UserCommand::Leave),
         "pause" => process.is_paused = true,
         "resume" => {
             // Linux interrupts the wait for events of a process that continues. So tokio handles its timers before it reads packets.

@@ -60,7 +60,7 @@ struct Mine {
     values: BTreeMap<(NodeId, Key), Value>,
     /// The latest writes of this node, newest first. At most [`OWN_MAX`], so that they fit in one message.
     own: VecDeque<(u64, Key, Value)>,
-    outputs: VecDeque<Output<Told>>,
+    outputs: VecDeque<Output<Gossip>>,
 }
 
 const OWN_MAX: usize = 15;
@@ -68,7 +68,7 @@ const VALUES_MAX: usize = 1 << 20;
 
 impl Protocol for Mine {
     type Config = Duration;
-    type Message = Told;
+    type Message = Gossip;
 
     fn new(period: &Duration, start: &Start, _: Time) -> Self {
         let (members, values, own, outputs) = Default::default();
@@ -108,7 +108,7 @@ impl Protocol for Mine {
         self.outputs.extend((link == LinkEvent::Up).then_some(Output::Connect(peer)));
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, Told(writes): Told) {
+    fn handle_message(&mut self, now: Time, from: NodeId, Gossip(writes): Gossip) {
         let Some((status, _, heard)) = self.members.get_mut(&from) else { return };
         *heard = now;
         let is_news = mem::replace(status, Status::Alive) != Status::Alive;
@@ -121,7 +121,7 @@ impl Protocol for Mine {
         // After a pause, this node cannot tell whether its peers were silent. So it resets their times.
         let slept = now - due > self.period;
         self.next = Some(if slept { now } else { due } + self.period);
-        let told = Told(self.own.iter().rev().cloned().collect());
+        let gossip = Gossip(self.own.iter().rev().cloned().collect());
         for (&to, (status, _, heard)) in self.members.iter_mut().filter(|(id, _)| **id != self.start.me) {
             *heard = if slept { now } else { *heard };
             let (then, event) = match (*status, now - *heard) {
@@ -137,12 +137,12 @@ impl Protocol for Mine {
             self.outputs.extend(is_news.then_some(Output::Event(event)));
             let channel = Channel::Stream;
             let cause = Cause::Probe;
-            let message = told.clone();
+            let message = gossip.clone();
             self.outputs.push_back(Output::Send { to, channel, cause, message });
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Told>> {
+    fn poll_output(&mut self) -> Option<Output<Gossip>> {
         self.outputs.pop_front()
     }
 
@@ -188,9 +188,9 @@ impl View for Mine {
 
 /// A heartbeat with number, key and value of the latest writes.
 #[derive(Clone, Serialize, Deserialize)]
-struct Told(Vec<(u64, Key, Value)>);
+struct Gossip(Vec<(u64, Key, Value)>);
 
-impl SerdeMessage for Told {}
+impl SerdeMessage for Gossip {}
 
 #[cfg(test)]
 mod tests {

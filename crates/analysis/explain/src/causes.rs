@@ -29,13 +29,13 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, anomaly: &Ano
                 let change = if messages.len() > 1 { "if one of them arrives" } else { "if it arrives" };
                 (steps.add_message(messages[0].sent, &messages[0], lost(messages)), change.to_owned())
             }
-            ProvenCause::Apart(span, [one, other]) => {
-                let message = Transfer { from: *one, to: *other, sent: span.start, arrives: None };
-                let answer = Transfer { from: *other, to: *one, ..message };
+            ProvenCause::Apart(span, [node, peer]) => {
+                let message = Transfer { from: *node, to: *peer, sent: span.start, arrives: None };
+                let answer = Transfer { from: *peer, to: *node, ..message };
                 proof.messages = [message, answer].iter().map(|message| steps.arrow(message)).collect();
                 proof.lasts_us = Some((span.end - span.start).as_micros() as u64);
-                let text = format!("{one} and {other} lose their messages to each other");
-                (steps.add(span.start, *one, text), "if these arrive".to_owned())
+                let text = format!("{node} and {peer} lose their messages to each other");
+                (steps.add(span.start, *node, text), "if these arrive".to_owned())
             }
             ProvenCause::News(event, lasts) => {
                 let step = steps.add_opinion(seen, event);
@@ -56,7 +56,8 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, anomaly: &Ano
                 (add_put(steps, put), "without this".to_owned())
             }
             ProvenCause::Moment(number, put, later) => {
-                (proof.write, proof.later_us) = (Some(*number), Some(later.as_micros() as u64));
+                proof.write = Some(*number);
+                proof.later_us = Some(later.as_micros() as u64);
                 (add_put(steps, put), format!("if it does so {} s later", later.as_secs()))
             }
         };
@@ -112,12 +113,12 @@ fn lost(messages: &[Transfer]) -> String {
             None => String::new(),
         }
     };
-    let senders = list(|one| one.from);
-    let receivers = list(|one| one.to);
+    let senders = list(|transfer| transfer.from);
+    let receivers = list(|transfer| transfer.to);
     format!("{} messages from {senders} to {receivers} are lost", messages.len())
 }
 
-/// The opposite of the anomaly, which happens without a cause.
+/// The opposite of the anomaly. It happens if a cause is removed.
 fn otherwise(anomaly: &Anomaly) -> String {
     let Anomaly { kind, node, first, nodes, write, .. } = anomaly;
     let write = write.unwrap_or_default();

@@ -15,13 +15,13 @@ const WIDTH_OF_NODE: f64 = 40.0;
 
 /// Draws the story as a message diagram in SVG: one vertical line for each node, and an arrow for each message.
 /// It needs no colours.
-pub fn picture(story: &Story) -> String {
+pub fn chart(story: &Story) -> String {
     let mut nodes = story.nodes();
     nodes.truncate(NODES_MAX);
     nodes.sort_unstable();
     let width = WIDTH_OF_TEXT + WIDTH_OF_NODE * nodes.len().max(2) as f64;
     let column = |node: u32| {
-        let index = nodes.iter().position(|one| *one == node)?;
+        let index = nodes.iter().position(|shown| *shown == node)?;
         Some(WIDTH_OF_TEXT + WIDTH_OF_NODE * (index as f64 + 0.5))
     };
     let mut body = String::new();

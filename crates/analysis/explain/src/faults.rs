@@ -30,11 +30,11 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, (causes, otherwise): (&[Proven
             continue;
         }
         let hit = &fault.nodes;
-        let told = |node: &&NodeId| nodes.contains(node);
+        let is_in_story = |node: &&NodeId| nodes.contains(node);
         let enough = enough.map(Vec::as_slice);
-        let spared = enough.and_then(|enough| enough.iter().find(told).or(enough.first()));
-        let Some(&node) = spared.or(hit.iter().find(told)).or(hit.first()) else { continue };
-        let [begin, end] = sentences(fault, node, hit.len() - 1);
+        let spared = enough.and_then(|enough| enough.iter().find(is_in_story).or(enough.first()));
+        let Some(&node) = spared.or(hit.iter().find(is_in_story)).or(hit.first()) else { continue };
+        let FaultSentences { begin, end } = sentences(fault, node, hit.len() - 1);
         steps.add(begins, node, begin).proof = enough.map(|enough| Proof {
             text: format!("{}, {otherwise}", without(node, enough.len(), hit.len())),
             fault: Some(number),
@@ -58,28 +58,27 @@ fn without(node: NodeId, enough: usize, hit: usize) -> String {
     }
 }
 
-/// The begin and the end of a fault that hits a node and others. The end is empty if the story tells it anyway.
-fn sentences(fault: &PlannedFault, node: NodeId, others: usize) -> [String; 2] {
-    if let Some((node, others)) = smaller_side(fault) {
-        return [
-            format!("{node} cannot reach {others} others any more"),
-            format!("{node} reaches all others again"),
-        ];
-    }
-    let FaultWords { begins, ends, .. } = fault.kind.words();
-    [Some(begins), ends].map(|verb| match (verb, others) {
-        (None, _) => String::new(),
-        (Some(verb), 0) => format!("{node} {}", verb.one),
-        (Some(verb), 1) => format!("{node} and another node {}", verb.many),
-        (Some(verb), _) => format!("{node} and {others} other nodes {}", verb.many),
-    })
+/// The steps of a fault in a story.
+struct FaultSentences { begin: String,
+/// Empty if the story tells the end anyway.
+end: String }
+
+/// The begin and the end of a fault that hits a node and others.
+fn sentences(fault: &PlannedFault, node: NodeId, others: usize) -> FaultSentences {
+if let Some((node, others)) = smaller_side(fault) { return FaultSentences { begin: format!("{node} cannot reach {others} others any more"), end: format!("{node} reaches all others again") }; }
+let FaultWords { begins, ends, .. } = fault.kind.words();
+FaultSentences { begin: sentence(node, others, begins.one, begins.many), end: ends.map_or_else(String::new, |verb| sentence(node, others, verb.one, verb.many)) }
 }
+
+/// A node and this number of others, with the fitting form of a verb.
+fn sentence(node: NodeId, others: usize, singular: &str, plural: &str) -> String {
+match others { 0 => format!("{node} {singular}"), 1 => format!("{node} and another node {plural}"), _ => format!("{node} and {others} other nodes {plural}") } }
 
 /// The only node of one side of a partition between two groups, and the size of the other side.
 fn smaller_side(fault: &PlannedFault) -> Option<(NodeId, usize)> {
     let side = fault.apart.as_ref().filter(|_| fault.kind == FaultKind::Partition)?;
-    let (one, other): (Vec<NodeId>, Vec<NodeId>) = fault.nodes.iter().partition(|node| side.contains(node));
-    match (&one[..], &other[..]) {
+    let (inside, outside): (Vec<NodeId>, Vec<NodeId>) = fault.nodes.iter().partition(|node| side.contains(node));
+    match (&inside[..], &outside[..]) {
         ([node], others) | (others, [node]) => Some((*node, others.len())),
         _ => None,
     }

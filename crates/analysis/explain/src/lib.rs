@@ -1,7 +1,7 @@
 //! Tells why something went wrong in a simulated cluster.
 //!
 //! The same seed always gives the same run. So [`explain`] simulates a variant again, and records what happened. Then it repeats the run with
-//! small changes. If a change prevents the trouble, it shows a cause, and the story has the proof. All other steps only state what happened.
+//! small changes. If a change prevents the anomaly, it shows a cause, and the story has the proof. All other steps only state what happened.
 
 mod causes;
 mod chart;
@@ -17,11 +17,11 @@ mod writes;
 use std::{sync::Arc, time::Duration};
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
-use rumormill_metrics::{self as measure, Anomaly, AnomalyKind};
+use rumormill_metrics::{VariantResult, Anomaly, AnomalyKind};
 use rumormill_protocol::NodeId;
 use web_time::Instant;
 
-pub use chart::picture;
+pub use chart::chart;
 use proof::Causes;
 use story::Steps;
 pub use story::{Arrow, Proof, Step, Story};
@@ -42,7 +42,7 @@ pub enum Subject {
 }
 
 /// Simulates a variant again, and tells how this happened. Tests the causes of an anomaly for at most the time `tests`. Also returns the new
-/// metrics. Another version of the program can have others.
+/// result. It can differ if another version of the program made the first one.
 ///
 /// # Errors
 /// If the variant cannot run, or if the anomaly does not happen again.
@@ -52,7 +52,7 @@ pub fn explain(
     tests: Duration,
     registry: &Registry,
     progress: &mut dyn Progress,
-) -> Result<(Story, measure::VariantResult), Error> {
+) -> Result<(Story, VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
     let (result, _) = experiment.run(registry, &mut Noted { progress, trace: &trace })?;
@@ -64,7 +64,7 @@ pub fn explain(
         Subject::Anomaly(anomaly) => (anomaly.to_string(), vec![anomaly.node, anomaly.first]),
     };
     if let Subject::Anomaly(anomaly) = subject
-        && !metrics.anomalies.iter().any(|one| is_same(one, anomaly))
+        && !metrics.anomalies.iter().any(|repeated| is_same(repeated, anomaly))
     {
         let problem =
             "did not happen when this run was repeated: measure it again, and explain the new result";
@@ -115,7 +115,7 @@ pub fn explain(
 /// Whether a variant runs differently each time. Only a library can do that, and a changed run then proves nothing.
 fn differs(
     variant: &Variant,
-    metrics: &measure::VariantResult,
+    metrics: &VariantResult,
     registry: &Registry,
     progress: &mut dyn Progress,
 ) -> Result<bool, Error> {
@@ -128,6 +128,6 @@ fn differs(
 }
 
 /// Whether two runs have the same anomaly.
-fn is_same(one: &Anomaly, other: &Anomaly) -> bool {
-    (one.kind, one.node, one.first, one.write) == (other.kind, other.node, other.first, other.write)
+fn is_same(left: &Anomaly, right: &Anomaly) -> bool {
+    (left.kind, left.node, left.first, left.write) == (right.kind, right.node, right.first, right.write)
 }

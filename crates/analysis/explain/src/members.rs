@@ -35,7 +35,7 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
         let is_between = causes[0].at < event.at && event.at < death.at && !causes.contains(event);
         is_between
             && event.event == Event::Suspected(member)
-            && causes.iter().any(|one| Some(one.node) == from)
+            && causes.iter().any(|cause| Some(cause.node) == from)
     };
     if let Some(echo) = seen.opinions(member).find(is_echo) {
         steps.add_opinion(seen, echo);
@@ -84,7 +84,7 @@ pub(crate) fn crash(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
     }
     let text = match seen.between(unaware, member, crashed.at).count() {
         0 => format!("{unaware} sends nothing to {member} after the crash"),
-        asked => format!("{unaware} sends {member} {asked} messages after the crash, which nobody answers"),
+        count => format!("{unaware} sends {member} {count} messages after the crash, which nobody answers"),
     };
     steps.add(crashed.at, unaware, text);
     tell_slowdown(steps, seen, unaware);
@@ -185,7 +185,7 @@ pub(crate) fn tell_start(steps: &mut Steps, seen: &Seen, start: &NodeStart) {
 
 /// Tells if a node had stopped sending before a time.
 fn tell_gap(steps: &mut Steps, seen: &Seen, node: NodeId, until: Time) {
-    let all: Vec<Time> = seen.transfers.iter().filter(|one| one.from == node).map(|one| one.sent).collect();
+    let all: Vec<Time> = seen.transfers.iter().filter(|transfer| transfer.from == node).map(|transfer| transfer.sent).collect();
     let sent = &all[..all.partition_point(|sent| *sent <= until)];
     let &[first, .., last] = sent else { return };
     let usual = (last - first) / sent.len() as u32;
@@ -203,14 +203,14 @@ fn tell_gap(steps: &mut Steps, seen: &Seen, node: NodeId, until: Time) {
 fn tell_slowdown(steps: &mut Steps, seen: &Seen, node: NodeId) {
     let mut faults = seen.faults.iter().filter(|fault| fault.nodes.contains(&node));
     let Some((begins, ends)) =
-        faults.rfind(|fault| fault.lasts.is_some()).and_then(|one| Some((one.at, one.end()?)))
+        faults.rfind(|fault| fault.lasts.is_some()).and_then(|fault| Some((fault.at, fault.end()?)))
     else {
         return;
     };
     let begins = seen.time_of(begins);
     let ends = seen.time_of(ends);
     let rate = |span: Range<Time>| {
-        let sent = seen.transfers.iter().filter(|one| one.from == node && span.contains(&one.sent)).count();
+        let sent = seen.transfers.iter().filter(|transfer| transfer.from == node && span.contains(&transfer.sent)).count();
         sent as f64 / (span.end - span.start).as_secs_f64()
     };
     let first = seen.transfers.first().map_or(begins, |transfer| transfer.sent);
@@ -272,10 +272,10 @@ fn tell_deaf(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly, since: Time) {
     let mut deaf = BTreeSet::new();
     let mut messages = 0;
     let mut all = "";
-    for message in seen.transfers.iter().filter(|one| one.from == member && one.sent >= since) {
-        let (Some(arrives), to) = (message.arrives, message.to) else { continue };
+    for message in seen.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since) {
+        let Some(arrives) = message.arrives else { continue }; let to = message.to;
         messages += 1;
-        let (one, many) = match seen.opinion(to, member, seen.end) {
+        let (singular, plural) = match seen.opinion(to, member, seen.end) {
             Some(last) if is_bad(last.event) => ("still considers it dead", "still consider it dead"),
             // A node reports that a member is alive again, also if it has not missed it.
             Some(last) if last.at >= since => continue,
@@ -283,9 +283,9 @@ fn tell_deaf(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly, since: Time) {
             _ => ("does not notice its restart", "did not notice its restart"),
         };
         if deaf.insert(to) && deaf.len() <= DEAF_MAX {
-            let text = format!("{to} receives a message of {member}, and {one} until the end");
+            let text = format!("{to} receives a message of {member}, and {singular} until the end");
             steps.add_message(arrives, message, text);
-            all = many;
+            all = plural;
         }
     }
     if messages == 0 {

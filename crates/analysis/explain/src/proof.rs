@@ -1,9 +1,9 @@
-//! Finds causes. The run is repeated with one change, and must then show the opposite of the trouble, also in similar runs.
+//! Finds causes. The run is repeated with one change, and must then show the opposite of the anomaly, also in similar runs.
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_harness::{Change, Error, Interrupted, TimedEvent, Transfer, Variant};
-use rumormill_metrics::{self as measure, Anomaly, AnomalyKind};
+use rumormill_metrics::{VariantResult, Anomaly, AnomalyKind};
 use rumormill_protocol::{NodeId, Time};
 use web_time::Instant;
 
@@ -16,16 +16,16 @@ use crate::{
 
 /// The number of similar runs. In each, one other message is lost.
 const SIMILAR: usize = 6;
-/// The number of harmless changes of the same kind with which an important one must still prevent the trouble.
+/// The number of harmless changes of the same kind with which an important one must still prevent the anomaly.
 const HARMLESS: usize = 8;
 /// The largest number of faults, nodes of a fault, pairs of nodes and writes that are tested one by one.
 const SINGLES_MAX: usize = 20;
 /// The same for lost messages, and for messages with news.
 const LOST_MAX: usize = 400;
 const NEWS_MAX: usize = 40;
-/// If more pairs of nodes prevent the trouble, no single one is the cause.
+/// If more pairs of nodes prevent the anomaly, no single one is the cause.
 const PAIRS_MAX: usize = 3;
-/// If the loss of more than one in this number of news prevents the trouble, it is chance.
+/// If the loss of more than one in this number of news prevents the anomaly, it is chance.
 const COMMON: usize = 3;
 /// A faster write needs no cause.
 const SLOW: Duration = Duration::from_secs(1);
@@ -34,7 +34,7 @@ const TCP: Duration = Duration::from_secs(10);
 /// How much later a write could be made.
 const LATER: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(10), Duration::from_secs(60)];
 
-/// Something without which the trouble does not happen.
+/// Something without which the anomaly does not happen.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ProvenCause {
     /// The fault with this number in the plan. It is enough if it spares one of these nodes. Without nodes, it must spare several.
@@ -55,7 +55,7 @@ pub(crate) enum ProvenCause {
 #[derive(Default)]
 pub(crate) struct Causes {
     pub(crate) all: Vec<ProvenCause>,
-    /// The number of similar runs that have the trouble too, and of all.
+    /// The number of similar runs that have the anomaly too, and of all.
     pub(crate) similar: (usize, usize),
     /// The same for runs with other seeds.
     pub(crate) seeds: (usize, usize),
@@ -70,7 +70,7 @@ pub(crate) struct Causes {
 /// # Errors
 /// If a changed run fails.
 pub(crate) fn causes(
-    (seen, metrics): (&Seen, &measure::VariantResult),
+    (seen, metrics): (&Seen, &VariantResult),
     (variant, anomaly): (&Variant, &Anomaly),
     limit: (Instant, Interrupted),
 ) -> Result<Causes, Error> {
@@ -85,18 +85,18 @@ pub(crate) fn causes(
     let begin = first.filter(|first| *first < began).unwrap_or(seen.measured);
     let span = begin..death.map_or(seen.end, |death| death.at);
     let trials = Trials::new(with_writers(variant, seen), (anomaly, trouble), limit);
-    let mut search = Search { seen, anomaly, span, trials };
+    let mut search = CauseSearch { seen, anomaly, span, trials };
     let others = search.others();
     let all = others.len();
     let similar = (search.trials.compare(others)?, all);
     let faults = search.faults()?;
-    // If few similar runs have the trouble, a single run without it proves nothing.
+    // If few similar runs have the anomaly, a single run without it proves nothing.
     let messages = if 2 * similar.0 > all { search.messages(&faults)? } else { Vec::new() };
     let mut causes = search.likelier(faults, &messages)?;
     causes.extend(messages);
     let writes = search.writes(variant)?;
     causes.extend(search.likelier(writes, &[])?);
-    let Search { trials, .. } = search;
+    let CauseSearch { trials, .. } = search;
     Ok(Causes { all: causes, similar, seeds: trials.seeds(), is_short: trials.is_short, differs: false })
 }
 
@@ -124,16 +124,16 @@ fn puts(variant: &Variant, seen: &Seen) -> Vec<Vec<Put>> {
 }
 
 /// Changes one thing after the other.
-struct Search<'a> {
+struct CauseSearch<'a> {
     seen: &'a Seen,
     anomaly: &'a Anomaly,
-    /// From the first fault to the trouble.
+    /// From the first fault to the anomaly.
     span: Range<Time>,
     trials: Trials<'a>,
 }
 
-impl Search<'_> {
-    /// Faults that prevent the trouble when they are left out.
+impl CauseSearch<'_> {
+    /// Faults that prevent the anomaly when they are left out.
     fn faults(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let earlier = |number: &usize| self.seen.time_of(self.seen.faults[*number].at) < self.span.end;
         let numbers: Vec<usize> = (0..self.seen.faults.len()).filter(earlier).take(SINGLES_MAX).collect();
@@ -150,9 +150,9 @@ impl Search<'_> {
     /// Messages that matter. If faults matter, these are only messages that they disturb.
     fn messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
         let all =
-            self.seen.transfers.iter().filter(|one| one.arrives.is_none() && self.span.contains(&one.sent));
+            self.seen.transfers.iter().filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent));
         let (by_fault, by_chance): (Vec<Transfer>, Vec<Transfer>) =
-            all.partition(|one| faults.iter().any(|fault| self.disturbs(fault, one)));
+            all.partition(|transfer| faults.iter().any(|fault| self.disturbs(fault, transfer)));
         let lost = if by_fault.is_empty() { by_chance } else { by_fault };
         let enough = self.single(&lost)?;
         let mut found = match enough.is_empty() {
@@ -163,9 +163,9 @@ impl Search<'_> {
         Ok(found)
     }
 
-    /// The lost messages that prevent the trouble if they arrive alone.
+    /// The lost messages that prevent the anomaly if they arrive alone.
     fn single(&mut self, lost: &[Transfer]) -> Result<Vec<Transfer>, Error> {
-        let arrive = |group: &Vec<Transfer>| group.iter().map(|one| packet(one, true)).collect();
+        let arrive = |group: &Vec<Transfer>| group.iter().map(|transfer| packet(transfer, true)).collect();
         let all = if (1..=LOST_MAX).contains(&lost.len()) { vec![lost.to_vec()] } else { Vec::new() };
         let mut groups = self.trials.preventing(all, arrive)?;
         let mut single = Vec::new();
@@ -173,49 +173,49 @@ impl Search<'_> {
             let mut halves = Vec::new();
             for group in groups {
                 match group.split_at(group.len() / 2) {
-                    ([], one) => single.push(one[0]),
-                    (one, other) => halves.extend([one.to_vec(), other.to_vec()]),
+                    ([], half) => single.push(half[0]),
+                    (left, right) => halves.extend([left.to_vec(), right.to_vec()]),
                 }
             }
             groups = self.trials.preventing(halves, arrive)?;
         }
-        single.sort_by_key(|one| (one.sent, one.to));
+        single.sort_by_key(|transfer| (transfer.sent, transfer.to));
         let found = single.len();
         // If most messages would help, it is only chance.
         if lost.len() > SINGLES_MAX && 2 * found > lost.len() {
             return Ok(Vec::new());
         }
-        let sure = self.sure(lost, single, |one| vec![packet(one, true)])?;
+        let sure = self.sure(lost, single, |transfer| vec![packet(transfer, true)])?;
         // If most of them helped only by chance, the others may have done so too.
         Ok(if 2 * sure.len() > found { sure } else { Vec::new() })
     }
 
-    /// The important ones of these things: their changes also prevent the trouble beside harmless changes, and in similar runs.
+    /// The important ones of these things: their changes also prevent the anomaly beside harmless changes, and in similar runs.
     fn sure<T: Clone + PartialEq>(
         &mut self,
         all: &[T],
         mut important: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
-        let harmless: Vec<_> = all.iter().filter(|one| !important.contains(one)).collect();
+        let harmless: Vec<_> = all.iter().filter(|candidate| !important.contains(candidate)).collect();
         for other in harmless.iter().step_by(harmless.len().div_ceil(HARMLESS).max(1)) {
-            important = self.trials.preventing(important, |one| [change(one), change(other)].concat())?;
+            important = self.trials.preventing(important, |candidate| [change(candidate), change(other)].concat())?;
         }
         self.trials.confirmed(important, change)
     }
 
-    /// Pairs of nodes that prevent the trouble if they reach each other. A single message is not enough if its answer is lost.
+    /// Pairs of nodes that prevent the anomaly if they reach each other. A single message is not enough if its answer is lost.
     fn pairs(&mut self, lost: &[Transfer]) -> Result<Vec<ProvenCause>, Error> {
         let mut pairs = BTreeMap::new();
-        for one in lost {
-            pairs.entry([one.from.min(one.to), one.from.max(one.to)]).or_insert(one.sent);
+        for transfer in lost {
+            pairs.entry([transfer.from.min(transfer.to), transfer.from.max(transfer.to)]).or_insert(transfer.sent);
         }
         let mut pairs: Vec<_> = pairs.into_iter().collect();
         pairs.sort_by_key(|(pair, _)| pair.iter().filter(|node| !self.is_named(**node)).count());
         pairs.truncate(SINGLES_MAX);
         let end = self.span.end;
-        let open = |&([one, other], since): &([NodeId; 2], Time)| {
-            let open = [(one, other), (other, one)];
+        let open = |&([node, peer], since): &([NodeId; 2], Time)| {
+            let open = [(node, peer), (peer, node)];
             open.map(|(from, to)| Change::Packets { from, to, sent: since..end, arrive: true }).into()
         };
         let enough = self.trials.preventing(pairs.clone(), open)?;
@@ -226,7 +226,7 @@ impl Search<'_> {
         Ok(sure.into_iter().map(|(pair, since)| ProvenCause::Apart(since..end, pair)).collect())
     }
 
-    /// Messages that changed an opinion, and that prevent the trouble if they are lost.
+    /// Messages that changed an opinion, and that prevent the anomaly if they are lost.
     fn news(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let nodes = members::involved(self.seen, self.anomaly);
         let mut news: Vec<TimedEvent> = Vec::new();
@@ -250,7 +250,7 @@ impl Search<'_> {
                 vec![Change::Packets { from, to: event.node, sent, arrive: false }]
             };
             let enough = self.trials.preventing(news.clone(), lose)?;
-            // If many such changes prevent the trouble, it is only chance.
+            // If many such changes prevent the anomaly, it is only chance.
             if COMMON * enough.len() > news.len() {
                 continue;
             }
@@ -261,7 +261,7 @@ impl Search<'_> {
         Ok(found)
     }
 
-    /// Other writes that prevent the trouble when they are left out, and the moment of the lost write itself.
+    /// Other writes that prevent the anomaly when they are left out, and the moment of the lost write itself.
     fn writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
         let mut own = Vec::new();
         let mut others = Vec::new();
@@ -296,7 +296,7 @@ impl Search<'_> {
         let mut kept = Vec::new();
         for cause in causes {
             let is_proven = messages.iter().any(|message| match message {
-                ProvenCause::Lost(all) => all.iter().all(|one| self.disturbs(&cause, one)),
+                ProvenCause::Lost(all) => all.iter().all(|transfer| self.disturbs(&cause, transfer)),
                 _ => false,
             });
             let change = match cause {
@@ -313,16 +313,16 @@ impl Search<'_> {
         Ok(kept)
     }
 
-    /// Losses of single messages between the first fault and the trouble. If possible, nodes sent them that the anomaly does not name.
+    /// Losses of single messages between the first fault and the anomaly. If possible, nodes sent them that the anomaly does not name.
     fn others(&self) -> Vec<Change> {
         let all =
-            self.seen.transfers.iter().filter(|one| one.arrives.is_some() && self.span.contains(&one.sent));
-        let named = |one: &Transfer| [one.from, one.to].iter().filter(|node| self.is_named(**node)).count();
+            self.seen.transfers.iter().filter(|transfer| transfer.arrives.is_some() && self.span.contains(&transfer.sent));
+        let named = |transfer: &Transfer| [transfer.from, transfer.to].iter().filter(|node| self.is_named(**node)).count();
         let least = all.clone().map(named).min();
-        let others: Vec<_> = all.filter(|one| Some(named(one)) == least).collect();
+        let others: Vec<_> = all.filter(|transfer| Some(named(transfer)) == least).collect();
         // Losses at the same time would change the same things.
         let step = others.len().div_ceil(SIMILAR).max(1);
-        others.into_iter().step_by(step).map(|one| packet(one, false)).collect()
+        others.into_iter().step_by(step).map(|transfer| packet(transfer, false)).collect()
     }
 
     fn is_named(&self, node: NodeId) -> bool {
@@ -330,12 +330,12 @@ impl Search<'_> {
     }
 
     /// Whether a fault disturbs the network of a message.
-    fn disturbs(&self, cause: &ProvenCause, one: &Transfer) -> bool {
+    fn disturbs(&self, cause: &ProvenCause, transfer: &Transfer) -> bool {
         let ProvenCause::Fault(number, _) = cause else { return false };
         let fault = &self.seen.faults[*number];
         let begins = self.seen.time_of(fault.at);
-        let is_hit = |node: &NodeId| fault.disturbs(*node, one.sent - begins, Duration::ZERO);
-        fault.kind.divides() && one.sent >= begins && [one.from, one.to].iter().any(is_hit)
+        let is_hit = |node: &NodeId| fault.disturbs(*node, transfer.sent - begins, Duration::ZERO);
+        fault.kind.divides() && transfer.sent >= begins && [transfer.from, transfer.to].iter().any(is_hit)
     }
 }
 
@@ -345,6 +345,6 @@ const fn without(number: usize, spares: Option<NodeId>) -> Change {
 }
 
 /// A message arrives, or it is lost.
-fn packet(one: &Transfer, arrive: bool) -> Change {
-    Change::Packets { from: one.from, to: one.to, sent: one.sent..Time(one.sent.0 + 1), arrive }
+fn packet(transfer: &Transfer, arrive: bool) -> Change {
+    Change::Packets { from: transfer.from, to: transfer.to, sent: transfer.sent..Time(transfer.sent.0 + 1), arrive }
 }

@@ -190,9 +190,9 @@ impl Observer for Trace {
     fn advanced(&self, now: Time, cluster: &mut dyn Cluster) {
         let mut recorded = self.lock();
         recorded.now = now;
-        cluster.drain_transfers(&mut |one| {
-            if one.arrives.is_none() || self.followed.contains(one.from) || self.followed.contains(one.to) {
-                recorded.transfers.push(one);
+        cluster.drain_transfers(&mut |transfer| {
+            if transfer.arrives.is_none() || self.followed.contains(transfer.from) || self.followed.contains(transfer.to) {
+                recorded.transfers.push(transfer);
             }
         });
     }

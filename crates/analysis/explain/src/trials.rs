@@ -1,4 +1,4 @@
-//! Repeats the run with changes, and asks each time whether the trouble is still there.
+//! Repeats the run with changes, and asks each time whether the anomaly is still there.
 
 use std::{ops::Range, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::{
     trouble::Trouble,
 };
 
-/// If all similar runs have the trouble, this number of them confirms that a message matters.
+/// If all similar runs have the anomaly, this number of them confirms that a message matters.
 const CONFIRMED: usize = 4;
 /// A run without a fault has other random choices. So it is compared with this number of other seeds, until chance is excluded.
 const SEEDS: [u64; 3] = [5, 10, 20];
@@ -25,9 +25,9 @@ pub(crate) struct Trials<'a> {
     trouble: Trouble<'a>,
     limit: TrialLimit,
     threads: usize,
-    /// Losses of messages that do not prevent the trouble.
+    /// Losses of messages that do not prevent the anomaly.
     similar: Vec<Change>,
-    /// For other seeds, whether the run has similar trouble.
+    /// For other seeds, whether the run has a similar anomaly.
     usual: Vec<bool>,
     /// Whether the time was too short for a run.
     pub(crate) is_short: bool,
@@ -46,7 +46,7 @@ impl<'a> Trials<'a> {
         Self { variant, anomaly, trouble, limit, threads, similar, usual, is_short: false }
     }
 
-    /// Finds similar runs: each has one of these changes, which have nothing to do with the trouble. Returns how many have it too.
+    /// Finds similar runs: each has one of these changes, which have nothing to do with the anomaly. Returns how many have it too.
     pub(crate) fn compare(&mut self, others: Vec<Change>) -> Result<usize, Error> {
         let prevented = self.preventing(others.clone(), |other| vec![other.clone()])?;
         self.similar = others.into_iter().filter(|other| !prevented.contains(other)).collect();
@@ -57,7 +57,7 @@ impl<'a> Trials<'a> {
         Ok(same)
     }
 
-    /// Those of these things whose changes prevent the trouble.
+    /// Those of these things whose changes prevent the anomaly.
     pub(crate) fn preventing<T>(
         &mut self,
         all: Vec<T>,
@@ -70,11 +70,11 @@ impl<'a> Trials<'a> {
             .into_iter()
             .zip(prevented)
             .filter(|(_, prevented)| *prevented == Some(true))
-            .map(|(one, _)| one)
+            .map(|(candidate, _)| candidate)
             .collect())
     }
 
-    /// Those of these things whose small changes also prevent the trouble in similar runs.
+    /// Those of these things whose small changes also prevent the anomaly in similar runs.
     pub(crate) fn confirmed<T>(
         &mut self,
         all: Vec<T>,
@@ -82,7 +82,7 @@ impl<'a> Trials<'a> {
     ) -> Result<Vec<T>, Error> {
         let mut sure = all;
         for other in self.similar.clone() {
-            sure = self.preventing(sure, |one| [change(one), vec![other.clone()]].concat())?;
+            sure = self.preventing(sure, |candidate| [change(candidate), vec![other.clone()]].concat())?;
         }
         Ok(sure)
     }
@@ -112,7 +112,7 @@ impl<'a> Trials<'a> {
         (same as usize, all as usize)
     }
 
-    /// For each of these other seeds, whether the run with changes has similar trouble.
+    /// For each of these other seeds, whether the run with changes has a similar anomaly.
     fn troubled(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<bool>, Error> {
         let seeds: Vec<u64> = seeds.collect();
         let runs = at_once(self.threads, seeds.len(), |number| self.repeat(changes, seeds[number] + 1));
@@ -126,7 +126,7 @@ impl<'a> Trials<'a> {
         Ok(runs)
     }
 
-    /// Repeats the run with changes. Returns whether they prevent the trouble, or, with another seed than 0, whether there is similar trouble.
+    /// Repeats the run with changes. Returns whether they prevent the anomaly, or, with another seed than 0, whether there is a similar anomaly.
     /// `None` if the time was too short.
     fn repeat(&self, changes: &[Change], seed: u64) -> Result<Option<bool>, Error> {
         if self.limit.interrupted() {
@@ -157,7 +157,7 @@ impl<'a> Trials<'a> {
     }
 }
 
-/// The number of runs with trouble, and of all.
+/// The number of runs with the anomaly, and of all.
 fn hits(runs: &[bool]) -> (u64, u64) {
     (runs.iter().filter(|run| **run).count() as u64, runs.len() as u64)
 }

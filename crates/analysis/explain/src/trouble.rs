@@ -1,4 +1,4 @@
-//! How to see whether a repeated run has the same trouble.
+//! Decides whether a repeated run has the same anomaly.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use crate::trace::{Seen, StartKind, is_bad};
 
-/// An anomaly, and what the run with it looks like.
+/// An anomaly, and the recorded run that has it.
 #[derive(Clone, Copy)]
 pub(crate) struct Trouble<'a> {
     anomaly: &'a Anomaly,
@@ -17,26 +17,32 @@ pub(crate) struct Trouble<'a> {
     at_us: i64,
     /// How many earlier writes the writer makes at the same time.
     place: usize,
-    /// The number of nodes that got the write, and how long the last one waited for it.
-    reached: (usize, Option<Duration>),
-}
+    reached: Reach }
+
+/// How far a write has spread.
+#[derive(Clone, Copy, Default)]
+struct Reach {
+/// The number of nodes that got it.
+nodes: usize,
+/// How long the last one waited for it.
+took: Option<Duration> }
 
 impl<'a> Trouble<'a> {
     pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a Seen) -> Self {
         let number = anomaly.write.unwrap_or_default();
         let earlier = seen.puts_at(anomaly.node, anomaly.at_us).filter(|put| put.number < number);
         let place = earlier.count();
-        let mut trouble = Self { anomaly, seen, at_us: anomaly.at_us, place, reached: (0, None) };
+        let mut trouble = Self { anomaly, seen, at_us: anomaly.at_us, place, reached: Reach::default() };
         trouble.reached = trouble.reach(seen);
         trouble
     }
 
     /// How long the last node waited for the write.
     pub(crate) fn took(&self) -> Duration {
-        self.reached.1.unwrap_or_default()
+        self.reached.took.unwrap_or_default()
     }
 
-    /// The same trouble in a run with these changes. A write can be made later.
+    /// The same anomaly in a run with these changes. A write can be made later.
     pub(crate) fn after(&self, changes: &[Change]) -> Self {
         let later = changes.iter().find_map(|change| match change {
             Change::Write { later, .. } => *later,
@@ -45,19 +51,19 @@ impl<'a> Trouble<'a> {
         Self { at_us: self.at_us + later.map_or(0, |later| later.as_micros() as i64), ..*self }
     }
 
-    /// Whether a run shows the opposite of the trouble. That its result does not name the trouble is not enough.
+    /// Whether a run shows the opposite of the anomaly. That its result does not name the anomaly is not enough.
     pub(crate) fn is_prevented(&self, seen: &Seen, metrics: &VariantResult) -> bool {
         let Anomaly { kind, node, first, nodes, .. } = *self.anomaly;
         let node = NodeId(node);
         let first = NodeId(first);
         let has = |kind, node: Option<NodeId>| {
-            metrics.anomalies.iter().any(|one| one.kind == kind && node.is_none_or(|node| one.node == node.0))
+            metrics.anomalies.iter().any(|anomaly| anomaly.kind == kind && node.is_none_or(|node| anomaly.node == node.0))
         };
         // In a silent cluster, nothing else can go wrong.
         let is_prevented = match kind {
             AnomalyKind::Silence => true,
             AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown => {
-                let mut starts = seen.starts.iter().filter(|one| one.node == node && one.at > seen.measured);
+                let mut starts = seen.starts.iter().filter(|start| start.node == node && start.at > seen.measured);
                 starts.any(|start| matches!(start.kind, StartKind::Joins(_))) && !has(kind, Some(node))
             }
             AnomalyKind::RestartMissing => {
@@ -75,21 +81,21 @@ impl<'a> Trouble<'a> {
             AnomalyKind::MissingWrite => {
                 let arrivals = self.write(seen).map_or(Vec::new(), |(_, _, arrivals)| arrivals);
                 let has_arrived = arrivals.iter().any(|event| event.node == first);
-                has_arrived && arrivals.len() >= self.reached.0 + nodes as usize
+                has_arrived && arrivals.len() >= self.reached.nodes + nodes as usize
             }
             AnomalyKind::LostWrite => {
-                let write = self.write(seen).filter(|(_, _, arrivals)| arrivals.len() >= self.reached.0);
+                let write = self.write(seen).filter(|(_, _, arrivals)| arrivals.len() >= self.reached.nodes);
                 write.is_some_and(|(_, write, _)| seen.losses(write).next().is_none())
             }
             AnomalyKind::SlowestWrite => {
-                let (nodes, took) = self.reach(seen);
-                nodes >= self.reached.0 && halves(took, self.reached.1)
+                let Reach { nodes, took } = self.reach(seen);
+                nodes >= self.reached.nodes && halves(took, self.reached.took)
             }
         };
         is_prevented && !has(AnomalyKind::Silence, None)
     }
 
-    /// Whether a run with another seed has similar trouble. If there are several faults, the same ones must hit its nodes.
+    /// Whether a run with another seed has a similar anomaly. If there are several faults, the same ones must hit its nodes.
     pub(crate) fn is_similar(&self, seen: &Seen, metrics: &VariantResult) -> bool {
         let &Anomaly { kind, node, first, write, .. } = self.anomaly;
         if matches!(kind, AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing) {
@@ -97,23 +103,23 @@ impl<'a> Trouble<'a> {
         }
         // With several faults, each can have its own consequences.
         let faults = if self.seen.faults.len() > 1 { &self.seen.faults[..] } else { &[] };
-        let is_like = |one: u32, other: u32| {
-            let [one, other] = [one, other].map(NodeId);
-            faults.iter().all(|fault| fault.nodes.contains(&one) == fault.nodes.contains(&other))
+        let is_like = |left: u32, right: u32| {
+            
+            faults.iter().all(|fault| fault.nodes.contains(&NodeId(left)) == fault.nodes.contains(&NodeId(right)))
         };
         metrics.anomalies.iter().any(|other| {
             let is_same_kind = other.kind == kind || other.kind.is_death() && kind.is_death();
             let mut pairs = [(other.node, other.first), (other.first, other.node)].into_iter();
             // In another run, a healthy node can declare the other one dead first.
-            let are_alike = pairs.any(|(one, two)| is_like(one, node) && is_like(two, first));
+            let are_alike = pairs.any(|(left, right)| is_like(left, node) && is_like(right, first));
             is_same_kind && are_alike && (write.is_none() || other.at_us == self.at_us)
         })
     }
 
     /// The number of nodes that get the write, and how long the last one waits for it.
-    fn reach(&self, seen: &Seen) -> (usize, Option<Duration>) {
-        let Some((made, _, arrivals)) = self.write(seen) else { return (0, None) };
-        (arrivals.len(), arrivals.last().map(|last| last.at.since(made)))
+    fn reach(&self, seen: &Seen) -> Reach {
+        let Some((made, _, arrivals)) = self.write(seen) else { return Reach::default() };
+        Reach { nodes: arrivals.len(), took: arrivals.last().map(|last| last.at.since(made)) }
     }
 
     /// When a run made the write, its ID, and its arrivals. The number of the write can differ.

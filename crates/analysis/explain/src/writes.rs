@@ -149,9 +149,9 @@ fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], nu
     let mut level = vec![writer];
     while !level.is_empty() {
         let children_of = |node: NodeId| {
-            let of_node =
-                arrivals.iter().filter(move |event| event.delivery.is_some_and(|one| one.from == node));
-            of_node.map(|event| event.node).collect::<Vec<_>>()
+            let forwarded =
+                arrivals.iter().filter(move |event| event.delivery.is_some_and(|delivery| delivery.from == node));
+            forwarded.map(|event| event.node).collect::<Vec<_>>()
         };
         let branches: Vec<(NodeId, Vec<NodeId>)> =
             level.iter().map(|&node| (node, children_of(node))).collect();
@@ -180,7 +180,7 @@ pub(crate) fn slowest(steps: &mut Steps, seen: &Seen, number: u64) {
     while let Some(arrival) = next.filter(|arrival| nodes.insert(arrival.node)) {
         tell_arrival(steps, seen, arrival, number);
         let from = arrival.delivery.map(|delivery| delivery.from);
-        next = arrivals.iter().find(|one| Some(one.node) == from);
+        next = arrivals.iter().find(|arrival| Some(arrival.node) == from);
     }
 }
 

@@ -17,7 +17,7 @@ use crate::{Gate, Programs, advice, copy::Copies, faults, version::Version};
 const COMMENT: &str = "comment.md";
 
 /// The file with the same comparison as a chart.
-const PICTURE: &str = "comparison.svg";
+const CHART: &str = "comparison.svg";
 
 /// The smallest number of runs of each version that shows how much they differ by chance.
 const RUNS_LEAST: usize = 3;
@@ -85,8 +85,8 @@ impl Gate {
         let mut new = Version::new("new", &programs.new, protocol, &copies)?;
         let began = Instant::now();
         let within = self.duration_max();
-        let of_runs = if self.hunt { within / PART_OF_RUNS } else { within };
-        let growths = repeat(self, &home.builder, &mut old, &mut new, of_runs, say)?;
+        let runs_within = if self.hunt { within / PART_OF_RUNS } else { within };
+        let growths = repeat(self, &home.builder, &mut old, &mut new, runs_within, say)?;
         let obstacle = obstacle(&growths, &old, &new);
         let mut findings = Findings { growths, broken: broken(self, &new.runs), obstacle };
         if self.hunt {
@@ -109,27 +109,27 @@ impl Gate {
 
 /// Runs both versions in turn until all metrics are decided, or the time is over.
 fn repeat(
-    asked: &Gate,
+    gate: &Gate,
     home: &RunDirectory,
     old: &mut Version,
     new: &mut Version,
     within: Duration,
     say: &mut dyn FnMut(&str),
 ) -> Result<Vec<Growth>, Error> {
-    let counted = CountedRuns::new(&asked.limits, &asked.only);
-    let is_simulated = asked.is_simulated();
+    let counted = CountedRuns::new(&gate.limits, &gate.only);
+    let is_simulated = gate.is_simulated();
     let began = Instant::now();
     let least = if is_simulated { SIMULATED_LEAST } else { RUNS_LEAST };
     loop {
         let before = began.elapsed();
         if is_simulated {
             // A busy machine does not change virtual time.
-            let of_new = new.start(asked, home);
-            let of_old = old.start(asked, home);
+            let new_run = new.start(gate, home);
+            let old_run = old.start(gate, home);
             // Both must end, even if one fails or does not start.
             let ended = [
-                of_new.and_then(|run| new.finish(asked, run, home)),
-                of_old.and_then(|run| old.finish(asked, run, home)),
+                new_run.and_then(|run| new.finish(gate, run, home)),
+                old_run.and_then(|run| old.finish(gate, run, home)),
             ];
             ended.into_iter().collect::<Result<(), Error>>()?;
         } else {
@@ -137,8 +137,8 @@ fn repeat(
             let new_is_first = new.runs.len().is_multiple_of(2);
             let order = if new_is_first { [&mut *new, &mut *old] } else { [&mut *old, &mut *new] };
             for version in order {
-                let run = version.start(asked, home)?;
-                version.finish(asked, run, home)?;
+                let run = version.start(gate, home)?;
+                version.finish(gate, run, home)?;
             }
         }
         let runs = new.runs.len();
@@ -170,9 +170,9 @@ fn repeat(
 }
 
 /// Explains the limits for values, such as `detection <= 15s`, that more than half of the runs exceed.
-fn broken(asked: &Gate, runs: &[RunResult]) -> Vec<String> {
+fn broken(gate: &Gate, runs: &[RunResult]) -> Vec<String> {
     let mut sentences = Vec::new();
-    for limit in asked.value_limits() {
+    for limit in gate.value_limits() {
         let variants = runs.iter().flat_map(|run| &run.variants);
         let mut broken: Vec<String> = variants.filter_map(|variant| limit.broken_by(variant, None)).collect();
         if 2 * broken.len() > runs.len() {
@@ -184,7 +184,7 @@ fn broken(asked: &Gate, runs: &[RunResult]) -> Vec<String> {
 
 /// Writes the files, and moves them to their place.
 fn finish(
-    asked: &Gate,
+    gate: &Gate,
     findings: &Findings,
     old: &Version,
     new: &Version,
@@ -195,12 +195,12 @@ fn finish(
     for version in [old, new] {
         home.builder.within(version.name)?.write_all(version.index().exports())?;
     }
-    let command = advice::command(asked, growths, old, new, home.path());
-    let inside = advice::command(asked, growths, old, new, Path::new(""));
+    let command = advice::command(gate, growths, old, new, home.path());
+    let inside = advice::command(gate, growths, old, new, Path::new(""));
     let versions = Versions { growths, broken, runs: old.runs.len(), command: &command, obstacle };
     // The comment is read where the results are an archive of their own.
     home.builder.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
-    home.builder.write(PICTURE, versions.picture().as_bytes())?;
+    home.builder.write(CHART, versions.picture().as_bytes())?;
     home.finish()?;
     let verdict = match obstacle {
         _ if versions.is_worse() => GateVerdict::Worse,

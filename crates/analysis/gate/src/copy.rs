@@ -54,13 +54,13 @@ impl Copies {
     pub(crate) fn add(&self, version: &str, program: &Path) -> Result<PathBuf, Error> {
         let bad = |error| unusable(&program.display().to_string(), &error);
         let program = program.canonicalize().map_err(bad)?;
-        let (Some(here), Some(name)) = (program.parent(), program.file_name()) else {
+        let Some((here, name)) = program.parent().zip(program.file_name()) else {
             return Err(Error::BadInput(format!("{} is no file", program.display())));
         };
         let to = self.directory.path().join(version);
         fs::create_dir(&to).map_err(|error| failed(&to, &error))?;
         let copied = if is_recipe(&program) {
-            Tree::new(here, &program, &self.results).and_then(|tree| tree.copy(Path::new(""), &to))
+            RecipeDirectory::new(here, &program, &self.results).and_then(|tree| tree.copy(Path::new(""), &to))
         } else {
             fs::copy(&program, to.join(name)).map(drop)
         };
@@ -70,7 +70,7 @@ impl Copies {
 }
 
 /// The directory of a recipe.
-struct Tree<'a> {
+struct RecipeDirectory<'a> {
     here: &'a Path,
     /// Paths that the copy shares with the original, because they can be large: those that git ignores, and the results.
     shared: BTreeSet<PathBuf>,
@@ -80,7 +80,7 @@ struct Tree<'a> {
     named: Vec<PathBuf>,
 }
 
-impl<'a> Tree<'a> {
+impl<'a> RecipeDirectory<'a> {
     fn new(here: &'a Path, recipe: &Path, results: &Path) -> io::Result<Self> {
         let mut named: Vec<PathBuf> = recipe.file_name().map(PathBuf::from).into_iter().collect();
         let text = fs::read_to_string(recipe)?;

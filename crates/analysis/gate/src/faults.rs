@@ -8,7 +8,7 @@ use std::{
 };
 
 use rumormill_harness::Error;
-use rumormill_hunt::{regressions, trials};
+use rumormill_hunt::{VersionTrial, regressions, trials};
 use rumormill_metrics::VariantResult;
 use rumormill_sweep::files::{
     NewDirectory, RunDirectory, failed,
@@ -36,13 +36,13 @@ pub(crate) struct ComparedFaults {
 
 /// Tests both versions with one fault after the other, until the time is over. Writes scenarios that show what is worse.
 pub(crate) fn compare(
-    asked: &Gate,
+    gate: &Gate,
     old: &Version,
     new: &Version,
     home: &NewDirectory,
     until: Instant,
 ) -> Result<ComparedFaults, Error> {
-    let mut conditions = asked.built_in.builder();
+    let mut conditions = gate.built_in.builder();
     conditions.set("name=fault")?;
     conditions.set("on=sim")?;
     let scratch = tempfile::tempdir().map_err(|error| failed("cannot make a temporary directory", &error))?;
@@ -57,26 +57,15 @@ pub(crate) fn compare(
         scratch.write(&file, trial.file.as_bytes())?;
         let file = scratch.path().join(file);
         // Both versions run at the same time, because a busy machine does not change virtual time.
-        let mut runs = Vec::new();
-        for version in [old, new] {
-            let place = scratch.path().join(format!("{number}-{}", version.name));
-            runs.push((version, start(asked, version, &file, &place)?, place));
-        }
-        let mut ended = Vec::new();
-        for (version, mut run, place) in runs {
-            ended.push((version, wait(&mut run, version.name, Some(until), &asked.interrupted)?, place));
-        }
-        asked.check_interruption()?;
-        if Instant::now() >= until {
-            break;
-        }
-        let mut finished = Vec::new();
-        for (version, status, place) in ended {
-            let results = results(&place).ok_or_else(|| version.does_not_run(asked, status, &scratch));
-            finished.push(results?);
-        }
-        let [of_old, of_new] = finished.try_into().expect("two versions ran");
-        tried.push((number, (trial, [of_old, of_new])));
+        let old_place = scratch.path().join(format!("{number}-{}", old.name));
+let new_place = scratch.path().join(format!("{number}-{}", new.name));
+let mut old_run = start(gate, old, &file, &old_place)?; let mut new_run = start(gate, new, &file, &new_place)?;
+let old_status = wait(&mut old_run, old.name, Some(until), &gate.interrupted)?;
+let new_status = wait(&mut new_run, new.name, Some(until), &gate.interrupted)?;
+gate.check_interruption()?; if Instant::now() >= until { break; }
+let old = results(&old_place).ok_or_else(|| old.does_not_run(gate, old_status, &scratch))?;
+let new = results(&new_place).ok_or_else(|| new.does_not_run(gate, new_status, &scratch))?;
+tried.push((number, VersionTrial { trial, old, new }));
     }
     tried.sort_by_key(|(number, _)| *number);
     let (numbers, tried): (Vec<_>, Vec<_>) = tried.into_iter().unzip();
@@ -85,7 +74,7 @@ pub(crate) fn compare(
         let name = format!("fault-{}", number + 1);
         home.builder.write(&format!("{name}.toml"), found.trial.file.as_bytes())?;
         // The run that shows it.
-        let place = tried.iter().position(|(trial, _)| std::ptr::eq(trial, found.trial)).unwrap_or_default();
+        let place = tried.iter().position(|tried| std::ptr::eq(&tried.trial, found.trial)).unwrap_or_default();
         let version = format!("{}-{}", numbers[place], new.name);
         let run = scratch.path().join(version).join(directory(found.example + 1));
         let kept = home.builder.within(&name)?;
@@ -95,21 +84,21 @@ pub(crate) fn compare(
             kept.write(file, &text)?;
         }
         let program =
-            asked.programs.last().map_or("rumormill".into(), |program| program.display().to_string());
+            gate.programs.last().map_or("rumormill".into(), |program| program.display().to_string());
         let shown = home.path().join(name);
         worse.push(format!("{} See why: {program} explain {}", found.sentence, shown.display()));
     }
     Ok(ComparedFaults { worse, tested: tried.len(), all })
 }
 
-fn start(asked: &Gate, version: &Version, file: &Path, place: &Path) -> Result<Child, Error> {
+fn start(gate: &Gate, version: &Version, file: &Path, place: &Path) -> Result<Child, Error> {
     let mut command = Command::new(&version.program);
     command.arg("run").arg(file).arg("--out").arg(place);
     command.args(["--on", "sim", "--quiet", "--jobs", "1", "--repetitions", &RUNS.to_string()]);
     if let Some(protocol) = &version.protocol {
         command.args(["--protocol", protocol]);
     }
-    for setting in &asked.set {
+    for setting in &gate.set {
         command.args(["--set", setting]);
     }
     let started = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();

@@ -20,16 +20,16 @@ pub(crate) fn wait(
     interrupted: &Interrupted,
 ) -> Result<ExitStatus, Error> {
     let failed = |error| Error::Failed(format!("cannot wait for the {version} version: {error}"));
-    let mut is_told = false;
+    let mut is_terminated = false;
     loop {
         if let Some(status) = run.try_wait().map_err(failed)? {
             return Ok(status);
         }
         let is_over = until.is_some_and(|until| Instant::now() >= until) || interrupted();
-        if is_over && !is_told {
+        if is_over && !is_terminated {
             // It can have ended in the meantime.
             let _ = kill_process(Pid::from_child(run), Signal::TERM);
-            is_told = true;
+            is_terminated = true;
         }
         thread::sleep(LOOK_EVERY);
     }

@@ -46,10 +46,10 @@ impl Version {
     }
 
     /// Starts the next run.
-    pub(crate) fn start(&self, asked: &Gate, home: &RunDirectory) -> Result<Child, Error> {
+    pub(crate) fn start(&self, gate: &Gate, home: &RunDirectory) -> Result<Child, Error> {
         let number = self.runs.len() + 1;
         let directory = home.within(self.name)?.path().join(directory(number));
-        let mut command = self.command(asked)?;
+        let mut command = self.command(gate)?;
         // Programs in real time never repeat a run exactly. With the same writes and crashes in each run, they differ less.
         let seed = if copy::is_recipe(&self.program) { 1 } else { number };
         command.args(["--quiet", "--seed", &seed.to_string(), "--out"]).arg(&directory);
@@ -61,20 +61,20 @@ impl Version {
     }
 
     /// Waits for the end of a run, and reads its result. The run itself prints what went wrong.
-    pub(crate) fn finish(&mut self, asked: &Gate, mut run: Child, home: &RunDirectory) -> Result<(), Error> {
-        let status = wait(&mut run, self.name, None, &asked.interrupted)?;
-        asked.check_interruption()?;
+    pub(crate) fn finish(&mut self, gate: &Gate, mut run: Child, home: &RunDirectory) -> Result<(), Error> {
+        let status = wait(&mut run, self.name, None, &gate.interrupted)?;
+        gate.check_interruption()?;
         let directory = home.within(self.name)?.path().join(directory(self.runs.len() + 1));
         let Ok(result) = result::read(&directory.join(RESULT)) else {
-            return Err(self.does_not_run(asked, status, home));
+            return Err(self.does_not_run(gate, status, home));
         };
         self.runs.push(result);
         Ok(())
     }
 
     /// The error for a run that left no result below `home`.
-    pub(crate) fn does_not_run(&self, asked: &Gate, status: ExitStatus, home: &RunDirectory) -> Error {
-        let room = if (asked.has_failed)(status) { home.try_room() } else { Ok(()) };
+    pub(crate) fn does_not_run(&self, gate: &Gate, status: ExitStatus, home: &RunDirectory) -> Error {
+        let room = if (gate.has_failed)(status) { home.try_room() } else { Ok(()) };
         match room {
             Ok(()) => Error::BadInput(format!("the {} version does not run", self.name)),
             Err(error) => failed(&format!("cannot write the result of the {} version", self.name), &error),
@@ -82,7 +82,7 @@ impl Version {
     }
 
     /// The command that measures this version once.
-    fn command(&self, asked: &Gate) -> Result<Command, Error> {
+    fn command(&self, gate: &Gate) -> Result<Command, Error> {
         let mut command = if copy::is_recipe(&self.program) {
             let own = env::current_exe();
             let own = own.map_err(|error| Error::Failed(format!("cannot find this program: {error}")))?;
@@ -94,20 +94,20 @@ impl Version {
             command.arg("run");
             command
         };
-        match &asked.scenario {
+        match &gate.scenario {
             Some(file) => command.arg(file),
-            None => command.args(["--preset", &asked.preset]),
+            None => command.args(["--preset", &gate.preset]),
         };
         for (option, value) in [
-            ("--nodes", asked.nodes.as_deref()),
-            ("--on", asked.backend()),
+            ("--nodes", gate.nodes.as_deref()),
+            ("--on", gate.backend()),
             ("--protocol", self.protocol.as_deref()),
         ] {
             if let Some(value) = value {
                 command.args([option, value]);
             }
         }
-        for setting in &asked.set {
+        for setting in &gate.set {
             command.args(["--set", setting]);
         }
         Ok(command)

@@ -50,6 +50,17 @@ impl Checks {
     pub(crate) const ALL: Self = Self { write_during: true, write_after: true, crash: true };
 }
 
+/// The size of an attempt. Sizes are compared field by field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct AttemptSize { faults: usize,
+/// The number of nodes that the faults hit.
+hit: usize,
+/// The position of the total duration in [`SECONDS`]. A fault that does not end has the lowest one. A fault of one direction adds a step,
+/// because it is rare.
+step: usize,
+/// The number of faults of one direction.
+one_way: usize }
+
 /// The writes that must reach all nodes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Written {
@@ -67,13 +78,12 @@ impl Attempt {
         attempt
     }
 
-    /// How large the faults are: their number, their nodes, and the step of their total duration. A fault of one direction is a step larger,
-    /// because it is rare. A fault that does not end is the smallest one.
-    pub(crate) fn size(&self) -> (usize, usize, usize, usize) {
+    /// How large the faults are.
+pub(crate) fn size(&self) -> AttemptSize {
         let lasts: Duration = self.faults.iter().filter_map(Fault::ends_after).sum();
         let step = SECONDS.partition_point(|&seconds| Duration::from_secs(seconds) <= lasts);
         let one_way = self.faults.iter().filter(|fault| fault.settings.direction != Direction::Both).count();
-        (self.faults.len(), self.hit(), step + one_way, one_way)
+        AttemptSize { faults: self.faults.len(), hit: self.hit(), step: step + one_way, one_way }
     }
 
     /// The number of nodes that the faults hit.
@@ -84,7 +94,7 @@ impl Attempt {
     /// Whether the faults have the same kinds and settings, for any time.
     pub(crate) fn has_same_faults(&self, other: &Self) -> bool {
         let mut pairs = self.faults.iter().zip(&other.faults);
-        pairs.all(|(one, other)| (one.kind, &one.settings) == (other.kind, &other.settings))
+        pairs.all(|(left, right)| (left.kind, &left.settings) == (right.kind, &right.settings))
     }
 
     /// Whether at least two nodes are up at the end. A single node has nobody to talk to.

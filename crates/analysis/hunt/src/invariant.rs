@@ -49,7 +49,7 @@ impl Invariant {
         Self::USUAL.map(|(_, invariant)| invariant).into()
     }
 
-    /// Whether the protocol of a run makes this invariant. Nodes without a failure detector can be silent.
+    /// Whether this invariant applies to the protocol of a run. Nodes without a failure detector can be silent.
     pub fn applies(&self, run: &VariantResult) -> bool {
         match self {
             Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalseDeaths => {
@@ -129,7 +129,7 @@ impl Invariant {
     }
 }
 
-/// The fact that holds as long as the invariant is kept.
+/// The fact that is true if the invariant holds.
 impl fmt::Display for Invariant {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

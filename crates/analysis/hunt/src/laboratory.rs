@@ -35,13 +35,13 @@ pub(crate) struct Laboratory<'a> {
     pub(crate) invariants: Vec<Invariant>,
     /// Whether the user wants to end the search.
     pub(crate) interrupted: Interrupted,
-    pub(crate) stage: Stage,
+    pub(crate) stage: SearchStage,
     pub(crate) tested: Vec<TestedFault>,
 }
 
 /// A part of the search. The runs that choose an attempt would break invariants too often, so others must show how often it does.
 #[derive(Clone, Copy)]
-pub(crate) struct Stage {
+pub(crate) struct SearchStage {
     /// The first repetition that counts.
     pub(crate) first: u64,
     /// When no more runs may begin.
@@ -53,9 +53,28 @@ pub(crate) struct TestedFault {
     pub(crate) attempt: Attempt,
     /// `None` if the protocol or the cluster does not allow these faults.
     experiment: Option<Experiment>,
-    /// The repetition and the broken invariants of each run.
-    pub(crate) runs: Vec<(u64, Vec<bool>)>,
-}
+    pub(crate) runs: Vec<TestedRun> }
+
+/// A finished run of an attempt.
+pub(crate) struct TestedRun { repetition: u64,
+/// For each invariant, whether the run broke it.
+pub(crate) broken: Vec<bool> }
+
+/// How often runs broke an invariant.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct BreakRate {
+/// The number of runs that broke it.
+pub(crate) hits: u64,
+/// The number of all runs.
+pub(crate) runs: u64 }
+
+impl BreakRate { pub(crate) const fn add(&mut self, other: Self) { self.hits += other.hits; self.runs += other.runs; }
+
+/// The probability that chance explains the difference between two rates (Fisher's exact test).
+pub(crate) fn fisher(self, other: Self) -> f64 { fisher((self.hits, self.runs), (other.hits, other.runs)) } }
+
+/// Counts runs. Each item says whether its run broke the invariant.
+impl FromIterator<bool> for BreakRate { fn from_iter<I: IntoIterator<Item = bool>>(runs: I) -> Self { let mut rate = Self::default(); for is_broken in runs { rate.add(Self { hits: u64::from(is_broken), runs: 1 }); } rate } }
 
 impl Laboratory<'_> {
     /// Whether no more runs may begin.
@@ -74,7 +93,7 @@ impl Laboratory<'_> {
             let place = self.place(attempt);
             let tested = &self.tested[place];
             let Some(experiment) = &tested.experiment else { continue };
-            let done = tested.runs.iter().filter(|(repetition, _)| *repetition >= self.stage.first).count();
+            let done = tested.runs.iter().filter(|run| run.repetition >= self.stage.first).count();
             for number in done as u64..seeds {
                 places.push((place, self.stage.first + number));
                 variants.extend(experiment.repetition(self.stage.first + number)?.variants);
@@ -87,13 +106,13 @@ impl Laboratory<'_> {
             let broken =
                 self.invariants.iter().map(|invariant| invariant.is_broken(&run.variant, written)).collect();
             let runs = &mut self.tested[place].runs;
-            runs.push((repetition, broken));
-            runs.sort_unstable_by_key(|(repetition, _)| *repetition);
+            runs.push(TestedRun { repetition, broken });
+            runs.sort_unstable_by_key(|run| run.repetition);
         })
     }
 
     fn place(&mut self, attempt: &Attempt) -> usize {
-        if let Some(place) = self.tested.iter().position(|one| one.attempt == *attempt) {
+        if let Some(place) = self.tested.iter().position(|tested| tested.attempt == *attempt) {
             return place;
         }
         let scenario = attempt.scenario(self.base, &self.traits).ok().filter(|_| attempt.leaves_a_cluster());
@@ -102,31 +121,30 @@ impl Laboratory<'_> {
         self.tested.len() - 1
     }
 
-    /// The number of runs that broke an invariant, and of all runs.
-    pub(crate) fn hits(&self, attempt: &Attempt, invariant: usize) -> (u64, u64) {
-        self.hits_of(attempt, invariant, u64::MAX)
+    /// How often the runs of an attempt broke an invariant.
+    pub(crate) fn hits(&self, attempt: &Attempt, invariant: usize) -> BreakRate {
+        self.hits_in_first(attempt, invariant, u64::MAX)
     }
 
     /// Like [`hits`](Self::hits), for the first [`SEEDS`] runs. So statements about different faults are based on the same seeds.
-    pub(crate) fn first_hits(&self, attempt: &Attempt, invariant: usize) -> (u64, u64) {
-        self.hits_of(attempt, invariant, SEEDS)
+    pub(crate) fn first_hits(&self, attempt: &Attempt, invariant: usize) -> BreakRate {
+        self.hits_in_first(attempt, invariant, SEEDS)
     }
 
-    fn hits_of(&self, attempt: &Attempt, invariant: usize, most: u64) -> (u64, u64) {
-        let tested = self.tested.iter().find(|one| one.attempt == *attempt);
-        let runs = tested.into_iter().flat_map(|one| one.since(self.stage.first)).take(most as usize);
-        let broken: Vec<_> = runs.map(|(_, broken)| broken[invariant]).collect();
-        (broken.iter().filter(|broken| **broken).count() as u64, broken.len() as u64)
+    fn hits_in_first(&self, attempt: &Attempt, invariant: usize, most: u64) -> BreakRate {
+        let tested = self.tested.iter().find(|tested| tested.attempt == *attempt);
+        let runs = tested.into_iter().flat_map(|tested| tested.since(self.stage.first)).take(most as usize);
+        runs.map(|run| run.broken[invariant]).collect()
     }
 
     /// The first repetition that broke an invariant.
     pub(crate) fn example(&self, attempt: &Attempt, invariant: usize) -> Option<u64> {
-        let tested = self.tested.iter().find(|one| one.attempt == *attempt)?;
+        let tested = self.tested.iter().find(|tested| tested.attempt == *attempt)?;
         tested
             .since(self.stage.first)
             .iter()
-            .find(|(_, broken)| broken[invariant])
-            .map(|(repetition, _)| *repetition)
+            .find(|run| run.broken[invariant])
+            .map(|run| run.repetition)
     }
 
     /// Whether an attempt breaks an invariant in significantly more runs than its baseline does.
@@ -136,12 +154,7 @@ impl Laboratory<'_> {
 
     /// The probability that chance alone explains why an attempt breaks an invariant more often than its baseline.
     fn chance(&self, attempt: &Attempt, invariant: usize) -> f64 {
-        let (hits, runs) = self.hits(attempt, invariant);
-        let Some(baseline) = attempt.baseline() else {
-            return if runs >= SEEDS && hits * OFTEN >= runs { 0.0 } else { 1.0 };
-        };
-        let (usual, all) = self.hits(&baseline, invariant);
-        if hits * all > usual * runs { fisher((hits, runs), (usual, all)) } else { 1.0 }
+        let rate = self.hits(attempt, invariant); let Some(baseline) = attempt.baseline() else { return if rate.runs >= SEEDS && rate.hits * OFTEN >= rate.runs { 0.0 } else { 1.0 }; }; let usual = self.hits(&baseline, invariant); if rate.hits * usual.runs > usual.hits * rate.runs { rate.fisher(usual) } else { 1.0 }
     }
 
     /// Tests an attempt until it is clear whether it breaks an invariant. Most attempts that break nothing end after a few runs.
@@ -149,7 +162,7 @@ impl Laboratory<'_> {
         let both: Vec<_> = attempt.baseline().into_iter().chain([attempt.clone()]).collect();
         for seeds in [SEEDS / 4, SEEDS, 3 * SEEDS] {
             self.test(&both, seeds)?;
-            let (hits, runs) = self.hits(attempt, invariant);
+            let BreakRate { hits, runs } = self.hits(attempt, invariant);
             let chance = self.chance(attempt, invariant);
             if runs < seeds || hits == 0 || chance < CHANCE || seeds >= SEEDS && chance > HOPELESS {
                 break;
@@ -164,21 +177,21 @@ impl Laboratory<'_> {
         self.test(&both, SEEDS)?;
         // At the end of the time, fewer seeds must be enough.
         let breaks =
-            self.confirm(attempt, invariant)? || self.is_over() && self.hits(attempt, invariant).1 < SEEDS;
-        Ok(breaks && self.first_hits(attempt, invariant).0 > 0)
+            self.confirm(attempt, invariant)? || self.is_over() && self.hits(attempt, invariant).runs < SEEDS;
+        Ok(breaks && self.first_hits(attempt, invariant).hits > 0)
     }
 }
 
 impl TestedFault {
     /// The runs from this repetition on. If the time was too short for them, all runs.
-    fn since(&self, first: u64) -> &[(u64, Vec<bool>)] {
-        let old = self.runs.iter().take_while(|(repetition, _)| *repetition < first).count();
+    fn since(&self, first: u64) -> &[TestedRun] {
+        let old = self.runs.iter().take_while(|run| run.repetition < first).count();
         if old == self.runs.len() { &self.runs } else { &self.runs[old..] }
     }
 }
 
 /// An interruption by the user, or by the end of the time.
 pub(crate) fn until(deadline: Instant, interrupted: &Interrupted) -> Interrupted {
-    let asked = Arc::clone(interrupted);
-    Arc::new(move || asked() || Instant::now() > deadline)
+    let interrupted = Arc::clone(interrupted);
+    Arc::new(move || interrupted() || Instant::now() > deadline)
 }

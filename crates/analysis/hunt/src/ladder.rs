@@ -67,8 +67,8 @@ impl Ladder {
     /// Single faults of `hit` nodes: all kinds for each duration. Those of special nodes come first, except for seed nodes, because a fault
     /// of these matters only if another node joins.
     pub(crate) fn singles(&self, nodes: usize, hit: usize) -> Vec<Vec<Attempt>> {
-        let special = self.special.iter().filter(|one| hit == 1 && !one.are_seeds);
-        let mut victims: Vec<_> = special.map(|one| Victims::Nodes(one.nodes.clone())).collect();
+        let special = self.special.iter().filter(|special| hit == 1 && !special.are_seeds);
+        let mut victims: Vec<_> = special.map(|special| Victims::Nodes(special.nodes.clone())).collect();
         victims.push(Victims::Count(hit));
         let mut steps = Vec::new();
         for (step, seconds) in (if self.is_slow { SECONDS_IF_SLOW } else { SECONDS }).into_iter().enumerate()
@@ -89,8 +89,8 @@ impl Ladder {
         if !self.kinds.contains(&FaultKind::Partition) {
             return pairs;
         }
-        let seeds = self.special.iter().filter(|one| one.are_seeds);
-        let seeds = seeds.map(|one| Victims::Nodes(one.nodes.clone()));
+        let seeds = self.special.iter().filter(|special| special.are_seeds);
+        let seeds = seeds.map(|special| Victims::Nodes(special.nodes.clone()));
         for victims in seeds.chain([Victims::Count(1)]) {
             let offline = faults(&[FaultKind::Partition], &victims, OFFLINE).swap_remove(0);
             for second in faults(&self.kinds, &Victims::Count(1), OFFLINE / 4) {

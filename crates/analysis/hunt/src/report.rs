@@ -7,8 +7,8 @@ use rumormill_scenario::Scenario;
 use crate::{
     Invariant,
     attempt::Attempt,
-    laboratory::{self, Laboratory, SEEDS},
-    search::Found,
+    laboratory::{BreakRate, Laboratory, SEEDS, TestedFault},
+    search::Counterexample,
     words,
 };
 
@@ -75,7 +75,7 @@ impl HuntReport {
     /// it.
     pub(crate) fn new(
         laboratory: &Laboratory<'_>,
-        smallest: &[Found],
+        smallest: &[Counterexample],
         others: &[Attempt],
         nodes: Option<usize>,
     ) -> Result<Self, Error> {
@@ -89,9 +89,9 @@ impl HuntReport {
             let others = if report.finds.is_empty() { others } else { &[] };
             report.finds.push(found.describe(laboratory, others)?);
         }
-        let is_of_size =
-            |tested: &&laboratory::TestedFault| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
-        let relevant: Vec<_> = laboratory.tested.iter().filter(is_of_size).collect();
+        let has_size =
+            |tested: &&TestedFault| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
+        let relevant: Vec<_> = laboratory.tested.iter().filter(has_size).collect();
         let mut different = Vec::new();
         for tested in relevant.iter().filter(|tested| !tested.runs.is_empty()) {
             // A search repeats attempts with fewer checks.
@@ -110,7 +110,7 @@ impl HuntReport {
         report.tested.runs = relevant.iter().map(|tested| tested.runs.len()).sum();
         for (number, invariant) in laboratory.invariants.iter().enumerate() {
             let runs = relevant.iter().flat_map(|tested| &tested.runs);
-            let broken = runs.filter(|(_, broken)| broken[number]).count() as u64;
+            let broken = runs.filter(|run| run.broken[number]).count() as u64;
             if broken == 0 {
                 report.kept.push(invariant.clone());
             } else if smallest.iter().all(|found| found.invariant != number) {
@@ -121,10 +121,10 @@ impl HuntReport {
     }
 }
 
-impl Found {
+impl Counterexample {
     /// The attempt and its consequence, with the number of seeds.
     pub(crate) fn sentence(&self, laboratory: &Laboratory<'_>) -> String {
-        let (hits, runs) = laboratory.first_hits(&self.attempt, self.invariant);
+        let BreakRate { hits, runs } = laboratory.first_hits(&self.attempt, self.invariant);
         let invariant = &laboratory.invariants[self.invariant];
         let hidden = match laboratory.traits.hides {
             Some(hidden) if matches!(invariant, Invariant::NoFalseDeaths) => {
@@ -140,7 +140,7 @@ impl Found {
         let invariant = &laboratory.invariants[self.invariant];
         let mut durations = Vec::new();
         for attempt in self.attempt.durations() {
-            let (hits, runs) = laboratory.first_hits(&attempt, self.invariant);
+            let BreakRate { hits, runs } = laboratory.first_hits(&attempt, self.invariant);
             if let Some(lasts) =
                 attempt.faults.first().and_then(|fault| fault.lasts).filter(|_| runs == SEEDS)
             {
@@ -173,12 +173,7 @@ impl fmt::Display for HuntReport {
         };
         say("", &first.sentence)?;
         if first.durations.len() > 1 {
-            let mut rows = ["\n  lasts       ".to_owned(), format!("  of {SEEDS} seeds ")];
-            for row in &first.durations {
-                rows[0] += &format!("{:>6}", words::time(row.lasts));
-                rows[1] += &format!("{:>6}", row.hits);
-            }
-            out.write_str(&(rows.join("\n") + "\n\n"))?;
+            let mut durations = "  lasts       ".to_owned(); let mut hits = format!("  of {SEEDS} seeds "); for row in &first.durations { durations += &format!("{:>6}", words::time(row.lasts)); hits += &format!("{:>6}", row.hits); } write!(out, "\n{durations}\n{hits}\n\n")?;
         }
         let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
         if !first.others.is_empty() {
@@ -193,7 +188,7 @@ impl fmt::Display for HuntReport {
 }
 
 impl HuntReport {
-    /// The invariants that were kept, and those that may be broken.
+    /// The invariants that held, and those that may be broken.
     fn invariants(&self) -> String {
         let kept: Vec<_> = self.kept.iter().map(ToString::to_string).collect();
         let mut text =

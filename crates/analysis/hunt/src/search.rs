@@ -12,8 +12,8 @@ use rumormill_sim::simulate_all;
 
 use crate::{
     HuntReport, Invariant,
-    attempt::{Attempt, Checks},
-    laboratory::{Laboratory, NEW_SEEDS, SEEDS, Stage, until},
+    attempt::{Attempt, AttemptSize, Checks},
+    laboratory::{BreakRate, Laboratory, NEW_SEEDS, SEEDS, SearchStage, until},
     ladder::Ladder,
 };
 
@@ -50,7 +50,7 @@ pub struct Hunt<'a> {
     pub nodes: Option<usize>,
     /// The kinds of faults to try, from [`kinds`](crate::kinds).
     pub kinds: Vec<FaultKind>,
-    /// The invariants to test. Those that the protocol does not make are left out.
+    /// The invariants to test. Those that do not apply to the protocol are left out.
     pub invariants: Vec<Invariant>,
     /// The longest duration of the search.
     pub budget: Duration,
@@ -65,34 +65,34 @@ pub enum News<'a> {
     /// The share of the budget that has passed, and the time since the start.
     Progress(f64, Duration),
     /// A fault that breaks an invariant. It can still become smaller.
-    Found(&'a str),
+    Counterexample(&'a str),
 }
 
 /// An attempt that breaks an invariant.
 #[derive(Clone)]
-pub(crate) struct Found {
+pub(crate) struct Counterexample {
     pub(crate) invariant: usize,
     pub(crate) attempt: Attempt,
 }
 
 /// A running search.
-struct Search<'a, 'b> {
+struct FaultSearch<'a, 'b> {
     laboratory: Laboratory<'a>,
     ladder: Ladder,
-    found: Vec<Found>,
+    found: Vec<Counterexample>,
     /// Earlier finds that new seeds did not repeat.
-    refuted: Vec<Found>,
+    refuted: Vec<Counterexample>,
     begun: Instant,
     budget: Duration,
-    tell: &'b mut dyn FnMut(News<'_>),
+    on_news: &'b mut dyn FnMut(News<'_>),
 }
 
 impl Hunt<'_> {
-    /// Searches, and calls `tell` with the progress.
+    /// Searches, and calls `on_news` with the progress.
     ///
     /// # Errors
-    /// If the cluster cannot run without a fault, or makes none of the invariants.
-    pub fn run(&self, tell: &mut dyn FnMut(News<'_>)) -> Result<HuntReport, Error> {
+    /// If the cluster cannot run without a fault, or if none of the invariants applies to it.
+    pub fn run(&self, on_news: &mut dyn FnMut(News<'_>)) -> Result<HuntReport, Error> {
         let scenario = self.conditions.clone().finish()?;
         let begun = Instant::now();
         let budget = self.budget;
@@ -101,7 +101,7 @@ impl Hunt<'_> {
         let mut invariants = self.invariants.clone();
         invariants.retain(|invariant| invariant.applies(&run));
         if invariants.is_empty() {
-            let problem = format!("--invariants: {} makes none of these", scenario.protocol);
+            let problem = format!("--invariants: none of these applies to {}", scenario.protocol);
             return Err(Error::BadInput(problem));
         }
         if invariants.iter().any(|invariant| matches!(invariant, Invariant::Values)) {
@@ -121,11 +121,11 @@ impl Hunt<'_> {
             special,
             invariants,
             interrupted: Arc::clone(&self.interrupted),
-            stage: Stage { first: 0, deadline: begun + budget.mul_f64(SHRINKING) },
+            stage: SearchStage { first: 0, deadline: begun + budget.mul_f64(SHRINKING) },
             tested: Vec::new(),
         };
         let mut search =
-            Search { laboratory, ladder, found: Vec::new(), refuted: Vec::new(), begun, budget, tell };
+            FaultSearch { laboratory, ladder, found: Vec::new(), refuted: Vec::new(), begun, budget, on_news };
         if !scenario.faults.is_empty() {
             search.examine(&[Attempt::new(scenario.cluster.nodes, scenario.faults.clone())])?;
         }
@@ -194,7 +194,7 @@ impl Hunt<'_> {
     }
 }
 
-impl Search<'_, '_> {
+impl FaultSearch<'_, '_> {
     /// Tests faults, from small ones to large ones.
     fn climb(&mut self, hunt: &Hunt<'_>, sizes: &[usize]) -> Result<(), Error> {
         let mut nodes = 0;
@@ -244,7 +244,7 @@ impl Search<'_, '_> {
         let mut scouted = mem::replace(&mut self.found, known);
         scouted.sort_by_key(|found| (found.invariant, found.attempt.size()));
         scouted.dedup_by_key(|found| found.invariant);
-        for Found { attempt, .. } in scouted {
+        for Counterexample { attempt, .. } in scouted {
             self.test_steps(vec![vec![Attempt { nodes, ..attempt }]])?;
         }
         Ok(())
@@ -286,13 +286,13 @@ impl Search<'_, '_> {
         self.laboratory.test(&screened, if is_old { 1 } else { FIRST })?;
         for attempt in &screened {
             for invariant in 0..self.laboratory.invariants.len() {
-                if self.laboratory.hits(attempt, invariant).0 > 0 && !self.is_known(attempt, invariant) {
+                if self.laboratory.hits(attempt, invariant).hits > 0 && !self.is_known(attempt, invariant) {
                     self.find(attempt, invariant)?;
                 }
             }
         }
         let elapsed = self.begun.elapsed();
-        (self.tell)(News::Progress(elapsed.div_duration_f64(self.budget).min(1.0), elapsed));
+        (self.on_news)(News::Progress(elapsed.div_duration_f64(self.budget).min(1.0), elapsed));
         Ok(())
     }
 
@@ -300,7 +300,7 @@ impl Search<'_, '_> {
     /// has several faults.
     fn is_known(&self, attempt: &Attempt, invariant: usize) -> bool {
         let is_refuted =
-            |found: &Found| found.invariant == invariant && found.attempt.faults == attempt.faults;
+            |found: &Counterexample| found.invariant == invariant && found.attempt.faults == attempt.faults;
         self.refuted.iter().any(is_refuted)
             || self.found.iter().any(|found| {
                 let needs_more = self.laboratory.invariants[invariant].needs_more(found.attempt.checks);
@@ -313,7 +313,7 @@ impl Search<'_, '_> {
 
     /// Keeps an attempt if it breaks an invariant in enough runs, with as few checks as possible.
     fn find(&mut self, attempt: &Attempt, invariant: usize) -> Result<(), Error> {
-        let (hits, runs) = self.laboratory.hits(attempt, invariant);
+        let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant);
         let is_clear = hits == runs && self.found.iter().all(|found| found.invariant != invariant);
         for checks in self.laboratory.invariants[invariant].checks() {
             let needed = Attempt { checks, ..attempt.clone() };
@@ -321,8 +321,8 @@ impl Search<'_, '_> {
                 return Ok(());
             }
             if self.laboratory.confirm(&needed, invariant)? {
-                let found = Found { invariant, attempt: needed };
-                (self.tell)(News::Found(&found.sentence(&self.laboratory)));
+                let found = Counterexample { invariant, attempt: needed };
+                (self.on_news)(News::Found(&found.sentence(&self.laboratory)));
                 self.found.push(found);
                 return Ok(());
             }
@@ -332,7 +332,7 @@ impl Search<'_, '_> {
 
     /// For each broken invariant, the smallest attempt that breaks it, also with new seeds. The smallest ones come first. Drops finds that new
     /// seeds refute.
-    fn smallest(&mut self, is_fixed: bool) -> Result<Vec<Found>, Error> {
+    fn smallest(&mut self, is_fixed: bool) -> Result<Vec<Counterexample>, Error> {
         let mut shrunk = Vec::new();
         for invariant in 0..self.laboratory.invariants.len() {
             let own = self.found.iter().filter(|found| found.invariant == invariant);
@@ -342,18 +342,18 @@ impl Search<'_, '_> {
             }
         }
         let search = self.laboratory.stage;
-        self.laboratory.stage = Stage { first: NEW_SEEDS, deadline: self.begun + self.budget };
+        self.laboratory.stage = SearchStage { first: NEW_SEEDS, deadline: self.begun + self.budget };
         let mut smallest = Vec::new();
         for (invariant, steps) in shrunk {
             let mut repeated = None;
             for attempt in steps.iter().rev() {
                 if repeated.is_none() && self.laboratory.repeats(attempt, invariant)? {
-                    repeated = Some(Found { invariant, attempt: attempt.clone() });
+                    repeated = Some(Counterexample { invariant, attempt: attempt.clone() });
                 }
             }
             if repeated.is_none() {
                 self.found.retain(|found| found.invariant != invariant || found.attempt != steps[0]);
-                self.refuted.push(Found { invariant, attempt: steps[0].clone() });
+                self.refuted.push(Counterexample { invariant, attempt: steps[0].clone() });
             }
             smallest.extend(repeated);
         }
@@ -366,11 +366,11 @@ impl Search<'_, '_> {
     }
 
     /// Other single faults that clearly break the same invariant as the smallest find, with new seeds. Also tests the find with other durations.
-    fn others(&mut self, smallest: Option<&Found>) -> Result<Vec<Attempt>, Error> {
-        let Some(Found { invariant, attempt: first }) = smallest else { return Ok(Vec::new()) };
+    fn others(&mut self, smallest: Option<&Counterexample>) -> Result<Vec<Attempt>, Error> {
+        let Some(Counterexample { invariant, attempt: first }) = smallest else { return Ok(Vec::new()) };
         self.laboratory.test(&first.durations(), SEEDS)?;
         let mut others: Vec<Attempt> = Vec::new();
-        for Found { attempt, .. } in self.found.iter().filter(|found| found.invariant == *invariant) {
+        for Counterexample { attempt, .. } in self.found.iter().filter(|found| found.invariant == *invariant) {
             let is_new = others.iter().chain([first]).all(|other| !other.has_same_faults(attempt));
             if is_new && attempt.faults.len() == 1 {
                 others.push(attempt.clone());
@@ -382,7 +382,7 @@ impl Search<'_, '_> {
     }
 
     /// How large a find is. A check that is not about the invariant counts like a fault.
-    fn size(&self, Found { invariant, attempt }: &Found) -> (usize, (usize, usize, usize, usize)) {
+    fn size(&self, Counterexample { invariant, attempt }: &Counterexample) -> (usize, AttemptSize) {
         let more = self.laboratory.invariants[*invariant].needs_more(attempt.checks);
         (attempt.faults.len() + usize::from(more), attempt.size())
     }

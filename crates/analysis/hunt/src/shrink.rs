@@ -59,8 +59,8 @@ fn simpler(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> {
         }
         let hit = fault.nodes.count(attempt.nodes);
         if hit > 1 {
-            for one in special.iter().filter(|one| one.nodes.len() == 1 && !one.are_seeds) {
-                all.push(with(Some(Fault { nodes: Victims::Nodes(one.nodes.clone()), ..fault.clone() })));
+            for special in special.iter().filter(|special| special.nodes.len() == 1 && !special.are_seeds) {
+                all.push(with(Some(Fault { nodes: Victims::Nodes(special.nodes.clone()), ..fault.clone() })));
             }
             all.push(with(Some(Fault { nodes: Victims::Count(hit / 2), ..fault.clone() })));
         }

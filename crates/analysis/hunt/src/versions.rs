@@ -5,12 +5,12 @@ use std::time::Duration;
 use rumormill_harness::Error;
 use rumormill_metrics::{
     VariantResult,
-    statistics::{fisher, holm},
+    statistics::holm,
 };
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::{ScenarioBuilder, Victims};
 
-use crate::{Invariant, attempt::Attempt, kinds, ladder::faults, words};
+use crate::{Invariant, attempt::Attempt, kinds, laboratory::BreakRate, ladder::faults, words};
 
 /// The number of nodes.
 const NODES: usize = 8;
@@ -34,10 +34,10 @@ pub struct Trial {
 /// If the conditions contradict the faults.
 pub fn trials(conditions: &ScenarioBuilder) -> Result<Vec<Trial>, Error> {
     let mut trials = Vec::new();
-    let one = Victims::Count(1);
-    for number in 0..faults(&kinds(), &one, Duration::ZERO).len() {
+    let victim = Victims::Count(1);
+    for number in 0..faults(&kinds(), &victim, Duration::ZERO).len() {
         for seconds in SECONDS {
-            let fault = faults(&kinds(), &one, Duration::from_secs(seconds)).swap_remove(number);
+            let fault = faults(&kinds(), &victim, Duration::from_secs(seconds)).swap_remove(number);
             // A join and a crash have no duration.
             if fault.lasts.is_none() && seconds != SECONDS[0] {
                 continue;
@@ -55,7 +55,13 @@ fn traits() -> ProtocolTraits {
 }
 
 /// A trial, with the runs of the old and of the new version.
-pub type VersionTrial = (Trial, [Vec<VariantResult>; 2]);
+pub struct VersionTrial {
+/// The scenario.
+pub trial: Trial,
+/// The runs of the old version.
+pub old: Vec<VariantResult>,
+/// The runs of the new version.
+pub new: Vec<VariantResult> }
 
 /// An invariant that the new version breaks more often.
 pub struct Regression<'a> {
@@ -72,41 +78,28 @@ pub struct Regression<'a> {
 pub fn regressions(tried: &[VersionTrial]) -> Vec<Regression<'_>> {
     let invariants = Invariant::usual();
     let mut compared = Vec::new();
-    let is_same_kind = |(one, _): &VersionTrial, (other, _): &VersionTrial| {
-        let [one, other] = [one, other].map(|trial| &trial.attempt.faults[0]);
-        (one.kind, &one.settings) == (other.kind, &other.settings)
-    };
-    for group in tried.chunk_by(is_same_kind) {
-        for invariant in &invariants {
-            let hits: Vec<_> = group.iter().map(|tried| hits(tried, invariant)).collect();
-            let sum = |version: usize| {
-                hits.iter().fold((0, 0), |sum, of| (sum.0 + of[version].0, sum.1 + of[version].1))
-            };
-            let most = hits.iter().zip(group).max_by_key(|([old, new], _)| new.0.saturating_sub(old.0));
-            if let Some(([old, new], (trial, runs))) = most.filter(|([old, new], _)| new.0 > old.0) {
-                let [checks, ..] = invariant.checks();
-                let what = words::sentence(&Attempt { checks, ..trial.attempt.clone() }, invariant, &[]);
-                let sentence =
-                    format!("{what}: {} of {} runs, and {} of {} before.", new.0, new.1, old.0, old.1);
-                let written = trial.attempt.written(&traits());
-                let example =
-                    runs[1].iter().position(|run| invariant.is_broken(run, written)).unwrap_or_default();
-                compared.push((fisher(sum(0), sum(1)), Some(Regression { sentence, trial, example })));
-            } else {
-                compared.push((1.0, None));
-            }
-        }
-    }
-    let corrected = holm(&compared.iter().map(|(chance, _)| *chance).collect::<Vec<_>>());
+    for group in tried.chunk_by(|left, right| left.trial.attempt.has_same_faults(&right.trial.attempt)) {
+for invariant in &invariants { compared.push(compare(group, invariant)); } }
+let corrected = holm(&compared.iter().map(|(chance, _)| *chance).collect::<Vec<_>>());
     let worse = compared.into_iter().zip(corrected).filter(|(_, chance)| *chance < CHANCE);
     worse.filter_map(|((_, regression), _)| regression).collect()
 }
 
-/// The runs that broke an invariant, and all runs, of both versions.
-fn hits((trial, versions): &VersionTrial, invariant: &Invariant) -> [(u64, u64); 2] {
-    let written = trial.attempt.written(&traits());
-    versions.each_ref().map(|runs| {
-        let broken = runs.iter().filter(|run| invariant.is_broken(run, written));
-        (broken.count() as u64, runs.len() as u64)
-    })
-}
+/// Compares both versions with all durations of one fault. Returns the probability that chance explains the difference, and the trial in
+/// which the new version is worst.
+fn compare<'a>(group: &'a [VersionTrial], invariant: &Invariant) -> (f64, Option<Regression<'a>>) {
+let mut all_old = BreakRate::default(); let mut all_new = BreakRate::default(); let mut rates = Vec::new();
+for tried in group { let old = tried.trial.rate(&tried.old, invariant); let new = tried.trial.rate(&tried.new, invariant); all_old.add(old); all_new.add(new); rates.push((tried, old, new)); }
+let worst = rates.into_iter().max_by_key(|(_, old, new)| new.hits.saturating_sub(old.hits));
+let Some((tried, old, new)) = worst.filter(|(_, old, new)| new.hits > old.hits) else { return (1.0, None) };
+let trial = &tried.trial;
+let attempt = Attempt { checks: invariant.checks()[0], ..trial.attempt.clone() };
+let what = words::sentence(&attempt, invariant, &[]);
+let sentence = format!("{what}: {} of {} runs, and {} of {} before.", new.hits, new.runs, old.hits, old.runs);
+let written = trial.attempt.written(&traits());
+let example = tried.new.iter().position(|run| invariant.is_broken(run, written)).unwrap_or_default();
+(all_old.fisher(all_new), Some(Regression { sentence, trial, example })) }
+
+impl Trial {
+/// How often these runs of the scenario broke an invariant.
+fn rate(&self, runs: &[VariantResult], invariant: &Invariant) -> BreakRate { let written = self.attempt.written(&traits()); runs.iter().map(|run| invariant.is_broken(run, written)).collect() } }

@@ -93,8 +93,7 @@ fn subject(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String
     // Seed nodes are like others as long as nobody joins.
     let joins = [FaultKind::JoinStorm, FaultKind::Restart, FaultKind::Leave];
     let has_joins = attempt.faults.iter().any(|fault| joins.contains(&fault.kind));
-    match special.iter().find(|one| one.nodes == named && (has_joins || !one.are_seeds)) {
-        Some(one) => format!("{} ({numbers})", one.name),
+    match special.iter().find(|special| special.nodes == named && (has_joins || !special.are_seeds)) { Some(special) => format!("{} ({numbers})", special.name),
         None => numbers,
     }
 }

@@ -31,13 +31,13 @@ const BUDGET_OF_OWN: Duration = Duration::from_secs(360);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Libraries {
-    library: Vec<Library>,
+struct FoundFile {
+    library: Vec<HuntedLibrary>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Library {
+struct HuntedLibrary {
     name: String,
     link: String,
     version: String,
@@ -64,7 +64,7 @@ struct Library {
 
 /// The answer for a library.
 #[derive(Serialize, Deserialize)]
-struct Answer {
+struct KeptAnswer {
     own: Weakness,
     /// `None` if the simulated protocol is the library's own code.
     simulated: Option<Weakness>,
@@ -84,8 +84,8 @@ struct Weakness {
 
 /// A library with its smallest fault.
 pub struct LibraryFinding {
-    library: Library,
-    answer: Answer,
+    library: HuntedLibrary,
+    answer: KeptAnswer,
 }
 
 /// Searches for the smallest fault of these libraries. Without names, it takes all that can run here. `each` receives each finding as soon as it
@@ -158,13 +158,13 @@ pub(crate) fn in_short(findings: &[LibraryFinding]) -> String {
     format!("| {TITLE} | {} |\n", best.join(", "))
 }
 
-fn libraries() -> Result<Vec<Library>, Error> {
-    let Libraries { library } =
+fn libraries() -> Result<Vec<HuntedLibrary>, Error> {
+    let FoundFile { library } =
         toml::from_str(FOUND).map_err(|error| Error::BadInput(format!("found.toml: {}", error.message())))?;
     Ok(library)
 }
 
-impl Library {
+impl HuntedLibrary {
     /// Why this library cannot run here.
     fn missing(&self, registry: &Registry) -> Option<String> {
         let Self { name, protocol, needs, build, .. } = self;
@@ -175,7 +175,7 @@ impl Library {
         is_missing.then(|| format!("{name} needs {needs}: build it with {build}"))
     }
 
-    fn kept(&self, store: &Store) -> Result<Option<Answer>, Error> {
+    fn kept(&self, store: &Store) -> Result<Option<KeptAnswer>, Error> {
         let Some(home) = &store.kept else { return Ok(None) };
         if !home.join(NAME).join(&self.name).exists() {
             return Ok(None);
@@ -190,16 +190,16 @@ impl Library {
         &self,
         registry: &Registry,
         progress: &mut dyn SweepProgress,
-    ) -> Result<(Answer, String), Error> {
+    ) -> Result<(KeptAnswer, String), Error> {
         let Some(command) = &self.command else {
             let (own, scenario) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
-            return Ok((Answer { own, simulated: None }, scenario));
+            return Ok((KeptAnswer { own, simulated: None }, scenario));
         };
         let mut with_library = registry.clone();
         with_library.extend(rumormill_external::all(std::slice::from_ref(command), &progress.interruption()));
         let (own, scenario) = self.hunt(&with_library, LIBRARY, BUDGET_OF_OWN, progress)?;
         let (simulated, _) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
-        Ok((Answer { own, simulated: Some(simulated) }, scenario))
+        Ok((KeptAnswer { own, simulated: Some(simulated) }, scenario))
     }
 
     fn hunt(
@@ -247,7 +247,7 @@ impl Library {
 impl LibraryFinding {
     /// The smallest faults as text for a terminal.
     pub fn text(&self) -> String {
-        let Library { name, protocol, reason, .. } = &self.library;
+        let HuntedLibrary { name, protocol, reason, .. } = &self.library;
         let mut text = format!("{name}: {}\n", self.answer.own.text());
         if let Some(simulated) = &self.answer.simulated {
             text += &format!("  simulated ({protocol}): {}\n", simulated.text());
@@ -282,8 +282,8 @@ pub fn section(findings: &[LibraryFinding]) -> String {
          | library | smallest fault with its own code | simulated |\n|---|---|---|\n"
     );
     for LibraryFinding { library, answer } in findings {
-        let Library { name, link, version, nodes, .. } = library;
-        let Answer { own, simulated } = answer;
+        let HuntedLibrary { name, link, version, nodes, .. } = library;
+        let KeptAnswer { own, simulated } = answer;
         let simulated = simulated.as_ref().map_or_else(|| "the same code".to_owned(), Weakness::text);
         let size = nodes.map_or_else(String::new, |nodes| format!(", {nodes} nodes"));
         text += &format!("| [{name}]({link}) {version}{size} | {} | {simulated} |\n", own.text());

@@ -41,14 +41,14 @@ row with \"tuned\" has other settings, which the table near the end names. Autho
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Libraries {
-    library: Vec<Library>,
+struct LeagueFile {
+    library: Vec<LeagueLibrary>,
 }
 
 /// A library, which is a row of the tables.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Library {
+struct LeagueLibrary {
     name: String,
     protocol: String,
     /// The project, except for our own node.
@@ -64,7 +64,7 @@ struct Library {
 
 /// The part of a scenario file that is not only for the scenario.
 #[derive(Deserialize)]
-struct Head {
+struct QuestionFile {
     question: Question,
 }
 
@@ -103,7 +103,7 @@ pub fn rank(
     for ((ScenarioFile { name, text }, place), directory) in chosen.into_iter().zip(&places).zip(directories)
     {
         let broken = |why: String| Error::BadInput(format!("{name}: {why}"));
-        let Head { question } = toml::from_str(&text).map_err(|error| broken(error.message().to_owned()))?;
+        let QuestionFile { question } = toml::from_str(&text).map_err(|error| broken(error.message().to_owned()))?;
         let source = format!("{text}\n{LIBRARIES}");
         let kept_reasons = store.kept_text(&format!("{place}/{LEFT_OUT}"))?;
         let (index, left_out) = match (store.kept(place, &source)?, kept_reasons) {
@@ -149,8 +149,8 @@ pub fn page(rankings: &[Ranking], store: &Store, registry: &Registry) -> Result<
 }
 
 /// The libraries, each followed by the one with tuned settings.
-fn libraries() -> Result<Vec<Library>, Error> {
-    let Libraries { library } = toml::from_str(LIBRARIES)
+fn libraries() -> Result<Vec<LeagueLibrary>, Error> {
+    let LeagueFile { library } = toml::from_str(LIBRARIES)
         .map_err(|error| Error::BadInput(format!("libraries.toml: {}", error.message())))?;
     let mut libraries = Vec::new();
     for mut library in library {
@@ -168,7 +168,7 @@ fn libraries() -> Result<Vec<Library>, Error> {
 /// One run for each library and number of nodes. Libraries that cannot run this scenario are left out.
 fn plan(
     text: &str,
-    libraries: &[Library],
+    libraries: &[LeagueLibrary],
     sizes: &[usize],
     registry: &Registry,
 ) -> Result<LeaguePlan, Error> {
@@ -188,9 +188,9 @@ fn plan(
             }
         }
         if let Some((nodes, why)) = refusals.first() {
-            let of =
+            let size =
                 if refusals.len() == sizes.len() { String::new() } else { format!(" with {nodes} nodes") };
-            left_out.push(format!("{}{of}: {why}", library.name));
+            left_out.push(format!("{}{size}: {why}", library.name));
         }
     }
     let mut series = Vec::new();
@@ -198,7 +198,8 @@ fn plan(
         let mut builder = registry.builder();
         builder.overlay(text)?;
         let mut all = builder.series()?;
-        (all.cells, all.repetitions) = (cells, repetitions);
+        all.cells = cells;
+        all.repetitions = repetitions;
         if !all.cells.is_empty() {
             series.push(all);
         }
@@ -206,7 +207,7 @@ fn plan(
     Ok(LeaguePlan { series, left_out })
 }
 
-impl Library {
+impl LeagueLibrary {
     /// The scenario of a question with this library.
     fn scenario(&self, text: &str, nodes: usize, registry: &Registry) -> Result<Scenario, Error> {
         if registry.protocols().find(&self.protocol).is_err() {
@@ -240,10 +241,10 @@ fn measure(all: &[Matrix], registry: &Registry, progress: &mut dyn SweepProgress
 }
 
 /// The versions and settings of all libraries, as a section of the page.
-fn settings(libraries: &[Library], registry: &Registry) -> String {
+fn settings(libraries: &[LeagueLibrary], registry: &Registry) -> String {
     let mut text =
         "## Versions and settings\n\n| library | simulated version | settings |\n|---|---|---|\n".to_owned();
-    for Library { name, protocol, link, version, node, .. } in libraries {
+    for LeagueLibrary { name, protocol, link, version, node, .. } in libraries {
         let declared = registry.protocols().find(protocol).ok();
         let traits = declared.and_then(|protocol| Some(protocol.settings(&Table::new()).ok()?.traits));
         let follows = traits.and_then(|traits| traits.follows).map(str::to_owned);

@@ -22,20 +22,20 @@ the mean differs by at most the tolerance. `differs` means that it differs for t
 `rumormill reproduce --all --kept bench-results/papers --markdown` makes this page from kept runs.";
 
 /// A scenario file with a table `[paper]`.
-struct Source {
+struct PaperFile {
     name: String,
     text: String,
-    head: Head,
+    head: PaperHead,
 }
 
 /// The part of the file that is not only for the scenario.
 #[derive(Deserialize)]
-struct Head {
+struct PaperHead {
     protocol: Option<String>,
     paper: Paper,
 }
 
-impl Source {
+impl PaperFile {
     fn new(name: &str, text: &str) -> Result<Self, Error> {
         let head = toml::from_str(text).map_err(|error| {
             let line = error.span().map_or(0, |span| span.start);
@@ -88,7 +88,7 @@ pub struct Listed {
 pub fn list() -> Result<Vec<Listed>, Error> {
     let mut list = Vec::new();
     for (name, text) in PAPERS {
-        list.push(Listed { name, paper: Source::new(name, text)?.head.paper });
+        list.push(Listed { name, paper: PaperFile::new(name, text)?.head.paper });
     }
     Ok(list)
 }
@@ -109,18 +109,18 @@ pub fn reproduce(
     let mut sources = Vec::new();
     if wants_all {
         for (name, text) in PAPERS {
-            sources.push(Source::new(name, text)?);
+            sources.push(PaperFile::new(name, text)?);
         }
     }
     for name in names {
-        sources.push(Source::find(name)?);
+        sources.push(PaperFile::find(name)?);
     }
     let mut results = Vec::new();
     let names: Vec<_> = sources.iter().map(|source| source.name.clone()).collect();
     let directories = store.directories(&names)?;
     for (source, directory) in sources.into_iter().zip(directories) {
         let Some(index) = metrics(&source, wants_all, store, registry, progress)? else { continue };
-        let Source { name, head: Head { protocol, paper }, text } = source;
+        let PaperFile { name, head: PaperHead { protocol, paper }, text } = source;
         let is_epidemic = index.is_epidemic();
         let protocol = protocol.filter(|_| !is_epidemic);
         let protocol =
@@ -143,7 +143,7 @@ pub fn page(results: &[Reproduction]) -> String {
 
 /// The metrics of a result: new ones, or kept ones. `None` if this program cannot measure it, and all are wanted.
 fn metrics(
-    source: &Source,
+    source: &PaperFile,
     wants_all: bool,
     store: &Store,
     registry: &Registry,

@@ -1,4 +1,4 @@
-//! Compares measured metrics with those of a publication.
+//! Compares measured values with those of a publication.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ pub struct Paper {
     pub finding: String,
     /// Authors, title, place and year.
     pub source: String,
-    /// The table, metric or section with the values.
+    /// The table, figure or section with the values.
     pub section: String,
     /// Address of the publication.
     pub link: String,
@@ -274,7 +274,7 @@ const COLUMNS: [&str; 4] = ["published", "here", "95 % interval", "verdict"];
 impl Reproduction {
     /// The worst agreement of all values.
     pub fn agreement(&self) -> Agreement {
-        self.comparisons.iter().map(|one| one.agreement).max().unwrap_or(Agreement::Outside)
+        self.comparisons.iter().map(|comparison| comparison.agreement).max().unwrap_or(Agreement::Outside)
     }
 
     /// The comparison as a text for the terminal.
@@ -282,13 +282,13 @@ impl Reproduction {
         let Self { name, paper, comparisons, .. } = self;
         let mut table = Table::new(COLUMNS.map(str::to_owned).into());
         let mut cell = "";
-        for one in comparisons {
-            if one.cell != cell {
-                table.heading(&one.cell);
-                cell = &one.cell;
+        for comparison in comparisons {
+            if comparison.cell != cell {
+                table.heading(&comparison.cell);
+                cell = &comparison.cell;
             }
             let indent = if cell.is_empty() { "" } else { "  " };
-            table.row(format!("{indent}{}", one.label), one.cells());
+            table.row(format!("{indent}{}", comparison.label), comparison.cells());
         }
         let mut text = paragraph(&format!("{name}: "), &paper.finding);
         text += &paragraph("", &format!("{}, {}. {}", paper.source, paper.section, paper.link));
@@ -310,8 +310,8 @@ impl Reproduction {
         let link = paper.link.replace(|c: char| !c.is_ascii_graphic() || "<>()\"".contains(c), "");
         text += &format!("Source: [{}]({link}), {}.\n\n", escape(&paper.source), escape(&paper.section));
         let mut table = Table::new(COLUMNS.map(str::to_owned).into());
-        for one in comparisons {
-            table.row(one.name(), one.cells());
+        for comparison in comparisons {
+            table.row(comparison.name(), comparison.cells());
         }
         text += &format!("{}\n", table.markdown(""));
         for reason in reasons(comparisons) {
@@ -371,17 +371,17 @@ impl Comparison {
 /// The reasons for larger tolerances and differences, each once, with the values that they explain.
 fn reasons(comparisons: &[Comparison]) -> Vec<String> {
     let mut reasons: Vec<(&String, Vec<String>)> = Vec::new();
-    for one in comparisons {
-        let Some(because) = &one.because else { continue };
+    for comparison in comparisons {
+        let Some(because) = &comparison.because else { continue };
         match reasons.iter_mut().find(|(known, _)| *known == because) {
-            Some((_, names)) => names.push(one.name()),
-            None => reasons.push((because, vec![one.name()])),
+            Some((_, names)) => names.push(comparison.name()),
+            None => reasons.push((because, vec![comparison.name()])),
         }
     }
     let mut texts = Vec::new();
     for (because, names) in reasons {
-        let of = if names.len() > 2 { format!("{} values", names.len()) } else { list(&names) };
-        texts.push(format!("{of}: {because}"));
+        let subject = if names.len() > 2 { format!("{} values", names.len()) } else { list(&names) };
+        texts.push(format!("{subject}: {because}"));
     }
     texts
 }

@@ -27,7 +27,8 @@ pub(crate) struct Question {
     /// The question of a reader who looks for a library.
     pub(crate) title: String,
     /// Short names of the metrics that answer it. The first one decides the order, and the next one if it is equal.
-    pub(crate) metrics: Vec<String>,
+    #[serde(rename = "figures")]
+pub(crate) metrics: Vec<String>,
     /// Whether libraries that do not notice dead nodes come last.
     #[serde(default)]
     pub(crate) needs_detection: bool,
@@ -67,9 +68,7 @@ impl Ranking {
             entrants.push(Entrant::new(library, &rows, &metrics, &sizes));
         }
         let order = by_weight(&entrants, metrics.len(), sizes.len());
-        entrants.sort_by(|one, other| {
-            let by_detection = one.is_blind.cmp(&other.is_blind);
-            let by_metrics = one.compare(other, &order);
+        entrants.sort_by(|left, right| { let by_detection = left.is_blind.cmp(&right.is_blind); let by_metrics = left.compare(right, &order);
             if question.needs_detection { by_detection.then(by_metrics) } else { by_metrics }
         });
         let lines = entrants.into_iter().map(|entrant| (entrant.library, shown(entrant.places))).collect();
@@ -126,7 +125,7 @@ struct Entrant {
     /// Whether it does not notice dead nodes.
     is_blind: bool,
     /// All sizes of the first metric, then all sizes of the next one.
-    places: Vec<Option<Place>>,
+    places: Vec<Option<Standing>>,
 }
 
 impl Entrant {
@@ -136,7 +135,7 @@ impl Entrant {
         for metric in metrics {
             for size in sizes {
                 let row = own.iter().find(|row| value(row, NODES) == *size);
-                places.push(row.and_then(|row| Place::new(row, metric)));
+                places.push(row.and_then(|row| Standing::new(row, metric)));
             }
         }
         let is_blind = own.iter().all(|row| row.estimate(&FALSE_POSITIVES.path()).is_none());
@@ -146,7 +145,7 @@ impl Entrant {
     /// Compares the places in this order, until one differs.
     fn compare(&self, other: &Self, order: &[usize]) -> Ordering {
         let mut places =
-            order.iter().map(|&at| Place::compare(self.places[at].as_ref(), other.places[at].as_ref()));
+            order.iter().map(|&at| Standing::compare(self.places[at].as_ref(), other.places[at].as_ref()));
         places.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
     }
 }
@@ -161,13 +160,13 @@ fn by_weight(entrants: &[Entrant], metrics: usize, sizes: usize) -> Vec<usize> {
     (0..metrics).flat_map(|metric| order.iter().map(move |size| metric * sizes + size)).collect()
 }
 
-fn shown(places: Vec<Option<Place>>) -> Vec<String> {
+fn shown(places: Vec<Option<Standing>>) -> Vec<String> {
     places.into_iter().map(|place| place.map_or_else(|| NOTHING.to_owned(), |place| place.shown)).collect()
 }
 
 /// The metric of a library at one size.
 #[derive(Debug)]
-struct Place {
+struct Standing {
     shown: String,
     /// Invalid runs and lower bounds rank behind others.
     is_uncertain: bool,
@@ -175,7 +174,7 @@ struct Place {
     rank: f64,
 }
 
-impl Place {
+impl Standing {
     fn new(row: &VariantRuns<'_>, metric: &Metric) -> Option<Self> {
         let estimate = row.estimate(&metric.path)?;
         let margin = estimate.margin().map(|share| format!(" ±{:.0} %", (share * 100.0).ceil()));
@@ -189,12 +188,7 @@ impl Place {
     }
 
     /// Missing metrics come last.
-    fn compare(one: Option<&Self>, other: Option<&Self>) -> Ordering {
-        match (one, other) {
-            (Some(one), Some(other)) => {
-                one.is_uncertain.cmp(&other.is_uncertain).then(one.rank.total_cmp(&other.rank))
-            }
-            _ => other.is_some().cmp(&one.is_some()),
+    fn compare(left: Option<&Self>, right: Option<&Self>) -> Ordering { match (left, right) { (Some(left), Some(right)) => { left.is_uncertain.cmp(&right.is_uncertain).then(left.rank.total_cmp(&right.rank)) } _ => right.is_some().cmp(&left.is_some()),
         }
     }
 }

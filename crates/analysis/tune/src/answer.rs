@@ -10,7 +10,7 @@ use crate::{
     choice::Choice,
     formula::Expected,
     options::Limits,
-    search::{Found, Search},
+    search::{BestChoice, SteadySearch},
 };
 
 /// The slowest settings in the table, relative to the limit. So a reader sees what a looser limit saves.
@@ -19,18 +19,18 @@ const SLOWEST_SHOWN: f64 = 1.5;
 /// The page shows slower settings only if they send at most this share of the bytes.
 const CHEAPER: f64 = 0.95;
 
-pub(crate) struct Answer<'a, 'search> {
+pub(crate) struct SteadyAnswer<'a, 'search> {
     pub(crate) product: Option<&'static Product>,
     /// The product and the limits that it can keep, if it has no setting for the requested ones. The found settings are then those that its
     /// authors could choose.
     pub(crate) fixed: Option<(&'static Product, String)>,
-    pub(crate) search: &'a Search<'search>,
-    pub(crate) found: &'a Found,
+    pub(crate) search: &'a SteadySearch<'search>,
+    pub(crate) found: &'a BestChoice,
     /// The changed settings, with the lines of the configuration file.
     pub(crate) change: &'a SettingsChange,
 }
 
-impl fmt::Display for Answer<'_, '_> {
+impl fmt::Display for SteadyAnswer<'_, '_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&paragraph("", &self.headline()))?;
         let changes = self.found.choice.changes(self.search.current);
@@ -48,7 +48,7 @@ impl fmt::Display for Answer<'_, '_> {
     }
 }
 
-impl Answer<'_, '_> {
+impl SteadyAnswer<'_, '_> {
     /// The answer in one or two sentences.
     pub(crate) fn headline(&self) -> String {
         let changes = self.found.choice.changes(self.search.current).len();
@@ -84,7 +84,7 @@ impl Answer<'_, '_> {
 
     /// Whether the current settings have less than half as many false deaths if conditions are twice as bad.
     fn is_fragile(&self) -> bool {
-        let Found { harder: Some(then), harder_now: Some(now), .. } = self.found else { return false };
+        let BestChoice { harder: Some(then), harder_now: Some(now), .. } = self.found else { return false };
         now.false_deaths_per_hour() * 2.0 < then.certain_deaths_per_hour()
     }
 
@@ -116,7 +116,7 @@ impl Answer<'_, '_> {
 
     /// The effect of one change.
     fn effect(&self, before: Choice, after: Choice) -> String {
-        let [old, new] = [before, after].map(|choice| self.search.formula.uncorrected(choice));
+        let old = self.search.formula.uncorrected(before); let new = self.search.formula.uncorrected(after);
         let mut effects = Vec::new();
         let bytes = (new.wire / old.wire - 1.0) * 100.0;
         if bytes.abs() >= 0.5 {
@@ -126,9 +126,7 @@ impl Answer<'_, '_> {
         if seconds.abs() >= 0.05 {
             effects.push(format!("{seconds:+.1} s detection"));
         }
-        let deaths = [old.false_deaths, new.false_deaths];
-        if deaths[0].max(deaths[1]) > 0.1 && deaths[0].max(deaths[1]) > 2.0 * deaths[0].min(deaths[1]) {
-            let [old, new] = deaths.map(units::significant);
+        let most = old.false_deaths.max(new.false_deaths); let least = old.false_deaths.min(new.false_deaths); if most > 0.1 && most > 2.0 * least { let old = units::significant(old.false_deaths); let new = units::significant(new.false_deaths);
             effects.push(format!("{old} → {new} false deaths per hour"));
         }
         effects.join(", ").replace('-', "−")
@@ -140,11 +138,11 @@ impl Answer<'_, '_> {
         let then = self.metrics(self.found.choice);
         let Limits { detection, false_deaths } = self.search.limits;
         let mut text = format!("\n{:<36}{:>13}{:>13}{:>10}\n", "", "now", "then", "limit");
-        let [before, after] = [now.wire, then.wire].map(units::bytes_per_second);
+        let before = units::bytes_per_second(now.wire); let after = units::bytes_per_second(then.wire);
         text += &format!("{:<36}{before:>13}{after:>13}\n", "sent per node");
-        let [before, after, limit] = [now.detection, then.detection, detection].map(units::seconds);
+        let before = units::seconds(now.detection); let after = units::seconds(then.detection); let limit = units::seconds(detection);
         text += &format!("{:<36}{before:>13}{after:>13}{limit:>10}\n", "all nodes know of a dead node, p99");
-        let [before, after] = [self.search.current, self.found.choice].map(|choice| self.deaths(choice));
+        let before = self.deaths(self.search.current); let after = self.deaths(self.found.choice);
         let limit = units::significant(false_deaths);
         text += &format!("{:<36}{before:>13}{after:>13}{limit:>10}\n\n", "live nodes declared dead per hour");
         text
@@ -153,7 +151,7 @@ impl Answer<'_, '_> {
     /// The number of false deaths per hour. A single one says little about the rate, so it is shown with the simulated time.
     fn deaths(&self, choice: Choice) -> String {
         match self.search.formula.measured(choice) {
-            Some(one) if one.false_deaths == 1 => format!("1 in {} h", units::significant(one.hours())),
+            Some(measured) if measured.false_deaths == 1 => format!("1 in {} h", units::significant(measured.hours())),
             _ => units::significant(self.metrics(choice).false_deaths),
         }
     }
@@ -168,9 +166,7 @@ impl Answer<'_, '_> {
             units::count(measured.detections.count()),
             units::significant(measured.hours()),
         );
-        let [p99, most] =
-            [measured.detection(0.99), self.search.formula.expect(self.found.choice).detection_max]
-                .map(units::seconds);
+        let p99 = units::seconds(measured.detection(0.99)); let most = units::seconds(self.search.formula.expect(self.found.choice).detection_max);
         if p99 != most {
             text += &format!(" The p99 of other hours can differ by chance, up to {most}.");
         }
@@ -204,12 +200,12 @@ impl Answer<'_, '_> {
     /// The settings for the page, fastest first: the current and the recommended ones, and those that are cheaper than all faster ones.
     /// All of them keep the limit for false deaths, except perhaps the current ones.
     pub(crate) fn tradeoff(&self) -> Vec<Candidate> {
-        let Search { formula, limits, current, alternatives, .. } = self.search;
+        let SteadySearch { formula, limits, current, alternatives, .. } = self.search;
         let mut all = vec![(self.metrics(*current), *current)];
         for &choice in alternatives {
             all.push((self.metrics(choice), choice));
         }
-        all.sort_by(|one, other| one.0.detection.total_cmp(&other.0.detection));
+        all.sort_by(|(left, _), (right, _)| left.detection.total_cmp(&right.detection));
         let mut cheapest = f64::INFINITY;
         let mut tried = Vec::new();
         for (Expected { wire, detection, false_deaths, .. }, choice) in all {

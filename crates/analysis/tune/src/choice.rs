@@ -131,11 +131,11 @@ impl Choice {
 
     /// Gives the nodes of a scenario these settings.
     pub(crate) fn apply(self, builder: &mut ScenarioBuilder) -> Result<(), ScenarioError> {
-        let of_preset = self.preset.map_or_else(Vec::new, preset_values);
+        let preset_settings = self.preset.map_or_else(Vec::new, preset_values);
         if let Some(preset) = self.preset {
             builder.set(&format!("node.{PRESET}={preset}"))?;
         }
-        for (name, value) in of_preset.into_iter().chain(self.values()) {
+        for (name, value) in preset_settings.into_iter().chain(self.values()) {
             builder.set(&format!("node.{name}={}", shown(value)))?;
         }
         Ok(())
@@ -152,10 +152,10 @@ impl Choice {
 
     /// The steps that lead from `current` to these settings. Each step changes one more setting.
     pub(crate) fn changes(self, current: Self) -> Vec<SettingChoice> {
-        if let (Some(before), Some(after)) = (current.preset, self.preset)
+        if let Some(before) = current.preset && let Some(after) = self.preset
             && before != after
         {
-            let [before, after] = [before, after].map(SettingValue::Name);
+            let before = SettingValue::Name(before); let after = SettingValue::Name(after);
             return vec![SettingChoice { name: PRESET, before, after, reached: self }];
         }
         let mut changes = Vec::new();

@@ -145,7 +145,7 @@ fn table(outages: &[Outage]) -> String {
     );
     for outage in outages {
         let now = if outage.change.values.is_empty() { " (now)" } else { "" };
-        let [usual, longest, refused] = [outage.usual, outage.longest, outage.refused].map(units::seconds);
+        let usual = units::seconds(outage.usual);let longest = units::seconds(outage.longest);let refused = units::seconds(outage.refused);
         let wire = units::bytes_per_second(outage.wire);
         let line = format!("{}{now}", outage.line);
         text += &format!("{line:<34}{usual:>18}{longest:>12}{refused:>18}{wire:>15}\n");

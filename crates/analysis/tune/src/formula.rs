@@ -40,13 +40,13 @@ pub(crate) struct Formula {
     /// By `suspicion_mult`: the times until a crashed node is declared dead, in probe intervals and ascending order.
     crashes: Vec<Vec<f64>>,
     /// The settings that were simulated. The last test is the last entry.
-    simulated: Vec<Simulated>,
+    simulated: Vec<Correction>,
     /// The settings that were simulated first. The bytes of all others follow from theirs.
     first: Option<Choice>,
 }
 
 /// Simulated settings, and how much their metrics differ from the formulas.
-struct Simulated {
+struct Correction {
     choice: Choice,
     measured: TrialResult,
     /// Additional time of detection in seconds: gossip, and nodes that stand still when the news arrives.
@@ -84,7 +84,7 @@ impl Formula {
 
     /// Corrects the formulas with simulated metrics of these settings.
     pub(crate) fn correct(&mut self, choice: Choice, measured: TrialResult) {
-        self.simulated.retain(|one| one.choice != choice);
+        self.simulated.retain(|simulated| simulated.choice != choice);
         let all = &self.crashes[choice.suspicion_mult];
         // The 90th percentile depends less on chance than the 99th.
         let slow = all[all.len() * 9 / 10] * choice.probe_interval.as_secs_f64();
@@ -93,13 +93,13 @@ impl Formula {
         let deaths = measured.false_deaths as f64 - 1.645 * (measured.false_deaths as f64).sqrt();
         let expected_deaths = self.false_deaths(choice, 1.0) * measured.hours();
         let more_deaths = (deaths / expected_deaths.max(1e-9)).max(1.0);
-        self.simulated.push(Simulated { choice, measured, later, more_deaths });
+        self.simulated.push(Correction { choice, measured, later, more_deaths });
         self.first.get_or_insert(choice);
     }
 
     /// The simulated metrics of these settings.
     pub(crate) fn measured(&self, choice: Choice) -> Option<&TrialResult> {
-        self.simulated.iter().find(|one| one.choice == choice).map(|one| &one.measured)
+        self.simulated.iter().find(|simulated| simulated.choice == choice).map(|simulated| &simulated.measured)
     }
 
     /// The number of simulated settings.
@@ -115,13 +115,13 @@ impl Formula {
 
     /// The expected metrics of settings. The settings that were simulated last correct those that were not simulated.
     pub(crate) fn expect(&self, choice: Choice) -> Expected {
-        let of_this = self.simulated.iter().find(|one| one.choice == choice);
-        let correction = of_this.or(self.simulated.last()).expect("the current settings were simulated");
+        let own = self.simulated.iter().find(|simulated| simulated.choice == choice);
+        let correction = own.or(self.simulated.last()).expect("the current settings were simulated");
         let mut expected = self.uncorrected(choice);
         expected.wire *= correction.measured.wire() / self.wire(correction.choice);
         expected.detection += correction.later;
         expected.detection_max += correction.later;
-        if let Some(simulated) = of_this {
+        if let Some(simulated) = own {
             expected.detection_max = expected.detection_max.max(simulated.measured.detection(0.99));
         }
         expected.false_deaths *= correction.more_deaths;
@@ -143,11 +143,11 @@ impl Formula {
     /// Bytes per node and second. Probes cost in proportion to their rate. News costs in proportion to the suspicions and to the copies of
     /// each message. The rest does not depend on these settings.
     fn wire(&self, choice: Choice) -> f64 {
-        let first = self.simulated.iter().find(|one| self.first == Some(one.choice));
-        let Simulated { choice: current, measured, .. } = first.expect("the current settings were simulated");
-        let [probes, news] = measured.wire_of_probes_and_news();
+        let first = self.simulated.iter().find(|simulated| self.first == Some(simulated.choice));
+        let Correction { choice: current, measured, .. } = first.expect("the current settings were simulated");
+        let probes = measured.probe_wire(); let news = measured.news_wire();
         let rest = measured.wire() - probes - news;
-        let [before, after] = [*current, choice].map(|one| self.suspicions(one, 1.0));
+        let before = self.suspicions(*current, 1.0); let after = self.suspicions(choice, 1.0);
         let suspicions = if before > 0.0 { after / before } else { 1.0 };
         let copies = choice.retransmit_mult as f64 / current.retransmit_mult as f64;
         rest + probes * current.probe_interval.div_duration_f64(choice.probe_interval)

@@ -16,7 +16,7 @@ use rumormill_scenario::{
 use rumormill_sweep::{Plan, Quiet, SweepProgress, files::RunDirectory};
 
 use crate::{Recommendation, Tune, choice::Choice, options::Limits};
-use answer::Found;
+use answer::IncidentAnswer;
 
 /// Limits for the number of simulated incidents of a kept result.
 const INCIDENTS_MIN: u64 = 20;
@@ -61,7 +61,7 @@ pub(crate) fn recommend(
     let suspicions = settings.suspicions(product.filter(|_| fixed.is_none()));
     let current = suspicions.iter().position(|choice| *choice == settings).map_or(1, |index| index + 1);
     let home = tune.claim_directory()?;
-    let mut search = Search {
+    let mut search = IncidentSearch {
         tune,
         limits,
         home: &home.builder,
@@ -98,7 +98,7 @@ pub(crate) fn recommend(
 }
 
 /// The search for the shortest suspicion that prevents the incident.
-struct Search<'a> {
+struct IncidentSearch<'a> {
     tune: &'a Tune<'a>,
     limits: Limits,
     home: &'a RunDirectory,
@@ -113,6 +113,9 @@ struct Search<'a> {
     /// The outcome for each number of tested settings.
     tested: BTreeMap<usize, IncidentOutcome>,
 }
+
+/// Times until all nodes know of a crash, in seconds.
+struct ExpectedDetection { median: f64, slowest: f64 }
 
 /// Whether the scenario has a fault that happens once. Others go on all the time, such as pauses that recur.
 pub(crate) fn is_incident(scenario: &Scenario) -> bool {
@@ -153,9 +156,9 @@ fn shortened(mut series: Matrix) -> Result<Matrix, Error> {
     Ok(series)
 }
 
-impl Search<'_> {
+impl IncidentSearch<'_> {
     /// Finds the shortest suspicion that keeps the limits.
-    fn run(&mut self) -> Result<Found, Error> {
+    fn run(&mut self) -> Result<IncidentAnswer, Error> {
         let current = self.current;
         let limits = self.limits;
         let now = self.keep(current, NOW)?;
@@ -163,7 +166,7 @@ impl Search<'_> {
         let has_few_deaths = outcome.deaths_per_run() <= limits.false_deaths;
         if has_few_deaths && outcome.slowest_detection <= limits.detection {
             let proposed = self.keep(current, PROPOSED)?;
-            return Ok(Found { number: current, now, proposed, nearest: Vec::new(), fixed: None });
+            return Ok(IncidentAnswer { number: current, now, proposed, nearest: Vec::new(), fixed: None });
         }
         let low = if has_few_deaths { 0 } else { current };
         let slowest = self.slowest(&outcome, limits.detection);
@@ -179,7 +182,7 @@ impl Search<'_> {
             proposed = self.keep(number, PROPOSED)?;
         }
         let nearest = self.nearest(&outcome, number)?;
-        Ok(Found { number, now, proposed, nearest, fixed: None })
+        Ok(IncidentAnswer { number, now, proposed, nearest, fixed: None })
     }
 
     /// Says whether more gossip helps, if users of the product can ask for it. Otherwise, the text is empty.
@@ -202,8 +205,7 @@ impl Search<'_> {
         }
         let more = builder.series()?.cells.remove(0).scenario.node;
         let runs = INCIDENTS_MIN * 3;
-        let [now, more] = [self.measure(now, 3, runs, None)?, self.measure(more, 3, runs, None)?]
-            .map(|results| IncidentOutcome::from_results(&results).runs_with_deaths);
+        let now = IncidentOutcome::from_results(&self.measure(now, 3, runs, None)?).runs_with_deaths; let more = IncidentOutcome::from_results(&self.measure(more, 3, runs, None)?).runs_with_deaths;
         let words = words.join(" and ");
         Ok(if more < now {
             format!(
@@ -226,7 +228,7 @@ impl Search<'_> {
         let mut nearest = Vec::new();
         let farthest = self.slowest(now, limits.detection * FARTHEST);
         if let Some(slower) = self.least(number, farthest)? {
-            nearest.push(within(self.expected_detection(now, slower)[1]));
+            nearest.push(within(self.expected_detection(now, slower).slowest));
         }
         let deaths = reached.deaths.map_or(0.0, |deaths| deaths.high) * ROOM;
         let mut fewer = format!("--false-deaths-per-incident {}", (deaths * 10.0).ceil() / 10.0);
@@ -248,16 +250,14 @@ impl Search<'_> {
 
     /// The longest suspicion with which all nodes are expected to know of a crash in this time.
     fn slowest(&self, now: &IncidentOutcome, detection: f64) -> usize {
-        let is_fast = |number: &usize| self.expected_detection(now, *number)[1] <= detection;
+        let is_fast = |number: &usize| self.expected_detection(now, *number).slowest <= detection;
         (1..=self.suspicions.len()).rev().find(is_fast).unwrap_or(1)
     }
 
-    /// The median and the longest time in which all nodes are expected to know of a crash, in seconds.
-    fn expected_detection(&self, now: &IncidentOutcome, number: usize) -> [f64; 2] {
+    /// The time in which all nodes are expected to know of a crash.
+    fn expected_detection(&self, now: &IncidentOutcome, number: usize) -> ExpectedDetection {
         let nodes = self.whole.cells[0].scenario.cluster.nodes;
-        let [new, old] =
-            [number, self.current].map(|number| self.suspicions[number - 1].suspicion_seconds(nodes));
-        [now.detection, now.slowest_detection].map(|detection| (detection + new - old).max(0.0))
+        let new = self.suspicions[number - 1].suspicion_seconds(nodes); let old = self.suspicions[self.current - 1].suspicion_seconds(nodes); ExpectedDetection { median: (now.detection + new - old).max(0.0), slowest: (now.slowest_detection + new - old).max(0.0) }
     }
 
     /// The shortest suspicion above `low` and up to `high` that keeps the limit for false deaths. `None` if `high` breaks it.
@@ -332,7 +332,7 @@ impl Search<'_> {
     }
 
     /// The tested values for the page.
-    fn tried(&self, found: &Found) -> Vec<Candidate> {
+    fn tried(&self, found: &IncidentAnswer) -> Vec<Candidate> {
         let now = IncidentOutcome::from_results(&found.now);
         let mut tried = Vec::new();
         for (&number, outcome) in &self.tested {
@@ -345,7 +345,7 @@ impl Search<'_> {
             tried.push(Candidate {
                 settings: self.words(number),
                 detection_seconds: match is_estimate {
-                    true => self.expected_detection(&now, number)[0],
+                    true => self.expected_detection(&now, number).median,
                     false => outcome.detection,
                 },
                 wire_bytes_per_second: outcome.quiet.or(now.quiet).map_or(0.0, |quiet| quiet.mean),

@@ -7,7 +7,7 @@ use crate::{
     choice::Choice,
     formula::{Expected, Formula},
     options::Limits,
-    trial::{Effort, Laboratory, TrialResult},
+    trial::{Effort, TrialRunner, TrialResult},
 };
 
 /// The largest number of tests. Most searches need three.
@@ -19,8 +19,8 @@ const COST_OF_CHANGE: f64 = 0.03;
 /// In worse conditions, a recommendation may have this many times as many false deaths as the current settings. Less is chance.
 const MORE_DEATHS_ACCEPTED: f64 = 2.0;
 
-pub(crate) struct Search<'a> {
-    pub(crate) laboratory: Laboratory<'a>,
+pub(crate) struct SteadySearch<'a> {
+    pub(crate) runner: TrialRunner<'a>,
     pub(crate) formula: Formula,
     pub(crate) limits: Limits,
     pub(crate) current: Choice,
@@ -32,7 +32,7 @@ pub(crate) struct Search<'a> {
 }
 
 /// The best settings.
-pub(crate) struct Found {
+pub(crate) struct BestChoice {
     pub(crate) choice: Choice,
     /// If they do not keep the limits, no others do. These are the nearest.
     pub(crate) keeps_limits: bool,
@@ -44,20 +44,20 @@ pub(crate) struct Found {
     pub(crate) safer: Option<Choice>,
 }
 
-impl Search<'_> {
+impl SteadySearch<'_> {
     /// Finds the best settings.
-    pub(crate) fn run(&mut self) -> Result<Found, Error> {
+    pub(crate) fn run(&mut self) -> Result<BestChoice, Error> {
         // Large clusters have fewer crashes and hours, because each takes longer to simulate.
         let nodes = self.nodes as f64;
         let few = Effort { crashes: (160_000 / self.nodes).clamp(1, 180), hours: (200.0 / nodes).min(1.0) };
         let proof_hours = 6.0 / self.limits.false_deaths.max(0.1);
         let many =
             Effort { crashes: (200_000 / self.nodes).clamp(1, 420), hours: (700.0 / nodes).min(proof_hours) };
-        let measured = self.laboratory.test(self.current, 1, few)?;
+        let measured = self.runner.test(self.current, 1, few)?;
         self.formula.correct(self.current, measured);
         self.say("now", self.current);
         let mut found =
-            Found { choice: self.current, keeps_limits: true, harder: None, harder_now: None, safer: None };
+            BestChoice { choice: self.current, keeps_limits: true, harder: None, harder_now: None, safer: None };
         for _ in 0..TESTS {
             found.choice = self.best(false);
             let before = self.formula.measured(found.choice).cloned();
@@ -68,7 +68,7 @@ impl Search<'_> {
             };
             // More probes take longer to simulate.
             effort.hours *= found.choice.probe_interval.as_secs_f64().min(1.0);
-            let mut measured = self.laboratory.test(found.choice, 1, effort)?;
+            let mut measured = self.runner.test(found.choice, 1, effort)?;
             if let Some(before) = &before {
                 measured.add(before);
             }
@@ -83,15 +83,15 @@ impl Search<'_> {
         if !self.has_stress {
             return Ok(found);
         }
-        let harder = found.harder.insert(self.laboratory.test(found.choice, 2, few)?);
+        let harder = found.harder.insert(self.runner.test(found.choice, 2, few)?);
         if self.keeps_limits(harder) {
             return Ok(found);
         }
         if found.choice != self.current {
-            found.harder_now = Some(self.laboratory.test(self.current, 2, few)?);
+            found.harder_now = Some(self.runner.test(self.current, 2, few)?);
         }
         if let Some(safer) = self.safest().filter(|safer| *safer != found.choice) {
-            let harder = self.laboratory.test(safer, 2, few)?;
+            let harder = self.runner.test(safer, 2, few)?;
             found.safer = Some(safer).filter(|_| self.keeps_limits(&harder));
         }
         Ok(found)
@@ -176,6 +176,6 @@ impl Search<'_> {
         if measured.certain_deaths_per_hour() > self.limits.false_deaths {
             text += &format!("; breaks --false-deaths-per-hour {}", self.limits.false_deaths);
         }
-        self.laboratory.progress.say(&text);
+        self.runner.progress.say(&text);
     }
 }

@@ -10,12 +10,12 @@ use rumormill_sweep::SweepProgress;
 
 use crate::{
     Recommendation, Tune,
-    answer::Answer,
+    answer::SteadyAnswer,
     choice::Choice,
     formula::Formula,
     options::Limits,
-    search::Search,
-    trial::{Laboratory, Work},
+    search::SteadySearch,
+    trial::{TrialRunner, WorkProgress},
 };
 
 /// Number of seeds that are reserved for the runs of one search. So two searches have no run in common.
@@ -31,16 +31,16 @@ pub(crate) fn recommend(
     seed: u64,
     progress: &mut dyn SweepProgress,
 ) -> Result<Recommendation, Error> {
-    let laboratory = Laboratory {
+    let runner = TrialRunner {
         builder: tune.builder.clone(),
         pause: tune.pause,
         seed: seed.wrapping_sub(1) % SEARCHES * SEEDS + 1,
         cool_down: Duration::from_secs_f64(limits.detection * 2.0 + 60.0),
         registry: tune.registry,
         progress,
-        work: Work { begun: Instant::now(), planned: 0.0, done: 0.0 },
+        work: WorkProgress { begun: Instant::now(), planned: 0.0, done: 0.0 },
     };
-    let scenario = laboratory.scenario(None, 1)?;
+    let scenario = runner.scenario(None, 1)?;
     let home = tune.claim_directory()?;
     let product = import::product(&scenario, tune.registry.protocols())?;
     let current = Choice::from_settings(&scenario.node, product);
@@ -48,23 +48,23 @@ pub(crate) fn recommend(
     let has_stress = !scenario.faults.is_empty() || scenario.network.loss > 0.0;
     let formula = Formula::new(&scenario);
     let nodes = scenario.cluster.nodes;
-    let mut search = Search { laboratory, formula, limits, current, alternatives, nodes, has_stress };
+    let mut search = SteadySearch { runner, formula, limits, current, alternatives, nodes, has_stress };
     let slowest = Duration::from_secs_f64(search.formula.slowest_detection(current) * 1.5);
-    search.laboratory.cool_down = search.laboratory.cool_down.max(slowest);
+    search.runner.cool_down = search.runner.cool_down.max(slowest);
     let mut found = search.run()?;
     // If no setting of the product keeps the limits, the search finds what its authors would have to change.
     let mut fixed = None;
     if let Some(own) = product.filter(|product| !found.keeps_limits && product.fixes_detector()) {
         let change = SettingsChange::default();
-        let first = Answer { product, fixed: None, search: &search, found: &found, change: &change };
+        let first = SteadyAnswer { product, fixed: None, search: &search, found: &found, change: &change };
         fixed = Some((own, first.reachable()));
         search.alternatives = current.alternatives(None);
         found = search.run()?;
     }
     let product = product.filter(|_| fixed.is_none());
-    let proposed = search.laboratory.scenario(Some(found.choice), 1)?.node;
+    let proposed = search.runner.scenario(Some(found.choice), 1)?.node;
     let change = import::change(&scenario.node, &proposed, product);
-    let answer = Answer { product, fixed, search: &search, found: &found, change: &change };
+    let answer = SteadyAnswer { product, fixed, search: &search, found: &found, change: &change };
     let page = Tradeoff {
         title: format!("Settings for {} nodes", units::count(nodes as u64)),
         headline: answer.headline(),

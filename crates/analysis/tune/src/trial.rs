@@ -5,8 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness as harness;
-use rumormill_harness::{Error, Registry, Variant};
+use rumormill_harness::{Error, MeasuredVariant, Registry, Variant};
 use rumormill_metrics::{Histogram, detection};
 use rumormill_scenario::{Fault, FaultKind, FaultSettings, Scenario, ScenarioBuilder, Victims};
 use rumormill_sim::{Sim, simulate_all};
@@ -47,13 +46,13 @@ pub(crate) struct TrialResult {
     pub(crate) detections: Histogram,
     pub(crate) false_deaths: u64,
     seconds: f64,
-    /// In the runs without added crashes: their duration, and the bytes of a node, in total, for probes and for news about members.
-    quiet_seconds: f64,
-    wire: [f64; 3],
-}
+    /// The duration of the runs without added crashes.
+quiet_seconds: f64,
+/// The bytes of a node in these runs: in total, for probes, and for news about members.
+wire_bytes: f64, probe_bytes: f64, news_bytes: f64 }
 
 impl TrialResult {
-    fn from_run(Run { variant: planned, has_added_crashes }: &Run, done: &harness::MeasuredVariant) -> Self {
+    fn from_run(TrialRun { variant: planned, has_added_crashes }: &TrialRun, done: &MeasuredVariant) -> Self {
         let run = &done.variant;
         let seconds = run.measured_seconds;
         let mut measured = Self { false_deaths: run.detection.false_positives, seconds, ..Self::default() };
@@ -66,13 +65,13 @@ impl TrialResult {
         }
         if !*has_added_crashes {
             let causes = &run.bandwidth.by_cause_bytes_per_node_per_second;
-            let of = |cause: &str| causes.get(cause).copied().unwrap_or_default();
-            let probes = of("probe") + of("ack") + of("indirect");
-            let news = of("news");
+            let rate = |cause: &str| causes.get(cause).copied().unwrap_or_default();
+            let probes = rate("probe") + rate("ack") + rate("indirect");
+            let news = rate("news");
             // Most packets are probes or news, so these share the headers.
-            let headers = 1.0 + of("ip-udp-headers") / (probes + news).max(1.0);
+            let headers = 1.0 + rate("ip-udp-headers") / (probes + news).max(1.0);
             let wire = run.bandwidth.wire_bytes_per_node_per_second.mean;
-            measured.wire = [wire, probes * headers, news * headers].map(|rate| rate * seconds);
+            measured.wire_bytes = wire * seconds; measured.probe_bytes = probes * headers * seconds; measured.news_bytes = news * headers * seconds;
             measured.quiet_seconds = seconds;
         }
         measured
@@ -83,9 +82,7 @@ impl TrialResult {
         self.false_deaths += other.false_deaths;
         self.seconds += other.seconds;
         self.quiet_seconds += other.quiet_seconds;
-        for (own, more) in self.wire.iter_mut().zip(other.wire) {
-            *own += more;
-        }
+        self.wire_bytes += other.wire_bytes;self.probe_bytes += other.probe_bytes;self.news_bytes += other.news_bytes;
     }
 
     pub(crate) fn hours(&self) -> f64 {
@@ -104,12 +101,14 @@ impl TrialResult {
 
     /// Bytes per node and second.
     pub(crate) fn wire(&self) -> f64 {
-        self.wire[0] / self.quiet_seconds
+        self.wire_bytes / self.quiet_seconds
     }
 
-    pub(crate) fn wire_of_probes_and_news(&self) -> [f64; 2] {
-        [self.wire[1], self.wire[2]].map(|bytes| bytes / self.quiet_seconds)
-    }
+    /// The part of [`wire`](Self::wire) for probes.
+pub(crate) fn probe_wire(&self) -> f64 { self.probe_bytes / self.quiet_seconds }
+
+/// The part of [`wire`](Self::wire) for news about members.
+pub(crate) fn news_wire(&self) -> f64 { self.news_bytes / self.quiet_seconds }
 
     /// A quantile of the times until all nodes know of a crash, in seconds.
     pub(crate) fn detection(&self, share: f64) -> f64 {
@@ -118,7 +117,7 @@ impl TrialResult {
 }
 
 /// Runs the scenario with different settings.
-pub(crate) struct Laboratory<'a> {
+pub(crate) struct TrialRunner<'a> {
     pub(crate) builder: ScenarioBuilder,
     /// Each node stops for this time once an hour, besides the faults of the scenario.
     pub(crate) pause: Option<Duration>,
@@ -127,23 +126,23 @@ pub(crate) struct Laboratory<'a> {
     pub(crate) cool_down: Duration,
     pub(crate) registry: &'a Registry,
     pub(crate) progress: &'a mut dyn SweepProgress,
-    pub(crate) work: Work,
+    pub(crate) work: WorkProgress,
 }
 
 /// The progress of a search. Work is measured in seconds of a quiet node.
-pub(crate) struct Work {
+pub(crate) struct WorkProgress {
     pub(crate) begun: Instant,
     pub(crate) planned: f64,
     pub(crate) done: f64,
 }
 
 /// A planned run.
-struct Run {
+struct TrialRun {
     variant: Variant,
     has_added_crashes: bool,
 }
 
-impl Laboratory<'_> {
+impl TrialRunner<'_> {
     /// The scenario with these settings. Stops last `harder` times as long, and `harder` times as many packets are lost.
     pub(crate) fn scenario(&self, choice: Option<Choice>, harder: u32) -> Result<Scenario, Error> {
         let mut builder = self.builder.clone();
@@ -182,7 +181,7 @@ impl Laboratory<'_> {
         let runs = self.plan(&self.scenario(Some(choice), harder)?, effort)?;
         let work = &mut self.work;
         if work.planned == 0.0 {
-            work.planned = runs.iter().map(Run::work).sum::<f64>() * ALL_WORK;
+            work.planned = runs.iter().map(TrialRun::work).sum::<f64>() * ALL_WORK;
         }
         let variants: Vec<_> = runs.iter().map(|run| run.variant.clone()).collect();
         let mut results = vec![None; runs.len()];
@@ -200,7 +199,7 @@ impl Laboratory<'_> {
     }
 
     /// The runs of a test, each with its own seed. The faults happen all the time, so runs can have any length.
-    fn plan(&mut self, scenario: &Scenario, effort: Effort) -> Result<Vec<Run>, Error> {
+    fn plan(&mut self, scenario: &Scenario, effort: Effort) -> Result<Vec<TrialRun>, Error> {
         let crashes = (scenario.cluster.nodes / 10).clamp(1, CRASHES_OF_RUN);
         let crashing = (CRASH_EVERY * crashes as u32).max(CRASHING_MIN);
         let quiet = HOUR.mul_f64(effort.hours / effort.hours.ceil().max(2.0));
@@ -214,7 +213,7 @@ impl Laboratory<'_> {
         Ok(runs)
     }
 
-    fn run(&mut self, scenario: &Scenario, length: Duration, crashes: usize) -> Result<Run, Error> {
+    fn run(&mut self, scenario: &Scenario, length: Duration, crashes: usize) -> Result<TrialRun, Error> {
         let mut scenario = scenario.clone();
         let nodes = scenario.cluster.nodes;
         scenario.phases.measure = length;
@@ -234,11 +233,11 @@ impl Laboratory<'_> {
         scenario.update_plan()?;
         let protocol = self.registry.named("protocol", &scenario.protocol)?;
         let backend = Arc::new(Sim::from_settings(&scenario.run));
-        Ok(Run { variant: Variant::new(scenario, protocol, backend), has_added_crashes: crashes > 0 })
+        Ok(TrialRun { variant: Variant::new(scenario, protocol, backend), has_added_crashes: crashes > 0 })
     }
 }
 
-impl Run {
+impl TrialRun {
     /// The expected work, in seconds of a quiet node.
     fn work(&self) -> f64 {
         let Scenario { cluster, phases, plan, .. } = &self.variant.scenario;

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
+use rumormill_explain::{Subject, TESTS_MAX, chart, explain};
 use rumormill_harness::{Error, Progress, Registry};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::Scenario;
@@ -57,7 +57,7 @@ fn tell(
         let tests = if tests { TESTS_MAX } else { Duration::ZERO };
         (story, _) = explain(variant, &Subject::Anomaly(worst), tests, registry, progress)?;
     }
-    Ok(Told { text: story.to_string(), picture: picture(&story), is_tested })
+    Ok(Told { text: story.to_string(), picture: chart(&story), is_tested })
 }
 
 #[cfg(test)]

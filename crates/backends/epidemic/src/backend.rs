@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use rumormill_harness::{
     Backend, Capabilities, Error, Experiment, MeasuredVariant, Progress, Variant, repeat,
 };
-use rumormill_metrics::{self as measure, EpidemicTheory, Problem, Record, Rounds, StandardErrors, mean};
+use rumormill_metrics::{EpidemicResult, VariantResult, EpidemicTheory, Problem, Record, Rounds, StandardErrors, mean};
 use rumormill_scenario::{BackendKind, EpidemicSettings, Scenario, Spread, Stop};
 
 use crate::{Course, Epidemic};
@@ -46,13 +46,13 @@ impl Backend for EpidemicBackend {
         let verdict = is_interrupted.then(Problem::interrupted).into_iter().collect();
         let report = report(settings, nodes, &courses);
         let mut variant =
-            measure::VariantResult::from_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
+            VariantResult::from_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
         variant.backend = Some(self.name());
         Ok(MeasuredVariant { variant, record: Record::default(), capabilities: Capabilities::default() })
     }
 }
 
-fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> measure::EpidemicResult {
+fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> EpidemicResult {
     let EpidemicSettings { spread, fanout, clock, stop, k, .. } = *settings;
     let stops = stop != Stop::Never;
     let (copies_per_node, copies_error) = mean_share(courses, nodes, |course| course.copies_until_last);
@@ -63,7 +63,7 @@ fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> measur
     let (complete, complete_error) = mean(&complete);
     let mut theory = theory(settings, nodes);
     theory.residue_of_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
-    measure::EpidemicResult {
+    EpidemicResult {
         spread: spread.name().to_owned(),
         fanout: u64::from(fanout),
         clock: clock.name().to_owned(),
@@ -115,13 +115,7 @@ fn known_by_round(nodes: u32, courses: &[Course]) -> Vec<f64> {
 
 fn theory(settings: &EpidemicSettings, nodes: u32) -> EpidemicTheory {
     let theory = Epidemic::new(settings, nodes).theory();
-    let [rounds_to_50, rounds_to_90, rounds_to_99, rounds_to_100] = theory.reached;
-    EpidemicTheory {
-        rounds_to_50,
-        rounds_to_90,
-        rounds_to_99,
-        rounds_to_100,
-        rounds_formula: theory.reached_formula.map(str::to_owned),
+    EpidemicTheory { rounds_to_50: theory.reached[0], rounds_to_90: theory.reached[1], rounds_to_99: theory.reached[2], rounds_to_100: theory.reached[3], rounds_formula: theory.reached_formula.map(str::to_owned),
         residue: theory.residue,
         residue_formula: theory.residue_formula.map(str::to_owned),
         residue_of_traffic: None,

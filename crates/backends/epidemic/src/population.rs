@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Number of calls between two checks for an interruption. So many calls take some milliseconds.
-const CALLS_BETWEEN_QUESTIONS: u32 = 1 << 18;
+const CALLS_BETWEEN_CHECKS: u32 = 1 << 18;
 
 /// The nodes that know the rumor, and those that spread it. Changes take effect with [`Self::advance`], so
 /// all calls before it see the same state.
@@ -27,7 +27,7 @@ pub(crate) struct Population<'a> {
     copies: u64,
     arrivals: Arrivals,
     is_interrupted: &'a dyn Fn() -> bool,
-    calls_until_question: u32,
+    calls_until_check: u32,
     is_given_up: bool,
 }
 
@@ -50,7 +50,7 @@ impl<'a> Population<'a> {
             copies: 0,
             arrivals: Arrivals::new(nodes),
             is_interrupted,
-            calls_until_question: 0,
+            calls_until_check: 0,
             is_given_up: false,
         };
         let source = below(nodes, random);
@@ -77,10 +77,10 @@ impl<'a> Population<'a> {
     /// Counts calls, and regularly checks for an interruption.
     #[inline(always)]
     fn count_calls(&mut self, calls: u32) {
-        match self.calls_until_question.checked_sub(calls) {
-            Some(left) => self.calls_until_question = left,
+        match self.calls_until_check.checked_sub(calls) {
+            Some(left) => self.calls_until_check = left,
             None => {
-                self.calls_until_question = CALLS_BETWEEN_QUESTIONS;
+                self.calls_until_check = CALLS_BETWEEN_CHECKS;
                 self.is_given_up |= (self.is_interrupted)();
             }
         }

@@ -25,7 +25,8 @@ impl Epidemic {
     pub fn theory(&self) -> Theory {
         let mut theory = Theory::default();
         if self.stop == Stop::Never {
-            (theory.residue, theory.residue_formula) = (Some(0.0), Some("none, because nodes never stop"));
+            theory.residue = Some(0.0);
+            theory.residue_formula = Some("none, because nodes never stop");
             self.spreading(&mut theory);
         } else if self.spread == Spread::Push {
             self.dying_out(&mut theory);
@@ -150,8 +151,7 @@ mod tests {
         let theory = epidemic(10_000, Spread::Push, Clock::Poisson, Stop::Never, 1);
         assert!(theory.reached[3].is_some_and(|mean| (mean - 19.573).abs() < 0.0005));
         let both = epidemic(10_000, Spread::PushPull, Clock::Poisson, Stop::Never, 1);
-        for (one, both) in theory.reached.iter().zip(both.reached) {
-            assert_eq!(one.map(|one| one / 2.0), both);
+        for (push, both) in theory.reached.iter().zip(both.reached) { assert_eq!(push.map(|rounds| rounds / 2.0), both);
         }
     }
 

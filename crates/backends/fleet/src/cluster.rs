@@ -263,15 +263,15 @@ impl Cluster for FleetCluster {
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         // A lost agent keeps the bytes of its last snapshot.
-        let mut of_agents: Vec<_> =
+        let mut sent_by_agent: Vec<_> =
             self.agents.iter().map(|link| link.snapshot.last.sent_wire_bytes(ip)).collect();
         for (number, reply) in self.ask(|_| AgentRequest::SentBytes(ip))? {
             match reply {
-                Reply::SentBytes(sent) if sent.len() == of_agents[number].len() => of_agents[number] = sent,
+                Reply::SentBytes(sent) if sent.len() == sent_by_agent[number].len() => sent_by_agent[number] = sent,
                 _ => return Err(self.nonsense(number)),
             }
         }
-        Ok(of_agents.concat())
+        Ok(sent_by_agent.concat())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
@@ -285,7 +285,7 @@ impl Cluster for FleetCluster {
                 _ => None,
             };
             let inspections =
-                inspections.filter(|all| all.iter().all(|one| nodes.contains(&one.node.index())));
+                inspections.filter(|all| all.iter().all(|inspection| nodes.contains(&inspection.node.index())));
             all.extend(inspections.ok_or_else(|| self.nonsense(number))?);
         }
         Ok(all)

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use rumormill_harness::{
     Backend, Error, MeasuredVariant, NEW_LOGS, Progress, Resources, Variant, network, raise_descriptor_limit,
 };
-use rumormill_metrics::{self as measure, Family, Gap, Problem, VerdictStatus, churn};
+use rumormill_metrics::{VariantResult, Family, Gap, Problem, VerdictStatus, churn};
 use rumormill_protocol::{IpVersion, Unreported};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario};
 
@@ -129,7 +129,7 @@ impl UnsupportedSetting {
 
 impl ProgramsBackend {
     /// Adds the list of missing metrics to a result.
-    fn complete(&self, measured: &mut measure::VariantResult) {
+    fn complete(&self, measured: &mut VariantResult) {
         measured.unsupported.extend(self.unsupported.iter().flat_map(|what| what.gaps()));
         // Programs do not report their messages, and the switch sees only UDP and TCP packets.
         measured.unsupported.extend(Gap::for_unknown_messages());
@@ -200,7 +200,8 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
     }
     if workload.hot_keys > 0 || workload.deletes > 0.0 {
         unsupported.push(UnsupportedSetting::SharedKeys);
-        (workload.hot_keys, workload.deletes) = (0, 0.0);
+        workload.hot_keys = 0;
+        workload.deletes = 0.0;
     }
     if workload.proposals_per_second > 0.0 {
         unsupported.push(UnsupportedSetting::Consensus);
@@ -210,8 +211,7 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
     let has_partial_view = recipe.dials_random_members();
     let can_join = has_partial_view || events.alive.is_some() && recipe.view.is_none();
     let joins = remove_faults(&mut scenario.faults, !can_join, |kind| *kind == FaultKind::JoinStorm);
-    let [traced_leaves, traced_joins] =
-        [false, true].map(|joins| scenario.trace.iter().any(|one| one.joins == joins));
+    let traced_joins = scenario.trace.iter().any(|event| event.joins); let traced_leaves = scenario.trace.iter().any(|event| !event.joins);
     if joins || !can_join && (workload.joins_per_second > 0.0 || traced_joins) {
         unsupported.push(UnsupportedSetting::Joins);
         workload.joins_per_second = 0.0;
@@ -261,7 +261,7 @@ fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error>
         "cluster.boot is warm, but programs always join: set it to join".to_owned()
     } else if nodes > NODES_MAX {
         format!("cluster.nodes is {nodes}, but at most {NODES_MAX} programs have an address")
-    } else if let (Some((key, bytes)), Some(most)) = (scenario.longest_write(), recipe.write_bytes_max)
+    } else if let Some((key, bytes)) = scenario.longest_write() && let Some(most) = recipe.write_bytes_max
         && bytes > most
     {
         format!("{key} is {bytes}, but {name} takes at most {most}: use --set {key}={most}")

@@ -56,10 +56,10 @@ pub fn rooms(footprint: &ProgramFootprint, there: &Resources) -> Vec<Room> {
             nodes: rounded(bytes * MEMORY_SHARE / footprint.memory_bytes),
         });
     }
-    let (nodes, cores) = footprint.cores[1];
+    
     rooms.push(Room {
         resource: "cores",
-        each: units::significant(cores / nodes as f64),
+        each: units::significant(footprint.large.cores / footprint.large.nodes as f64),
         there: there.cores.to_string(),
         nodes: rounded(footprint.nodes_on(there.cores as f64 * BUSY_WARNING_SHARE)),
     });

@@ -7,11 +7,11 @@ use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, Status, WarmBoot};
 
 use crate::{
-    cluster::{Matches, ProgramCluster},
+    cluster::{MatchedLines, Matches, ProgramCluster},
     finding::PatternFinding,
     footprint::{CALM, advance},
     recipe::Recipe,
-    says::Says,
+    line_kind::LineKind,
     spec::{RENO, Spec},
 };
 
@@ -78,9 +78,9 @@ pub fn check(
         Err(CheckEnd::Broken(error)) => return Err(error),
     };
     let mut findings = Vec::new();
-    for says in trial.tried {
-        let (lines, about, is_known) = trial.cluster.matches().get(&says).cloned().unwrap_or_default();
-        findings.push(PatternFinding { key: trial.recipe.key(says), lines, about, is_known });
+    for line_kind in trial.tried {
+        let MatchedLines { lines, about, is_known } = trial.cluster.matches().get(&line_kind).cloned().unwrap_or_default();
+        findings.push(PatternFinding { key: trial.recipe.key(line_kind), lines, about, is_known });
     }
     Ok(Checked { findings, failure })
 }
@@ -89,20 +89,20 @@ struct RecipeTrial<'a> {
     cluster: ProgramCluster,
     recipe: Arc<Recipe>,
     /// The patterns that a step has awaited.
-    tried: BTreeSet<Says>,
+    tried: BTreeSet<LineKind>,
     interrupted: Interrupted,
     say: &'a mut dyn FnMut(&str),
 }
 
 impl RecipeTrial<'_> {
     fn steps(&mut self) -> Result<(), CheckEnd> {
-        let [seed, witness, other] = [0, 1, 2].map(NodeId);
+        let seed = NodeId(0); let witness = NodeId(1); let other = NodeId(2);
         let seeds = self.cluster.contacts()[..1].to_vec();
         let boot = Arc::new(WarmBoot::new(seeds.clone(), Vec::new()));
         let join = Action::Command(Command::Join { seeds });
         let restart = [Action::Restart { moves: 0 }, join.clone()];
 
-        self.step(seed, "starts", &[Action::Command(Command::Warm(boot))], &[Says::Ready])?;
+        self.step(seed, "starts", &[Action::Command(Command::Warm(boot))], &[LineKind::Ready])?;
         self.join(witness, "starts", slice::from_ref(&join))?;
         self.join(other, "starts", slice::from_ref(&join))?;
         if self.recipe.write.is_some() {
@@ -110,24 +110,24 @@ impl RecipeTrial<'_> {
             advance(&mut self.cluster, CALM, &self.interrupted)?;
             let bytes = self.recipe.write_bytes_max.map_or(WRITE_BYTES, |most| most.min(WRITE_BYTES));
             let put = Command::Put { number: 1, key: "key".into(), value: vec![0; bytes].into() };
-            self.step(other, "writes a value", &[Action::Command(put)], &[Says::Value])?;
+            self.step(other, "writes a value", &[Action::Command(put)], &[LineKind::Value])?;
         }
         if self.recipe.leave.is_some() {
-            self.step(other, "leaves", &[Action::Command(Command::Leave)], &[Says::Left])?;
+            self.step(other, "leaves", &[Action::Command(Command::Leave)], &[LineKind::Left])?;
             self.join(other, "starts again", &restart)?;
         }
         // Suspicions are optional, so only a death ends this step.
-        self.step(other, "crashes", &[Action::Crash], &[Says::Dead])?;
-        if self.cluster.expects(Says::Suspect) {
-            self.tried.insert(Says::Suspect);
+        self.step(other, "crashes", &[Action::Crash], &[LineKind::Dead])?;
+        if self.cluster.expects(LineKind::Suspect) {
+            self.tried.insert(LineKind::Suspect);
         }
         self.join(other, "starts again after the crash", &restart)
     }
 
     /// Starts a node, and waits until it and the others know each other.
     fn join(&mut self, node: NodeId, does: &str, actions: &[Action]) -> Result<(), CheckEnd> {
-        self.step(node, does, actions, &[Says::Ready])?;
-        self.step(node, "joins", &[], &[Says::Identity, Says::Alive])
+        self.step(node, does, actions, &[LineKind::Ready])?;
+        self.step(node, "joins", &[], &[LineKind::Identity, LineKind::Alive])
     }
 
     /// Executes actions on a node, and waits until there are new lines of each awaited kind. Fails if they do
@@ -137,13 +137,13 @@ impl RecipeTrial<'_> {
         node: NodeId,
         does: &str,
         actions: &[Action],
-        awaited: &[Says],
+        awaited: &[LineKind],
     ) -> Result<(), CheckEnd> {
-        let awaited: Vec<Says> = awaited.iter().copied().filter(|says| self.cluster.expects(*says)).collect();
-        let keys: Vec<_> = awaited.iter().map(|says| self.recipe.key(*says)).collect();
+        let awaited: Vec<LineKind> = awaited.iter().copied().filter(|line_kind| self.cluster.expects(*line_kind)).collect();
+        let keys: Vec<_> = awaited.iter().map(|line_kind| self.recipe.key(*line_kind)).collect();
         let limit = match awaited[..] {
-            [Says::Ready] => READY_MAX,
-            [Says::Value] => WRITE_MAX,
+            [LineKind::Ready] => READY_MAX,
+            [LineKind::Value] => WRITE_MAX,
             _ => STEP_MAX,
         };
         let name = format!("n{} {does}", node.0);
@@ -156,14 +156,14 @@ impl RecipeTrial<'_> {
         for action in actions {
             self.cluster.act(node, action.clone())?;
         }
-        if awaited.contains(&Says::Alive) {
+        if awaited.contains(&LineKind::Alive) {
             // A node stops asking for members when it knows all of them.
             self.cluster.ask_for_members();
         }
         let end = self.cluster.now() + limit;
         loop {
             advance(&mut self.cluster, LOOK_EVERY, &self.interrupted)?;
-            let Some((silent, problem)) = awaited.iter().find_map(|says| self.missing(node, *says, &before))
+            let Some((silent, problem)) = awaited.iter().find_map(|line_kind| self.missing(node, *line_kind, &before))
             else {
                 return Ok(());
             };
@@ -178,29 +178,29 @@ impl RecipeTrial<'_> {
     }
 
     /// The node whose log lacks a line about `node`, and the problem. `None` if all awaited lines have come.
-    fn missing(&self, node: NodeId, says: Says, before: &Matches) -> Option<(NodeId, String)> {
+    fn missing(&self, node: NodeId, line_kind: LineKind, before: &Matches) -> Option<(NodeId, String)> {
         let cluster = &self.cluster;
-        let key = self.recipe.key(says);
+        let key = self.recipe.key(line_kind);
         // Lines about joins and identities can come before the step that awaits them.
-        let earlier = if matches!(says, Says::Alive | Says::Identity) { 0 } else { count(before, says) };
-        if count(cluster.matches(), says) == earlier {
+        let earlier = if matches!(line_kind, LineKind::Alive | LineKind::Identity) { 0 } else { count(before, line_kind) };
+        if count(cluster.matches(), line_kind) == earlier {
             // A node that left or crashed logs nothing about it.
-            let witness = if matches!(says, Says::Left | Says::Dead) { NodeId(0) } else { node };
+            let witness = if matches!(line_kind, LineKind::Left | LineKind::Dead) { NodeId(0) } else { node };
             return Some((witness, format!("no new line matched {key}")));
         }
-        let [silent, about] = match says {
-            Says::Alive => cluster.strangers(),
-            Says::Left => cluster.differs(node, Status::Left).map(|other| [other, node]),
-            Says::Dead => cluster.differs(node, Status::Dead).map(|other| [other, node]),
-            Says::Value => cluster.lacks_write_of(node).map(|other| [other, node]),
+        let (silent, about) = match line_kind {
+            LineKind::Alive => cluster.strangers(),
+            LineKind::Left => cluster.differs(node, Status::Left).map(|other| (other, node)),
+            LineKind::Dead => cluster.differs(node, Status::Dead).map(|other| (other, node)),
+            LineKind::Value => cluster.lacks_write_of(node).map(|other| (other, node)),
             _ => None,
         }?;
-        let what = if says == Says::Value { "the write of " } else { "" };
+        let what = if line_kind == LineKind::Value { "the write of " } else { "" };
         Some((silent, format!("n{} did not report {key} about {what}n{}", silent.0, about.0)))
     }
 }
 
 /// The number of lines with this meaning.
-fn count(found: &Matches, says: Says) -> u64 {
-    found.get(&says).map_or(0, |found| found.0)
+fn count(found: &Matches, line_kind: LineKind) -> u64 {
+    found.get(&line_kind).map_or(0, |found| found.lines)
 }

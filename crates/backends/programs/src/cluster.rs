@@ -21,8 +21,8 @@ use crate::{
     leave::Leave,
     log::{LogLine, tail},
     machine::Usage,
-    node::{ProgramNode, RunContext},
-    says::Says,
+    node::{ProgramNode, RunContext, WriteText},
+    line_kind::LineKind,
     spec::{Endings, Spec},
     suspicions::Suspicions,
     switch::PacketSwitch,
@@ -43,8 +43,16 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// Time between two checks for ended programs.
 const REAP_EVERY: Duration = Duration::from_millis(200);
 
-/// For each meaning of log lines: their number, the name in the last one, and whether this name is known.
-pub(crate) type Matches = BTreeMap<Says, (u64, String, bool)>;
+/// The matched lines for each kind of log line.
+pub(crate) type Matches = BTreeMap<LineKind, MatchedLines>;
+
+/// The log lines that matched one pattern.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct MatchedLines { pub(crate) lines: u64,
+/// The name in the last line.
+pub(crate) about: String,
+/// Whether a node or a write has this name.
+pub(crate) is_known: bool }
 
 /// Creates the namespaces of the nodes and connects them. No program runs yet. Also returns a list of
 /// programs that ended unexpectedly, which can be read after the run.
@@ -98,10 +106,10 @@ impl ProgramCluster {
     }
 
     /// A node that runs, and another one that it does not consider alive. `None` if all know each other.
-    pub(crate) fn strangers(&self) -> Option<[NodeId; 2]> {
+    pub(crate) fn strangers(&self) -> Option<(NodeId, NodeId)> {
         self.running().find_map(|node| {
             let mut others = self.running().map(|other| other.id);
-            Some([node.id, others.find(|other| node.view.status(*other) != Status::Alive)?])
+            Some((node.id, others.find(|other| node.view.status(*other) != Status::Alive)?))
         })
     }
 
@@ -127,11 +135,11 @@ impl ProgramCluster {
     }
 
     /// Whether the recipe has a pattern for this meaning.
-    pub(crate) fn expects(&self, says: Says) -> bool {
+    pub(crate) fn expects(&self, line_kind: LineKind) -> bool {
         let recipe = &self.common.recipe;
-        match says {
-            Says::Alive => recipe.names_members(),
-            says => recipe.patterns().iter().any(|(known, _)| *known == says),
+        match line_kind {
+            LineKind::Alive => recipe.names_members(),
+            line_kind => recipe.patterns().iter().any(|(known, _)| *known == line_kind),
         }
     }
 
@@ -170,20 +178,20 @@ impl ProgramCluster {
     }
 
     fn hear(&mut self, line: &LogLine) -> Result<(), ClusterError> {
-        let &LogLine { at, node: id, life, says, ref about } = line;
-        let is_known = match says {
-            Says::Alive | Says::Suspect | Says::Dead | Says::Left => self.member(about).is_some(),
-            Says::Value | Says::Copy | Says::Refused => parse(about).is_some(),
-            Says::Ready | Says::Identity | Says::Refute => true,
+        let &LogLine { at, node: id, life, line_kind, ref about } = line;
+        let is_known = match line_kind {
+            LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => self.member(about).is_some(),
+            LineKind::Value | LineKind::Copy | LineKind::Refused => parse(about).is_some(),
+            LineKind::Ready | LineKind::Identity | LineKind::Refute => true,
         };
-        let found = self.matches.entry(says).or_default();
-        *found = (found.0 + 1, about.clone(), is_known);
+        let found = self.matches.entry(line_kind).or_default();
+        *found = MatchedLines { lines: found.lines + 1, about: about.clone(), is_known };
         let node = &mut self.nodes[id.index()];
         if node.life != life || node.has_ended {
             return Ok(());
         }
-        let event = match says {
-            Says::Ready => {
+        let event = match line_kind {
+            LineKind::Ready => {
                 if !std::mem::replace(&mut node.is_ready, true) {
                     node.greet(&self.common).map_err(|error| ClusterError::system("greet a node", error))?;
                     if life > 0 {
@@ -193,24 +201,24 @@ impl ProgramCluster {
                 }
                 None
             }
-            Says::Identity => {
+            LineKind::Identity => {
                 self.names.insert(about.clone(), id);
                 None
             }
-            Says::Refute => {
+            LineKind::Refute => {
                 self.clear(id, at);
                 None
             }
-            Says::Value => parse(about).and_then(|dot| node.obtain(dot)),
-            Says::Copy => {
+            LineKind::Value => parse(about).and_then(|dot| node.obtain(dot)),
+            LineKind::Copy => {
                 node.copies += 1;
                 None
             }
-            Says::Refused => parse(about)
+            LineKind::Refused => parse(about)
                 .map(|dot| Event::Refused { number: dot.counter, refusal: Refusal::CommandFailed }),
-            Says::Alive | Says::Suspect | Says::Dead | Says::Left => {
+            LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 if let Some(member) = self.member(about) {
-                    self.learn(at, id, says, member);
+                    self.learn(at, id, line_kind, member);
                 }
                 None
             }
@@ -220,10 +228,10 @@ impl ProgramCluster {
     }
 
     /// Applies a line of a node about a member.
-    fn learn(&mut self, at: Time, id: NodeId, says: Says, member: NodeId) {
+    fn learn(&mut self, at: Time, id: NodeId, line_kind: LineKind, member: NodeId) {
         let ProgramNode { back_at, has_ended, .. } = self.nodes[member.index()];
         let view = &mut self.nodes[id.index()].view;
-        if says == Says::Suspect {
+        if line_kind == LineKind::Suspect {
             if member == id || back_at.is_some_and(|back| at < back + LATE_PROBE) {
                 return;
             }
@@ -234,8 +242,8 @@ impl ProgramCluster {
                 return;
             }
         }
-        let Some(event) = view.learn(says, member) else { return };
-        if says == Says::Dead {
+        let Some(event) = view.learn(line_kind, member) else { return };
+        if line_kind == LineKind::Dead {
             self.events.extend(self.suspicions.fatal(id, member));
         }
         self.events.push(TimedEvent { at, node: id, event, delivery: None });
@@ -264,7 +272,7 @@ impl ProgramCluster {
         let ready: Vec<NodeId> = self.nodes.iter().filter(|node| node.is_ready).map(|node| node.id).collect();
         for other in ready {
             for (node, member) in [(id, other), (other, id)] {
-                let event = self.nodes[node.index()].view.learn(Says::Alive, member);
+                let event = self.nodes[node.index()].view.learn(LineKind::Alive, member);
                 self.events.extend(event.map(|event| TimedEvent { at, node, event, delivery: None }));
             }
         }
@@ -277,7 +285,7 @@ impl ProgramCluster {
         let refuted = refuted.filter(|[began, _]| !self.nodes[began.node.index()].has_ended);
         self.events.extend(refuted.into_iter().flatten());
         for node in self.nodes.iter_mut().filter(|node| node.view.status(suspect) == Status::Suspect) {
-            let event = node.view.learn(Says::Alive, suspect);
+            let event = node.view.learn(LineKind::Alive, suspect);
             self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, delivery: None }));
         }
     }
@@ -291,7 +299,8 @@ impl ProgramCluster {
             else {
                 continue;
             };
-            (node.process, node.has_ended) = (None, true);
+            node.process = None;
+            node.has_ended = true;
             self.common.expected.fetch_sub(1, Ordering::Relaxed);
             if node.leaves {
                 continue;
@@ -338,7 +347,7 @@ impl ProgramCluster {
                 };
             }
             Command::Put { number, value, .. } => {
-                node.asked.insert(number);
+                node.requested_writes.insert(number);
                 let dot = Dot { writer: id, counter: number };
                 let write = self.common.recipe.write.clone();
                 return write
@@ -505,13 +514,12 @@ fn ending(status: ExitStatus) -> String {
 
 /// The name of a write, and a payload that fills the write up to the length of `value`. Both consist of
 /// letters and digits.
-fn content(dot: Dot, value: &Value) -> [String; 2] {
+fn content(dot: Dot, value: &Value) -> WriteText {
     const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     let name = format!("w{}x{}", dot.writer.0, dot.counter);
     let bytes = value.iter().skip(name.len());
     let payload = bytes.map(|&byte| char::from(LETTERS[usize::from(byte) % LETTERS.len()])).collect();
-    [name, payload]
-}
+    WriteText { name, payload } }
 
 /// Parses a name that [`content`] created.
 fn parse(name: &str) -> Option<Dot> {
@@ -526,7 +534,7 @@ mod tests {
     #[test]
     fn a_write_is_known_by_its_name_and_as_long_as_asked() {
         let dot = Dot { writer: NodeId(12), counter: 345 };
-        let [name, payload] = content(dot, &Value::from(vec![7; 256]));
+        let WriteText { name, payload } = content(dot, &Value::from(vec![7; 256]));
         assert_eq!((parse(&name), name.len() + payload.len()), (Some(dot), 256));
         assert_eq!([parse("w12"), parse("12x3"), parse("w-1x2")], [None; 3]);
     }

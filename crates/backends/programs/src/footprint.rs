@@ -14,7 +14,8 @@ use crate::{
 };
 
 /// The sizes of the cluster at which the CPU time is measured. Two sizes show how it grows.
-const SIZES: [usize; 2] = [4, 12];
+const NODES_SMALL: usize = 4;
+const NODES_LARGE: usize = 12;
 /// Time between the last join and the measurement.
 pub(crate) const CALM: Duration = Duration::from_secs(3);
 /// Length of each measurement. The kernel counts CPU time in steps of 10 ms.
@@ -25,9 +26,18 @@ const MEASURE: Duration = Duration::from_secs(10);
 pub struct ProgramFootprint {
     /// Memory of one node in bytes.
     pub memory_bytes: f64,
-    /// For two sizes of the cluster, the number of nodes and the cores that all of them keep busy.
-    pub cores: [(usize, f64); 2],
-}
+    /// The CPU time of a small cluster.
+pub small: CpuSample,
+/// The CPU time of a larger cluster.
+pub large: CpuSample }
+
+/// The CPU time of an idle cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct CpuSample {
+/// The size of the cluster.
+pub nodes: usize,
+/// The cores that all nodes together keep busy.
+pub cores: f64 }
 
 /// Starts a few nodes of a program, and measures what they need while nothing happens.
 ///
@@ -38,10 +48,10 @@ pub fn measure(
     logs: PathBuf,
     interrupted: Interrupted,
 ) -> Result<ProgramFootprint, ClusterError> {
-    let [few, all] = SIZES;
+    
     let mut cluster = ProgramCluster::launch(Spec {
         recipe: Arc::new(recipe),
-        nodes: all,
+        nodes: NODES_LARGE,
         seed: 1,
         network: NetworkConfig::default(),
         congestion_control: RENO,
@@ -51,9 +61,9 @@ pub fn measure(
     })?;
     let seeds = cluster.contacts()[..1].to_vec();
     let mut memory_bytes = 0.0;
-    let mut cores = [(0, 0.0); 2];
+    let mut small = CpuSample::default(); let mut large = CpuSample::default();
     let mut started = 0;
-    for (nodes, cores) in [few, all].into_iter().zip(&mut cores) {
+    for (nodes, sample) in [(NODES_SMALL, &mut small), (NODES_LARGE, &mut large)] {
         for id in (started..nodes as u32).map(NodeId) {
             let command = match id {
                 NodeId(0) => Command::Warm(Arc::new(WarmBoot::new(seeds.clone(), Vec::new()))),
@@ -82,9 +92,9 @@ pub fn measure(
         let report = usage.add_to(load.stop());
         cluster.stop_requests(false);
         memory_bytes = memory_bytes_of_all() as f64 / nodes as f64;
-        *cores = (nodes, report.cpu_seconds / report.wall_seconds);
+        *sample = CpuSample { nodes, cores: report.cpu_seconds / report.wall_seconds };
     }
-    Ok(ProgramFootprint { memory_bytes, cores })
+    Ok(ProgramFootprint { memory_bytes, small, large })
 }
 
 /// Runs the cluster for this time, or until the user interrupts it.
@@ -107,10 +117,10 @@ impl ProgramFootprint {
     /// The number of idle nodes that keep this many cores busy. One part of the CPU time grows with the number
     /// of nodes. The other part grows with its square, because each node handles news of all others.
     pub fn nodes_on(&self, cores: f64) -> f64 {
-        let [(few, of_few), (all, of_all)] = self.cores.map(|(nodes, cores)| (nodes as f64, cores));
+        let few = self.small.nodes as f64; let many = self.large.nodes as f64;
         // cores(n) = linear · n + square · n². Noise can make the square part negative.
-        let square = ((of_all / all - of_few / few) / (all - few)).max(0.0);
-        let linear = (of_all / all - square * all).max(0.0);
+        let square = ((self.large.cores / many - self.small.cores / few) / (many - few)).max(0.0);
+        let linear = (self.large.cores / many - square * many).max(0.0);
         if square == 0.0 {
             return cores / linear;
         }
@@ -124,11 +134,11 @@ mod tests {
 
     #[test]
     fn cpu_time_that_grows_with_the_square_limits_large_clusters() {
-        let on_two_cores = |cores| ProgramFootprint { memory_bytes: 1.0, cores }.nodes_on(2.0).round();
+        let on_two_cores = |small, large| { let small = CpuSample { nodes: 4, cores: small }; let large = CpuSample { nodes: 12, cores: large }; ProgramFootprint { memory_bytes: 1.0, small, large }.nodes_on(2.0).round() };
         // 1 % of a core for each node.
-        assert_eq!(on_two_cores([(4, 0.04), (12, 0.12)]), 200.0);
+        assert_eq!(on_two_cores(0.04, 0.12), 200.0);
         // 0.01 % of a core for each pair of nodes: 141² pairs.
-        assert_eq!(on_two_cores([(4, 0.0016), (12, 0.0144)]), 141.0);
-        assert_eq!(on_two_cores([(4, 0.05), (12, 0.12)]), 200.0);
+        assert_eq!(on_two_cores(0.0016, 0.0144), 141.0);
+        assert_eq!(on_two_cores(0.05, 0.12), 200.0);
     }
 }

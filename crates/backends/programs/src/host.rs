@@ -101,19 +101,17 @@ impl VirtualHost {
         device.set_nonblocking(true)?;
         // This needs root outside of user namespaces. Otherwise the length stays at 500 packets.
         let _ = device.set_tx_queue_len(QUEUE_PACKETS);
-        let [network, names, counters] =
-            ["ns/net", "ns/uts", "net/dev"].map(|file| File::open(format!("/proc/thread-self/{file}")));
-        let host = Self { name, address, network: network?, names: names?, counters: counters? };
+        let network = File::open("/proc/thread-self/ns/net")?; let names = File::open("/proc/thread-self/ns/uts")?; let counters = File::open("/proc/thread-self/net/dev")?; let host = Self { name, address, network, names, counters };
         Ok((host, device))
     }
 
-    /// Runs `deed` in the namespaces of this node. Processes and sockets that it creates stay there.
-    pub(crate) fn inside<T: Send>(&self, deed: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    /// Runs `work` in the namespaces of this node. Processes and sockets that it creates stay there.
+    pub(crate) fn inside<T: Send>(&self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         thread::scope(|scope| {
             let visitor = thread::Builder::new().spawn_scoped(scope, || {
                 setns(&self.network, CloneFlags::CLONE_NEWNET)?;
                 setns(&self.names, CloneFlags::CLONE_NEWUTS)?;
-                deed()
+                work()
             })?;
             visitor.join().unwrap_or_else(|_| Err(io::Error::other("a thread panicked")))
         })

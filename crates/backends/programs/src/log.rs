@@ -12,7 +12,7 @@ use std::{
 use rumormill_metrics::log_name;
 use rumormill_protocol::{NodeId, Time};
 
-use crate::{host::VirtualHost, pattern::Pattern, recipe::Recipe, says::Says, urgent::be_urgent};
+use crate::{host::VirtualHost, pattern::Pattern, recipe::Recipe, line_kind::LineKind, urgent::be_urgent};
 
 /// Maximum length of a line. Longer lines are divided.
 const LINE_BYTES_MAX: usize = 64 * 1024;
@@ -29,7 +29,7 @@ pub(crate) struct LogLine {
     pub(crate) node: NodeId,
     /// The generation of the node.
     pub(crate) life: u32,
-    pub(crate) says: Says,
+    pub(crate) line_kind: LineKind,
     /// The member or the value that the line names.
     pub(crate) about: String,
 }
@@ -38,7 +38,7 @@ pub(crate) struct LogLine {
 #[derive(Clone)]
 pub(crate) struct LogReader {
     epoch: Instant,
-    patterns: Arc<[(Says, Pattern)]>,
+    patterns: Arc<[(LineKind, Pattern)]>,
     directory: PathBuf,
     lines: Sender<LogLine>,
 }
@@ -79,7 +79,7 @@ impl LogReader {
         let ip = host.address.to_string();
         let log = self.open(name)?;
         let patterns =
-            self.patterns.iter().map(|(says, pattern)| (*says, pattern.for_node(name, &ip))).collect();
+            self.patterns.iter().map(|(line_kind, pattern)| (*line_kind, pattern.for_node(name, &ip))).collect();
         let reader = Self { patterns, ..self.clone() };
         let thread = thread::Builder::new().name(format!("log-{name}"));
         thread.spawn(move || reader.read(node, life, output, log)).map(drop)
@@ -116,10 +116,10 @@ impl LogReader {
     }
 
     fn look(&self, &LineOrigin { at, node, life }: &LineOrigin, line: &str) {
-        for (says, pattern) in &*self.patterns {
+        for (line_kind, pattern) in &*self.patterns {
             if let Some(about) = pattern.find(line) {
                 // If the receiver does not exist, the cluster has ended.
-                let _ = self.lines.send(LogLine { at, node, life, says: *says, about: about.to_owned() });
+                let _ = self.lines.send(LogLine { at, node, life, line_kind: *line_kind, about: about.to_owned() });
             }
         }
     }
@@ -174,7 +174,7 @@ mod tests {
         let log = File::create(reader.file("n0")).expect("the directory is writable");
         reader.read(NodeId(0), 0, output, log);
         let text = tail(&reader.file("n0"));
-        let said: Vec<_> = text.lines().filter_map(|line| line.split(' ').nth(1)).collect();
-        assert_eq!(said, ["ready", "panic"]);
+        let words: Vec<_> = text.lines().filter_map(|line| line.split(' ').nth(1)).collect();
+        assert_eq!(words, ["ready", "panic"]);
     }
 }

@@ -20,7 +20,7 @@ use crate::{
     log::{LogLine, LogReader},
     process::{Groups, Process, ask},
     recipe::Recipe,
-    says::Says,
+    line_kind::LineKind,
     text::Text,
     view::MemberView,
 };
@@ -45,11 +45,7 @@ pub(crate) struct RunContext {
 }
 
 impl RunContext {
-    /// The name and the address of a node.
-    fn names(&self, id: NodeId) -> [String; 2] {
-        let host = &self.hosts[id.index()];
-        [host.name.clone(), host.address.to_string()]
-    }
+    fn contact(&self, id: NodeId) -> HostContact { let host = &self.hosts[id.index()]; HostContact { name: host.name.clone(), ip: host.address.to_string() } }
 
     /// Runs a command of the recipe on a node, and returns its output. An error also goes to the node's log.
     fn run(&self, id: NodeId, values: &Placeholders, command: &Text) -> io::Result<String> {
@@ -85,7 +81,7 @@ pub(crate) struct ProgramNode {
     /// Copies of writes that it has received.
     pub(crate) copies: u64,
     /// The numbers of the writes that the node was asked to make since it started. Other nodes can send earlier ones back.
-    pub(crate) asked: BTreeSet<u64>,
+    pub(crate) requested_writes: BTreeSet<u64>,
     has: BTreeSet<Dot>,
     pub(crate) view: MemberView,
 }
@@ -102,7 +98,7 @@ impl ProgramNode {
             has_ended: false,
             peers: Vec::new(),
             copies: 0,
-            asked: BTreeSet::new(),
+            requested_writes: BTreeSet::new(),
             has: BTreeSet::new(),
             view: MemberView::new(id, nodes),
         }
@@ -115,7 +111,7 @@ impl ProgramNode {
 
     /// Applies a log line about a write. Returns an event if the node did not have the write.
     pub(crate) fn obtain(&mut self, dot: Dot) -> Option<Event> {
-        let is_own = dot.writer == self.id && self.asked.contains(&dot.counter);
+        let is_own = dot.writer == self.id && self.requested_writes.contains(&dot.counter);
         let event = if is_own { Event::Wrote { number: dot.counter, dot } } else { Event::Received(dot) };
         self.has.insert(dot).then_some(event)
     }
@@ -180,7 +176,7 @@ impl ProgramNode {
                 let members: BTreeSet<&str> = alive.find_all(&answer).collect();
                 known = members.len();
                 for about in members {
-                    let line = LogLine { at, node: id, life, says: Says::Alive, about: about.to_owned() };
+                    let line = LogLine { at, node: id, life, line_kind: LineKind::Alive, about: about.to_owned() };
                     let _ = common.lines.send(line);
                 }
                 // A request can start a process, so all nodes together make at most 40 requests per second.
@@ -195,7 +191,7 @@ impl ProgramNode {
         &self,
         common: &Arc<RunContext>,
         command: &Text,
-        write: Option<[String; 2]>,
+        write: Option<WriteText>,
     ) -> io::Result<()> {
         let common = common.clone();
         let id = self.id;
@@ -206,10 +202,10 @@ impl ProgramNode {
             let mut values = Placeholders::new(&common, id, &peers);
             values.write = write;
             if common.run(id, &values, &command).is_err()
-                && let Some([about, _]) = values.write
+                && let Some(write) = values.write
             {
                 let at = Time::ZERO + common.epoch.elapsed();
-                let line = LogLine { at, node: id, life, says: Says::Refused, about };
+                let line = LogLine { at, node: id, life, line_kind: LineKind::Refused, about: write.name };
                 let _ = common.lines.send(line);
             }
         })?;
@@ -225,12 +221,18 @@ fn write_new(path: &Path, text: &str) -> io::Result<()> {
     }
 }
 
+/// The host name and the address of a node.
+struct HostContact { name: String, ip: String }
+
+/// A write as the placeholders `{value}` and `{payload}`.
+pub(crate) struct WriteText { pub(crate) name: String, pub(crate) payload: String }
+
 /// The values of placeholders for one node.
 struct Placeholders {
     name: String,
     ip: String,
     /// The names and addresses of the members to which the node connects.
-    peers: Vec<[String; 2]>,
+    peers: Vec<HostContact>,
     peer_ips: String,
     /// The addresses of all nodes.
     ips: String,
@@ -239,15 +241,15 @@ struct Placeholders {
     directory: String,
     here: String,
     environment: Vec<(String, String)>,
-    /// Name and content.
-    write: Option<[String; 2]>,
+    
+    write: Option<WriteText>,
 }
 
 impl Placeholders {
     fn new(common: &RunContext, node: NodeId, peers: &[NodeId]) -> Self {
-        let [name, ip] = common.names(node);
-        let peers: Vec<_> = peers.iter().map(|peer| common.names(*peer)).collect();
-        let peer_ips: Vec<_> = peers.iter().map(|[_, ip]| ip.as_str()).collect();
+        let HostContact { name, ip } = common.contact(node);
+        let peers: Vec<_> = peers.iter().map(|peer| common.contact(*peer)).collect();
+        let peer_ips: Vec<_> = peers.iter().map(|peer| peer.ip.as_str()).collect();
         let mut values = Self {
             directory: common.home.path().join(&name).display().to_string(),
             name,
@@ -277,11 +279,10 @@ impl Placeholders {
             ("dir", &self.directory),
             ("here", &self.here),
         ];
-        if let Some([name, ip]) = self.peers.first() {
+        if let Some(HostContact { name, ip }) = self.peers.first() {
             values.extend([("seed_name", name.as_str()), ("seed_ip", ip), ("peer_ips", &self.peer_ips)]);
         }
-        if let Some([value, payload]) = &self.write {
-            values.extend([("value", value.as_str()), ("payload", payload)]);
+        if let Some(WriteText { name, payload }) = &self.write { values.extend([("value", name.as_str()), ("payload", payload)]);
         }
         text.fill(&values)
     }
@@ -307,10 +308,10 @@ mod tests {
         let [old, new] = [1, 2].map(|counter| Dot { writer: NodeId(0), counter });
         let wrote = |dot: Dot| Some(Event::Wrote { number: dot.counter, dot });
         let mut node = ProgramNode::new(NodeId(0), 3);
-        node.asked.insert(old.counter);
+        node.requested_writes.insert(old.counter);
         assert_eq!([node.obtain(old), node.obtain(old)], [wrote(old), None]);
         let mut node = node.restarted(3);
-        node.asked.insert(new.counter);
+        node.requested_writes.insert(new.counter);
         assert_eq!(node.obtain(old), Some(Event::Received(old)));
         assert_eq!(node.obtain(new), wrote(new));
     }

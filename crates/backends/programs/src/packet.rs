@@ -15,8 +15,8 @@ impl Header {
     /// Parses the header. `None` if this is no IPv4 packet.
     pub(crate) fn read(packet: &[u8]) -> Option<Self> {
         let header: &[u8; 20] = packet.first_chunk()?;
-        let [a, b, c, d] = [16, 17, 18, 19].map(|index| header[index]);
-        (header[0] >> 4 == 4).then(|| Self { to: Ipv4Addr::new(a, b, c, d), protocol: header[9] })
+        let to = Ipv4Addr::new(header[16], header[17], header[18], header[19]);
+        (header[0] >> 4 == 4).then(|| Self { to, protocol: header[9] })
     }
 }
 
@@ -27,7 +27,8 @@ mod tests {
     #[test]
     fn the_header_is_that_of_rfc_791() {
         let mut packet = [0; 28];
-        (packet[0], packet[9]) = (0x45, 6);
+        packet[0] = 0x45;
+        packet[9] = 6;
         packet[16..20].copy_from_slice(&[10, 77, 0, 2]);
         assert_eq!(Header::read(&packet), Some(Header { to: Ipv4Addr::new(10, 77, 0, 2), protocol: TCP }));
         packet[9] = 17;

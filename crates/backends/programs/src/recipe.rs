@@ -13,7 +13,7 @@ use rumormill_protocol::{NodeKind, RECIPE_SUFFIX};
 use serde::Deserialize;
 
 use crate::{
-    leave::Leave, pattern::Pattern, process::shell, says::Says, steady_after::SteadyAfter, text::Text,
+    leave::Leave, pattern::Pattern, process::shell, line_kind::LineKind, steady_after::SteadyAfter, text::Text,
 };
 
 /// The longest recipe file, in bytes.
@@ -166,28 +166,28 @@ impl Recipe {
     }
 
     /// All patterns of log lines, with what they say.
-    pub(crate) fn patterns(&self) -> Vec<(Says, Pattern)> {
+    pub(crate) fn patterns(&self) -> Vec<(LineKind, Pattern)> {
         let events = &self.events;
         let all = [
-            (Says::Ready, Some(&self.ready)),
-            (Says::Identity, self.identity.as_ref()),
-            (Says::Alive, events.alive.as_ref()),
-            (Says::Suspect, events.suspect.as_ref()),
-            (Says::Refute, events.refute.as_ref()),
-            (Says::Dead, events.dead.as_ref()),
-            (Says::Left, events.left.as_ref()),
-            (Says::Value, events.value.as_ref()),
-            (Says::Copy, events.copy.as_ref()),
+            (LineKind::Ready, Some(&self.ready)),
+            (LineKind::Identity, self.identity.as_ref()),
+            (LineKind::Alive, events.alive.as_ref()),
+            (LineKind::Suspect, events.suspect.as_ref()),
+            (LineKind::Refute, events.refute.as_ref()),
+            (LineKind::Dead, events.dead.as_ref()),
+            (LineKind::Left, events.left.as_ref()),
+            (LineKind::Value, events.value.as_ref()),
+            (LineKind::Copy, events.copy.as_ref()),
         ];
-        all.into_iter().filter_map(|(says, pattern)| Some((says, pattern?.clone()))).collect()
+        all.into_iter().filter_map(|(line_kind, pattern)| Some((line_kind, pattern?.clone()))).collect()
     }
 
     /// The key of the pattern for this meaning.
-    pub(crate) const fn key(&self, says: Says) -> &'static str {
-        match says {
+    pub(crate) const fn key(&self, line_kind: LineKind) -> &'static str {
+        match line_kind {
             // Outside of runs, only the view reports joins if there is one.
-            Says::Alive if self.view.is_some() => "view.alive",
-            says => says.key(),
+            LineKind::Alive if self.view.is_some() => "view.alive",
+            line_kind => line_kind.key(),
         }
     }
 
@@ -231,9 +231,9 @@ impl Recipe {
             let number = Regex::new(r"\d+\.\d+\S*").expect("it is valid");
             return Ok(number.find(&printed).map(|number| number.as_str().to_owned()));
         }
-        let said = String::from_utf8_lossy(&output.stderr);
+        let errors = String::from_utf8_lossy(&output.stderr);
         let fix = self.install.as_ref().map(|install| format!("; install the program with: {install}"));
-        Err(format!("\"{command}\" fails: {}{}", said.trim(), fix.unwrap_or_default()))
+        Err(format!("\"{command}\" fails: {}{}", errors.trim(), fix.unwrap_or_default()))
     }
 
     fn check(&self) -> Result<(), String> {

@@ -346,7 +346,7 @@ impl Fabric {
     }
 }
 
-/// The length of a packet for the traffic counters, which adds 28 bytes of headers to each packet. The sum is the
+/// The length of a packet for the traffic counters, which add 28 bytes of headers to each packet. The sum is the
 /// length of the IP packet, also for TCP.
 const fn payload_bytes(packet_bytes: usize) -> usize {
     packet_bytes.saturating_sub(28)

@@ -1,6 +1,6 @@
 use rumormill_protocol::{Event, NodeId, Status};
 
-use crate::says::Says;
+use crate::line_kind::LineKind;
 
 /// A node's beliefs about all members, according to its log.
 #[derive(Clone, Debug)]
@@ -27,12 +27,12 @@ impl MemberView {
     }
 
     /// Applies a log line about a member. Returns an event if the line changes the status.
-    pub(crate) fn learn(&mut self, says: Says, member: NodeId) -> Option<Event> {
-        let (status, event) = match says {
-            Says::Alive => (Status::Alive, Event::Alive(member)),
-            Says::Suspect => (Status::Suspect, Event::Suspected(member)),
-            Says::Dead => (Status::Dead, Event::DeclaredDead(member)),
-            Says::Left => (Status::Left, Event::Left(member)),
+    pub(crate) fn learn(&mut self, line_kind: LineKind, member: NodeId) -> Option<Event> {
+        let (status, event) = match line_kind {
+            LineKind::Alive => (Status::Alive, Event::Alive(member)),
+            LineKind::Suspect => (Status::Suspect, Event::Suspected(member)),
+            LineKind::Dead => (Status::Dead, Event::DeclaredDead(member)),
+            LineKind::Left => (Status::Left, Event::Left(member)),
             _ => return None,
         };
         let known = &mut self.statuses[member.index()];
@@ -60,14 +60,14 @@ mod tests {
     fn only_what_is_new_is_an_event() {
         let [me, other] = [0, 1].map(NodeId);
         let mut view = MemberView::new(me, 3);
-        assert_eq!(view.learn(Says::Alive, me), None);
-        assert_eq!(view.learn(Says::Alive, other), Some(Event::Alive(other)));
-        assert_eq!((view.learn(Says::Alive, other), view.alive()), (None, 2));
+        assert_eq!(view.learn(LineKind::Alive, me), None);
+        assert_eq!(view.learn(LineKind::Alive, other), Some(Event::Alive(other)));
+        assert_eq!((view.learn(LineKind::Alive, other), view.alive()), (None, 2));
         assert_eq!([view.back(me), view.back(other)], [None, Some(Event::Alive(other))]);
-        assert_eq!(view.learn(Says::Suspect, other), Some(Event::Suspected(other)));
+        assert_eq!(view.learn(LineKind::Suspect, other), Some(Event::Suspected(other)));
         assert_eq!((view.status(other), view.alive()), (Status::Suspect, 2));
-        assert_eq!(view.learn(Says::Dead, other), Some(Event::DeclaredDead(other)));
-        assert_eq!((view.learn(Says::Suspect, other), view.alive()), (None, 1));
+        assert_eq!(view.learn(LineKind::Dead, other), Some(Event::DeclaredDead(other)));
+        assert_eq!((view.learn(LineKind::Suspect, other), view.alive()), (None, 1));
         assert_eq!(view.back(other), None);
     }
 }

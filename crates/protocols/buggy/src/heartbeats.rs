@@ -37,7 +37,7 @@ pub(crate) struct Heartbeats {
     /// again.
     writes: BTreeMap<Dot, (Time, HeartbeatWrite)>,
     /// The last member that this node asked for writes.
-    asked: NodeId,
+    last_peer: NodeId,
     outputs: VecDeque<Output<HeartbeatMessage>>,
 }
 
@@ -73,7 +73,7 @@ impl Protocol for Heartbeats {
             seeds: Vec::new(),
             members: BTreeMap::new(),
             writes: BTreeMap::new(),
-            asked: start.me,
+            last_peer: start.me,
             outputs: VecDeque::new(),
         }
     }
@@ -388,12 +388,12 @@ impl Heartbeats {
         let is_live = |id: &NodeId| *id != self.start.me && self.status(*id) == Status::Alive;
         let live: Vec<NodeId> = self.members.keys().copied().filter(is_live).collect();
         let next = if self.settings.change == CodeChange::AsksBackwards {
-            live.iter().rfind(|id| **id < self.asked).or(live.last())
+            live.iter().rfind(|id| **id < self.last_peer).or(live.last())
         } else {
-            live.iter().find(|id| **id > self.asked).or(live.first())
+            live.iter().find(|id| **id > self.last_peer).or(live.first())
         };
         if let Some(&next) = next {
-            self.asked = next;
+            self.last_peer = next;
             self.ask(next);
         }
     }

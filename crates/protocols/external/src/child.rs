@@ -140,7 +140,8 @@ impl ChildProcess {
     /// Adds the last line before an answer.
     pub(crate) fn ask(&mut self, line: Arguments<'_>) {
         self.tell(line);
-        (self.waited, self.answer_bytes) = (Duration::ZERO, 0);
+        self.waited = Duration::ZERO;
+        self.answer_bytes = 0;
     }
 
     /// The next line of the answer, without its end.
@@ -184,7 +185,7 @@ impl ChildProcess {
             let used = if self.unsent.is_empty() { 1 } else { 2 };
             // After a signal, no pipe is ready.
             let _ = poll(&mut pipes[..used], LOOK_EVERY_MS);
-            let [has_output, has_room] = pipes.map(|pipe| pipe.any() != Some(false));
+            let has_output = pipes[0].any() != Some(false); let has_room = pipes[1].any() != Some(false);
             // If this process was stopped for a while, that time does not count.
             self.waited += begun.elapsed().min(Duration::from_millis(LOOK_EVERY_MS.into()));
             if self.waited > self.answer_max {

@@ -98,8 +98,8 @@ impl AnySpec for Library {
         Footprint::typical(&setup.cluster)
     }
 
-    fn is_same(&self, one: &NodeSetup, other: &NodeSetup) -> bool {
-        one.texts == other.texts
+    fn is_same(&self, left: &NodeSetup, right: &NodeSetup) -> bool {
+        left.texts == right.texts
     }
 
     fn nodes(&self, setups: &Configs<NodeSetup>) -> MakeNode {

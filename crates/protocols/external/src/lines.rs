@@ -7,7 +7,7 @@ use rumormill_protocol::{Cause, NodeId, Time, Unreported};
 
 /// Something that a node of the library does.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Said {
+pub(crate) enum NodeOutput {
     /// It sends bytes.
     Send { to: NodeId, carrier: LineTransport, cause: Cause, bytes: Arc<[u8]> },
     /// It has a new opinion of a member.
@@ -39,7 +39,7 @@ pub(crate) enum ReportedStatus {
 
 /// A line of the library.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Line {
+pub(crate) enum LibraryLine {
     /// The end of an answer.
     At(Time),
     /// The nodes never report this.
@@ -48,21 +48,21 @@ pub(crate) enum Line {
     ReportsLosses,
     /// The process can run the next cluster too.
     Reusable,
-    Node(NodeId, Said),
+    Node(NodeId, NodeOutput),
 }
 
 /// Reads a line. `None` if it is no valid one for a cluster of `nodes` nodes.
-pub(crate) fn read(line: &str, nodes: usize) -> Option<Line> {
+pub(crate) fn read(line: &str, nodes: usize) -> Option<LibraryLine> {
     let mut words = line.split_ascii_whitespace();
     let kind = words.next()?;
     if kind == "at" {
-        return Some(Line::At(Time(number(&mut words)?)));
+        return Some(LibraryLine::At(Time(number(&mut words)?)));
     }
     if kind == "reusable" {
-        return Some(Line::Reusable);
+        return Some(LibraryLine::Reusable);
     }
     if kind == "reports" {
-        return (words.next()? == "lost").then_some(Line::ReportsLosses);
+        return (words.next()? == "lost").then_some(LibraryLine::ReportsLosses);
     }
     if kind == "lacks" {
         let unreported = match words.next()? {
@@ -72,12 +72,12 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<Line> {
             "repeatability" => Unreported::Hashes,
             _ => return None,
         };
-        return Some(Line::Lacks(unreported));
+        return Some(LibraryLine::Lacks(unreported));
     }
     let me = node(&mut words, nodes)?;
     let other = node(&mut words, nodes)?;
-    let believes = |opinion| Said::Believes { member: other, opinion };
-    let said = match kind {
+    let believes = |opinion| NodeOutput::Believes { member: other, opinion };
+    let output = match kind {
         "packet" => send(other, LineTransport::Datagram, &mut words)?,
         "request" => {
             let connection = number(&mut words)?;
@@ -92,13 +92,13 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<Line> {
         "dead" => believes(ReportedStatus::Dead),
         "left" => believes(ReportedStatus::Left),
         "applied" | "received" => {
-            Said::Has { writer: other, count: number(&mut words)?, is_ordered: kind == "applied" }
+            NodeOutput::Has { writer: other, count: number(&mut words)?, is_ordered: kind == "applied" }
         }
-        "lost" => Said::Lost { writer: other, count: number(&mut words)? },
+        "lost" => NodeOutput::Lost { writer: other, count: number(&mut words)? },
         _ => return None,
     };
-    let sends_to_itself = matches!(said, Said::Send { to, .. } if to == me);
-    (!sends_to_itself && words.next().is_none()).then_some(Line::Node(me, said))
+    let sends_to_itself = matches!(output, NodeOutput::Send { to, .. } if to == me);
+    (!sends_to_itself && words.next().is_none()).then_some(LibraryLine::Node(me, output))
 }
 
 fn number(words: &mut SplitAsciiWhitespace<'_>) -> Option<u64> {
@@ -110,11 +110,11 @@ fn node(words: &mut SplitAsciiWhitespace<'_>, nodes: usize) -> Option<NodeId> {
     (id.index() < nodes).then_some(id)
 }
 
-fn send(to: NodeId, carrier: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<Said> {
+fn send(to: NodeId, carrier: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<NodeOutput> {
     let name = words.next()?;
     let cause = Cause::ALL.into_iter().find(|cause| cause.name() == name).unwrap_or(Cause::Other);
     let bytes = BASE64_STANDARD.decode(words.next().unwrap_or_default()).ok()?.into();
-    Some(Said::Send { to, carrier, cause, bytes })
+    Some(NodeOutput::Send { to, carrier, cause, bytes })
 }
 
 #[cfg(test)]
@@ -124,13 +124,13 @@ mod tests {
     #[test]
     fn lines_of_the_documentation_are_read() {
         let bytes = Arc::from(*b"hello");
-        let said =
-            Said::Send { to: NodeId(17), carrier: LineTransport::Datagram, cause: Cause::Probe, bytes };
-        assert_eq!(read("packet 1 17 probe aGVsbG8=", 20), Some(Line::Node(NodeId(1), said)));
-        let said = Said::Believes { member: NodeId(2), opinion: ReportedStatus::Alive(1) };
-        assert_eq!(read("alive 3 2 1", 20), Some(Line::Node(NodeId(3), said)));
-        assert_eq!(read("at 120344000", 20), Some(Line::At(Time(120_344_000))));
-        assert_eq!(read("lacks suspected", 20), Some(Line::Lacks(Unreported::Suspicions)));
+        let output =
+            NodeOutput::Send { to: NodeId(17), carrier: LineTransport::Datagram, cause: Cause::Probe, bytes };
+        assert_eq!(read("packet 1 17 probe aGVsbG8=", 20), Some(LibraryLine::Node(NodeId(1), output)));
+        let output = NodeOutput::Believes { member: NodeId(2), opinion: ReportedStatus::Alive(1) };
+        assert_eq!(read("alive 3 2 1", 20), Some(LibraryLine::Node(NodeId(3), output)));
+        assert_eq!(read("at 120344000", 20), Some(LibraryLine::At(Time(120_344_000))));
+        assert_eq!(read("lacks suspected", 20), Some(LibraryLine::Lacks(Unreported::Suspicions)));
     }
 
     #[test]
@@ -141,7 +141,7 @@ mod tests {
             "at soon",
             "lacks",
             "lacks time",
-            "hello backend",
+            "hello world",
             "packet 1 1 probe",
             "packet 1 20 probe",
             "packet 1 2",

@@ -13,8 +13,8 @@ use rumormill_protocol::{
 
 use crate::{
     InterruptCheck,
-    lines::{LineTransport, ReportedStatus, Said},
-    process::{Idle, Process},
+    lines::{LineTransport, ReportedStatus, NodeOutput},
+    process::{Idle, LibraryProcess},
 };
 
 /// A restarted writer has forgotten its counters, so each generation has its own.
@@ -29,7 +29,7 @@ pub(crate) struct LibraryConfig {
     /// Whether the user interrupts the run while the library does not answer.
     interrupted: InterruptCheck,
     idle: Idle,
-    process: Arc<OnceLock<Mutex<Process>>>,
+    process: Arc<OnceLock<Mutex<LibraryProcess>>>,
 }
 
 impl LibraryConfig {
@@ -46,10 +46,10 @@ impl LibraryConfig {
         Self { command, nodes, settings, interrupted, idle, process: Arc::default() }
     }
 
-    fn process(&self) -> MutexGuard<'_, Process> {
+    fn process(&self) -> MutexGuard<'_, LibraryProcess> {
         let process = self.process.get_or_init(|| {
             let interrupted = Arc::clone(&self.interrupted);
-            Mutex::new(Process::start(&self.command, &self.idle, self.nodes, &self.settings, interrupted))
+            Mutex::new(LibraryProcess::start(&self.command, &self.idle, self.nodes, &self.settings, interrupted))
         });
         process.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -125,7 +125,7 @@ impl Protocol for LibraryNode {
         match command {
             Command::Warm(warm) => {
                 self.members[..warm.roster.len()].fill((Status::Alive, 0));
-                process.said[me.index()].clear();
+                process.outputs[me.index()].clear();
                 process.tell(format_args!("start {} {generation} {seed} warm {}", me.0, warm.roster.len()));
             }
             Command::Join { seeds } => {
@@ -133,7 +133,7 @@ impl Protocol for LibraryNode {
                     self.members[seed.id.index()].0 = Status::Alive;
                 }
                 let seeds: String = seeds.iter().map(|seed| format!(" {}", seed.id.0)).collect();
-                process.said[me.index()].clear();
+                process.outputs[me.index()].clear();
                 process.tell(format_args!("start {} {generation} {seed} join{seeds}", me.0));
             }
             Command::Leave => process.tell(format_args!("leave {}", me.0)),
@@ -200,10 +200,10 @@ impl Protocol for LibraryNode {
         if std::mem::take(&mut self.is_asked) {
             process.run(self.now);
         }
-        let said = process.said[self.start.me.index()].pop_front()?;
+        let output = process.outputs[self.start.me.index()].pop_front()?;
         drop(process);
-        Some(match said {
-            Said::Send { to, carrier, cause, bytes } => {
+        Some(match output {
+            NodeOutput::Send { to, carrier, cause, bytes } => {
                 if let LineTransport::Request(number) = carrier {
                     self.requests.push((to, number));
                 }
@@ -211,9 +211,9 @@ impl Protocol for LibraryNode {
                     if carrier == LineTransport::Datagram { Channel::Datagram } else { Channel::Stream };
                 Output::Send { to, channel, cause, message: Parcel { carrier, bytes } }
             }
-            Said::Believes { member, opinion } => Output::Event(self.believe(member, opinion)),
-            Said::Lost { writer, count } => Output::Event(Event::Lost(Dot { writer, counter: count })),
-            Said::Has { writer, count, is_ordered } => {
+            NodeOutput::Believes { member, opinion } => Output::Event(self.believe(member, opinion)),
+            NodeOutput::Lost { writer, count } => Output::Event(Event::Lost(Dot { writer, counter: count })),
+            NodeOutput::Has { writer, count, is_ordered } => {
                 let dot = Dot { writer, counter: count };
                 if is_ordered {
                     self.applied.insert(writer, count);

@@ -12,7 +12,7 @@ use rumormill_protocol::{NodeId, Time, Unreported};
 use crate::{
     InterruptCheck,
     child::{ChildProcess, SHOWN_MAX, Stopped},
-    lines::{Line, Said, read},
+    lines::{LibraryLine, NodeOutput, read},
 };
 
 /// The version of the lines.
@@ -36,7 +36,7 @@ pub(crate) struct LibraryTraits {
 /// Processes whose cluster has ended, and that can run another one.
 pub(crate) type Idle = Arc<Mutex<Vec<(ChildProcess, LibraryTraits)>>>;
 
-pub(crate) struct Process {
+pub(crate) struct LibraryProcess {
     command: Arc<str>,
     idle: Idle,
     /// `None` if it did not start, or has ended.
@@ -48,14 +48,14 @@ pub(crate) struct Process {
     /// The number of answers since time went on, or since an input.
     repeats: usize,
     /// By node, what it said and the simulator has not fetched.
-    pub(crate) said: Vec<VecDeque<Said>>,
+    pub(crate) outputs: Vec<VecDeque<NodeOutput>>,
     /// Nodes that said something since the last call of the simulator.
     pub(crate) woken: Vec<NodeId>,
     pub(crate) declared: LibraryTraits,
     pub(crate) failure: Option<String>,
 }
 
-impl Process {
+impl LibraryProcess {
     /// Starts the command, or takes an idle process. Tells it the size of the cluster and its settings.
     pub(crate) fn start(
         command: &Arc<str>,
@@ -88,7 +88,7 @@ impl Process {
             now: Time::ZERO,
             has_input: false,
             repeats: 0,
-            said: vec![VecDeque::new(); nodes],
+            outputs: vec![VecDeque::new(); nodes],
             woken: Vec::new(),
             declared,
             failure,
@@ -126,20 +126,20 @@ impl Process {
                 Err(why) => return self.fail(&why.to_string()),
             };
             match read(&line, self.nodes) {
-                Some(Line::Lacks(unreported)) => self.declared.unreported.push(unreported),
-                Some(Line::ReportsLosses) => self.declared.reports_losses = true,
-                Some(Line::Reusable) => self.declared.is_reusable = true,
-                Some(Line::Node(me, said)) => {
-                    self.said[me.index()].push_back(said);
+                Some(LibraryLine::Lacks(unreported)) => self.declared.unreported.push(unreported),
+                Some(LibraryLine::ReportsLosses) => self.declared.reports_losses = true,
+                Some(LibraryLine::Reusable) => self.declared.is_reusable = true,
+                Some(LibraryLine::Node(me, output)) => {
+                    self.outputs[me.index()].push_back(output);
                     if self.woken.last() != Some(&me) {
                         self.woken.push(me);
                     }
                 }
-                Some(Line::At(at)) if (self.now..=end).contains(&at) => {
+                Some(LibraryLine::At(at)) if (self.now..=end).contains(&at) => {
                     self.now = at;
                     break;
                 }
-                Some(Line::At(at)) => {
+                Some(LibraryLine::At(at)) => {
                     let now = self.now.nanos();
                     let end = end.nanos();
                     return self.fail(&format!("said the time {}, not one from {now} to {end}", at.nanos()));
@@ -167,7 +167,7 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for LibraryProcess {
     fn drop(&mut self) {
         if let Some(child) = self.child.take().filter(|_| self.declared.is_reusable) {
             let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
@@ -185,7 +185,7 @@ mod tests {
     /// A pipe holds 64 KiB, and the inputs are longer.
     #[test]
     fn a_process_that_reads_nothing_is_ended() {
-        let mut process = Process::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| false));
+        let mut process = LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| false));
         process.child.as_mut().expect("it started").answer_max = Duration::from_millis(200);
         process.tell(format_args!("{}", "x".repeat(1 << 20)));
         process.run(Time(1));
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn an_interruption_ends_the_wait_without_a_failure() {
-        let mut process = Process::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| true));
+        let mut process = LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| true));
         process.run(Time(1));
         assert!(process.child.is_none() && process.failure.is_none());
         process.run(Time(2));

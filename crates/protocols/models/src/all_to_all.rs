@@ -7,7 +7,7 @@ use rumormill_protocol::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    codec::{self, Write, chunks},
+    codec::{self, KeyWrite, chunks},
     core::{Core, Stage},
     roster::RosterEntry,
     timing::BaselineTiming,
@@ -80,7 +80,7 @@ pub enum AllToAllBody {
     /// All nodes that the sender has ever known.
     Members(Vec<(Identity, RosterEntry)>),
     /// Writes of the sender, or of a writer that cannot send them itself.
-    Writes { writer: Option<Identity>, writes: Vec<Write> },
+    Writes { writer: Option<Identity>, writes: Vec<KeyWrite> },
     /// The sender leaves.
     Leave,
 }
@@ -241,7 +241,7 @@ impl Protocol for AllToAll {
                 if stage == Stage::Running {
                     for peer in self.greeted() {
                         let body =
-                            AllToAllBody::Writes { writer: None, writes: vec![Write::from_entry(&entry)] };
+                            AllToAllBody::Writes { writer: None, writes: vec![KeyWrite::from_entry(&entry)] };
                         self.core.send(peer, Channel::Stream, Cause::Delta, body);
                     }
                 }
@@ -314,21 +314,21 @@ impl AllToAll {
 
     /// Learns new members and departures. Nodes do not trust each other's reports of deaths.
     fn handle_members(&mut self, members: Vec<(Identity, RosterEntry)>) {
-        for (Identity(id), said) in members {
-            let left = said.status == Status::Left;
+        for (Identity(id), reported) in members {
+            let left = reported.status == Status::Left;
             let is_news = self.core.roster.member(id).is_none_or(|known| {
-                said.life > known.life || (said.life == known.life && left && known.status != Status::Left)
+                reported.life > known.life || (reported.life == known.life && left && known.status != Status::Left)
             });
             if id == self.core.start.me || !is_news {
                 continue;
             }
             if left {
-                self.learn(id, said);
+                self.learn(id, reported);
                 self.core.out.disconnect(id);
                 continue;
             }
-            self.learn(id, said.with(Status::Alive));
-            self.core.out.introduce(id, said.address);
+            self.learn(id, reported.with(Status::Alive));
+            self.core.out.introduce(id, reported.address);
             self.core.out.connect(id);
             if self.core.roster.member(id).is_some() {
                 self.awaited.insert(id);

@@ -7,7 +7,7 @@ use rumormill_protocol::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    codec::{self, CHUNK_BYTES, Write, chunks},
+    codec::{self, CHUNK_BYTES, KeyWrite, chunks},
     core::{Core, Stage},
     roster::RosterEntry,
     timing::BaselineTiming,
@@ -104,7 +104,7 @@ pub enum CentralBody {
     /// The coordinator's answer to Hello, with the version up to which it has the member's writes.
     Welcome { has: u64 },
     /// Writes of the sender.
-    Writes(Vec<Write>),
+    Writes(Vec<KeyWrite>),
     /// Asks for the coordinator's address.
     WhereIs,
     /// The coordinator's address.
@@ -117,12 +117,12 @@ pub enum CentralBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CentralUpdate {
     Member(Identity, RosterEntry),
-    Write(Identity, Write),
+    Write(Identity, KeyWrite),
 }
 
 impl CentralUpdate {
     fn write(entry: &Entry) -> Self {
-        Self::Write(Identity(entry.dot.writer), Write::from_entry(entry))
+        Self::Write(Identity(entry.dot.writer), KeyWrite::from_entry(entry))
     }
 }
 
@@ -250,7 +250,7 @@ impl Protocol for Central {
                 if self.coordinates() {
                     self.note(CentralUpdate::write(&entry));
                 } else if self.is_welcome {
-                    let writes = CentralBody::Writes(vec![Write::from_entry(&entry)]);
+                    let writes = CentralBody::Writes(vec![KeyWrite::from_entry(&entry)]);
                     self.core.send(self.coordinator, Channel::Stream, Cause::Delta, writes);
                 }
             }

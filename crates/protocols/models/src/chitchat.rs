@@ -91,9 +91,9 @@ impl ProtocolSpec for Chitchat {
         cluster.require_virtual_time(Self::NAME)?;
         let most = Self::nodes_max(cluster.ip == IpVersion::V6);
         if cluster.nodes_ever > most {
-            let asked = cluster.how_many();
+            let size = cluster.how_many();
             return Err(Unsupported(format!(
-                "{asked}, but chitchat lists all members in one UDP datagram, so at most {most} nodes fit"
+                "{size}, but chitchat lists all members in one UDP datagram, so at most {most} nodes fit"
             )));
         }
         let restarts = cluster.restarts;

@@ -21,13 +21,13 @@ impl<B: Serialize + DeserializeOwned> SerdeMessage for BaselineMessage<B> {}
 
 /// A write without its writer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Write {
+pub struct KeyWrite {
     pub(crate) counter: u64,
     pub(crate) key: Key,
     pub(crate) value: Value,
 }
 
-impl Write {
+impl KeyWrite {
     pub(crate) fn from_entry(entry: &Entry) -> Self {
         Self { counter: entry.dot.counter, key: Arc::clone(&entry.key), value: Arc::clone(&entry.value) }
     }
@@ -44,11 +44,11 @@ impl Write {
 }
 
 /// Divides writes into messages of about [`CHUNK_BYTES`].
-pub(crate) fn chunks<'a>(writes: impl Iterator<Item = &'a Entry>) -> Vec<Vec<Write>> {
+pub(crate) fn chunks<'a>(writes: impl Iterator<Item = &'a Entry>) -> Vec<Vec<KeyWrite>> {
     let mut chunks = Vec::new();
     let mut chunk = Vec::new();
     let mut bytes = 0;
-    for write in writes.map(Write::from_entry) {
+    for write in writes.map(KeyWrite::from_entry) {
         bytes += write.bytes_max();
         chunk.push(write);
         if bytes >= CHUNK_BYTES {

@@ -5,7 +5,7 @@ use rumormill_protocol::{NodeId, Time};
 /// At most one deadline for each member.
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
-    of: BTreeMap<NodeId, Time>,
+    by_member: BTreeMap<NodeId, Time>,
     queue: BTreeSet<(Time, NodeId)>,
 }
 
@@ -13,12 +13,12 @@ impl Deadlines {
     /// Sets a member's deadline, and replaces an earlier one.
     pub(crate) fn set(&mut self, member: NodeId, at: Time) {
         self.clear(member);
-        self.of.insert(member, at);
+        self.by_member.insert(member, at);
         self.queue.insert((at, member));
     }
 
     pub(crate) fn clear(&mut self, member: NodeId) {
-        if let Some(at) = self.of.remove(&member) {
+        if let Some(at) = self.by_member.remove(&member) {
             self.queue.remove(&(at, member));
         }
     }

@@ -112,9 +112,9 @@ impl ProtocolSpec for Foca {
 
     fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         if cluster.nodes_ever > NODES_MAX {
-            let asked = cluster.how_many();
+            let size = cluster.how_many();
             return Err(Unsupported(format!(
-                "{asked}, but foca searches all members for each message, so at most {NODES_MAX} nodes fit"
+                "{size}, but foca searches all members for each message, so at most {NODES_MAX} nodes fit"
             )));
         }
         Ok(LinkConfig::to_anybody(cluster.nodes_ever))

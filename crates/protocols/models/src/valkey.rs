@@ -78,7 +78,7 @@ pub struct Valkey {
     /// The nodes that are not chosen for the gossip section: unknown and silent ones, replicas without a connection, and this node.
     untold: NodeSet,
     /// The same, with those that the present message already has.
-    told: NodeSet,
+    gossiped: NodeSet,
     /// The number of known nodes that have not failed.
     alive: usize,
     /// The primary of each shard.
@@ -139,16 +139,16 @@ impl ProtocolSpec for Valkey {
     }
 
     fn limits(settings: &ValkeySettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        let asked = cluster.how_many();
+        let size = cluster.how_many();
         let least = PRIMARIES_MIN * (settings.replicas + 1);
         if cluster.nodes < least {
             return Err(Unsupported(format!(
-                "{asked}, but Valkey needs a majority after a crash, so at least {PRIMARIES_MIN} primaries: use {least} nodes or more"
+                "{size}, but Valkey needs a majority after a crash, so at least {PRIMARIES_MIN} primaries: use {least} nodes or more"
             )));
         }
         if cluster.nodes_ever > NODES_MAX {
             return Err(Unsupported(format!(
-                "{asked}, but all nodes of Valkey know each other, so at most {NODES_MAX} fit"
+                "{size}, but all nodes of Valkey know each other, so at most {NODES_MAX} fit"
             )));
         }
         if let Err(problem) = cluster.require_virtual_time(Self::NAME) {
@@ -185,7 +185,7 @@ impl Protocol for Valkey {
             known: 0,
             silent: Vec::new(),
             untold: NodeSet::default(),
-            told: NodeSet::default(),
+            gossiped: NodeSet::default(),
             alive: 0,
             table: table.collect(),
             shard: shards.shard(start.me),
@@ -265,7 +265,9 @@ impl Protocol for Valkey {
         };
         let now = millis(now);
         if link != LinkEvent::Up {
-            (member.link, member.link_since, self.due[peer.index()]) = (Link::Down, now, 0);
+            member.link = Link::Down;
+            member.link_since = now;
+            self.due[peer.index()] = 0;
             return self.weigh(peer);
         }
         member.link = Link::Up;
@@ -301,7 +303,8 @@ impl Protocol for Valkey {
                         ((mix(self.config.seed) % half + mix(index as u64) % half / 2) % half) as Millis;
                     let is_me = index == self.start.me.index();
                     let member = &mut self.members[index];
-                    (member.link_since, member.heard) = (now, now);
+                    member.link_since = now;
+                    member.heard = now;
                     member.link = if is_me { Link::Down } else { Link::Up };
                     self.answered[index] = Answered::new(now.saturating_sub(age), true);
                     self.weigh(NodeId(index as u32));
@@ -309,7 +312,7 @@ impl Protocol for Valkey {
                 self.finish(now);
             }
             Command::Join { seeds } if self.next_cron.is_none() => self.join(now, &seeds),
-            Command::Leave => (self.next_cron, self.asks_at) = (None, None),
+            Command::Leave => { self.next_cron = None; self.asks_at = None; }
             Command::Put { number, key, value } if self.next_cron.is_some() => {
                 self.written += 1;
                 let dot = Dot { writer: self.start.me, counter: self.written };
@@ -482,14 +485,16 @@ impl Valkey {
             return;
         }
         if member.link == Link::Down && now >= member.link_since + half / 10 {
-            (member.link, member.link_since) = (Link::Opening, now);
+            member.link = Link::Opening;
+            member.link_since = now;
             self.out.connect(node);
         }
         let waits = if member.ping_sent > 0 { now - member.ping_sent } else { 0 };
         let silent_for = waits.min(now - member.heard);
         if member.link != Link::Down && now - member.link_since > timeout && silent_for > half {
             // The next connection can begin at once.
-            (member.link, member.link_since) = (Link::Down, now - half / 10);
+            member.link = Link::Down;
+            member.link_since = now - half / 10;
             self.out.release(node);
         }
         if member.ping_sent == 0 && now.saturating_sub(answered) > half {

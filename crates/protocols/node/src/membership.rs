@@ -207,17 +207,17 @@ impl Membership {
 
     /// Refutes what others say about this node: a higher incarnation replaces it. A node that repeats an old state has not received
     /// the last refutation, so this node spreads it again. Returns whether there is anything to spread.
-    fn refute(&mut self, cx: &mut Context, said: MemberState) -> bool {
+    fn refute(&mut self, cx: &mut Context, reported: MemberState) -> bool {
         let me = cx.start.me;
         let mut mine = cx.members.state(me);
-        if said > mine {
-            mine = MemberState::alive(said.incarnation() + 1);
+        if reported > mine {
+            mine = MemberState::alive(reported.incarnation() + 1);
             cx.members.merge(me, mine);
             cx.members_divergence.changed(cx.now);
-            if cx.config.lifeguard.probe && said.is_doubtful() {
+            if cx.config.lifeguard.probe && reported.is_doubtful() {
                 self.health.worsen(1);
             }
-        } else if said == mine || said.status() == Status::Alive {
+        } else if reported == mine || reported.status() == Status::Alive {
             return false;
         }
         self.enqueue(cx, Update::new(me, mine), Source::default());

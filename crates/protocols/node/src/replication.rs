@@ -114,7 +114,7 @@ impl Replication {
     fn apply(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) {
         self.mark_recent(cx);
         self.received += entries.len() as u64;
-        for run in entries.chunk_by(|one, next| one.dot.writer == next.dot.writer) {
+        for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             let applied = self.store.apply(run);
             for (entry, new) in run.iter().zip(applied) {
                 self.applied(cx, from, entry.dot, new);
@@ -130,7 +130,7 @@ impl Replication {
                 None => cx.emit(Event::Applied(dot)),
                 Some(outcome) => {
                     outcome.applied.into_iter().for_each(|dot| cx.emit(Event::Applied(dot)));
-                    outcome.conflicts.into_iter().for_each(|(one, two)| cx.emit(Event::Conflict(one, two)));
+                    outcome.conflicts.into_iter().for_each(|(first, second)| cx.emit(Event::Conflict(first, second)));
                 }
             }
         }

@@ -11,7 +11,7 @@ use super::{NOW, PROPOSED};
 use crate::options::Limits;
 
 /// The answer of a search.
-pub(super) struct Found {
+pub(super) struct IncidentAnswer {
     /// The number of the proposed settings.
     pub(super) number: usize,
     pub(super) now: Vec<RunResult>,
@@ -22,7 +22,7 @@ pub(super) struct Found {
     pub(super) fixed: Option<(&'static Product, String)>,
 }
 
-impl Found {
+impl IncidentAnswer {
     /// The answer in one or more sentences.
     pub(super) fn headline(&self, change: &SettingsChange) -> String {
         let settings = match change.values.is_empty() {
@@ -33,7 +33,7 @@ impl Found {
         match &self.fixed {
             None if nearest.is_empty() => settings,
             Some((product, help)) if nearest.is_empty() => {
-                let [_, old, new] = &change.values[0];
+                let old = &change.values[0][1]; let new = &change.values[0][2];
                 let title = product.title;
                 format!(
                     "{} keeps these limits. A suspicion multiplier of {new} instead of {old} would, but only the authors of {title} can change it.{help}",
@@ -52,7 +52,7 @@ impl Found {
         if !change.lines.is_empty() {
             text += &format!("\nLines for {}:\n{}", change.place, change.lines);
         }
-        let [now, proposed] = [NOW, PROPOSED].map(|name| home.join(name).display().to_string());
+        let now = home.join(NOW).display().to_string(); let proposed = home.join(PROPOSED).display().to_string();
         text + &format!(
             "\nOne page with both results:\nrumormill report {now} {proposed} --picture page.pdf\n"
         )
@@ -60,30 +60,13 @@ impl Found {
 
     /// The metrics of both results, and the limits.
     fn table(&self, limits: Limits) -> String {
-        let both = [&self.now, &self.proposed].map(|results| IncidentOutcome::from_results(results));
-        let both = both.each_ref();
-        let mut text = String::new();
-        for (name, [now, proposed], limit) in [
-            ("", ["now".to_owned(), "proposed".to_owned()], "limit".to_owned()),
-            (
-                "live nodes declared dead per incident",
-                both.map(|one| deaths(one.deaths_per_run())),
-                deaths(limits.false_deaths),
-            ),
-            (
-                "all nodes know of a dead node, median",
-                both.map(|one| units::seconds(one.detection)),
-                String::new(),
-            ),
-            (
-                "the slowest detection",
-                both.map(|one| units::seconds(one.slowest_detection)),
-                units::seconds(limits.detection),
-            ),
-            ("sent per node without faults", both.map(IncidentOutcome::quiet_rate), String::new()),
-        ] {
-            text += &format!("\n{}", format!("{name:<42}{now:>14}{proposed:>14}{limit:>10}").trim_end());
-        }
-        text + "\n"
-    }
-}
+        let now = IncidentOutcome::from_results(&self.now); let proposed = IncidentOutcome::from_results(&self.proposed);
+let mut text = row("", "now", "proposed", "limit");
+text += &row("live nodes declared dead per incident", &deaths(now.deaths_per_run()), &deaths(proposed.deaths_per_run()), &deaths(limits.false_deaths));
+text += &row("all nodes know of a dead node, median", &units::seconds(now.detection), &units::seconds(proposed.detection), "");
+text += &row("the slowest detection", &units::seconds(now.slowest_detection), &units::seconds(proposed.slowest_detection), &units::seconds(limits.detection));
+text += &row("sent per node without faults", &now.quiet_rate(), &proposed.quiet_rate(), "");
+text + "\n" } }
+
+/// A row of the table, after a line break.
+fn row(name: &str, now: &str, proposed: &str, limit: &str) -> String { format!("\n{name:<42}{now:>14}{proposed:>14}{limit:>10}").trim_end().to_owned() }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_explain::{Subject, TESTS_MAX, explain, picture};
+use rumormill_explain::{Subject, TESTS_MAX, chart, explain};
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{Anomaly, RunResult, VariantResult};
 use rumormill_protocol::{NodeId, Unreported};
@@ -89,7 +89,7 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
         output::complain(&format!("{who} runs differently this time, so the story can differ too"));
     }
     if let Some(file) = &args.picture {
-        save_chart(file, &picture(&story))?;
+        save_chart(file, &chart(&story))?;
     }
     let text = match args.json {
         true => format!("{:#}\n", json!(story)),

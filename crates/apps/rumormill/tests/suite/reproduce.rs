@@ -77,7 +77,7 @@ phases = { warm_up = "1s", measure = "5s" }
 [question]
 title = "Which one sends least?"
 sizes = [10]
-metrics = ["bandwidth"]
+figures = ["bandwidth"]
 meaning = "Bytes of a node per second."
 "#;
     fs::write(home.path().join("least.toml"), question).expect("writable");

@@ -135,12 +135,12 @@ impl Chain {
 /// nodes.
 fn step(nodes: usize, knowing: usize, spread: Spread, fanout: usize) -> Vec<f64> {
     let lacking = nodes - knowing;
-    let told = match spread {
+    let pushed = match spread {
         Spread::Pull => vec![1.0],
-        Spread::Push | Spread::PushPull => told(nodes, knowing, fanout),
+        Spread::Push | Spread::PushPull => pushed(nodes, knowing, fanout),
     };
     if spread == Spread::Push {
-        return told;
+        return pushed;
     }
     // A node that nobody called learns the rumor by its own calls, unless all of them go to nodes that lack
     // it.
@@ -148,9 +148,9 @@ fn step(nodes: usize, knowing: usize, spread: Spread, fanout: usize) -> Vec<f64>
         .map(|call| (lacking as f64 - 1.0 - call as f64).max(0.0) / (nodes - 1 - call) as f64)
         .product();
     let mut learnt = vec![0.0; lacking + 1];
-    for (told, chance) in told.iter().enumerate() {
-        for (asked, share) in binomial(lacking - told, 1.0 - vain).into_iter().enumerate() {
-            learnt[told + asked] += chance * share;
+    for (pushed, chance) in pushed.iter().enumerate() {
+        for (pulled, share) in binomial(lacking - pushed, 1.0 - vain).into_iter().enumerate() {
+            learnt[pushed + pulled] += chance * share;
         }
     }
     learnt
@@ -158,20 +158,20 @@ fn step(nodes: usize, knowing: usize, spread: Spread, fanout: usize) -> Vec<f64>
 
 /// The probabilities for the number of nodes that learn the rumor from callers that know it. The callers are
 /// processed one after the other.
-fn told(nodes: usize, knowing: usize, fanout: usize) -> Vec<f64> {
+fn pushed(nodes: usize, knowing: usize, fanout: usize) -> Vec<f64> {
     let lacking = nodes - knowing;
-    let mut told = vec![1.0];
+    let mut pushed = vec![1.0];
     for _ in 0..knowing {
-        let mut next = vec![0.0; (told.len() + fanout).min(lacking + 1)];
-        for (before, chance) in told.iter().enumerate().filter(|(_, chance)| **chance > 1e-18) {
+        let mut next = vec![0.0; (pushed.len() + fanout).min(lacking + 1)];
+        for (before, chance) in pushed.iter().enumerate().filter(|(_, chance)| **chance > 1e-18) {
             let left = lacking - before;
             for new in 0..=fanout.min(left) {
                 next[before + new] += chance * hypergeometric(nodes - 1, left, fanout, new);
             }
         }
-        told = next;
+        pushed = next;
     }
-    told
+    pushed
 }
 
 /// The probability of `hits` marked nodes among `drawn` different ones. There are `all` nodes, and `marked`

@@ -89,8 +89,8 @@ fn compare(spread: Spread, stop: Stop, (k, residues, traffics): Row) {
     hold(&format!("{name}, traffic"), courses.iter().map(traffic), traffics);
 }
 
-fn hold(name: &str, metrics: impl Iterator<Item = f64>, [published, half_digit]: [f64; 2]) {
-    let (mean, sd) = moments(&metrics.collect::<Vec<_>>());
+fn hold(name: &str, values: impl Iterator<Item = f64>, [published, half_digit]: [f64; 2]) {
+    let (mean, sd) = moments(&values.collect::<Vec<_>>());
     let error = sd * (1.0 / REPETITIONS as f64 + 1.0 / REPETITIONS_OF_THE_PAPER).sqrt();
     assert!((mean - published).abs() < half_digit + 4.0 * error, "{name}: {mean}, published {published}");
 }

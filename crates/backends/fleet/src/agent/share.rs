@@ -205,7 +205,8 @@ fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
         let there = (cluster.now() - Time::ZERO).as_nanos() as u64;
         let after = clock.now_ns();
         if after - before < shortest {
-            (shortest, origin) = (after - before, before.midpoint(after).saturating_sub(there));
+            shortest = after - before;
+            origin = before.midpoint(after).saturating_sub(there);
         }
     }
     origin

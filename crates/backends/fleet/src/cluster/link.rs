@@ -73,11 +73,11 @@ impl AgentLink {
     /// The stalls of the agent's node threads and of its machine, in the time of this run.
     pub(super) fn stalls(&mut self, now_ns: u64) -> Vec<Stall> {
         let offset_ns = self.offset_ns(now_ns);
-        let of_threads = self.snapshot.last.stalls.iter().map(|stall| Stall {
+        let thread_stalls = self.snapshot.last.stalls.iter().map(|stall| Stall {
             began: Time(stall.began.nanos().saturating_add_signed(offset_ns.saturating_neg())),
             ..*stall
         });
-        of_threads.chain(self.connection.clock().stalls().iter().copied()).collect()
+        thread_stalls.chain(self.connection.clock().stalls().iter().copied()).collect()
     }
 
     /// The agent in the result.

@@ -27,7 +27,7 @@ impl FleetCluster {
 /// `agents` are the maximum errors of the agents' clocks.
 pub(super) fn time_uncertainty_us(agents: impl Iterator<Item = u64>) -> u64 {
     let mut worst: Vec<u64> = agents.map(|nanos| nanos.div_ceil(1_000)).collect();
-    worst.sort_unstable_by(|one, two| two.cmp(one));
+    worst.sort_unstable_by(|left, right| right.cmp(left));
     worst.iter().take(2).sum()
 }
 
@@ -83,8 +83,8 @@ fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
     }
 }
 
-fn greatest(one: Option<f64>, two: Option<f64>) -> Option<f64> {
-    [one, two].into_iter().flatten().reduce(f64::max)
+fn greatest(left: Option<f64>, right: Option<f64>) -> Option<f64> {
+    [left, right].into_iter().flatten().reduce(f64::max)
 }
 
 #[cfg(test)]

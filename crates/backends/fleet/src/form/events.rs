@@ -39,7 +39,8 @@ impl EventsForm {
             if last != Some(node) {
                 let gap = node.0 - last.map_or(0, |last: NodeId| last.0);
                 runs.push(NodeEvents { gap, events: Vec::new() });
-                (last, before_us) = (Some(node), begin_us);
+                last = Some(node);
+                before_us = begin_us;
             }
             let index = *places.entry(event).or_insert_with(|| {
                 kinds.push(event);
@@ -97,21 +98,21 @@ mod tests {
 
     #[test]
     fn events_arrive_unchanged_and_in_order_per_node() {
-        let one = Dot { writer: NodeId(9), counter: 1 << 40 };
-        let two = Dot { writer: NodeId(2), counter: 3 };
+        let first_dot = Dot { writer: NodeId(9), counter: 1 << 40 };
+        let second_dot = Dot { writer: NodeId(2), counter: 3 };
         let at_seven = [
             Event::Suspected(NodeId(1)),
             Event::DeclaredDead(NodeId(u32::MAX)),
             Event::Alive(NodeId(1)),
             Event::Left(NodeId(4)),
-            Event::Wrote { number: 1, dot: one },
-            Event::Wrote { number: 2, dot: two },
-            Event::Applied(two),
-            Event::Received(two),
+            Event::Wrote { number: 1, dot: first_dot },
+            Event::Wrote { number: 2, dot: second_dot },
+            Event::Applied(second_dot),
+            Event::Received(second_dot),
             Event::LeaderChosen { leader: NodeId(5), term: 8 },
             Event::LeaderLost,
             Event::Settled { slot: 4, value: u64::MAX },
-            Event::Conflict(two, one),
+            Event::Conflict(second_dot, first_dot),
             Event::Refused { number: 3, refusal: Refusal::Absent },
             Event::Refused { number: 4, refusal: Refusal::TooManyWaiting },
         ];

@@ -30,9 +30,7 @@ impl Pods {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let run = format!("{}-{}", self.name, now.as_secs());
         let image = format!("--image={}", self.image);
-        let pod = self.pod(program, &run).to_string();
-        let (pod, timeout) =
-            (format!("--overrides={pod}"), format!("--pod-running-timeout={}s", self.start_seconds));
+        let pod = format!("--overrides={}", self.pod(program, &run)); let timeout = format!("--pod-running-timeout={}s", self.start_seconds);
         let options = ["--stdin", "--quiet", "--rm", "--restart=Never", &timeout, &image, &pod];
         let mut commands = Vec::new();
         for number in 1..=self.agents {

@@ -158,9 +158,9 @@ type Agent = JoinHandle<Result<(), AgentError>>;
 
 /// Starts an agent in a thread, and returns the coordinator's end of its connection.
 fn start(options: AgentOptions, mut hosting: StillHosting) -> (AgentPipe, Agent) {
-    let (heard, input) = io::pipe().expect("a pipe");
-    let (output, said) = io::pipe().expect("a pipe");
-    let agent = thread::spawn(move || serve(&options, &mut hosting, heard, said));
+    let (agent_input, input) = io::pipe().expect("a pipe");
+    let (output, agent_output) = io::pipe().expect("a pipe");
+    let agent = thread::spawn(move || serve(&options, &mut hosting, agent_input, agent_output));
     (
         AgentPipe { name: "here".into(), input: Box::new(input), output: Box::new(output), process: None },
         agent,
@@ -258,7 +258,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
     assert_eq!(crashed, [false, false, false, false, true]);
     assert!(snapshot.nodes.iter().all(|node| node.traffic_counters.packets == 7));
     let inspections = fleet.inspect(&[NodeId(0), NodeId(3)], &[]).expect("the run continues");
-    assert_eq!(inspections.iter().map(|one| one.node.0).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
+    assert_eq!(inspections.iter().map(|inspection| inspection.node.0).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
 
     let offsets: Vec<_> = report.agents.iter().map(|agent| agent.clock[0].offset_us).collect();
     let difference = offsets[0].abs_diff(offsets[1]);
@@ -306,14 +306,14 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
     let allowed = stated + (after - before) + LOOK;
     let mut made: Vec<_> = made.try_iter().collect();
     for event in seen {
-        let of_node = made.iter().position(|&(node, _)| node == event.node).expect("the write was made");
-        let (_, at) = made.remove(of_node);
+        let position = made.iter().position(|&(node, _)| node == event.node).expect("the write was made");
+        let (_, at) = made.remove(position);
         // Times are rounded to whole microseconds.
-        let told = (now - event.at).as_secs_f64();
+        let reported_age = (now - event.at).as_secs_f64();
         let true_age = (before - at).as_secs_f64();
         assert!(
-            (told - true_age).abs() <= allowed.as_secs_f64(),
-            "{event:?} is {told} s old instead of {true_age} s"
+            (reported_age - true_age).abs() <= allowed.as_secs_f64(),
+            "{event:?} is {reported_age} s old instead of {true_age} s"
         );
     }
     let offsets: Vec<_> = report.agents.iter().map(|agent| agent.clock[0].offset_us).collect();

@@ -1,4 +1,4 @@
-//! The correct protocol keeps its invariants under each fault, and each planted bug breaks one.
+//! The invariants of the correct protocol hold under each fault, and each planted bug breaks one.
 
 use rumormill_buggy::Bug;
 use rumormill_harness::{Registry, Silent};

@@ -168,8 +168,8 @@ fn what_did_not_happen_again_has_no_story() {
     let experiment = experiment(&registry).expect("a valid scenario");
     let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
     let subject = Subject::Anomaly(result.variants[0].anomalies[0].clone());
-    let told = explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent);
-    let problem = told.expect_err("the second run has no loss").to_string();
+    let story = explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent);
+    let problem = story.expect_err("the second run has no loss").to_string();
     assert!(problem.contains("did not happen when this run was repeated"), "{problem}");
 }
 

@@ -57,8 +57,7 @@ impl ChitchatDigest {
         let mut nodes = Vec::with_capacity(count);
         for _ in 0..count {
             let id = ChitchatId::read(reader, ipv6)?;
-            let [heartbeat, forgotten, version] =
-                [reader.array()?, reader.array()?, reader.array()?].map(u64::from_le_bytes);
+            let heartbeat = u64::from_le_bytes(reader.array()?);let forgotten = u64::from_le_bytes(reader.array()?);let version = u64::from_le_bytes(reader.array()?);
             if forgotten != 0 {
                 return Err(DecodeError::Range);
             }

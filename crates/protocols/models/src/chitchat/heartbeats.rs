@@ -36,7 +36,8 @@ impl Heartbeats {
 
     /// Forgets the intervals, but not the last heartbeat.
     pub(super) fn forget(&mut self) {
-        (self.count, self.sum) = (0, 0.0);
+        self.count = 0;
+        self.sum = 0.0;
     }
 
     /// The time since the last heartbeat, divided by the mean interval. `None` before the first interval.

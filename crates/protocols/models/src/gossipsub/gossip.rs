@@ -37,11 +37,11 @@ impl Gossipsub {
             return;
         }
         ids.retain(|id| !self.cache.has_seen(*id) && !self.promises.contains_key(id));
-        ids.truncate(IDS_MAX.saturating_sub(peer.asked));
+        ids.truncate(IDS_MAX.saturating_sub(peer.requested_ids));
         if ids.is_empty() {
             return;
         }
-        peer.asked += ids.len();
+        peer.requested_ids += ids.len();
         if !self.config.settings.iwant_all {
             for id in &ids {
                 self.promises.insert(*id, (from, now + PROMISED_FOR));

@@ -135,9 +135,9 @@ impl Gossipsub {
     }
 
     pub(super) fn hear_prune(&mut self, now: Time, from: NodeId, topic: u8, seconds: u64) {
-        let asked = std::time::Duration::from_secs(seconds);
+        let requested = std::time::Duration::from_secs(seconds);
         // A peer cannot keep this node away for longer than this node would do it.
-        self.backoffs.insert((from, topic), now + asked.min(self.config.settings.prune_backoff));
+        self.backoffs.insert((from, topic), now + requested.min(self.config.settings.prune_backoff));
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.mesh.remove(topic);
         }

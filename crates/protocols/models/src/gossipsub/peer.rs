@@ -19,7 +19,7 @@ pub(super) struct Peer {
     pub(super) mesh: TopicSet,
     /// Number of IHAVEs since the last heartbeat, and of the ids that this node has asked for since then.
     pub(super) ihaves: usize,
-    pub(super) asked: usize,
+    pub(super) requested_ids: usize,
     /// The messages that the peer has refused with IDONTWANT, and when.
     unwanted: VecDeque<(Dot, Time)>,
 }
@@ -48,7 +48,8 @@ impl Peer {
     }
 
     pub(super) fn shift(&mut self, now: Time) {
-        (self.ihaves, self.asked) = (0, 0);
+        self.ihaves = 0;
+        self.requested_ids = 0;
         while self.unwanted.front().is_some_and(|(_, since)| now.since(*since) > UNWANTED_FOR) {
             self.unwanted.pop_front();
         }

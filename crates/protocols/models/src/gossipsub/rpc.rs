@@ -244,7 +244,7 @@ fn read_number(reader: &mut Reader<'_>, field: u8) -> Result<u64, DecodeError> {
 
 fn read_topic(reader: &mut Reader<'_>, number: u8) -> Result<u8, DecodeError> {
     let mut name = expect(reader, number)?;
-    let [.., topic] = name.array::<TOPIC_BYTES>()?;
+    let topic = name.array::<TOPIC_BYTES>()?[TOPIC_BYTES - 1];
     name.finish()?;
     if usize::from(topic) < Topics::MAX { Ok(topic) } else { Err(DecodeError::Range) }
 }

@@ -34,12 +34,7 @@ impl Address {
     }
 
     pub(super) fn ip(self, ipv6: bool) -> IpAddr {
-        let [_, high, middle, low] = self.id().0.to_be_bytes();
-        if ipv6 {
-            Ipv6Addr::from([0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, high, middle, low]).into()
-        } else {
-            Ipv4Addr::new(10, high, middle, low).into()
-        }
+        let host = self.id().0 & 0x00ff_ffff; if ipv6 { Ipv6Addr::from(0xfd << 120 | u128::from(host)).into() } else { Ipv4Addr::from(10 << 24 | host).into() }
     }
 
     pub(super) fn port(self) -> u16 {

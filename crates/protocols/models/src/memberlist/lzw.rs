@@ -70,7 +70,8 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
         table[index] = pair << WIDTH_MAX | newest;
         if newest == CODE_MAX {
             put(CLEAR, width);
-            (width, newest) = (WIDTH_MIN, END);
+            width = WIDTH_MIN;
+            newest = END;
             table.fill(0);
         }
         code = byte.unwrap_or_default();

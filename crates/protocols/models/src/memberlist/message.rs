@@ -85,10 +85,10 @@ impl Coordinate {
     }
 
     fn put(&self, out: &mut impl Sink) {
-        let [adjustment, error, height, vector @ ..] = &*self.0;
+        let (scalars, vector) = self.0.split_at(3);
         out.put(&[Self::VERSION]);
         put_map(out, 4);
-        for (name, value) in [("Adjustment", adjustment), ("Error", error), ("Height", height)] {
+        for (name, value) in ["Adjustment", "Error", "Height"].into_iter().zip(scalars) {
             put_double(put_field(out, name), *value);
         }
         put_array(put_field(out, "Vec"), vector.len());

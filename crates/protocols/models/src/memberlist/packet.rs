@@ -227,7 +227,8 @@ impl Wire for MemberlistPacket {
             if crc32fast::hash(rest).to_be_bytes() != [*a, *b, *c, *d] {
                 return Err(DecodeError::Compression);
             }
-            (body, carrier) = (rest, PacketTransport::CheckedDatagram);
+            body = rest;
+            carrier = PacketTransport::CheckedDatagram;
         }
         let plain;
         let is_compressed = body.first() == Some(&kind::COMPRESSED);

@@ -38,7 +38,7 @@ struct Probe {
     /// The time at which the probe fails.
     deadline: Time,
     /// The number of nodes that were asked to ping the target, and the number of nacks from them.
-    asked: u32,
+    expected_nacks: u32,
     nacks: u32,
     /// Whether the target answered over TCP.
     answered_on_stream: bool,
@@ -130,7 +130,7 @@ impl Memberlist {
             is_held_up: false,
             // A node with problems of its own waits longer.
             deadline: now + self.config.probe_interval * (self.health + 1),
-            asked: 0,
+            expected_nacks: 0,
             nacks: 0,
             answered_on_stream: false,
         });
@@ -190,7 +190,7 @@ impl Memberlist {
         let from = self.table.address(me);
         let address = self.table.address(target);
         if let Some(probe) = &mut self.prober.probe {
-            probe.asked = helpers.len() as u32;
+            probe.expected_nacks = helpers.len() as u32;
         }
         for helper in helpers {
             let request = MemberlistMessage::IndirectPing { sequence, target: address, from };
@@ -210,7 +210,7 @@ impl Memberlist {
             return;
         }
         // Missing nacks suggest that this node has problems of its own.
-        let missing = if probe.asked > 0 { probe.asked.saturating_sub(probe.nacks) } else { 1 };
+        let missing = if probe.expected_nacks > 0 { probe.expected_nacks.saturating_sub(probe.nacks) } else { 1 };
         self.change_health(missing as i32);
         let Probe { incarnation, target, .. } = probe;
         self.suspect(now, Accusation { incarnation, node: target, from: self.start.me });

@@ -25,12 +25,7 @@ const fn dskit(name: &'static str) -> [(&'static str, SettingValue); 4] {
 
 /// Tempo sets four more defaults.
 const fn tempo() -> [(&'static str, SettingValue); 8] {
-    let [packets, interval, timeout, name] = dskit("tempo-{}-????????");
-    let copies = ("retransmit_mult", SettingValue::Whole(2));
-    let nodes = ("gossip_nodes", SettingValue::Whole(2));
-    let gossip = seconds("gossip_interval", 1);
-    let compress = ("compress", SettingValue::Flag(false));
-    [packets, interval, timeout, name, copies, nodes, gossip, compress]
+    let common = dskit("tempo-{}-????????"); [common[0], common[1], common[2], common[3], ("retransmit_mult", SettingValue::Whole(2)), ("gossip_nodes", SettingValue::Whole(2)), seconds("gossip_interval", 1), ("compress", SettingValue::Flag(false))]
 }
 
 /// dskit adds eight random letters to each name.
@@ -39,7 +34,7 @@ const fn name_of_pod(path: &'static str) -> ProductKey {
 }
 
 /// The settings of dskit that users can change: first the keys of the file, then the options.
-const OF_DSKIT: &[ProductKey] = &[
+const DSKIT_KEYS: &[ProductKey] = &[
     ProductKey::same("gossip_nodes", "memberlist.gossip_nodes"),
     ProductKey::same("gossip_interval", "memberlist.gossip_interval"),
     ProductKey::same("gossip_to_the_dead_time", "memberlist.gossip_to_dead_nodes_time"),
@@ -68,8 +63,8 @@ const OF_DSKIT: &[ProductKey] = &[
     name_of_pod("-memberlist.nodename"),
 ];
 
-/// The number of keys of the file in [`OF_DSKIT`]. Tempo has no options for them.
-const IN_FILE: usize = OF_DSKIT.len() / 2;
+/// The number of keys of the file in [`DSKIT_KEYS`]. Tempo has no options for them.
+const IN_FILE: usize = DSKIT_KEYS.len() / 2;
 
 pub(super) const PRODUCTS: &[Product] = &[
     Product {
@@ -162,7 +157,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         node: "pod",
         values: &dskit("loki-{}-????????"),
         presets: &["lan"],
-        keys: OF_DSKIT,
+        keys: DSKIT_KEYS,
         ..Product::FIXED
     },
     Product {
@@ -171,7 +166,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         node: "pod",
         values: &dskit("mimir-{}-????????"),
         presets: &["lan"],
-        keys: OF_DSKIT,
+        keys: DSKIT_KEYS,
         ..Product::FIXED
     },
     Product {
@@ -180,7 +175,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         node: "pod",
         values: &tempo(),
         presets: &["lan"],
-        keys: OF_DSKIT.split_at(IN_FILE).0,
+        keys: DSKIT_KEYS.split_at(IN_FILE).0,
         ..Product::FIXED
     },
     Product {

@@ -105,7 +105,7 @@ impl PushPull {
         put_number(put_field(out, "EventLTime"), serf.event_clock);
         put_array(put_field(out, "Events"), EVENT_BUFFER as usize);
         let mut free = 0;
-        for events in serf.events.chunk_by(|one, next| one.time == next.time) {
+        for events in serf.events.chunk_by(|previous, next| previous.time == next.time) {
             let slot = events[0].time % EVENT_BUFFER;
             (free..slot).for_each(|_| put_nil(out));
             free = slot + 1;

@@ -106,9 +106,9 @@ mod tests {
 
     #[test]
     fn timeouts_grow_with_the_logarithm_of_the_cluster() {
-        let of = |nodes| Timeouts::new(4, 6, SECOND, nodes);
-        assert_eq!(of(3), Timeouts { min: 4 * SECOND, max: 24 * SECOND, confirmations: 0 });
-        assert_eq!(of(100), Timeouts { min: 8 * SECOND, max: 48 * SECOND, confirmations: 2 });
-        assert_eq!(of(1_000).min, 12 * SECOND);
+        let timeouts = |nodes| Timeouts::new(4, 6, SECOND, nodes);
+        assert_eq!(timeouts(3), Timeouts { min: 4 * SECOND, max: 24 * SECOND, confirmations: 0 });
+        assert_eq!(timeouts(100), Timeouts { min: 8 * SECOND, max: 48 * SECOND, confirmations: 2 });
+        assert_eq!(timeouts(1_000).min, 12 * SECOND);
     }
 }

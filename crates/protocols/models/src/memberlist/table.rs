@@ -36,7 +36,8 @@ impl MemberlistTable {
         self.members = joined.map(|time| Member::new(State::Alive, 1, 0, time)).collect();
         self.ring = (0..self.members.len() as u32).map(NodeId).collect();
         self.ring.shuffle(random);
-        (self.up, self.known) = (self.ring.len(), self.ring.len());
+        self.up = self.ring.len();
+        self.known = self.ring.len();
     }
 
     pub(super) fn member(&self, id: NodeId) -> Member {

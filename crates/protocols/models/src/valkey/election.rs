@@ -66,7 +66,8 @@ impl Valkey {
         if !election.has_asked {
             election.at += 2 * delay * (replica_rank - election.replica_rank)
                 + delay * (primary_rank - election.primary_rank);
-            (election.replica_rank, election.primary_rank) = (replica_rank, primary_rank);
+            election.replica_rank = replica_rank;
+            election.primary_rank = primary_rank;
             // The best replica does not wait.
             if is_ranked && replica_rank + primary_rank == 0 {
                 election.at = election.at.min(now_ms);
@@ -77,7 +78,8 @@ impl Valkey {
         }
         if !election.has_asked {
             self.epoch = self.epoch.saturating_add(1);
-            (election.has_asked, election.epoch) = (true, self.epoch);
+            election.has_asked = true;
+            election.epoch = self.epoch;
             self.asks_at = Some(time(now + SAVING));
         } else if election.votes > self.table.len() / 2 {
             let epoch = election.epoch;

@@ -19,15 +19,15 @@ impl Valkey {
     pub(super) fn gossip(&mut self, to: NodeId) -> Box<[GossipEntry]> {
         let wanted = (self.known / 10).max(ENTRIES_MIN).min(self.known.saturating_sub(2));
         let mut entries = Vec::with_capacity(wanted + self.silent.len());
-        self.told.clone_from(&self.untold);
-        self.told.insert(to);
+        self.gossiped.clone_from(&self.untold);
+        self.gossiped.insert(to);
         for _ in 0..3 * wanted {
             if entries.len() == wanted {
                 break;
             }
             let node = NodeId(self.random.random_range(0..self.answered.len() as u32));
-            if !self.told.contains(node) {
-                self.told.insert(node);
+            if !self.gossiped.contains(node) {
+                self.gossiped.insert(node);
                 let answered = self.answered[node.index()];
                 let fails = !answered.is_well() && self.members[node.index()].health != Health::Good;
                 entries.push(GossipEntry::new(node, answered.time() / 1_000, fails));
@@ -98,7 +98,8 @@ impl Valkey {
         if !member.is_known || member.health == Health::Failed {
             return;
         }
-        (member.failed, member.reports) = (now, None);
+        member.failed = now;
+        member.reports = None;
         self.set_health(node, Health::Failed);
         self.silent.retain(|silent| *silent != node);
         self.alive -= 1;

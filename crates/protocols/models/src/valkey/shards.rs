@@ -6,7 +6,7 @@ pub struct ShardLayout {
     /// The nodes of each shard. The first one is the primary at the start.
     members: Vec<Vec<NodeId>>,
     /// The shard of each node.
-    of_node: Vec<u32>,
+    shard_by_node: Vec<u32>,
 }
 
 impl ShardLayout {
@@ -29,11 +29,11 @@ impl ShardLayout {
             let zone = open.max_by_key(|zone| (is_new(*zone), free[*zone].len()));
             shard.extend(zone.and_then(|zone| free[zone].pop()));
         }
-        let mut of_node = vec![0; nodes];
+        let mut shard_by_node = vec![0; nodes];
         for (shard, members) in (0..).zip(&members) {
-            members.iter().for_each(|node| of_node[node.index()] = shard);
+            members.iter().for_each(|node| shard_by_node[node.index()] = shard);
         }
-        Self { members, of_node }
+        Self { members, shard_by_node }
     }
 
     /// The number of shards.
@@ -43,12 +43,12 @@ impl ShardLayout {
 
     /// The number of nodes in all shards.
     pub(super) const fn nodes(&self) -> usize {
-        self.of_node.len()
+        self.shard_by_node.len()
     }
 
     /// The shard of a node. `None` for a node that joined later.
     pub(super) fn shard(&self, node: NodeId) -> Option<u32> {
-        self.of_node.get(node.index()).copied()
+        self.shard_by_node.get(node.index()).copied()
     }
 
     /// The nodes of a shard. The first one is the primary at the start.
@@ -77,10 +77,10 @@ mod tests {
             let shards = ShardLayout::new(&zones, replicas);
             assert_eq!(shards.members.iter().map(Vec::len).sum::<usize>(), nodes);
             for members in &shards.members {
-                let mut of_shard: Vec<_> = members.iter().map(|node| zones[node.index()]).collect();
-                of_shard.sort_unstable();
-                of_shard.dedup();
-                assert!(of_shard.len() > 1, "{nodes} nodes, {replicas} replicas: {members:?}");
+                let mut shard_zones: Vec<_> = members.iter().map(|node| zones[node.index()]).collect();
+                shard_zones.sort_unstable();
+                shard_zones.dedup();
+                assert!(shard_zones.len() > 1, "{nodes} nodes, {replicas} replicas: {members:?}");
             }
         }
     }

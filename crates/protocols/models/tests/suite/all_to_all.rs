@@ -90,7 +90,7 @@ fn every_write_reaches_all_nodes_once_after_one_delay() {
         assert_eq!(only(&world.versions(round)), BOOTED + 2);
     }
     world.run(seconds(2));
-    assert_eq!(world.asked[Cause::Delta.index()], 10 * 2 * 19);
+    assert_eq!(world.sent_by_cause[Cause::Delta.index()], 10 * 2 * 19);
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn equal_seeds_give_equal_events() {
         world.run(seconds(9));
         world.restart(3, 1, &[1]);
         world.run(seconds(3));
-        (world.events, world.asked)
+        (world.events, world.sent_by_cause)
     };
     assert_eq!(events(1), events(1));
     assert_ne!(events(1), events(2));

@@ -233,7 +233,7 @@ fn equal_seeds_give_equal_events() {
         world.run(seconds(9));
         world.restart(3, 1, &[1]);
         world.run(seconds(3));
-        (world.events, world.asked)
+        (world.events, world.sent_by_cause)
     };
     assert_eq!(events(1), events(1));
     assert_ne!(events(1), events(2));

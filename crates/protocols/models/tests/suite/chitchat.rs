@@ -47,10 +47,10 @@ fn messages_equal_those_of_the_library() {
 #[test]
 fn idle_nodes_send_three_digests_per_second_and_get_three_answers() {
     let mut world = World::<Chitchat>::warm(10, &ChitchatConfig::default(), 1);
-    let before = world.asked;
+    let before = world.sent_by_cause;
     world.run(seconds(60));
-    let asked = |cause: Cause| world.asked[cause.index()] - before[cause.index()];
-    assert_eq!((asked(Cause::Heartbeat), asked(Cause::Ack)), (2 * 3 * 10 * 60, 3 * 10 * 60));
+    let sent_by_cause = |cause: Cause| world.sent_by_cause[cause.index()] - before[cause.index()];
+    assert_eq!((sent_by_cause(Cause::Heartbeat), sent_by_cause(Cause::Ack)), (2 * 3 * 10 * 60, 3 * 10 * 60));
     assert!(world.events.is_empty(), "{:?}", world.events);
 }
 
@@ -63,7 +63,7 @@ fn the_detector_becomes_faster_while_it_learns() {
         world.run(seconds(age));
         detection(&mut world, 7)
     });
-    assert!(times.is_sorted_by(|one, next| one > next), "{times:?}");
+    assert!(times.is_sorted_by(|previous, next| previous > next), "{times:?}");
     assert!((seconds(7)..seconds(10)).contains(&times[1]), "{times:?}");
 }
 

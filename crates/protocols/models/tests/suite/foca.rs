@@ -21,11 +21,11 @@ fn warm(count: u32) -> World<Foca> {
 #[test]
 fn an_idle_node_only_probes_one_member_per_period() {
     let mut world = warm(50);
-    let before = world.asked;
+    let before = world.sent_by_cause;
     world.run(seconds(20));
-    let asked = |cause: Cause| world.asked[cause.index()] - before[cause.index()];
-    assert_eq!((asked(Cause::Probe), asked(Cause::Ack)), (50 * 20, 50 * 20));
-    assert_eq!(asked(Cause::Indirect) + asked(Cause::News) + asked(Cause::Delta), 0);
+    let sent_by_cause = |cause: Cause| world.sent_by_cause[cause.index()] - before[cause.index()];
+    assert_eq!((sent_by_cause(Cause::Probe), sent_by_cause(Cause::Ack)), (50 * 20, 50 * 20));
+    assert_eq!(sent_by_cause(Cause::Indirect) + sent_by_cause(Cause::News) + sent_by_cause(Cause::Delta), 0);
     assert!(world.events.is_empty(), "{:?}", world.events);
 }
 
@@ -84,7 +84,7 @@ fn each_write_reaches_all_others_once() {
 fn copies(method: BroadcastMethod, nodes: u32) -> f64 {
     let settings = FocaSettings { broadcast: method, ..FocaSettings::default() };
     let mut world = World::<Foca>::warm(nodes, &FocaConfig { settings, nodes: nodes as usize }, 1);
-    let before = world.asked[Cause::Delta.index()];
+    let before = world.sent_by_cause[Cause::Delta.index()];
     for writer in 0..nodes {
         world.put(writer, "key");
         world.run(Duration::from_millis(50));
@@ -94,7 +94,7 @@ fn copies(method: BroadcastMethod, nodes: u32) -> f64 {
         let dot = Dot { writer, counter: BOOTED + 1 };
         assert_eq!(world.times(Event::Received(dot)).len() as u32, nodes - 1, "{method}: {dot:?}");
     }
-    (world.asked[Cause::Delta.index()] - before) as f64 / f64::from(nodes * nodes)
+    (world.sent_by_cause[Cause::Delta.index()] - before) as f64 / f64::from(nodes * nodes)
 }
 
 /// Corrosion sends each write ⌊4 · log10(nodes + 1)⌋ times to 3 members, or once to 3 · log10(nodes) members in a tree. PRUNEs remove
@@ -151,7 +151,7 @@ fn a_node_pushes_a_write_again_after_longer_and_longer_pauses() {
     }
     assert_eq!(pushes.len(), 7 * 3);
     let pauses =
-        pushes.chunks(3).zip(pushes.chunks(3).skip(1)).map(|(one, next)| (next[0] - one[2]).as_millis());
+        pushes.chunks(3).zip(pushes.chunks(3).skip(1)).map(|(previous, next)| (next[0] - previous[2]).as_millis());
     assert_eq!(pauses.collect::<Vec<_>>(), [100, 200, 300, 400, 500, 600]);
 }
 
@@ -228,20 +228,20 @@ proptest! {
     #[test]
     fn arbitrary_bytes_never_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), kind in 0u8..12) {
         let mut world = warm(3);
-        let mut said = Vec::new();
+        let mut swim_packet = Vec::new();
         // A valid header of a member, followed by random bytes.
-        said.push(kind);
+        swim_packet.push(kind);
         if kind < 6 {
-            said.push(1);
+            swim_packet.push(1);
         }
         for member in [1u32, 0] {
-            said.extend(member.to_le_bytes());
-            rumormill_protocol::put_address(&mut said, contact(member).address);
-            said.extend([0, 0]);
+            swim_packet.extend(member.to_le_bytes());
+            rumormill_protocol::put_address(&mut swim_packet, contact(member).address);
+            swim_packet.extend([0, 0]);
         }
-        said.pop();
-        said.extend(&bytes);
-        for packet in [&bytes, &said] {
+        swim_packet.pop();
+        swim_packet.extend(&bytes);
+        for packet in [&bytes, &swim_packet] {
             if let Ok(read) = FocaPacket::decode(packet) {
                 let mut again = Vec::new();
                 read.encode(&mut again);

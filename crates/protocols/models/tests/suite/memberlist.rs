@@ -75,13 +75,13 @@ fn messages_without_serf_equal_those_of_the_go_library() {
 #[test]
 fn an_idle_node_sends_one_ping_and_one_ack_per_second_and_sometimes_its_table() {
     let mut world = warm(50);
-    let before = world.asked;
+    let before = world.sent_by_cause;
     world.run(seconds(120));
-    let asked = |cause: Cause| world.asked[cause.index()] - before[cause.index()];
-    assert_eq!((asked(Cause::Probe), asked(Cause::Ack)), (50 * 120, 50 * 120));
+    let sent_by_cause = |cause: Cause| world.sent_by_cause[cause.index()] - before[cause.index()];
+    assert_eq!((sent_by_cause(Cause::Probe), sent_by_cause(Cause::Ack)), (50 * 120, 50 * 120));
     // With 33 to 64 nodes, there is a push/pull every 60 s. Each has an answer.
-    assert_eq!(asked(Cause::Members), 2 * 50 * 2);
-    assert_eq!(world.asked.iter().sum::<usize>() - before.iter().sum::<usize>(), 50 * (240 + 4));
+    assert_eq!(sent_by_cause(Cause::Members), 2 * 50 * 2);
+    assert_eq!(world.sent_by_cause.iter().sum::<usize>() - before.iter().sum::<usize>(), 50 * (240 + 4));
     assert!(world.events.is_empty(), "{:?}", world.events);
 }
 
@@ -91,9 +91,9 @@ fn nodes_that_ask_each_other_at_the_same_time_do_not_answer_forever() {
     let config = MemberlistSettings { push_pull_interval, ..agent() };
     let mut world = World::<Memberlist>::warm(2, &config.into(), 1);
     world.run(seconds(2));
-    let before = world.asked[Cause::Members.index()];
+    let before = world.sent_by_cause[Cause::Members.index()];
     world.run(seconds(1));
-    let tables = world.asked[Cause::Members.index()] - before;
+    let tables = world.sent_by_cause[Cause::Members.index()] - before;
     // Each node asks at most 100 times, and each question has at most one answer.
     assert!(tables <= 2 * 2 * 100, "{tables}");
 }
@@ -112,8 +112,8 @@ fn a_seed_answers_a_restarted_node_even_shortly_after_an_exchange() {
     let config = MemberlistSettings { push_pull_interval, ..agent() };
     let mut world = World::<Memberlist>::warm(2, &config.into(), 1);
     // Waits until each node has asked the other once and got an answer.
-    let asked = |world: &World<Memberlist>| world.asked[Cause::Members.index()];
-    while asked(&world) < 4 {
+    let sent_by_cause = |world: &World<Memberlist>| world.sent_by_cause[Cause::Members.index()];
+    while sent_by_cause(&world) < 4 {
         world.run(seconds(1));
     }
     world.restart(1, 1, &[0]);

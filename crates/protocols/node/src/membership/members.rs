@@ -41,7 +41,9 @@ impl Members {
         let roster = boot.roster_len();
         if self.is_compact && roster <= MAX_MEMBERS {
             self.table = MemberTable::all_alive(roster as u32);
-            (self.count, self.electorate, self.hash) = (roster, roster, boot.members_hash);
+            self.count = roster;
+            self.electorate = roster;
+            self.hash = boot.members_hash;
         } else {
             for contact in &boot.warm.roster {
                 self.merge(contact.id, MemberState::first_of_generation(0));
@@ -51,31 +53,26 @@ impl Members {
     }
 
     /// Applies a state. Returns the previous one if the new one replaces it.
-    pub(in crate::membership) fn merge(&mut self, member: NodeId, said: MemberState) -> Option<MemberState> {
+    pub(in crate::membership) fn merge(&mut self, member: NodeId, reported: MemberState) -> Option<MemberState> {
         let before = self.state(member);
-        if said <= before || member.index() >= MAX_MEMBERS {
+        if reported <= before || member.index() >= MAX_MEMBERS {
             return None;
         }
-        self.replace(member, before, said);
+        self.replace(member, before, reported);
         Some(before)
     }
 
-    /// Withdraws the suspicion or the death of a member. Returns the previous and the new state.
-    pub(in crate::membership) fn withdraw(&mut self, member: NodeId) -> [MemberState; 2] {
+    /// Withdraws the suspicion or the death of a member. Returns the new state.
+    pub(in crate::membership) fn withdraw(&mut self, member: NodeId) -> MemberState {
         let before = self.state(member);
         let after = before.with(Status::Alive);
-        self.replace(member, before, after);
-        [before, after]
-    }
+        self.replace(member, before, after); after }
 
     fn replace(&mut self, member: NodeId, before: MemberState, after: MemberState) {
         self.table.set(member, after);
         self.count = self.count + usize::from(after.is_member()) - usize::from(before.is_member());
         self.electorate = self.electorate + usize::from(may_vote(after)) - usize::from(may_vote(before));
-        let [old, new] = [before, after].map(|state| generation_hash(member, state));
-        self.generations = self.generations.wrapping_sub(old).wrapping_add(new);
-        let [old, new] = [before, after].map(|state| state_hash(member, state));
-        self.hash = self.hash.wrapping_sub(old).wrapping_add(new);
+        self.generations = self.generations.wrapping_sub(generation_hash(member, before)).wrapping_add(generation_hash(member, after)); self.hash = self.hash.wrapping_sub(state_hash(member, before)).wrapping_add(state_hash(member, after));
     }
 
     pub(crate) fn state(&self, member: NodeId) -> MemberState {
@@ -185,21 +182,21 @@ mod tests {
 
     #[test]
     fn tables_with_equal_states_have_equal_hashes_whatever_their_past() {
-        let mut one = Members::new(false);
-        let mut two = Members::new(false);
+        let mut first = Members::new(false);
+        let mut second = Members::new(false);
         for member in (0..50).map(NodeId) {
-            one.merge(member, MemberState::alive(1));
+            first.merge(member, MemberState::alive(1));
         }
         for member in (0..50).rev().map(NodeId) {
-            two.merge(member, MemberState::alive(1));
+            second.merge(member, MemberState::alive(1));
         }
-        assert_eq!(one.hash(), two.hash());
-        one.merge(NodeId(7), MemberState::alive(1).with(Status::Suspect));
-        assert_ne!(one.hash(), two.hash());
-        one.merge(NodeId(7), MemberState::alive(2));
-        two.merge(NodeId(7), MemberState::alive(2));
-        assert_eq!(one.hash(), two.hash());
-        assert_eq!(one.count(), 50);
+        assert_eq!(first.hash(), second.hash());
+        first.merge(NodeId(7), MemberState::alive(1).with(Status::Suspect));
+        assert_ne!(first.hash(), second.hash());
+        first.merge(NodeId(7), MemberState::alive(2));
+        second.merge(NodeId(7), MemberState::alive(2));
+        assert_eq!(first.hash(), second.hash());
+        assert_eq!(first.count(), 50);
     }
 
     #[test]

@@ -90,8 +90,8 @@ impl MemberTable {
             let exception = exceptions.next_if(|(exception, _)| *exception == member);
             let usual =
                 if member.0 < roster { MemberState::first_of_generation(0) } else { MemberState::UNKNOWN };
-            let said = dense.get(member.index()).copied().or(exception.map(|(_, state)| *state));
-            (member, said.unwrap_or(usual))
+            let stored = dense.get(member.index()).copied().or(exception.map(|(_, state)| *state));
+            (member, stored.unwrap_or(usual))
         })
     }
 
@@ -115,12 +115,12 @@ mod tests {
         #[test]
         fn both_forms_hold_the_same_states(
             roster in 0u32..200,
-            said in proptest::collection::vec((0u32..300, 1u32..40), 0..40),
+            states in proptest::collection::vec((0u32..300, 1u32..40), 0..40),
             first in 0u32..300,
         ) {
             let mut sparse = MemberTable::all_alive(roster);
             let mut dense = MemberTable::Dense(vec![MemberState::first_of_generation(0); roster as usize]);
-            for (number, state) in said {
+            for (number, state) in states {
                 let member = NodeId(number);
                 let state = MemberState::from_wire(state);
                 sparse.set(member, state);

@@ -24,7 +24,8 @@ impl Divergence {
 
     /// A peer holds the same.
     pub(crate) const fn agreed(&mut self, now: Time) {
-        (self.agreed, self.requests) = (now, 0);
+        self.agreed = now;
+        self.requests = 0;
     }
 
     /// A peer holds something else.
@@ -34,7 +35,8 @@ impl Divergence {
 
     /// This node requests all that it lacks.
     pub(super) const fn requested(&mut self, now: Time) {
-        (self.agreed, self.requests) = (now, self.requests.saturating_add(1));
+        self.agreed = now;
+        self.requests = self.requests.saturating_add(1);
     }
 
     /// Whether gossip will not repair the difference: it has lasted for `quiet`, or this node has not agreed with anyone for `every`.

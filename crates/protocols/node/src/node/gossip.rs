@@ -39,9 +39,9 @@ impl Node {
         let behind = self.membership.behind();
         let eager = self.cx.links.eager();
         // If there is a tree, partners outside it receive updates with the next message that they get anyway.
-        let told = if eager == 0 { behind } else { behind & eager };
+        let recipients = if eager == 0 { behind } else { behind & eager };
         let mut waiting = self.cx.connected_partners();
-        waiting.retain(|peer| self.cx.links.bit(*peer) & told != 0 || self.replication.owes(&self.cx, *peer));
+        waiting.retain(|peer| self.cx.links.bit(*peer) & recipients != 0 || self.replication.owes(&self.cx, *peer));
         waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
         let mut later = waiting.split_off(waiting.len().min(self.cx.config.fanout));
         for peer in waiting {

@@ -77,10 +77,10 @@ impl Node {
         let cx = &mut self.cx;
         let end = first.saturating_add(u32::try_from(dense.len()).unwrap_or(u32::MAX));
         let known = cx.members.states(first..end).into_iter().chain(repeat(MemberState::UNKNOWN));
-        for ((member, said), known) in (first..end).map(NodeId).zip(dense).zip(known) {
+        for ((member, reported), known) in (first..end).map(NodeId).zip(dense).zip(known) {
             // Most states are known already. This node always looks at its own state.
-            if *said > known || member == cx.start.me && *said != MemberState::UNKNOWN {
-                self.membership.apply_table(cx, from, member, *said);
+            if *reported > known || member == cx.start.me && *reported != MemberState::UNKNOWN {
+                self.membership.apply_table(cx, from, member, *reported);
             }
         }
         for update in updates {

@@ -60,7 +60,7 @@ fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
     // Writes that are flushed together for a partner share packets.
     let flushes_per_second = node.partners as f64 / node.gossip_interval.as_secs_f64();
     let writes_per_second = cluster.writes_per_second;
-    let of_writes = match node.state {
+    let write_packets_per_second = match node.state {
         StateMode::Delta if node.writes_share_a_tree() => writes_per_second * PACKETS_PER_WRITE_ON_A_TREE,
         StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
             (writes_per_second * PACKETS_PER_WRITE).min(PACKETS_PER_WRITE / node.full_interval.as_secs_f64())
@@ -74,7 +74,7 @@ fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
         Peers::Uniform => 1.0 - (connections_kept(cluster.nodes) as f64 / cluster.nodes as f64).min(1.0),
     };
     PacketRates {
-        packets_per_second: PACKETS_PER_PROBE * probes_per_second + of_writes,
+        packets_per_second: PACKETS_PER_PROBE * probes_per_second + write_packets_per_second,
         handshakes_per_second: unconnected_share * probes_per_second,
     }
 }

@@ -109,20 +109,20 @@ fn all_nodes_apply_each_write_once_whatever_connections_end() {
         let mut random = generator(seed);
         let mut nodes: Vec<Node> = (0..NODES).map(|number| Node::new(number, dissemination)).collect();
         let mut pipes = Pipes::new();
-        let pairs = || (0..NODES).flat_map(|one| (one + 1..NODES).map(move |two| (NodeId(one), NodeId(two))));
+        let pairs = || (0..NODES).flat_map(|from| (from + 1..NODES).map(move |to| (NodeId(from), NodeId(to))));
         for step in 0..3_000u64 {
             let ends = step >= 1_500;
-            for (one, two) in pairs() {
-                let is_up = pipes.contains_key(&(one, two));
+            for (from, to) in pairs() {
+                let is_up = pipes.contains_key(&(from, to));
                 if !is_up && (ends || random.random_bool(0.02)) {
-                    for (one, two) in [(one, two), (two, one)] {
-                        pipes.insert((one, two), VecDeque::new());
-                        nodes[one.index()].open(two);
+                    for (from, to) in [(from, to), (to, from)] {
+                        pipes.insert((from, to), VecDeque::new());
+                        nodes[from.index()].open(to);
                     }
                 } else if is_up && !ends && random.random_bool(0.01) {
-                    for (one, two) in [(one, two), (two, one)] {
-                        pipes.remove(&(one, two));
-                        nodes[one.index()].close(two);
+                    for (from, to) in [(from, to), (to, from)] {
+                        pipes.remove(&(from, to));
+                        nodes[from.index()].close(to);
                     }
                 }
             }

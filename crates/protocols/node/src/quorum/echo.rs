@@ -22,35 +22,35 @@ pub(crate) struct Echo<T> {
     parent: Option<NodeId>,
     own: T,
     /// The receivers of the wave, and their answers.
-    asked: PeerMap<Answer<T>>,
+    answers: PeerMap<Answer<T>>,
     /// The last report.
-    said: Option<T>,
+    reported: Option<T>,
     report_at: Option<Time>,
 }
 
 #[derive(Debug)]
 enum Answer<T> {
     /// The node waits for it.
-    CensoredHistogram,
+    Awaited,
     /// The node does not wait for it.
     Missing,
     Given(T),
 }
 
 impl<T: Tally> Echo<T> {
-    /// A wave came from `parent` and goes to `asked`. The flag says whether the node waits for the peer's answer.
-    pub(crate) fn new(parent: Option<NodeId>, own: T, asked: &[(NodeId, bool)], report_at: Time) -> Self {
+    /// A wave came from `parent` and goes to `peers`. The flag says whether the node waits for the peer's answer.
+    pub(crate) fn new(parent: Option<NodeId>, own: T, peers: &[(NodeId, bool)], report_at: Time) -> Self {
         let mut answers = PeerMap::new();
-        for &(peer, expected) in asked {
-            answers.insert(peer, if expected { Answer::CensoredHistogram } else { Answer::Missing });
+        for &(peer, expected) in peers {
+            answers.insert(peer, if expected { Answer::Awaited } else { Answer::Missing });
         }
-        Self { parent, own, asked: answers, said: None, report_at: Some(report_at) }
+        Self { parent, own, answers, reported: None, report_at: Some(report_at) }
     }
 
     /// A peer received the wave from another node and counts there. Returns false if this node did not send it the wave. The peer may then
     /// wait for an answer.
     pub(crate) fn has_it(&mut self, peer: NodeId) -> bool {
-        match self.asked.get_mut(peer) {
+        match self.answers.get_mut(peer) {
             Some(Answer::Given(_)) => true,
             Some(answer) => {
                 *answer = Answer::Given(T::default());
@@ -62,7 +62,7 @@ impl<T: Tally> Echo<T> {
 
     /// A peer answered. Ignores peers to which this node did not send the wave.
     pub(crate) fn answered(&mut self, now: Time, peer: NodeId, tally: T, patience: Duration) {
-        let Some(answer) = self.asked.get_mut(peer) else { return };
+        let Some(answer) = self.answers.get_mut(peer) else { return };
         *answer = Answer::Given(tally);
         // After the first report, further answers are collected for the time `patience`, and reported together.
         self.report_at = self.report_at.or(Some(now + patience));
@@ -70,13 +70,13 @@ impl<T: Tally> Echo<T> {
 
     /// Whether anybody has answered.
     pub(crate) fn any_answered(&self) -> bool {
-        self.asked.iter().any(|(_, answer)| matches!(answer, Answer::Given(_)))
+        self.answers.iter().any(|(_, answer)| matches!(answer, Answer::Given(_)))
     }
 
     /// The sum of all answers so far.
     pub(crate) fn total(&self) -> T {
         let mut total = self.own.clone();
-        for (_, answer) in self.asked.iter() {
+        for (_, answer) in self.answers.iter() {
             if let Answer::Given(tally) = answer {
                 total.add(tally);
             }
@@ -87,16 +87,16 @@ impl<T: Tally> Echo<T> {
     /// The parent and the report for it, if all peers have answered or it is time.
     pub(crate) fn report(&mut self, now: Time) -> Option<(NodeId, T)> {
         let at = self.report_at?;
-        let complete = !self.asked.iter().any(|(_, answer)| matches!(answer, Answer::CensoredHistogram));
+        let complete = !self.answers.iter().any(|(_, answer)| matches!(answer, Answer::Awaited));
         if !complete && now < at {
             return None;
         }
         self.report_at = None;
         let total = self.total();
-        if self.said.as_ref() == Some(&total) {
+        if self.reported.as_ref() == Some(&total) {
             return None;
         }
-        self.said = Some(total.clone());
+        self.reported = Some(total.clone());
         Some((self.parent?, total))
     }
 
@@ -122,12 +122,12 @@ mod tests {
     const PATIENCE: Duration = Duration::from_nanos(10);
 
     fn echo(expected: &[u32], others: &[u32]) -> Echo<Sum> {
-        let asked: Vec<(NodeId, bool)> = expected
+        let peers: Vec<(NodeId, bool)> = expected
             .iter()
             .map(|&peer| (NodeId(peer), true))
             .chain(others.iter().map(|&peer| (NodeId(peer), false)))
             .collect();
-        Echo::new(Some(NodeId(99)), Sum(1), &asked, Time(100))
+        Echo::new(Some(NodeId(99)), Sum(1), &peers, Time(100))
     }
 
     #[test]

@@ -201,10 +201,12 @@ impl ElectionState {
 
     /// This node neither leads nor follows anyone. It waits for its turn to stand.
     fn follow_nobody(&mut self, cx: &mut Context) {
-        (self.own, self.wave) = (None, None);
+        self.own = None;
+        self.wave = None;
         let lost = self.leader.take();
         if let Some((leader, _)) = lost {
-            (self.before, self.failures) = (Some(leader), 0);
+            self.before = Some(leader);
+            self.failures = 0;
         }
         self.wait_for_turn(cx);
         if lost.is_some() {
@@ -255,7 +257,9 @@ impl ElectionState {
     fn renew(&mut self, cx: &mut Context) {
         let me = cx.start.me;
         let Some(own) = &mut self.own else { return };
-        (own.epoch, own.sent, own.next_wave) = (own.epoch + 1, cx.now, cx.now + self.lease / 2);
+        own.epoch = own.epoch + 1;
+        own.sent = cx.now;
+        own.next_wave = cx.now + self.lease / 2;
         let has_new_term = own.next_term > own.term;
         own.term = own.next_term;
         let candidacy = Candidacy { term: own.term, epoch: own.epoch, by: me };
@@ -294,8 +298,8 @@ impl ElectionState {
     pub(super) fn handle(&mut self, cx: &mut Context, from: NodeId, election: ElectionMessage) {
         // If this node is a leader that was paused, its lease may have ended. It must stop leading before it learns of another leader.
         self.run(cx);
-        let ElectionMessage { candidacy, said } = election;
-        match said {
+        let ElectionMessage { candidacy, content } = election;
+        match content {
             ElectionBody::Wave { .. } if candidacy.term > self.heard.saturating_add(TERM_STEP_MAX) => {}
             ElectionBody::Wave { .. }
                 if candidacy.is_poll() && candidacy.epoch > self.polls().saturating_add(TERM_STEP_MAX) => {}
@@ -335,7 +339,8 @@ impl ElectionState {
             let next = cx.now + self.step();
             self.stand_at = self.stand_at.map(|at| at.max(next));
         } else {
-            (self.own, self.stand_at) = (None, None);
+            self.own = None;
+            self.stand_at = None;
             self.heard = self.heard.max(candidacy.term);
             self.voted = self.voted.max(candidacy.term);
             let leads = candidacy.epoch > 0;
@@ -403,13 +408,14 @@ impl ElectionState {
         let OwnTerm { term, until, .. } = *own;
         self.promise(me, until);
         if elected {
-            (self.leader, self.failures) = (Some((me, term)), 0);
+            self.leader = Some((me, term));
+            self.failures = 0;
             cx.emit(Event::LeaderChosen { leader: me, term });
             self.renew(cx);
         }
     }
 }
 
-fn say(cx: &mut Context, to: NodeId, candidacy: Candidacy, said: ElectionBody) {
-    cx.send(to, Channel::Stream, Cause::Election, Body::Election(ElectionMessage { candidacy, said }));
+fn say(cx: &mut Context, to: NodeId, candidacy: Candidacy, content: ElectionBody) {
+    cx.send(to, Channel::Stream, Cause::Election, Body::Election(ElectionMessage { candidacy, content }));
 }

@@ -10,7 +10,7 @@ pub struct ElectionMessage {
     /// The wave.
     pub candidacy: Candidacy,
     /// The content of the wave or of the answer.
-    pub said: ElectionBody,
+    pub content: ElectionBody,
 }
 
 /// Identifies a wave. Epoch 0 asks for votes. Later epochs renew them for the leader.
@@ -72,7 +72,7 @@ pub struct Proposal {
     /// The ballot.
     pub ballot: Ballot,
     /// The content.
-    pub said: ProposalBody,
+    pub content: ProposalBody,
 }
 
 /// An attempt of a node to settle a slot. The greater ballot wins.

@@ -25,7 +25,7 @@ use super::{
     echo::Echo,
     electorate,
     messages::{Ballot, Promises, Proposal, ProposalBody},
-    recall::{RECALL, SNAPSHOT, is_recall, recollection},
+    recall::{RECALL, ROLL_CALL, is_recall, recollection},
     receivers,
 };
 use crate::{
@@ -77,7 +77,7 @@ struct Slot {
     heard: u64,
     accepted: Option<(Ballot, Value)>,
     settled: Option<Settled>,
-    sweep: Option<Sweep>,
+    proposer: Option<Proposer>,
     wave: Option<(PaxosPhase, Echo<Promises>)>,
 }
 
@@ -102,7 +102,7 @@ type Generations = u32;
 
 /// This node's own attempts to settle a slot.
 #[derive(Debug)]
-struct Sweep {
+struct Proposer {
     value: Value,
     /// The present wave. `None` during a rest.
     wave: Option<PaxosPhase>,
@@ -114,7 +114,7 @@ struct Sweep {
     unanswered: u32,
 }
 
-impl Sweep {
+impl Proposer {
     const fn new(value: Value, until: Time) -> Self {
         Self { value, wave: None, generations: 0, until, attempts: 0, unanswered: 0 }
     }
@@ -128,7 +128,7 @@ impl Sweep {
 impl Slot {
     fn deadline(&self) -> Option<Time> {
         let echo = self.wave.as_ref().and_then(|(_, echo)| echo.deadline());
-        earliest([self.sweep.as_ref().map(|sweep| sweep.until), echo])
+        earliest([self.proposer.as_ref().map(|proposer| proposer.until), echo])
     }
 }
 
@@ -192,8 +192,8 @@ impl Consensus {
             self.recall(cx);
         }
         let Some(slot) = self.slot(number) else { return };
-        if slot.settled.is_none() && slot.sweep.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
-            slot.sweep = Some(Sweep::new(value, cx.now));
+        if slot.settled.is_none() && slot.proposer.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
+            slot.proposer = Some(Proposer::new(value, cx.now));
             self.advance(cx, number);
         }
     }
@@ -201,7 +201,7 @@ impl Consensus {
     /// Asks for the greatest slot, if this node needs to know it and has not asked yet.
     fn recall(&mut self, cx: &mut Context) {
         if !self.votes(u64::MAX) {
-            for slot in [RECALL, SNAPSHOT] {
+            for slot in [RECALL, ROLL_CALL] {
                 self.propose(cx, slot, Arc::from([]));
             }
         }
@@ -216,43 +216,44 @@ impl Consensus {
         }
     }
 
-    /// The time of a sweep is over. After a failed ballot comes a rest, and after a rest the next ballot.
+    /// The proposer's time is over. After a failed ballot comes a rest, and after a rest the next ballot.
     fn advance(&mut self, cx: &mut Context, number: u64) {
         let interval = cx.config.gossip_interval;
         let has_recalled = is_recall(number) && self.votes(number);
         let Some(slot) = self.open_slot(number) else { return };
-        // A sweep with earlier attempts always draws a random number here, even if it is not used.
-        let draw = match slot.sweep.as_ref().map_or(0, |sweep| sweep.attempts) {
+        // A proposer with earlier attempts always draws a random number here, even if it is not used.
+        let draw = match slot.proposer.as_ref().map_or(0, |proposer| proposer.attempts) {
             0 => 0.0,
             attempts => cx.random[NodePart::Quorum]
                 .random_range(0.0..f64::from(1u32 << attempts.min(REST_DOUBLINGS_MAX))),
         };
         if has_recalled {
-            slot.sweep = None;
+            slot.proposer = None;
         }
-        let Some(sweep) = slot.sweep.as_mut().filter(|sweep| sweep.until <= cx.now) else {
+        let Some(proposer) = slot.proposer.as_mut().filter(|proposer| proposer.until <= cx.now) else {
             return;
         };
-        if let Some(wave) = sweep.wave {
+        if let Some(wave) = proposer.wave {
             let answers = slot.wave.as_ref().filter(|(present, _)| *present == wave);
             let any = answers.is_some_and(|(_, echo)| echo.any_answered());
-            sweep.unanswered = if any { 0 } else { sweep.unanswered + 1 };
+            proposer.unanswered = if any { 0 } else { proposer.unanswered + 1 };
         }
         // A node that has not joined yet would be a majority of its own.
-        if sweep.wave.take().is_some() || cx.stage != Stage::Running {
-            sweep.until = cx.now + (interval * REST_INTERVALS).mul_f64(1.0 + draw);
+        if proposer.wave.take().is_some() || cx.stage != Stage::Running {
+            proposer.until = cx.now + (interval * REST_INTERVALS).mul_f64(1.0 + draw);
             return;
         }
         let Some(next) = slot.heard.max(slot.promised.number).checked_add(1) else {
-            slot.sweep = None;
+            slot.proposer = None;
             return;
         };
         let wave = PaxosPhase { ballot: Ballot { number: next, by: cx.start.me }, accept: false };
         let electorate = electorate(cx);
         let generations = cx.members.generations();
-        (sweep.wave, sweep.generations) = (Some(wave), generations);
-        sweep.attempts += 1;
-        sweep.until = cx.now + sweep.patience(interval);
+        proposer.wave = Some(wave);
+        proposer.generations = generations;
+        proposer.attempts += 1;
+        proposer.until = cx.now + proposer.patience(interval);
         slot.promised = wave.ballot;
         self.begin_wave(cx, None, number, wave, &ProposalBody::Prepare { electorate, generations });
         self.count(cx, number);
@@ -265,10 +266,10 @@ impl Consensus {
         parent: Option<NodeId>,
         number: u64,
         wave: PaxosPhase,
-        said: &ProposalBody,
+        content: &ProposalBody,
     ) {
         let peers = receivers(cx, parent);
-        let votes = self.votes(number) || number == SNAPSHOT;
+        let votes = self.votes(number) || number == ROLL_CALL;
         let recalled = is_recall(number).then(|| recollection(self.latest));
         let Some(slot) = self.open_slot(number) else { return };
         let own = Promises {
@@ -279,13 +280,13 @@ impl Consensus {
         let report_at = cx.now + cx.config.gossip_interval;
         slot.wave = Some((wave, Echo::new(parent, own, &peers, report_at)));
         for (peer, _) in peers {
-            say(cx, peer, number, wave.ballot, said.clone());
+            say(cx, peer, number, wave.ballot, content.clone());
         }
     }
 
     pub(super) fn handle(&mut self, cx: &mut Context, from: NodeId, proposal: Proposal) {
-        let Proposal { slot: number, ballot, said } = proposal;
-        if let ProposalBody::Echo { accept, tally } = said {
+        let Proposal { slot: number, ballot, content } = proposal;
+        if let ProposalBody::Echo { accept, tally } = content {
             return self.hear_echo(cx, from, number, PaxosPhase { ballot, accept }, tally);
         }
         if !is_recall(number) {
@@ -295,7 +296,7 @@ impl Consensus {
         if ballot.number > slot.heard.saturating_add(BALLOT_STEP_MAX) {
             return;
         }
-        if let ProposalBody::Settled(value) = said {
+        if let ProposalBody::Settled(value) = content {
             if !is_recall(number) {
                 self.settle(cx, number, Some(from), &value);
             }
@@ -304,13 +305,13 @@ impl Consensus {
         if let Some(Settled { value, .. }) = &slot.settled {
             return say(cx, from, number, ballot, ProposalBody::Settled(value.clone()));
         }
-        let wave = PaxosPhase { ballot, accept: matches!(said, ProposalBody::Accept { .. }) };
+        let wave = PaxosPhase { ballot, accept: matches!(content, ProposalBody::Accept { .. }) };
         slot.heard = slot.heard.max(ballot.number);
         let has_it = match &mut slot.wave {
             Some((present, echo)) if *present == wave => Some(echo.has_it(from)),
             _ => None,
         };
-        match (has_it, &said) {
+        match (has_it, &content) {
             (Some(true), _) => self.report(cx, number),
             // A proposer that does not know all members would take too few for a majority.
             (None, ProposalBody::Prepare { electorate, generations })
@@ -318,9 +319,10 @@ impl Consensus {
                     && *electorate as usize >= cx.members.electorate()
                     && *generations == cx.members.generations() =>
             {
-                (slot.promised, slot.promised_at) = (ballot, cx.now);
+                slot.promised = ballot;
+                slot.promised_at = cx.now;
                 give_way(cx, slot, Duration::ZERO);
-                self.take_part(cx, from, number, wave, &said);
+                self.take_part(cx, from, number, wave, &content);
             }
             (None, ProposalBody::Accept { generations, value })
                 if ballot >= slot.promised && *generations == cx.members.generations() =>
@@ -334,7 +336,7 @@ impl Consensus {
                     slot.accepted = Some((ballot, value.clone()));
                     give_way(cx, slot, round);
                 }
-                self.take_part(cx, from, number, wave, &said);
+                self.take_part(cx, from, number, wave, &content);
             }
             _ => {
                 let tally = Promises { count: 0, number: slot.promised.number, accepted: None };
@@ -349,9 +351,9 @@ impl Consensus {
         from: NodeId,
         number: u64,
         wave: PaxosPhase,
-        said: &ProposalBody,
+        content: &ProposalBody,
     ) {
-        self.begin_wave(cx, Some(from), number, wave, said);
+        self.begin_wave(cx, Some(from), number, wave, content);
         self.report(cx, number);
     }
 
@@ -367,10 +369,10 @@ impl Consensus {
             let before = echo.total().count;
             // Late answers within this time are reported together.
             echo.answered(cx.now, from, tally, interval / 4);
-            if let Some(sweep) = slot.sweep.as_mut().filter(|sweep| sweep.wave == Some(wave))
+            if let Some(proposer) = slot.proposer.as_mut().filter(|proposer| proposer.wave == Some(wave))
                 && echo.total().count > before
             {
-                sweep.until = sweep.until.max(cx.now + sweep.patience(interval));
+                proposer.until = proposer.until.max(cx.now + proposer.patience(interval));
             }
             self.report(cx, number);
             self.count(cx, number);
@@ -393,11 +395,11 @@ impl Consensus {
         let electorate = cx.members.electorate();
         let generations = cx.members.generations();
         let Some(slot) = self.open_slot(number) else { return };
-        let (Some(sweep), Some((wave, echo))) = (&mut slot.sweep, &slot.wave) else { return };
+        let Some(proposer) = &mut slot.proposer else { return }; let Some((wave, echo)) = &slot.wave else { return };
         let wave = *wave;
         let promises = echo.total();
-        let enough = if number == SNAPSHOT { electorate } else { electorate / 2 + 1 };
-        if sweep.wave != Some(wave) || (promises.count as usize) < enough {
+        let enough = if number == ROLL_CALL { electorate } else { electorate / 2 + 1 };
+        if proposer.wave != Some(wave) || (promises.count as usize) < enough {
             return;
         }
         if wave.accept {
@@ -406,15 +408,15 @@ impl Consensus {
             }
             return;
         }
-        if sweep.generations != generations {
+        if proposer.generations != generations {
             // This node has heard of a restart since. Its own vote would not count.
             return;
         }
         // A value that any node accepted may be settled already.
-        let value = promises.accepted.map_or_else(|| sweep.value.clone(), |(_, value)| value);
+        let value = promises.accepted.map_or_else(|| proposer.value.clone(), |(_, value)| value);
         let wave = PaxosPhase { accept: true, ..wave };
-        sweep.wave = Some(wave);
-        sweep.until = cx.now + sweep.patience(cx.config.gossip_interval);
+        proposer.wave = Some(wave);
+        proposer.until = cx.now + proposer.patience(cx.config.gossip_interval);
         if is_recall(number) {
             self.recalled(&value);
         } else {
@@ -427,7 +429,9 @@ impl Consensus {
     fn settle(&mut self, cx: &mut Context, number: u64, from: Option<NodeId>, value: &Value) {
         let Some(slot) = self.open_slot(number) else { return };
         let ballot = slot.promised;
-        (slot.sweep, slot.wave, slot.accepted) = (None, None, None);
+        slot.proposer = None;
+        slot.wave = None;
+        slot.accepted = None;
         let name = mix_bytes(value);
         slot.settled = Some(Settled { value: value.clone(), hash: mix2(number, name) });
         self.open.remove(&number);
@@ -455,13 +459,14 @@ impl Consensus {
 fn give_way(cx: &mut Context, slot: &mut Slot, round: Duration) {
     let patience = (cx.config.gossip_interval * PATIENCE_INTERVALS).max(2 * round);
     let until = cx.now + patience + patience.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));
-    if let Some(sweep) = &mut slot.sweep {
-        (sweep.wave, sweep.until) = (None, until);
+    if let Some(proposer) = &mut slot.proposer {
+        proposer.wave = None;
+        proposer.until = until;
     } else if let Some((_, value)) = &slot.accepted {
-        slot.sweep = Some(Sweep::new(value.clone(), until));
+        slot.proposer = Some(Proposer::new(value.clone(), until));
     }
 }
 
-fn say(cx: &mut Context, to: NodeId, slot: u64, ballot: Ballot, said: ProposalBody) {
-    cx.send(to, Channel::Stream, Cause::Consensus, Body::Proposal(Proposal { slot, ballot, said }));
+fn say(cx: &mut Context, to: NodeId, slot: u64, ballot: Ballot, content: ProposalBody) {
+    cx.send(to, Channel::Stream, Cause::Consensus, Body::Proposal(Proposal { slot, ballot, content }));
 }

@@ -20,11 +20,11 @@ use super::messages::Ballot;
 pub(super) const RECALL: u64 = u64::MAX;
 
 /// The slot in which a restarted node asks all members.
-pub(super) const SNAPSHOT: u64 = u64::MAX - 1;
+pub(super) const ROLL_CALL: u64 = u64::MAX - 1;
 
 /// Whether a slot is reserved for the questions of restarted nodes.
 pub(super) const fn is_recall(slot: u64) -> bool {
-    slot >= SNAPSHOT
+    slot >= ROLL_CALL
 }
 
 /// The greatest known slot in the form of an accepted value. The greatest of all answers wins.

@@ -38,7 +38,8 @@ pub(super) fn digests(store: &NodeStore) -> Vec<Body> {
         if more.is_empty() {
             return parts;
         }
-        (first, rest) = (end, more);
+        first = end;
+        rest = more;
     }
 }
 

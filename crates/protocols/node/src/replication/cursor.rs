@@ -98,7 +98,8 @@ impl Replication {
     /// lacks itself.
     pub(crate) fn doubt(&mut self, peer: NodeId, requests: bool) {
         if let Some(cursor) = self.cursors.get_mut(peer) {
-            (cursor.doubted, cursor.requests) = (true, requests);
+            cursor.doubted = true;
+            cursor.requests = requests;
         }
     }
 
@@ -140,7 +141,8 @@ impl Replication {
         if let Some(cursor) = self.cursors.get_mut(peer)
             && cursor.position.is_some_and(|position| position < begin)
         {
-            (cursor.position, cursor.complete) = (Some(begin), false);
+            cursor.position = Some(begin);
+            cursor.complete = false;
         }
     }
 
@@ -217,7 +219,8 @@ impl Replication {
             cursor.answered_from = self.log.end();
         }
         if is_last {
-            (cursor.position, cursor.complete) = (Some(cursor.answered_from), true);
+            cursor.position = Some(cursor.answered_from);
+            cursor.complete = true;
             return Some(std::mem::take(&mut cursor.requests));
         }
         Some(cursor.requests)

@@ -107,8 +107,8 @@ impl Replication {
     }
 
     fn wrote(&mut self, cx: &mut Context, dot: Dot) {
-        for (one, two) in self.store.wrote(dot).into_iter().flat_map(|outcome| outcome.conflicts) {
-            cx.emit(Event::Conflict(one, two));
+        for (first, second) in self.store.wrote(dot).into_iter().flat_map(|outcome| outcome.conflicts) {
+            cx.emit(Event::Conflict(first, second));
         }
         if cx.config.carries_deltas() {
             self.mark_recent(cx);

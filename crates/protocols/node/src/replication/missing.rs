@@ -41,7 +41,8 @@ impl Missing {
         } else if counter > missing.counter {
             missing.counter = counter;
             if ask_at < missing.ask_at {
-                (missing.ask_at, missing.version) = (ask_at, version);
+                missing.ask_at = ask_at;
+                missing.version = version;
             }
         }
         if missing.peers.len() < MAX_PEERS && !missing.peers.contains(&peer) {
@@ -68,7 +69,7 @@ impl Missing {
         if self.next.is_none_or(|next| next > now) {
             return Vec::new();
         }
-        let mut asked: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
+        let mut requests: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
         self.by_writer.retain(|&writer, missing| {
             let version = version(writer);
             if version >= missing.counter {
@@ -78,13 +79,14 @@ impl Missing {
                 return true;
             }
             if version > missing.version && !patience.is_zero() {
-                (missing.ask_at, missing.version) = (now + patience, version);
+                missing.ask_at = now + patience;
+                missing.version = version;
                 return true;
             }
             while !missing.peers.is_empty() {
                 let peer = missing.peers.remove(0);
                 if is_up(peer) {
-                    asked.entry(peer).or_default().push(writer);
+                    requests.entry(peer).or_default().push(writer);
                     missing.ask_at = now + timeout;
                     return true;
                 }
@@ -92,7 +94,7 @@ impl Missing {
             false
         });
         self.next = self.by_writer.values().map(|missing| missing.ask_at).min();
-        asked.into_iter().collect()
+        requests.into_iter().collect()
     }
 }
 

@@ -161,7 +161,7 @@ impl Replication {
     pub(crate) fn handle_rumors(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) {
         let mut has_gap = false;
         let mut any_new = false;
-        for run in entries.chunk_by(|one, next| one.dot.writer == next.dot.writer) {
+        for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             let writer = run[0].dot.writer;
             let before = self.store.version(writer);
             let mut known = 0;

@@ -80,7 +80,8 @@ impl NodeStore {
                 });
             }
             log.push(entry.clone());
-            (version, *new) = (entry.dot.counter, true);
+            version = entry.dot.counter;
+            *new = true;
         }
         if version > before {
             let log = log.finish();
@@ -264,9 +265,9 @@ mod tests {
         let mut learned = NodeStore::default();
         booted.load(warm());
         for entry in &warm().warm.entries {
-            let one = std::slice::from_ref(entry);
-            assert_eq!(learned.apply(one), [true]);
-            assert_eq!(learned.apply(one), [false], "a write is new once");
+            let single = std::slice::from_ref(entry);
+            assert_eq!(learned.apply(single), [true]);
+            assert_eq!(learned.apply(single), [false], "a write is new once");
         }
         assert_eq!(booted.hash(), learned.hash());
         assert_eq!(all(&booted), all(&learned));

@@ -263,19 +263,19 @@ mod tests {
 
     #[test]
     fn if_two_nodes_choose_each_other_the_farther_one_keeps_its_parent() {
-        let mut one = Tree::default();
-        let mut other = Tree::default();
-        for (tree, peer) in [(&mut one, 2), (&mut other, 1)] {
+        let mut first = Tree::default();
+        let mut second = Tree::default();
+        for (tree, peer) in [(&mut first, 2), (&mut second, 1)] {
             receive(tree, 9, wave(0, 9, 0));
             receive(tree, peer, wave(0, 9, 1));
             assert!(tree.lose_parent(NodeId(9)));
             tree.forget(NodeId(9));
             assert_eq!(tree.choose_parent(|_| true), Some(NodeId(peer)));
         }
-        one.adopt(NodeId(1), NodeId(2));
-        other.adopt(NodeId(2), NodeId(1));
-        assert!(one.is_adrift() && !other.is_adrift());
-        assert!(!one.needs_wave(at(4999)) && one.needs_wave(at(5000)));
+        first.adopt(NodeId(1), NodeId(2));
+        second.adopt(NodeId(2), NodeId(1));
+        assert!(first.is_adrift() && !second.is_adrift());
+        assert!(!first.needs_wave(at(4999)) && first.needs_wave(at(5000)));
     }
 
     #[test]

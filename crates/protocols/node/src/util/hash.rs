@@ -1,8 +1,8 @@
 use rumormill_protocol::{Dot, mix};
 
 /// A hash of two words.
-pub(crate) const fn mix2(one: u64, two: u64) -> u64 {
-    mix(mix(one) ^ two)
+pub(crate) const fn mix2(first: u64, second: u64) -> u64 {
+    mix(mix(first) ^ second)
 }
 
 /// A hash of bytes. It names keys on the wire, and values in events.

@@ -39,7 +39,7 @@ struct Rig {
     now: Time,
     up: BTreeSet<NodeId>,
     /// The last message to each peer.
-    said: BTreeMap<NodeId, Body>,
+    last_sent: BTreeMap<NodeId, Body>,
 }
 
 impl Rig {
@@ -67,7 +67,7 @@ impl Rig {
             node: Node::new(&Arc::new(config), &start, Time::ZERO),
             now: Time::ZERO,
             up: BTreeSet::new(),
-            said: BTreeMap::new(),
+            last_sent: BTreeMap::new(),
         };
         let begin = if settings >> 4 & 1 == 0 {
             let entries = (0..ROSTER).map(|writer| Entry {
@@ -99,8 +99,8 @@ impl Rig {
             // The peer agrees with the node: two nodes with equal data send equal hashes. Random bytes would never contain
             // them.
             2 => {
-                let Some(said) = self.said.get(&peer).cloned() else { return Some(()) };
-                let body = match said {
+                let Some(body) = self.last_sent.get(&peer).cloned() else { return Some(()) };
+                let body = match body {
                     Body::Hello(meet) => Body::Hello(Hello { answer: true, ..meet }),
                     Body::Ping { seq, .. } => Body::Ack { seq, updates: Vec::new() },
                     other => other,
@@ -171,7 +171,7 @@ impl Rig {
             assert_eq!(sizes.payload, message.sizes().payload);
             let read = Message::decode(&bytes).map(|message| message.body);
             assert_eq!(read.as_ref(), Ok(&message.body), "others can read what it says");
-            self.said.insert(to, message.body);
+            self.last_sent.insert(to, message.body);
         }
         assert!(outputs <= 2 * things + OUTPUTS_BESIDES, "{outputs} outputs for {things}");
     }

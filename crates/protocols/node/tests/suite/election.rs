@@ -130,9 +130,9 @@ fn neither_half_has_a_leader_and_the_whole_has_one_again_within_three_leases() {
             let mut world = World::warm(count, &Config { peers, ..config() });
             world.run(seconds(10));
             let order = by_rank(count);
-            let (one, other) = order.split_at(count as usize / 2);
-            world.cut(one, other);
-            world.cut(other, one);
+            let (left, right) = order.split_at(count as usize / 2);
+            world.cut(left, right);
+            world.cut(right, left);
             world.run(seconds(lasts));
             assert!(followed(&world, &[]).is_empty(), "half of the members are no majority");
             world.heal();
@@ -196,8 +196,8 @@ fn forged_terms_neither_overflow_nor_end_the_elections() {
     world.run(seconds(10));
     let order = by_rank(30);
     let forger = order[9];
-    let say = |world: &mut World, candidacy: Candidacy, said: ElectionBody| {
-        let body = Body::Election(ElectionMessage { candidacy, said });
+    let say = |world: &mut World, candidacy: Candidacy, content: ElectionBody| {
+        let body = Body::Election(ElectionMessage { candidacy, content });
         for to in ids(0..30).into_iter().filter(|to| *to != forger) {
             let message = Message { names: Names::Full, compression: Compression::None, body: body.clone() };
             let now = world.now;

@@ -127,15 +127,15 @@ fn after_a_cut_into_halves_no_member_is_dead_for_its_own_side() {
 #[test]
 fn a_member_that_one_partner_cannot_reach_stays_alive() {
     let config = Config { indirect_probes: 0, lifeguard: Lifeguard::OFF, ..Config::default() };
-    for one in 0..10 {
+    for left in 0..10 {
         let mut world = World::warm(20, &config);
         world.run(Duration::from_secs(10));
-        for (from, to) in [(one, one + 10), (one + 10, one)] {
+        for (from, to) in [(left, left + 10), (left + 10, left)] {
             world.cut(&[NodeId(from)], &[NodeId(to)]);
         }
         world.run(Duration::from_secs(60));
         let dead = world.events.iter().filter(|(_, _, event)| matches!(event, Event::DeclaredDead(_)));
-        assert_eq!(dead.count(), 0, "nodes {one} and {}", one + 10);
+        assert_eq!(dead.count(), 0, "nodes {left} and {}", left + 10);
     }
 }
 
@@ -146,12 +146,12 @@ fn nobody_is_suspected_if_two_nodes_reach_each_other_only_through_others() {
         for count in [3, 4, 5, 10] {
             let mut world = World::warm(count, &config);
             world.run(Duration::from_secs(10));
-            let one = NodeId(1);
-            let two = NodeId(2);
-            world.cut(&[one], &[two]);
-            world.cut(&[two], &[one]);
+            let left = NodeId(1);
+            let right = NodeId(2);
+            world.cut(&[left], &[right]);
+            world.cut(&[right], &[left]);
             world.run(Duration::from_secs(30));
-            world.disconnect(one, two);
+            world.disconnect(left, right);
             world.run(Duration::from_secs(210));
             let suspected: Vec<_> =
                 world.events.iter().filter(|(_, _, event)| matches!(event, Event::Suspected(_))).collect();

@@ -42,36 +42,36 @@ fn hear(node: &mut Node, now: Time, from: u32, body: Body) -> Vec<Output<Message
 
 /// The messages of a node until `end`, if its messages arrive in time and nobody answers.
 fn say_until(node: &mut Node, end: Time) -> Vec<(Time, Output<Message>)> {
-    let mut said = Vec::new();
+    let mut emitted = Vec::new();
     while let Some(now) = node.poll_timeout().filter(|at| *at <= end) {
         node.handle_timeout(now);
-        said.extend(outputs(node).into_iter().map(|output| (now, output)));
+        emitted.extend(outputs(node).into_iter().map(|output| (now, output)));
     }
-    said
+    emitted
 }
 
-fn nacks(said: &[(Time, Output<Message>)]) -> Vec<(Time, NodeId, u16)> {
+fn nacks(emitted: &[(Time, Output<Message>)]) -> Vec<(Time, NodeId, u16)> {
     let nack = |(at, output): &(Time, Output<Message>)| match output {
         Output::Send { to, message: Message { body: Body::Nack { seq }, .. }, .. } => Some((*at, *to, *seq)),
         _ => None,
     };
-    said.iter().filter_map(nack).collect()
+    emitted.iter().filter_map(nack).collect()
 }
 
 #[test]
 fn a_helper_reports_a_missing_ack_after_four_fifths_of_its_time() {
-    let asked = Body::PingRequest { seq: 77, target: NodeId(5), updates: Vec::new() };
+    let request = Body::PingRequest { seq: 77, target: NodeId(5), updates: Vec::new() };
     let mut helper = node(Lifeguard::ALL);
-    hear(&mut helper, ms(100), 1, asked.clone());
+    hear(&mut helper, ms(100), 1, request.clone());
     // In a period of 1 s the direct probe takes 500 ms, and 80 % of the rest are 400 ms.
     assert_eq!(nacks(&say_until(&mut helper, ms(5_000))), [(ms(500), NodeId(1), 77)]);
 
     let mut helper = node(Lifeguard::OFF);
-    hear(&mut helper, ms(100), 1, asked.clone());
+    hear(&mut helper, ms(100), 1, request.clone());
     assert_eq!(nacks(&say_until(&mut helper, ms(5_000))), [], "plain SWIM has no nacks");
 
     let mut helper = node(Lifeguard::ALL);
-    let pinged = hear(&mut helper, ms(100), 1, asked);
+    let pinged = hear(&mut helper, ms(100), 1, request);
     let seq = pinged.iter().find_map(|output| match output {
         Output::Send { to: NodeId(5), message: Message { body: Body::Ping { seq, .. }, .. }, .. } => {
             Some(*seq)
@@ -97,7 +97,7 @@ fn a_node_without_acks_and_nacks_probes_less_often() {
             };
             probes.push(at);
         }
-        let lengths: Vec<u64> = probes.windows(2).map(|two| (two[1] - two[0]).as_secs()).collect();
+        let lengths: Vec<u64> = probes.windows(2).map(|pair| (pair[1] - pair[0]).as_secs()).collect();
         assert_eq!(lengths[..3], periods, "{lifeguard:?}");
     }
 }
@@ -107,7 +107,7 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
     let suspected = MemberState::first_of_generation(0).with(Status::Suspect);
     let record = |accuser| Update { member: NodeId(1), state: suspected, accuser, address: None };
     let without = Lifeguard { buddy: false, ..Lifeguard::ALL };
-    for (peers, lifeguard, told) in [
+    for (peers, lifeguard, is_expected) in [
         (Peers::Uniform, Lifeguard::ALL, true),
         (Peers::Uniform, without, false),
         (Peers::Sticky, Lifeguard::ALL, true),
@@ -125,7 +125,7 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
             matches!(output, Output::Send { to: NodeId(1), message: Message { body: Body::Ack { updates: news, .. }, .. }, .. }
                 if news.contains(&record(None)))
         };
-        assert_eq!(probe(10).iter().any(tells), told, "{peers:?}, {lifeguard:?}");
+        assert_eq!(probe(10).iter().any(tells), is_expected, "{peers:?}, {lifeguard:?}");
     }
 }
 
@@ -136,8 +136,8 @@ fn all_nodes_suspect_a_member_that_several_partners_suspect_and_then_declare_it_
     world.run(Duration::from_secs(10));
     world.crash(NodeId(42));
     world.run(Duration::from_secs(30));
-    let of = |event| world.events.iter().filter(move |(_, _, happened)| *happened == event).count();
-    assert_eq!([Event::Suspected(NodeId(42)), Event::DeclaredDead(NodeId(42))].map(of), [99, 99]);
+    let count = |event| world.events.iter().filter(move |(_, _, happened)| *happened == event).count();
+    assert_eq!([Event::Suspected(NodeId(42)), Event::DeclaredDead(NodeId(42))].map(count), [99, 99]);
 }
 
 #[test]
@@ -165,17 +165,17 @@ fn partners_that_change_faster_than_a_suspicion_lasts_still_find_a_death() {
 fn all_nodes_learn_of_a_suspicion_if_the_suspect_has_no_connection() {
     let suspected = MemberState::first_of_generation(0).with(Status::Suspect);
     let record = |accuser| Update { member: NodeId(1), state: suspected, accuser, address: None };
-    for (link, told) in [(None, false), (Some(LinkEvent::Down), true)] {
+    for (link, is_expected) in [(None, false), (Some(LinkEvent::Down), true)] {
         let mut node = node(Lifeguard::ALL);
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
         hear(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
         link.into_iter().for_each(|link| node.handle_link(ms(20), NodeId(1), link));
-        let said = say_until(&mut node, ms(900));
+        let emitted = say_until(&mut node, ms(900));
         let tells = |(_, output): &(Time, Output<Message>)| {
             matches!(output, Output::Send { to, message: Message { body: Body::Updates(news), .. }, .. }
-                if *to != NodeId(1) && news.iter().any(|said| Update { address: None, ..*said } == record(None)))
+                if *to != NodeId(1) && news.iter().any(|update| Update { address: None, ..*update } == record(None)))
         };
-        assert_eq!(said.iter().any(tells), told, "{link:?}");
+        assert_eq!(emitted.iter().any(tells), is_expected, "{link:?}");
     }
 }
 
@@ -190,18 +190,18 @@ fn a_suspicion_lasts_until_enough_others_confirm_it() {
             hear(&mut node, ms(0), 2, Body::Updates(vec![record]));
         }
         // Nobody answers its own probes either, so it suspects the member itself later.
-        let said = say_until(&mut node, ms(60_000));
+        let emitted = say_until(&mut node, ms(60_000));
         let died = |(_, output): &&(Time, Output<Message>)| {
             matches!(output, Output::Event(Event::DeclaredDead(NodeId(1))))
         };
-        said.iter().find(died).map(|(at, _)| at.since(Time::ZERO).as_millis()).expect("it dies")
+        emitted.iter().find(died).map(|(at, _)| at.since(Time::ZERO).as_millis()).expect("it dies")
     };
     // With eight members, Min = 4 · 1 s, whatever SWIM receives, and Max = 6 · Min.
     assert_eq!(death(&[2], Lifeguard::OFF), 4_000);
     assert_eq!(death(&[2, 3, 4, 5], Lifeguard::ALL), 4_000);
-    let two = death(&[2, 3, 3, 2], Lifeguard { probe: false, ..Lifeguard::ALL });
+    let confirmed_twice = death(&[2, 3, 3, 2], Lifeguard { probe: false, ..Lifeguard::ALL });
     // 24 − 20 · log 2 / log 4 = 14 s. With its own suspicion as a third one, if that comes early, 24 − 20 · log 3 / log 4 = 8.15 s.
-    assert!((8_150..=14_000).contains(&two), "{two}");
+    assert!((8_150..=14_000).contains(&confirmed_twice), "{confirmed_twice}");
 }
 
 #[test]
@@ -256,14 +256,14 @@ fn a_suspicion_names_its_source_in_plain_swim_too() {
     for peers in [Peers::Uniform, Peers::Sticky] {
         let mut node = node_of(Config { lifeguard: Lifeguard::OFF, peers, ..Config::default() });
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
-        let told = say_until(&mut node, ms(5_000)).into_iter().flat_map(|(_, output)| match output {
+        let updates = say_until(&mut node, ms(5_000)).into_iter().flat_map(|(_, output)| match output {
             Output::Send {
                 message: Message { body: Body::Updates(news) | Body::Ping { updates: news, .. }, .. },
                 ..
             } => news,
             _ => Vec::new(),
         });
-        let suspicions: Vec<_> = told.filter(|record| record.state.status() == Status::Suspect).collect();
+        let suspicions: Vec<_> = updates.filter(|record| record.state.status() == Status::Suspect).collect();
         let (named, open): (Vec<Update>, Vec<Update>) =
             suspicions.into_iter().partition(|record| record.accuser == Some(ME));
         assert!(!named.is_empty(), "{peers:?}");
@@ -275,8 +275,8 @@ fn a_suspicion_names_its_source_in_plain_swim_too() {
 #[test]
 fn a_node_dials_a_uniform_peer_one_period_before_its_probe() {
     let mut node = node_of(Config { lifeguard: Lifeguard::OFF, peers: Peers::Uniform, ..Config::default() });
-    let said = say_until(&mut node, ms(6_500));
-    let dialled: Vec<(Time, NodeId)> = said
+    let emitted = say_until(&mut node, ms(6_500));
+    let dialled: Vec<(Time, NodeId)> = emitted
         .windows(2)
         .filter_map(|pair| match pair {
             [(at, Output::Connect(peer)), (_, Output::Disconnect(same))] if peer == same => {
@@ -285,7 +285,7 @@ fn a_node_dials_a_uniform_peer_one_period_before_its_probe() {
             _ => None,
         })
         .collect();
-    let probed: Vec<(Time, NodeId)> = said
+    let probed: Vec<(Time, NodeId)> = emitted
         .iter()
         .filter_map(|(at, output)| match output {
             Output::Send { to, cause: Cause::Probe, .. } => Some((*at, *to)),
@@ -322,9 +322,9 @@ fn many_updates_take_few_messages_of_their_own_and_ride_on_probes() {
         hear(&mut node, ms(at), 1, Body::Updates(news));
         while let Some(due) = node.poll_timeout().filter(|due| *due < ms(at + 100)) {
             node.handle_timeout(due);
-            let said = outputs(&mut node);
-            let news = said.iter().filter(|output| is_news(output)).count();
-            *(if said.iter().any(is_probe) { &mut riding } else { &mut own }) += news;
+            let emitted = outputs(&mut node);
+            let news = emitted.iter().filter(|output| is_news(output)).count();
+            *(if emitted.iter().any(is_probe) { &mut riding } else { &mut own }) += news;
         }
     }
     // At most two messages together, and one in each period of 1 s. A fanout of 3 every 100 ms would allow 600.

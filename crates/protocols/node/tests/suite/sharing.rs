@@ -57,13 +57,13 @@ fn a_pool_and_messages_without_encoding_change_no_output() {
             let shared = day(&Config { pool, ..config.clone() }, typed);
             assert_eq!(shared.events, alone.events, "typed {typed}, {config:?}");
             assert_eq!(shared.trace, alone.trace, "typed {typed}, {config:?}");
-            for (one, two) in shared.live().zip(alone.live()) {
+            for (left, right) in shared.live().zip(alone.live()) {
                 for member in (0..49).map(NodeId) {
                     let belief = |node: &Node| {
                         let view = node.view();
                         (view.status(member), view.life(member), view.version(member), view.alive())
                     };
-                    assert_eq!(belief(one), belief(two));
+                    assert_eq!(belief(left), belief(right));
                 }
             }
         }

@@ -14,9 +14,9 @@ fn seconds(seconds: u64) -> Duration {
 
 fn configs() -> Vec<Config> {
     let full = StateTransfer::Full { every: seconds(1) };
-    let of =
+    let configs =
         |peers| [Config { peers, ..Config::default() }, Config { peers, state: full, ..Config::default() }];
-    [Peers::Sticky, Peers::Uniform].into_iter().flat_map(of).collect()
+    [Peers::Sticky, Peers::Uniform].into_iter().flat_map(configs).collect()
 }
 
 fn delete(key: &str) -> Command {
@@ -24,7 +24,7 @@ fn delete(key: &str) -> Command {
 }
 
 fn conflicts(world: &World) -> BTreeSet<(Dot, Dot)> {
-    let pair = |event: &Event| if let Event::Conflict(one, two) = event { Some((*one, *two)) } else { None };
+    let pair = |event: &Event| if let Event::Conflict(first, second) = event { Some((*first, *second)) } else { None };
     world.events.iter().filter_map(|(_, _, event)| pair(event)).collect()
 }
 
@@ -88,7 +88,7 @@ fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
         // one of the other, but never two of the same half.
         let all = conflicts(&world);
         assert!(all.contains(&pair), "{config:?}");
-        assert!(all.iter().all(|(one, two)| (one.writer.0 + two.writer.0) % 2 == 1), "{all:?}");
+        assert!(all.iter().all(|(first, second)| (first.writer.0 + second.writer.0) % 2 == 1), "{all:?}");
         world.command(NodeId(39), put("@a"));
         world.run(seconds(10));
         let resolved = wrote(&world, before).pop().expect("it wrote");

@@ -64,7 +64,8 @@ fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
             Event::Wrote { dot, .. } => drop(written.insert(*dot, (*at, Duration::ZERO, 0))),
             Event::Applied(dot) => {
                 let (wrote, took, nodes) = written.get_mut(dot).expect("written before");
-                (*took, *nodes) = (at.since(*wrote), *nodes + 1);
+                *took = at.since(*wrote);
+                *nodes = *nodes + 1;
             }
             _ => {}
         }

@@ -27,7 +27,7 @@ pub(crate) struct World<P: Protocol> {
     pub(crate) now: Time,
     pub(crate) events: Vec<(Time, NodeId, Event)>,
     /// The number of messages that protocols sent, by cause, even without a connection.
-    pub(crate) asked: [usize; Cause::ALL.len()],
+    pub(crate) sent_by_cause: [usize; Cause::ALL.len()],
     config: P::Config,
     seed: u64,
     /// The writes that each generation of each node has applied.
@@ -47,7 +47,7 @@ impl<P: Protocol> World<P> {
             nodes: Vec::new(),
             now: Time::ZERO,
             events: Vec::new(),
-            asked: [0; Cause::ALL.len()],
+            sent_by_cause: [0; Cause::ALL.len()],
             config: config.clone(),
             seed,
             applied: BTreeSet::new(),
@@ -99,8 +99,8 @@ impl<P: Protocol> World<P> {
     pub(crate) fn crash(&mut self, victim: u32) {
         let victim = NodeId(victim);
         self.nodes[victim.index()] = None;
-        self.links.retain(|(one, two)| *one != victim && *two != victim);
-        self.pins.retain(|(one, _)| *one != victim);
+        self.links.retain(|(node, peer)| *node != victim && *peer != victim);
+        self.pins.retain(|(node, _)| *node != victim);
         self.under_way.retain(|_, (to, _)| *to != victim);
     }
 
@@ -118,17 +118,17 @@ impl<P: Protocol> World<P> {
     pub(crate) fn cut_off(&mut self, node: u32) {
         let node = NodeId(node);
         self.cut_off.insert(node);
-        let (broken, kept) = self.links.iter().partition(|(one, two)| self.are_separate(*one, *two));
+        let (broken, kept) = self.links.iter().partition(|(node, peer)| self.are_separate(*node, *peer));
         self.links = kept;
         let broken: BTreeSet<(NodeId, NodeId)> = broken;
-        for (one, two) in broken {
-            self.post(one, DELAY, Parcel::Link(two, LinkEvent::Down));
-            self.post(two, DELAY, Parcel::Link(one, LinkEvent::Down));
+        for (node, peer) in broken {
+            self.post(node, DELAY, Parcel::Link(peer, LinkEvent::Down));
+            self.post(peer, DELAY, Parcel::Link(node, LinkEvent::Down));
         }
     }
 
-    fn are_separate(&self, one: NodeId, two: NodeId) -> bool {
-        self.cut_off.contains(&one) != self.cut_off.contains(&two)
+    fn are_separate(&self, node: NodeId, peer: NodeId) -> bool {
+        self.cut_off.contains(&node) != self.cut_off.contains(&peer)
     }
 
     pub(crate) fn heal(&mut self) {
@@ -167,7 +167,7 @@ impl<P: Protocol> World<P> {
                 }
                 Output::Send { to, cause, message, .. } => {
                     assert!(to != from, "a node sends itself nothing");
-                    self.asked[cause.index()] += 1;
+                    self.sent_by_cause[cause.index()] += 1;
                     let mut bytes = Vec::new();
                     assert_eq!(message.encode(&mut bytes), message.sizes());
                     if self.connect(from, to) {
@@ -260,9 +260,9 @@ impl<P: Protocol> World<P> {
 
     /// Runs the cluster for this time, and returns the number of messages with these causes.
     pub(crate) fn count(&mut self, lasts: Duration, causes: &[Cause]) -> usize {
-        let before = self.asked;
+        let before = self.sent_by_cause;
         self.run(lasts);
-        causes.iter().map(|cause| self.asked[cause.index()] - before[cause.index()]).sum()
+        causes.iter().map(|cause| self.sent_by_cause[cause.index()] - before[cause.index()]).sum()
     }
 
     pub(crate) fn live(&self) -> impl Iterator<Item = (u32, &P)> {

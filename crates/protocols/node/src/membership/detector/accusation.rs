@@ -50,21 +50,21 @@ impl Membership {
         &mut self,
         cx: &mut Context,
         member: NodeId,
-        said: MemberState,
+        reported: MemberState,
         accuser: NodeId,
     ) {
         let known = cx.members.state(member);
-        if !cx.partners.contains(member) || !known.is_member() || known.with(Status::Suspect) != said {
+        if !cx.partners.contains(member) || !known.is_member() || known.with(Status::Suspect) != reported {
             return;
         }
-        if self.suspicions.holds(member, said) {
-            if self.suspicions.confirm(cx.now, member, said, accuser) {
+        if self.suspicions.holds(member, reported) {
+            if self.suspicions.confirm(cx.now, member, reported, accuser) {
                 // The member may be cut off from its accusers only. It then learns of the suspicion from others.
                 self.accuse_openly(cx, member);
             }
         } else {
             cx.emit(Event::Suspected(member));
-            self.suspicions.raise(cx.now, member, said, suspicion_timeouts(cx, member), Some(accuser));
+            self.suspicions.raise(cx.now, member, reported, suspicion_timeouts(cx, member), Some(accuser));
         }
     }
 

@@ -34,7 +34,7 @@ pub(crate) struct Probe {
     ask_helpers_at: Option<Time>,
     fails_at: Time,
     /// Helpers, and those of them that reported a missing ack.
-    asked: u8,
+    helpers: u8,
     nacked: u8,
     /// Whether its failure means nothing, because this node could not have received an ack in time.
     excused: bool,
@@ -43,7 +43,7 @@ pub(crate) struct Probe {
 impl Probe {
     /// The number of helpers that did not answer at all.
     pub(crate) const fn missed_nacks(&self) -> u8 {
-        self.asked - self.nacked
+        self.helpers - self.nacked
     }
 }
 
@@ -82,11 +82,11 @@ impl Prober {
         let seq = self.next_seq();
         let ask_helpers_at = Some(ask_helpers_at);
         let began = now;
-        let asked = 0;
+        let helpers = 0;
         let nacked = 0;
         let excused = false;
         self.current =
-            Some(Probe { target, seq, began, repeat_at, ask_helpers_at, fails_at, asked, nacked, excused });
+            Some(Probe { target, seq, began, repeat_at, ask_helpers_at, fails_at, helpers, nacked, excused });
         seq
     }
 
@@ -97,11 +97,11 @@ impl Prober {
         if self.relays.is_empty() {
             return Vec::new();
         }
-        let asked = self.relays.iter().filter(|relay| relay.target == member);
-        let asked = asked.map(|relay| (relay.requester, relay.requester_seq)).collect();
+        let relays = self.relays.iter().filter(|relay| relay.target == member);
+        let requesters = relays.map(|relay| (relay.requester, relay.requester_seq)).collect();
         self.relays.retain(|relay| relay.target != member);
         self.find_next_nack();
-        asked
+        requesters
     }
 
     /// The probe whose ping must be repeated now.
@@ -120,7 +120,9 @@ impl Prober {
     /// lasts its full time, so that the next one does not start early.
     pub(crate) const fn excuse(&mut self) {
         if let Some(probe) = &mut self.current {
-            (probe.repeat_at, probe.ask_helpers_at, probe.excused) = (None, None, true);
+            probe.repeat_at = None;
+            probe.ask_helpers_at = None;
+            probe.excused = true;
         }
     }
 
@@ -146,16 +148,16 @@ impl Prober {
     }
 
     /// Notes the number of helpers.
-    pub(crate) const fn asked(&mut self, helpers: usize) {
+    pub(crate) const fn set_helpers(&mut self, helpers: usize) {
         if let Some(probe) = &mut self.current {
-            probe.asked = if helpers < u8::MAX as usize { helpers as u8 } else { u8::MAX };
+            probe.helpers = if helpers < u8::MAX as usize { helpers as u8 } else { u8::MAX };
         }
     }
 
     /// A helper reported a missing ack.
     pub(crate) fn nacked(&mut self, seq: u16) {
         if let Some(probe) = self.current.as_mut().filter(|probe| probe.seq == seq) {
-            probe.nacked = (probe.nacked + 1).min(probe.asked);
+            probe.nacked = (probe.nacked + 1).min(probe.helpers);
         }
     }
 
@@ -311,7 +313,7 @@ mod tests {
     fn silent_helpers_are_counted() {
         let mut prober = Prober::default();
         let seq = prober.start(Time(1), NodeId(2), None, Time(5), Time(9));
-        prober.asked(3);
+        prober.set_helpers(3);
         prober.nacked(seq + 1);
         assert_eq!(prober.current.map(|probe| probe.missed_nacks()), Some(3), "that was another probe");
         (0..2).for_each(|_| prober.nacked(seq));

@@ -134,7 +134,8 @@ impl Suspicions {
         if self.holds(member, suspected_as)
             && let Some(clock) = self.clocks.get_mut(member)
         {
-            (clock.least, clock.most) = (clock.least.min(most), clock.most.min(most));
+            clock.least = clock.least.min(most);
+            clock.most = clock.most.min(most);
             let end = (clock.since + most).max(now);
             if end < clock.end {
                 clock.end = end;

@@ -41,8 +41,7 @@ impl Membership {
             self.accuse(cx, failed.target);
         }
         let target = self.next_to_probe(cx)?;
-        let [period, mut timeout] =
-            [cx.config.protocol_period, cx.config.probe_timeout].map(|time| self.health.stretch(time));
+        let period = self.health.stretch(cx.config.protocol_period); let mut timeout = self.health.stretch(cx.config.probe_timeout);
         let mut repeat_at = None;
         // Partners get the time that their acks usually take, and a second ping over the stream. Uniform peers get SWIM's single packet.
         if cx.config.is_sticky() {
@@ -170,7 +169,7 @@ impl Membership {
         }
         if let Some(probe) = self.prober.overdue(cx.now) {
             let helpers = helpers(cx, probe.target);
-            self.prober.asked(helpers.len());
+            self.prober.set_helpers(helpers.len());
             cx.stall.probes();
             for helper in helpers {
                 let updates = self.piggyback(cx, helper);

@@ -148,12 +148,12 @@ impl Partners {
     }
 
     /// The neighbours of a member on every ring. The nodes of one process can look them up in the pool.
-    fn neighbours(&self, of: NodeId, members: &Members, pool: Option<&Pool>, now: Time) -> Vec<Neighbours> {
+    fn neighbours(&self, node: NodeId, members: &Members, pool: Option<&Pool>, now: Time) -> Vec<Neighbours> {
         match pool {
             Some(pool) if members.roster_len() > 0 => {
-                pool.ring_index(&self.rings, members.roster_len(), now).neighbours(of, members, now)
+                pool.ring_index(&self.rings, members.roster_len(), now).neighbours(node, members, now)
             }
-            _ => self.rings.search(of, members.iter(), now),
+            _ => self.rings.search(node, members.iter(), now),
         }
     }
 

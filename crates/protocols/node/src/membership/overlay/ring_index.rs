@@ -40,16 +40,16 @@ impl RingIndex {
         self.rings == *rings && self.roster == roster
     }
 
-    /// The neighbours of `of` on every ring at a time within the span.
-    pub(crate) fn neighbours(&self, of: NodeId, members: &Members, now: Time) -> Vec<Neighbours> {
-        let is_other = |member: NodeId| member != of && members.state(member).is_member();
+    /// The neighbours of `node` on every ring at a time within the span.
+    pub(crate) fn neighbours(&self, node: NodeId, members: &Members, now: Time) -> Vec<Neighbours> {
+        let is_other = |member: NodeId| member != node && members.state(member).is_member();
         // The position does not contain members outside the roster.
         let beyond = NodeId(self.roster as u32);
         let outside: Vec<NodeId> =
             members.known_from(beyond).map(|(member, _)| member).filter(|member| is_other(*member)).collect();
         let mut neighbours = Vec::with_capacity(self.by_ring.len());
         for (number, ring) in self.by_ring.iter().enumerate() {
-            let mine = self.rings.position(of, number, now);
+            let mine = self.rings.position(node, number, now);
             let mut search = Search::new(mine);
             let stands = |(_, member): &&(u64, NodeId)| is_other(*member) && !ring.has_moved(*member, now);
             let (before, after) =
@@ -90,7 +90,7 @@ mod tests {
         #[test]
         fn the_index_finds_the_same_neighbours_as_the_full_search(
             roster in 0u32..120,
-            said in proptest::collection::vec((0u32..140, 0u32..4), 0..60),
+            reported in proptest::collection::vec((0u32..140, 0u32..4), 0..60),
             rotate_ms in 1u64..100_000,
             partners in 2usize..10,
             times in proptest::collection::vec(0u64..1_000_000_000_000_000, 1..6),
@@ -100,7 +100,7 @@ mod tests {
             let warm = Arc::new(WarmBoot::new(contacts, Vec::new()));
             let mut membership = Members::new(true);
             membership.load(Arc::new(BootState::new(&warm)));
-            for (member, status) in said {
+            for (member, status) in reported {
                 let status = [Status::Alive, Status::Suspect, Status::Dead, Status::Left][status as usize];
                 membership.merge(NodeId(member), MemberState::alive(2).with(status));
             }
@@ -109,9 +109,9 @@ mod tests {
             let moves = times.iter().map(|&at| rings.next_move(NodeId(at as u32 % 140), 0, Time(at)));
             for now in moves.chain(times.iter().copied().map(Time)) {
                 let index = RingIndex::new(rings.clone(), roster as usize, rings.span_of(now));
-                for of in (0..140).map(NodeId) {
-                    let full = rings.search(of, membership.iter(), now);
-                    prop_assert_eq!(index.neighbours(of, &membership, now), full);
+                for node in (0..140).map(NodeId) {
+                    let full = rings.search(node, membership.iter(), now);
+                    prop_assert_eq!(index.neighbours(node, &membership, now), full);
                 }
             }
         }

@@ -45,13 +45,13 @@ impl Rings {
     /// The neighbours of `of` on every ring among `members`. Empty if there is no other member.
     pub(crate) fn search(
         &self,
-        of: NodeId,
+        node: NodeId,
         members: impl Iterator<Item = NodeId>,
         now: Time,
     ) -> Vec<Neighbours> {
         let mut searches: Vec<Search> =
-            (0..self.rings).map(|ring| Search::new(self.position(of, ring, now))).collect();
-        for member in members.filter(|member| *member != of) {
+            (0..self.rings).map(|ring| Search::new(self.position(node, ring, now))).collect();
+        for member in members.filter(|member| *member != node) {
             let phase = self.phase(member);
             for (ring, search) in searches.iter_mut().enumerate() {
                 search.look_at(self.place_at_phase(member, phase, ring, now), member);
@@ -60,16 +60,16 @@ impl Rings {
         searches.iter().filter_map(Search::found).collect()
     }
 
-    /// Whether `newcomer` is nearer to `of` on some ring than the known neighbours.
+    /// Whether `newcomer` is nearer to `node` on some ring than the known neighbours.
     pub(crate) fn comes_between(
         &self,
         newcomer: NodeId,
-        of: NodeId,
+        node: NodeId,
         known: &[Neighbours],
         now: Time,
     ) -> bool {
         known.iter().enumerate().any(|(ring, neighbours)| {
-            let me = self.position(of, ring, now);
+            let me = self.position(node, ring, now);
             let new = self.position(newcomer, ring, now).wrapping_sub(me);
             let successor = self.position(neighbours.successor, ring, now).wrapping_sub(me);
             let predecessor = self.position(neighbours.predecessor, ring, now).wrapping_sub(me);
@@ -193,7 +193,7 @@ mod tests {
                 rings.search(me, members(300), now).into_iter().map(move |found| [me, found.successor])
             });
             let zones_of = |link: [NodeId; 2]| link.map(|member| zones[member.index()]);
-            let across: Vec<_> = found.map(zones_of).filter(|[one, other]| one != other).collect();
+            let across: Vec<_> = found.map(zones_of).filter(|[left, right]| left != right).collect();
             // Two thirds of the links of 225 members on the first ring, and three links of each further ring.
             assert!((120..200).contains(&across.len()), "{}", across.len());
             assert_eq!(across.into_iter().collect::<BTreeSet<_>>().len(), 6, "in both directions");

@@ -135,8 +135,9 @@ impl LinkQueue {
             if links & !self.sent[at] == 0 {
                 dropped.push(self.waiting[at].member);
             } else {
-                (self.waiting[kept], self.numbers[kept], self.sent[kept]) =
-                    (self.waiting[at], self.numbers[at], self.sent[at]);
+                self.waiting[kept] = self.waiting[at];
+                self.numbers[kept] = self.numbers[at];
+                self.sent[kept] = self.sent[at];
                 kept += 1;
             }
         }

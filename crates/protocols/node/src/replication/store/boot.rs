@@ -37,7 +37,7 @@ impl BootState {
         let members = warm.roster.iter().map(|contact| state_hash(contact.id, alive));
         let lasts = warm
             .entries
-            .chunk_by(|one, next| one.dot.writer == next.dot.writer)
+            .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)
             .map(|log| version_hash(log[log.len() - 1].dot));
         let state_hash = lasts.fold(0, u64::wrapping_add);
         Self {

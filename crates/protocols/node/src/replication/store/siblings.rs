@@ -341,9 +341,9 @@ mod tests {
                 self.reported[node].extend(outcome.conflicts);
             }
             let standing = self.stores[node].standing(KEY);
-            for (at, one) in standing.iter().enumerate() {
-                for two in &standing[at + 1..] {
-                    assert!(self.reported[node].contains(&(*one, *two)), "both stand at {node}");
+            for (at, first) in standing.iter().enumerate() {
+                for second in &standing[at + 1..] {
+                    assert!(self.reported[node].contains(&(*first, *second)), "both stand at {node}");
                 }
             }
         }
@@ -360,18 +360,18 @@ mod tests {
             }
         }
 
-        fn are_concurrent(&self, one: Dot, two: Dot) -> bool {
-            !self.histories[&one].contains(&two) && !self.histories[&two].contains(&one)
+        fn are_concurrent(&self, first: Dot, second: Dot) -> bool {
+            !self.histories[&first].contains(&second) && !self.histories[&second].contains(&first)
         }
 
         /// Whether a reported pair represents this one.
-        fn is_reported(&self, one: Dot, two: Dot) -> bool {
-            let of = |dot: &Dot, other: Dot| self.histories[dot].contains(&other);
+        fn is_reported(&self, first: Dot, second: Dot) -> bool {
+            let has_seen = |dot: &Dot, other: Dot| self.histories[dot].contains(&other);
             let histories = &self.histories;
-            debug_assert!(histories.contains_key(&one));
+            debug_assert!(histories.contains_key(&first));
             self.reported.iter().flatten().any(|(left, right)| {
                 let stands =
-                    |left, right| of(left, one) && !of(right, one) && of(right, two) && !of(left, two);
+                    |left, right| has_seen(left, first) && !has_seen(right, first) && has_seen(right, second) && !has_seen(left, second);
                 stands(left, right) || stands(right, left)
             })
         }
@@ -388,14 +388,14 @@ mod tests {
             rotation in 0u32..5,
         ) {
             let mut model = Model::new();
-            for (one, two, writer, what, most) in steps {
+            for (node, peer, writer, what, most) in steps {
                 match what {
-                    0 | 1 => model.write(one, KEY, false),
-                    2 => model.write(one, KEY, true),
-                    3 => model.write(one, "own", false),
-                    4 => model.sweep(one),
-                    5 => (0..WRITERS).for_each(|writer| model.tell(one, two, writer, usize::MAX)),
-                    _ => model.tell(one, two, writer, most),
+                    0 | 1 => model.write(node, KEY, false),
+                    2 => model.write(node, KEY, true),
+                    3 => model.write(node, "own", false),
+                    4 => model.sweep(node),
+                    5 => (0..WRITERS).for_each(|writer| model.tell(node, peer, writer, usize::MAX)),
+                    _ => model.tell(node, peer, writer, most),
                 }
             }
             model.tell_all(rotation);
@@ -406,12 +406,12 @@ mod tests {
                 prop_assert_eq!(store.standing(KEY), &maximal[..]);
                 prop_assert_eq!(store.hash(), model.stores[0].hash());
             }
-            for (one, two) in model.reported.iter().flatten() {
-                prop_assert!(model.are_concurrent(*one, *two), "{one:?} and {two:?} are no conflict");
+            for (first, second) in model.reported.iter().flatten() {
+                prop_assert!(model.are_concurrent(*first, *second), "{first:?} and {second:?} are no conflict");
             }
-            for (at, one) in writes.iter().enumerate() {
-                for two in writes[at + 1..].iter().filter(|two| model.are_concurrent(*one, **two)) {
-                    prop_assert!(model.is_reported(*one, *two), "{one:?} and {two:?} were missed");
+            for (at, first) in writes.iter().enumerate() {
+                for second in writes[at + 1..].iter().filter(|second| model.are_concurrent(*first, **second)) {
+                    prop_assert!(model.is_reported(*first, *second), "{first:?} and {second:?} were missed");
                 }
             }
             prop_assert!(model.most_named < WRITERS as usize);
@@ -424,9 +424,9 @@ mod tests {
         model.write(0, KEY, false);
         model.write(1, KEY, true);
         model.tell(0, 1, 0, 1);
-        let one = Dot { writer: NodeId(0), counter: 1 };
-        let two = Dot { writer: NodeId(1), counter: 1 };
-        assert_eq!(model.stores[1].standing(KEY), [one, two]);
+        let first = Dot { writer: NodeId(0), counter: 1 };
+        let second = Dot { writer: NodeId(1), counter: 1 };
+        assert_eq!(model.stores[1].standing(KEY), [first, second]);
         assert!(model.stores[1].has(NodeId(1), KEY), "one side has a value");
         model.write(1, KEY, true);
         let resolved = Dot { writer: NodeId(1), counter: 2 };

@@ -25,7 +25,7 @@ impl Snapshot {
     /// Whether both began with the same warm boot.
     pub(crate) fn has_boot_of(&self, other: &Self) -> bool {
         match (&self.boot, &other.boot) {
-            (Some(one), Some(two)) => Arc::ptr_eq(&one.warm, &two.warm),
+            (Some(first), Some(second)) => Arc::ptr_eq(&first.warm, &second.warm),
             _ => false,
         }
     }
@@ -79,7 +79,7 @@ impl Snapshot {
         let changed = self.changed(first, end);
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.warm.logs(first, end));
         let shared = boot
-            .chunk_by(|one, next| one.dot.writer == next.dot.writer)
+            .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)
             .map(|log| (log[0].dot.writer, log))
             .filter(|(writer, _)| changed.binary_search_by_key(writer, |(changed, _)| *changed).is_err());
         merge(shared, changed.iter().map(|(writer, log)| (*writer, &log[..])))
@@ -92,14 +92,14 @@ impl Snapshot {
 
 /// Merges two sequences that ascend by writer. No writer is in both.
 fn merge<'a>(
-    one: impl Iterator<Item = (NodeId, &'a [Entry])>,
-    two: impl Iterator<Item = (NodeId, &'a [Entry])>,
+    first: impl Iterator<Item = (NodeId, &'a [Entry])>,
+    second: impl Iterator<Item = (NodeId, &'a [Entry])>,
 ) -> impl Iterator<Item = (NodeId, &'a [Entry])> {
-    let mut one = one.peekable();
-    let mut two = two.peekable();
-    std::iter::from_fn(move || match (one.peek(), two.peek()) {
-        (Some((left, _)), Some((right, _))) if left < right => one.next(),
-        (Some(_), None) => one.next(),
-        (_, _) => two.next(),
+    let mut first = first.peekable();
+    let mut second = second.peekable();
+    std::iter::from_fn(move || match (first.peek(), second.peek()) {
+        (Some((left, _)), Some((right, _))) if left < right => first.next(),
+        (Some(_), None) => first.next(),
+        (_, _) => second.next(),
     })
 }

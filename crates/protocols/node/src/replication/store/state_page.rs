@@ -73,7 +73,8 @@ impl Snapshot {
         for entry in self.logs(from.writer, to.writer).flat_map(|(_, log)| log) {
             if bytes >= CHUNK_BYTES {
                 pages.push(StatePage(Source::Shared { state: self.clone(), from, to: entry.dot }));
-                (from, bytes) = (entry.dot, 0);
+                from = entry.dot;
+                bytes = 0;
             }
             bytes += run_bytes_max(std::slice::from_ref(entry));
         }
@@ -99,7 +100,7 @@ impl StatePage {
                 Box::new(logs.map(|(_, log)| clipped(log, *from, *to)).filter(|run| !run.is_empty()))
             }
             Source::Read(entries) => {
-                Box::new(entries.chunk_by(|one, next| one.dot.writer == next.dot.writer))
+                Box::new(entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer))
             }
         }
     }
@@ -167,8 +168,8 @@ impl StatePage {
     pub(crate) fn squeezed(
         &self,
         names: Names,
-        of_page: impl FnOnce(Self) -> usize,
-        of_log: impl Fn(&[Entry]) -> usize,
+        squeeze_page: impl FnOnce(Self) -> usize,
+        squeeze_log: impl Fn(&[Entry]) -> usize,
     ) -> Option<usize> {
         let boot = self.boot()?;
         let unchanged = self.boot_page()?;
@@ -180,17 +181,17 @@ impl StatePage {
         let mut change = 0;
         for (old, log) in self.replaced() {
             bytes += log.bytes();
-            squeezed += log.squeezed(&of_log);
+            squeezed += log.squeezed(&squeeze_log);
             change += newcomer_bytes(old, names, log.writer()) as isize
-                - boot.squeezed_log(log.writer(), &of_log) as isize;
+                - boot.squeezed_log(log.writer(), &squeeze_log) as isize;
         }
-        let of_boot =
-            *unchanged.squeezed.get_or_init(|| of_page(self.over(Snapshot::from_boot(Arc::clone(boot)))));
+        let boot_bytes =
+            *unchanged.squeezed.get_or_init(|| squeeze_page(self.over(Snapshot::from_boot(Arc::clone(boot)))));
         if bytes <= unchanged.bytes / 4 {
-            return (of_boot + squeezed).checked_add_signed(change);
+            return (boot_bytes + squeezed).checked_add_signed(change);
         }
-        let is_random = hardly_compresses(unchanged.bytes, of_boot) && hardly_compresses(bytes, squeezed);
-        let saved = unchanged.bytes.saturating_sub(of_boot) * KEPT_SAVINGS_PERCENT / 100;
+        let is_random = hardly_compresses(unchanged.bytes, boot_bytes) && hardly_compresses(bytes, squeezed);
+        let saved = unchanged.bytes.saturating_sub(boot_bytes) * KEPT_SAVINGS_PERCENT / 100;
         is_random.then(|| self.bytes(names).saturating_sub(saved))
     }
 
@@ -230,7 +231,7 @@ impl BootPage {
     pub(crate) fn all(warm: &WarmBoot) -> Vec<Self> {
         let roster = u32::try_from(warm.roster.len()).unwrap_or(u32::MAX);
         let mut pages = vec![Self { roster, ..Self::without_boot() }];
-        for log in warm.entries.chunk_by(|one, next| one.dot.writer == next.dot.writer) {
+        for log in warm.entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             let writer = log[0].dot.writer;
             let last = pages.last_mut().expect("the list begins with one page");
             if last.bytes_max >= CHUNK_BYTES {

@@ -141,7 +141,7 @@ pub(crate) struct BootVersions {
 
 impl BootVersions {
     pub(crate) fn from_warm_boot(warm: &WarmBoot) -> Self {
-        let logs = warm.entries.chunk_by(|one, next| one.dot.writer == next.dot.writer);
+        let logs = warm.entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer);
         let versions: Vec<_> =
             logs.map(|log| log[log.len() - 1].dot).map(|dot| (dot.writer, dot.counter)).collect();
         let roster = u32::try_from(warm.roster.len()).unwrap_or(u32::MAX);
@@ -206,7 +206,7 @@ mod tests {
         let mut store = NodeStore::default();
         store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
         let mut random = generator(5);
-        let mut all_said = 0;
+        let mut all_estimated = 0;
         let mut all_written = 0;
         for writes in 0..6_000 {
             let names = Names::Roster(2_000);
@@ -215,17 +215,18 @@ mod tests {
             let body = Body::Digest(Digest { first: 0, end: u32::MAX, versions });
             let message = Message { names, compression, body };
             if writes % 37 == 0 {
-                let said = message.sizes();
+                let estimated = message.sizes();
                 let written = message.encode(&mut Vec::new());
-                assert_eq!(said.payload, written.payload);
-                let off = said.compressed.abs_diff(written.compressed);
-                assert!(off <= 8 + written.compressed / 5, "{said:?} {written:?} after {writes}");
-                (all_said, all_written) = (all_said + said.compressed, all_written + written.compressed);
+                assert_eq!(estimated.payload, written.payload);
+                let off = estimated.compressed.abs_diff(written.compressed);
+                assert!(off <= 8 + written.compressed / 5, "{estimated:?} {written:?} after {writes}");
+                all_estimated = all_estimated + estimated.compressed;
+                all_written = all_written + written.compressed;
             }
             let writer = random.random_range(0..2_000);
             let next = store.version(NodeId(writer)) + 1;
             assert_eq!(store.apply(&[entry(writer, next)]), [true]);
         }
-        assert!(all_said.abs_diff(all_written) <= all_written / 50, "{all_said} {all_written}");
+        assert!(all_estimated.abs_diff(all_written) <= all_written / 50, "{all_estimated} {all_written}");
     }
 }

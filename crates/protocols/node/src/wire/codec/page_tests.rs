@@ -62,7 +62,7 @@ fn bytes(hexadecimal: &str) -> Vec<u8> {
 #[test]
 fn the_examples_are_what_is_written() {
     let check = Check { members: 0x1234, state: 0xff00 };
-    let one = |counter| Entry {
+    let entry = |counter| Entry {
         dot: Dot { writer: NodeId(1), counter },
         key: Arc::from("key"),
         value: Arc::from(*b"one"),
@@ -98,14 +98,14 @@ fn the_examples_are_what_is_written() {
         },
         Body::AskDigest,
         Body::Digest(Digest { first: 2, end: u32::MAX, versions: versions.into() }),
-        Body::Delta { complete: true, entries: vec![one(1)] },
-        Body::FullState(vec![one(1)].into()),
+        Body::Delta { complete: true, entries: vec![entry(1)] },
+        Body::FullState(vec![entry(1)].into()),
         Body::Pull { salt: 9, check },
-        Body::Rumors(vec![one(9)]),
+        Body::Rumors(vec![entry(9)]),
         Body::Rumors(vec![Entry {
             value: Arc::from([]),
             tag: Tag::new(true, vec![Dot { writer: NodeId(2), counter: 4 }]),
-            ..one(9)
+            ..entry(9)
         }]),
         Body::Nack { seq: 1 },
         Body::Want { eager: true, after: vec![(NodeId(2), 8), (NodeId(40), 1)] },
@@ -114,21 +114,21 @@ fn the_examples_are_what_is_written() {
         Body::Prune,
         Body::Election(ElectionMessage {
             candidacy: Candidacy { term: 3, epoch: 7, by: NodeId(2) },
-            said: ElectionBody::Wave { electorate: 100 },
+            content: ElectionBody::Wave { electorate: 100 },
         }),
         Body::Election(ElectionMessage {
             candidacy: Candidacy { term: 3, epoch: 7, by: NodeId(2) },
-            said: ElectionBody::Echo(Votes { count: 60, term: 3 }),
+            content: ElectionBody::Echo(Votes { count: 60, term: 3 }),
         }),
         Body::Proposal(Proposal {
             slot: 5,
             ballot: Ballot { number: 2, by: NodeId(1) },
-            said: ProposalBody::Accept { generations: 0, value: Arc::from(*b"one") },
+            content: ProposalBody::Accept { generations: 0, value: Arc::from(*b"one") },
         }),
         Body::Proposal(Proposal {
             slot: 5,
             ballot: Ballot { number: 2, by: NodeId(1) },
-            said: ProposalBody::Echo {
+            content: ProposalBody::Echo {
                 accept: false,
                 tally: Promises {
                     count: 60,

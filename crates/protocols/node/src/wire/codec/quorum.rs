@@ -22,7 +22,7 @@ impl<S: Sink> Writer<'_, S> {
         self.number(term);
         self.number(epoch);
         // The lowest bit distinguishes the two.
-        match election.said {
+        match election.content {
             ElectionBody::Wave { electorate } => self.number(u64::from(electorate) << 1),
             ElectionBody::Echo(votes) => {
                 self.number(u64::from(votes.count) << 1 | 1);
@@ -34,7 +34,7 @@ impl<S: Sink> Writer<'_, S> {
     pub(super) fn proposal(&mut self, proposal: &Proposal) {
         self.number(proposal.slot);
         self.ballot(proposal.ballot);
-        match &proposal.said {
+        match &proposal.content {
             ProposalBody::Prepare { electorate, generations } => {
                 self.number(PREPARE);
                 self.number(u64::from(*electorate));
@@ -71,18 +71,18 @@ pub(super) fn election(reader: &mut Reader<'_>) -> Result<ElectionMessage, Decod
     let by = name(reader)?;
     let candidacy = Candidacy { term: reader.varint()?, epoch: reader.varint()?, by };
     let number = reader.varint()?;
-    let metric = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
-    let said = match number & 1 {
-        0 => ElectionBody::Wave { electorate: metric },
-        _ => ElectionBody::Echo(Votes { count: metric, term: reader.varint()? }),
+    let count = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
+    let content = match number & 1 {
+        0 => ElectionBody::Wave { electorate: count },
+        _ => ElectionBody::Echo(Votes { count, term: reader.varint()? }),
     };
-    Ok(ElectionMessage { candidacy, said })
+    Ok(ElectionMessage { candidacy, content })
 }
 
 pub(super) fn proposal(reader: &mut Reader<'_>) -> Result<Proposal, DecodeError> {
     let slot = reader.varint()?;
     let ballot = ballot(reader)?;
-    let said = match reader.varint()? {
+    let content = match reader.varint()? {
         PREPARE => {
             ProposalBody::Prepare { electorate: reader.varint_u32()?, generations: reader.varint_u32()? }
         }
@@ -99,7 +99,7 @@ pub(super) fn proposal(reader: &mut Reader<'_>) -> Result<Proposal, DecodeError>
         SETTLED => ProposalBody::Settled(value(reader)?),
         other => return Err(DecodeError::Tag(u8::try_from(other).unwrap_or(u8::MAX))),
     };
-    Ok(Proposal { slot, ballot, said })
+    Ok(Proposal { slot, ballot, content })
 }
 
 fn ballot(reader: &mut Reader<'_>) -> Result<Ballot, DecodeError> {
@@ -140,7 +140,7 @@ mod tests {
             any::<(u32, u64)>().prop_map(|(count, term)| ElectionBody::Echo(Votes { count, term })),
         ];
         let tally = (any::<(bool, u32, u64)>(), proptest::option::of((ballots(), values())));
-        let said = prop_oneof![
+        let content = prop_oneof![
             any::<(u32, u32)>()
                 .prop_map(|(electorate, generations)| ProposalBody::Prepare { electorate, generations }),
             (any::<u32>(), values())
@@ -153,11 +153,11 @@ mod tests {
         ];
         prop_oneof![
             (candidacy, election_said)
-                .prop_map(|(candidacy, said)| Body::Election(ElectionMessage { candidacy, said })),
-            (any::<u64>(), ballots(), said).prop_map(|(slot, ballot, said)| Body::Proposal(Proposal {
+                .prop_map(|(candidacy, content)| Body::Election(ElectionMessage { candidacy, content })),
+            (any::<u64>(), ballots(), content).prop_map(|(slot, ballot, content)| Body::Proposal(Proposal {
                 slot,
                 ballot,
-                said
+                content
             })),
         ]
     }
@@ -178,7 +178,7 @@ mod tests {
         // One wave per second for 4.5 hours, in a cluster of 10,000 nodes.
         let candidacy = Candidacy { term: 100, epoch: 16_383, by: NodeId(9_999) };
         let body =
-            Body::Election(ElectionMessage { candidacy, said: ElectionBody::Wave { electorate: 8_000 } });
+            Body::Election(ElectionMessage { candidacy, content: ElectionBody::Wave { electorate: 8_000 } });
         let message = Message { names: Names::Roster(10_000), compression: Compression::None, body };
         assert_eq!(message.sizes().payload, 8);
     }
@@ -186,8 +186,8 @@ mod tests {
     #[test]
     fn a_value_over_its_limit_is_refused() {
         let value = Arc::from(vec![0; MAX_PROPOSAL_BYTES + 1]);
-        let said = ProposalBody::Settled(value);
-        let body = Body::Proposal(Proposal { slot: 1, ballot: Ballot::default(), said });
+        let content = ProposalBody::Settled(value);
+        let body = Body::Proposal(Proposal { slot: 1, ballot: Ballot::default(), content });
         let mut bytes = Vec::new();
         Message { names: Names::Full, compression: Compression::None, body }.encode(&mut bytes);
         assert_eq!(Message::decode(&bytes), Err(DecodeError::TooLong));

@@ -37,8 +37,7 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::NACK => Body::Nack { seq: seq(&mut reader)? },
         kind::UPDATES => Body::Updates(updates(&mut reader)?),
         kind::HELLO => {
-            let hashes = [reader.array()?, reader.array()?, reader.array()?];
-            let [roster, members, state] = hashes.map(u64::from_le_bytes);
+            let roster = u64::from_le_bytes(reader.array()?);let members = u64::from_le_bytes(reader.array()?);let state = u64::from_le_bytes(reader.array()?);
             let number = reader.varint()?;
             let generation = u32::try_from(number >> 2).map_err(|_| DecodeError::Range)?;
             let settled = if reader.remaining() > 0 { u64::from_le_bytes(reader.array()?) } else { 0 };
@@ -99,13 +98,13 @@ fn updates(reader: &mut Reader<'_>) -> Result<Vec<Update>, DecodeError> {
     let mut updates = Vec::new();
     while reader.remaining() > 0 {
         let member = name(reader)?;
-        let said = reader.varint()?;
-        let state = MemberState::from_wire(u32::try_from(said >> 2).map_err(|_| DecodeError::Range)?);
+        let bits = reader.varint()?;
+        let state = MemberState::from_wire(u32::try_from(bits >> 2).map_err(|_| DecodeError::Range)?);
         if state.status() == Status::Unknown {
             return Err(DecodeError::Range);
         }
-        let accuser = if said & 2 == 2 { Some(name(reader)?) } else { None };
-        let address = if said & 1 == 1 { Some(reader.address()?) } else { None };
+        let accuser = if bits & 2 == 2 { Some(name(reader)?) } else { None };
+        let address = if bits & 1 == 1 { Some(reader.address()?) } else { None };
         at_most(MEMBERS_PER_MESSAGE, updates.len() + 1)?;
         updates.push(Update { member, state, accuser, address });
     }

@@ -141,8 +141,8 @@ mod tests {
             any::<([u8; 16], u16)>().prop_map(|address| Some(address.into())),
         ];
         let accuser = proptest::option::of((0u32..300).prop_map(NodeId));
-        let update = (0u32..300, 1u32..5000, accuser, address).prop_map(|said| {
-            let (member, state, accuser, address) = said;
+        let update = (0u32..300, 1u32..5000, accuser, address).prop_map(|parts| {
+            let (member, state, accuser, address) = parts;
             let state = MemberState::alive(state).with(Status::Suspect);
             Update { member: NodeId(member), state, accuser, address }
         });
@@ -275,10 +275,10 @@ mod tests {
     /// The greatest relative error of the estimate over all pages.
     fn worst(state: &Snapshot, names: Names) -> f64 {
         let off = |message: &Message| {
-            let said = message.sizes();
+            let estimated = message.sizes();
             let written = message.encode(&mut Vec::new());
-            assert_eq!(said.payload, written.payload);
-            (said.compressed as f64 - written.compressed as f64).abs() / written.compressed as f64
+            assert_eq!(estimated.payload, written.payload);
+            (estimated.compressed as f64 - written.compressed as f64).abs() / written.compressed as f64
         };
         messages(state, names).iter().map(off).fold(0.0, f64::max)
     }
@@ -326,13 +326,13 @@ mod tests {
             let compression = if zstd { Compression::Zstd } else { Compression::None };
             let single = matches!(&body, Body::Delta { entries, .. } if entries.len() == 1);
             let message = Message { names, compression, body };
-            let said = message.sizes();
+            let estimated = message.sizes();
             let written = message.encode(&mut Vec::new());
-            prop_assert_eq!(said.payload, written.payload);
+            prop_assert_eq!(estimated.payload, written.payload);
             if single {
-                prop_assert!(said.compressed.abs_diff(written.compressed) <= 30, "{said:?} {written:?}");
+                prop_assert!(estimated.compressed.abs_diff(written.compressed) <= 30, "{estimated:?} {written:?}");
             } else {
-                prop_assert_eq!(said.compressed, written.compressed);
+                prop_assert_eq!(estimated.compressed, written.compressed);
             }
         }
 

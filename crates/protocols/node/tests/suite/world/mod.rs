@@ -128,8 +128,8 @@ impl World {
     /// Ends a node. Others notice only its silence.
     pub(crate) fn crash(&mut self, victim: NodeId) {
         self.nodes[victim.index()] = None;
-        self.links.retain(|(one, two)| *one != victim && *two != victim);
-        self.pins.retain(|(one, _)| *one != victim);
+        self.links.retain(|(left, right)| *left != victim && *right != victim);
+        self.pins.retain(|(left, _)| *left != victim);
     }
 
     /// Restarts a crashed node, which joins through `seed`. Its old connections end immediately.
@@ -143,17 +143,17 @@ impl World {
 
     /// Cuts the direction from each of `from` to each of `to`.
     pub(crate) fn cut(&mut self, from: &[NodeId], to: &[NodeId]) {
-        for &one in from {
-            self.cut.extend(to.iter().map(|&two| (one, two)));
+        for &left in from {
+            self.cut.extend(to.iter().map(|&right| (left, right)));
         }
     }
 
     /// Opens all directions. Waiting stream data arrives.
     pub(crate) fn heal(&mut self) {
         self.cut.clear();
-        for (from, to, said) in std::mem::take(&mut self.held) {
+        for (from, to, body) in std::mem::take(&mut self.held) {
             if self.links.contains(&(from.min(to), from.max(to))) {
-                self.post(to, DELAY, Parcel::Message(from, said));
+                self.post(to, DELAY, Parcel::Message(from, body));
             }
         }
     }
@@ -168,14 +168,14 @@ impl World {
     /// The waiting messages continue.
     pub(crate) fn unblock(&mut self, node: NodeId) {
         let waited = self.blocked.remove(&node).expect("it was blocked");
-        for (_, to, said) in waited.iter().filter(|(sent, ..)| *sent).cloned() {
-            self.post(to, DELAY, Parcel::Message(node, said));
+        for (_, to, body) in waited.iter().filter(|(sent, ..)| *sent).cloned() {
+            self.post(to, DELAY, Parcel::Message(node, body));
         }
         let now = self.now;
         self.nodes[node.index()].as_mut().expect("it lives").handle_blocked(now, false);
         self.drain(node);
-        for (_, from, said) in waited.into_iter().filter(|(sent, ..)| !sent) {
-            self.deliver(node, Parcel::Message(from, said));
+        for (_, from, body) in waited.into_iter().filter(|(sent, ..)| !sent) {
+            self.deliver(node, Parcel::Message(from, body));
             self.drain(node);
         }
     }
@@ -190,10 +190,10 @@ impl World {
     }
 
     /// A connection ends, as after a long silence. Both ends notice.
-    pub(crate) fn disconnect(&mut self, one: NodeId, two: NodeId) {
-        if self.links.remove(&(one.min(two), one.max(two))) {
-            self.tell(one, two, LinkEvent::Down);
-            self.tell(two, one, LinkEvent::Down);
+    pub(crate) fn disconnect(&mut self, left: NodeId, right: NodeId) {
+        if self.links.remove(&(left.min(right), left.max(right))) {
+            self.tell(left, right, LinkEvent::Down);
+            self.tell(right, left, LinkEvent::Down);
         }
     }
 
@@ -241,7 +241,8 @@ impl World {
                 let written = message.encode(&mut bytes);
                 assert_eq!(message.sizes().payload, written.payload);
                 let (messages, payload) = self.bytes.entry(*cause).or_default();
-                (*messages, *payload) = (*messages + 1, *payload + written.payload);
+                *messages = *messages + 1;
+                *payload = *payload + written.payload;
                 bytes
             }
             other => format!("{other:?}").into_bytes(),
@@ -275,7 +276,7 @@ impl World {
         if let Body::Delta { entries, .. } | Body::Rumors(entries) = &message.body {
             self.values += entries.len();
         }
-        let said = if self.typed {
+        let body = if self.typed {
             Err(message)
         } else {
             let mut bytes = Vec::new();
@@ -283,14 +284,14 @@ impl World {
             Ok(bytes)
         };
         if let Some(waiting) = self.blocked.get_mut(&from) {
-            waiting.push((true, to, said));
+            waiting.push((true, to, body));
             return;
         }
         match channel {
-            Channel::Stream if self.cut.contains(&(from, to)) => self.held.push((from, to, said)),
+            Channel::Stream if self.cut.contains(&(from, to)) => self.held.push((from, to, body)),
             Channel::Datagram if self.cut.contains(&(from, to)) => {}
             Channel::Datagram if self.loss > 0.0 && self.random.random_bool(self.loss) => {}
-            _ => self.post(to, DELAY, Parcel::Message(from, said)),
+            _ => self.post(to, DELAY, Parcel::Message(from, body)),
         }
     }
 
@@ -337,12 +338,12 @@ impl World {
                     self.connect(to, peer);
                 }
             }
-            Parcel::Message(from, said) => {
+            Parcel::Message(from, body) => {
                 if let Some(waiting) = self.blocked.get_mut(&to) {
-                    waiting.push((false, from, said));
+                    waiting.push((false, from, body));
                     return;
                 }
-                let message = said
+                let message = body
                     .map_or_else(|message| message, |bytes| Message::decode(&bytes).expect("it was encoded"));
                 node.handle_message(now, from, message);
             }

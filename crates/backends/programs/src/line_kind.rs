@@ -1,6 +1,6 @@
 /// The meaning of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Says {
+pub(crate) enum LineKind {
     Ready,
     Identity,
     Alive,
@@ -15,7 +15,7 @@ pub(crate) enum Says {
     Refused,
 }
 
-impl Says {
+impl LineKind {
     /// The recipe's key for this pattern.
     pub(crate) const fn key(self) -> &'static str {
         match self {
