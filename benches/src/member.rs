@@ -1,4 +1,4 @@
-use std::{net::Ipv4Addr, collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use rumormill_node::{Body, Compression, Config, Hello, Message, Names, Node};
 use rumormill_protocol::{
@@ -128,7 +128,8 @@ impl BenchNode {
 }
 
 fn contact(number: u32) -> Contact {
-    let ip = Ipv4Addr::from(10 << 24 | number & 0xffff); Contact { id: NodeId(number), address: (ip, 7_946).into() }
+    let ip = Ipv4Addr::from(10 << 24 | number & 0xffff);
+    Contact { id: NodeId(number), address: (ip, 7_946).into() }
 }
 
 #[cfg(test)]

@@ -59,25 +59,41 @@ fn without(node: NodeId, enough: usize, hit: usize) -> String {
 }
 
 /// The steps of a fault in a story.
-struct FaultSentences { begin: String,
-/// Empty if the story tells the end anyway.
-end: String }
+struct FaultSentences {
+    begin: String,
+    /// Empty if the story tells the end anyway.
+    end: String,
+}
 
 /// The begin and the end of a fault that hits a node and others.
 fn sentences(fault: &PlannedFault, node: NodeId, others: usize) -> FaultSentences {
-if let Some((node, others)) = smaller_side(fault) { return FaultSentences { begin: format!("{node} cannot reach {others} others any more"), end: format!("{node} reaches all others again") }; }
-let FaultWords { begins, ends, .. } = fault.kind.words();
-FaultSentences { begin: sentence(node, others, begins.one, begins.many), end: ends.map_or_else(String::new, |verb| sentence(node, others, verb.one, verb.many)) }
+    if let Some((node, others)) = smaller_side(fault) {
+        return FaultSentences {
+            begin: format!("{node} cannot reach {others} others any more"),
+            end: format!("{node} reaches all others again"),
+        };
+    }
+    let FaultWords { begins, ends, .. } = fault.kind.words();
+    FaultSentences {
+        begin: sentence(node, others, begins.one, begins.many),
+        end: ends.map_or_else(String::new, |verb| sentence(node, others, verb.one, verb.many)),
+    }
 }
 
 /// A node and this number of others, with the fitting form of a verb.
 fn sentence(node: NodeId, others: usize, singular: &str, plural: &str) -> String {
-match others { 0 => format!("{node} {singular}"), 1 => format!("{node} and another node {plural}"), _ => format!("{node} and {others} other nodes {plural}") } }
+    match others {
+        0 => format!("{node} {singular}"),
+        1 => format!("{node} and another node {plural}"),
+        _ => format!("{node} and {others} other nodes {plural}"),
+    }
+}
 
 /// The only node of one side of a partition between two groups, and the size of the other side.
 fn smaller_side(fault: &PlannedFault) -> Option<(NodeId, usize)> {
     let side = fault.apart.as_ref().filter(|_| fault.kind == FaultKind::Partition)?;
-    let (inside, outside): (Vec<NodeId>, Vec<NodeId>) = fault.nodes.iter().partition(|node| side.contains(node));
+    let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
+        fault.nodes.iter().partition(|node| side.contains(node));
     match (&inside[..], &outside[..]) {
         ([node], others) | (others, [node]) => Some((*node, others.len())),
         _ => None,

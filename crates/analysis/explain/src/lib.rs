@@ -17,7 +17,7 @@ mod writes;
 use std::{sync::Arc, time::Duration};
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
-use rumormill_metrics::{VariantResult, Anomaly, AnomalyKind};
+use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::NodeId;
 use web_time::Instant;
 

@@ -185,7 +185,12 @@ pub(crate) fn tell_start(steps: &mut Steps, seen: &Seen, start: &NodeStart) {
 
 /// Tells if a node had stopped sending before a time.
 fn tell_gap(steps: &mut Steps, seen: &Seen, node: NodeId, until: Time) {
-    let all: Vec<Time> = seen.transfers.iter().filter(|transfer| transfer.from == node).map(|transfer| transfer.sent).collect();
+    let all: Vec<Time> = seen
+        .transfers
+        .iter()
+        .filter(|transfer| transfer.from == node)
+        .map(|transfer| transfer.sent)
+        .collect();
     let sent = &all[..all.partition_point(|sent| *sent <= until)];
     let &[first, .., last] = sent else { return };
     let usual = (last - first) / sent.len() as u32;
@@ -210,7 +215,11 @@ fn tell_slowdown(steps: &mut Steps, seen: &Seen, node: NodeId) {
     let begins = seen.time_of(begins);
     let ends = seen.time_of(ends);
     let rate = |span: Range<Time>| {
-        let sent = seen.transfers.iter().filter(|transfer| transfer.from == node && span.contains(&transfer.sent)).count();
+        let sent = seen
+            .transfers
+            .iter()
+            .filter(|transfer| transfer.from == node && span.contains(&transfer.sent))
+            .count();
         sent as f64 / (span.end - span.start).as_secs_f64()
     };
     let first = seen.transfers.first().map_or(begins, |transfer| transfer.sent);
@@ -272,8 +281,10 @@ fn tell_deaf(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly, since: Time) {
     let mut deaf = BTreeSet::new();
     let mut messages = 0;
     let mut all = "";
-    for message in seen.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since) {
-        let Some(arrives) = message.arrives else { continue }; let to = message.to;
+    for message in seen.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since)
+    {
+        let Some(arrives) = message.arrives else { continue };
+        let to = message.to;
         messages += 1;
         let (singular, plural) = match seen.opinion(to, member, seen.end) {
             Some(last) if is_bad(last.event) => ("still considers it dead", "still consider it dead"),

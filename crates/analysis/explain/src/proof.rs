@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_harness::{Change, Error, Interrupted, TimedEvent, Transfer, Variant};
-use rumormill_metrics::{VariantResult, Anomaly, AnomalyKind};
+use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{NodeId, Time};
 use web_time::Instant;
 
@@ -149,8 +149,11 @@ impl CauseSearch<'_> {
 
     /// Messages that matter. If faults matter, these are only messages that they disturb.
     fn messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
-        let all =
-            self.seen.transfers.iter().filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent));
+        let all = self
+            .seen
+            .transfers
+            .iter()
+            .filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent));
         let (by_fault, by_chance): (Vec<Transfer>, Vec<Transfer>) =
             all.partition(|transfer| faults.iter().any(|fault| self.disturbs(fault, transfer)));
         let lost = if by_fault.is_empty() { by_chance } else { by_fault };
@@ -199,7 +202,8 @@ impl CauseSearch<'_> {
     ) -> Result<Vec<T>, Error> {
         let harmless: Vec<_> = all.iter().filter(|candidate| !important.contains(candidate)).collect();
         for other in harmless.iter().step_by(harmless.len().div_ceil(HARMLESS).max(1)) {
-            important = self.trials.preventing(important, |candidate| [change(candidate), change(other)].concat())?;
+            important =
+                self.trials.preventing(important, |candidate| [change(candidate), change(other)].concat())?;
         }
         self.trials.confirmed(important, change)
     }
@@ -208,7 +212,9 @@ impl CauseSearch<'_> {
     fn pairs(&mut self, lost: &[Transfer]) -> Result<Vec<ProvenCause>, Error> {
         let mut pairs = BTreeMap::new();
         for transfer in lost {
-            pairs.entry([transfer.from.min(transfer.to), transfer.from.max(transfer.to)]).or_insert(transfer.sent);
+            pairs
+                .entry([transfer.from.min(transfer.to), transfer.from.max(transfer.to)])
+                .or_insert(transfer.sent);
         }
         let mut pairs: Vec<_> = pairs.into_iter().collect();
         pairs.sort_by_key(|(pair, _)| pair.iter().filter(|node| !self.is_named(**node)).count());
@@ -315,9 +321,14 @@ impl CauseSearch<'_> {
 
     /// Losses of single messages between the first fault and the anomaly. If possible, nodes sent them that the anomaly does not name.
     fn others(&self) -> Vec<Change> {
-        let all =
-            self.seen.transfers.iter().filter(|transfer| transfer.arrives.is_some() && self.span.contains(&transfer.sent));
-        let named = |transfer: &Transfer| [transfer.from, transfer.to].iter().filter(|node| self.is_named(**node)).count();
+        let all = self
+            .seen
+            .transfers
+            .iter()
+            .filter(|transfer| transfer.arrives.is_some() && self.span.contains(&transfer.sent));
+        let named = |transfer: &Transfer| {
+            [transfer.from, transfer.to].iter().filter(|node| self.is_named(**node)).count()
+        };
         let least = all.clone().map(named).min();
         let others: Vec<_> = all.filter(|transfer| Some(named(transfer)) == least).collect();
         // Losses at the same time would change the same things.
@@ -346,5 +357,10 @@ const fn without(number: usize, spares: Option<NodeId>) -> Change {
 
 /// A message arrives, or it is lost.
 fn packet(transfer: &Transfer, arrive: bool) -> Change {
-    Change::Packets { from: transfer.from, to: transfer.to, sent: transfer.sent..Time(transfer.sent.0 + 1), arrive }
+    Change::Packets {
+        from: transfer.from,
+        to: transfer.to,
+        sent: transfer.sent..Time(transfer.sent.0 + 1),
+        arrive,
+    }
 }

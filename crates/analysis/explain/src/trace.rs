@@ -191,7 +191,10 @@ impl Observer for Trace {
         let mut recorded = self.lock();
         recorded.now = now;
         cluster.drain_transfers(&mut |transfer| {
-            if transfer.arrives.is_none() || self.followed.contains(transfer.from) || self.followed.contains(transfer.to) {
+            if transfer.arrives.is_none()
+                || self.followed.contains(transfer.from)
+                || self.followed.contains(transfer.to)
+            {
                 recorded.transfers.push(transfer);
             }
         });

@@ -17,15 +17,17 @@ pub(crate) struct Trouble<'a> {
     at_us: i64,
     /// How many earlier writes the writer makes at the same time.
     place: usize,
-    reached: Reach }
+    reached: Reach,
+}
 
 /// How far a write has spread.
 #[derive(Clone, Copy, Default)]
 struct Reach {
-/// The number of nodes that got it.
-nodes: usize,
-/// How long the last one waited for it.
-took: Option<Duration> }
+    /// The number of nodes that got it.
+    nodes: usize,
+    /// How long the last one waited for it.
+    took: Option<Duration>,
+}
 
 impl<'a> Trouble<'a> {
     pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a Seen) -> Self {
@@ -57,13 +59,17 @@ impl<'a> Trouble<'a> {
         let node = NodeId(node);
         let first = NodeId(first);
         let has = |kind, node: Option<NodeId>| {
-            metrics.anomalies.iter().any(|anomaly| anomaly.kind == kind && node.is_none_or(|node| anomaly.node == node.0))
+            metrics
+                .anomalies
+                .iter()
+                .any(|anomaly| anomaly.kind == kind && node.is_none_or(|node| anomaly.node == node.0))
         };
         // In a silent cluster, nothing else can go wrong.
         let is_prevented = match kind {
             AnomalyKind::Silence => true,
             AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown => {
-                let mut starts = seen.starts.iter().filter(|start| start.node == node && start.at > seen.measured);
+                let mut starts =
+                    seen.starts.iter().filter(|start| start.node == node && start.at > seen.measured);
                 starts.any(|start| matches!(start.kind, StartKind::Joins(_))) && !has(kind, Some(node))
             }
             AnomalyKind::RestartMissing => {
@@ -104,8 +110,9 @@ impl<'a> Trouble<'a> {
         // With several faults, each can have its own consequences.
         let faults = if self.seen.faults.len() > 1 { &self.seen.faults[..] } else { &[] };
         let is_like = |left: u32, right: u32| {
-            
-            faults.iter().all(|fault| fault.nodes.contains(&NodeId(left)) == fault.nodes.contains(&NodeId(right)))
+            faults
+                .iter()
+                .all(|fault| fault.nodes.contains(&NodeId(left)) == fault.nodes.contains(&NodeId(right)))
         };
         metrics.anomalies.iter().any(|other| {
             let is_same_kind = other.kind == kind || other.kind.is_death() && kind.is_death();

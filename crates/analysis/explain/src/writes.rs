@@ -149,8 +149,9 @@ fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], nu
     let mut level = vec![writer];
     while !level.is_empty() {
         let children_of = |node: NodeId| {
-            let forwarded =
-                arrivals.iter().filter(move |event| event.delivery.is_some_and(|delivery| delivery.from == node));
+            let forwarded = arrivals
+                .iter()
+                .filter(move |event| event.delivery.is_some_and(|delivery| delivery.from == node));
             forwarded.map(|event| event.node).collect::<Vec<_>>()
         };
         let branches: Vec<(NodeId, Vec<NodeId>)> =

@@ -19,8 +19,7 @@ pub(crate) fn command(gate: &Gate, found: &[Growth], old: &Version, new: &Versio
     if worse.all(|growth| growth.metric.unit == Unit::Rate) {
         return format!("{program} diff {} {}", home.join(old.name).display(), home.join(new.name).display());
     }
-    let library =
-        gate.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
+    let library = gate.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
     let run = |number| home.join(new.name).join(directory(number)).display().to_string();
     let slowest = || Some((1, slowest(found, new.runs.first()?)?));
     match new_mistake(&old.runs, &new.runs).or_else(slowest) {
@@ -45,7 +44,8 @@ fn new_mistake(old: &[RunResult], new: &[RunResult]) -> Option<(usize, String)> 
         .iter()
         .enumerate()
         .flat_map(|(run, result)| anomalies(result).into_iter().map(move |anomaly| (run, anomaly)));
-    let (run, worst) = all.filter(|(_, anomaly)| !known.contains(&anomaly.kind)).min_by_key(|(_, anomaly)| anomaly.kind)?;
+    let (run, worst) =
+        all.filter(|(_, anomaly)| !known.contains(&anomaly.kind)).min_by_key(|(_, anomaly)| anomaly.kind)?;
     let subject = match worst.write {
         Some(write) => format!("--write {write}"),
         None => format!("--node {}", worst.node),
@@ -56,7 +56,8 @@ fn new_mistake(old: &[RunResult], new: &[RunResult]) -> Option<(usize, String)> 
 /// The crash that was noticed last, or the write that took longest.
 fn slowest(found: &[Growth], run: &RunResult) -> Option<String> {
     let variant = run.variants.first()?;
-    let mut worse = found.iter().filter(|growth| growth.answer == VersionAnswer::Worse).map(|growth| &growth.metric);
+    let mut worse =
+        found.iter().filter(|growth| growth.answer == VersionAnswer::Worse).map(|growth| &growth.metric);
     if worse.clone().any(|metric| metric.is_one_of(detection::ALL_DEAD)) {
         let crashes = variant.detection.each.iter();
         let last = crashes.max_by_key(|crash| crash.all_dead_us.unwrap_or(u64::MAX))?;

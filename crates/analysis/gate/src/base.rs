@@ -6,8 +6,10 @@ use std::{
     process::{Command, Stdio},
 };
 
+use anyhow::Context;
 use rumormill_harness::Error;
 use rumormill_sweep::files::failed;
+use tracing::{debug, info};
 
 use crate::copy::is_recipe;
 
@@ -65,17 +67,19 @@ pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf
 
 /// Runs a command of the user in a shell. Returns whether it succeeded.
 fn run(command: &str, directory: &Path) -> Result<bool, Error> {
+    info!(directory = %directory.display(), "running {command}");
     let mut shell = Command::new("sh");
     // Standard output is only for the comparison.
     shell.args(["-c", &format!("exec >&2\n{command}")]).current_dir(directory);
-    let status = shell.status().map_err(|error| Error::Failed(format!("cannot run sh: {error}")))?;
+    let status = shell.status().context("cannot run sh").map_err(Error::failed)?;
     Ok(status.success())
 }
 
 /// Runs git, and returns its output without the line break.
 fn git(arguments: &[&str]) -> Result<String, Error> {
+    debug!("running git {}", arguments.join(" "));
     let output = Command::new("git").args(arguments).stderr(Stdio::piped()).output();
-    let output = output.map_err(|error| Error::BadInput(format!("--base needs git: {error}")))?;
+    let output = output.context("--base needs git").map_err(Error::bad_input)?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned());
     }

@@ -10,6 +10,7 @@ use rumormill_harness::Error;
 use rumormill_metrics::{CountedRuns, Growth, RunResult, VersionAnswer, can_answer, growths};
 use rumormill_report::{Index, Versions};
 use rumormill_sweep::files::{NewDirectory, RunDirectory};
+use tracing::info;
 
 use crate::{Gate, Programs, advice, copy::Copies, faults, version::Version};
 
@@ -156,6 +157,7 @@ fn repeat(
             .filter(|growth| growth.answer == VersionAnswer::Open)
             .map(|growth| growth.metric.name.as_str())
             .collect();
+        info!(runs, is_worse, undecided = ?open, "compared both versions");
         if is_worse || open.is_empty() || is_over {
             return Ok(found);
         }

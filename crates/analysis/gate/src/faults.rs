@@ -7,6 +7,7 @@ use std::{
     time::Instant,
 };
 
+use anyhow::Context;
 use rumormill_harness::Error;
 use rumormill_hunt::{VersionTrial, regressions, trials};
 use rumormill_metrics::VariantResult;
@@ -14,6 +15,7 @@ use rumormill_sweep::files::{
     NewDirectory, RunDirectory, failed,
     result::{self, RESULT, SCENARIO},
 };
+use tracing::{debug, info};
 
 use crate::{
     Gate,
@@ -53,19 +55,24 @@ pub(crate) fn compare(
     trials.sort_by_key(|(number, _)| number % 3);
     let mut tried = Vec::new();
     for (number, trial) in trials {
+        info!(runs = RUNS, "fault {} of {all}: {trial}", tried.len() + 1);
         let file = format!("{number}.toml");
         scratch.write(&file, trial.file.as_bytes())?;
         let file = scratch.path().join(file);
         // Both versions run at the same time, because a busy machine does not change virtual time.
         let old_place = scratch.path().join(format!("{number}-{}", old.name));
-let new_place = scratch.path().join(format!("{number}-{}", new.name));
-let mut old_run = start(gate, old, &file, &old_place)?; let mut new_run = start(gate, new, &file, &new_place)?;
-let old_status = wait(&mut old_run, old.name, Some(until), &gate.interrupted)?;
-let new_status = wait(&mut new_run, new.name, Some(until), &gate.interrupted)?;
-gate.check_interruption()?; if Instant::now() >= until { break; }
-let old = results(&old_place).ok_or_else(|| old.does_not_run(gate, old_status, &scratch))?;
-let new = results(&new_place).ok_or_else(|| new.does_not_run(gate, new_status, &scratch))?;
-tried.push((number, VersionTrial { trial, old, new }));
+        let new_place = scratch.path().join(format!("{number}-{}", new.name));
+        let mut old_run = start(gate, old, &file, &old_place)?;
+        let mut new_run = start(gate, new, &file, &new_place)?;
+        let old_status = wait(&mut old_run, old.name, Some(until), &gate.interrupted)?;
+        let new_status = wait(&mut new_run, new.name, Some(until), &gate.interrupted)?;
+        gate.check_interruption()?;
+        if Instant::now() >= until {
+            break;
+        }
+        let old = results(&old_place).ok_or_else(|| old.does_not_run(gate, old_status, &scratch))?;
+        let new = results(&new_place).ok_or_else(|| new.does_not_run(gate, new_status, &scratch))?;
+        tried.push((number, VersionTrial { trial, old, new }));
     }
     tried.sort_by_key(|(number, _)| *number);
     let (numbers, tried): (Vec<_>, Vec<_>) = tried.into_iter().unzip();
@@ -74,7 +81,8 @@ tried.push((number, VersionTrial { trial, old, new }));
         let name = format!("fault-{}", number + 1);
         home.builder.write(&format!("{name}.toml"), found.trial.file.as_bytes())?;
         // The run that shows it.
-        let place = tried.iter().position(|tried| std::ptr::eq(&tried.trial, found.trial)).unwrap_or_default();
+        let place =
+            tried.iter().position(|tried| std::ptr::eq(&tried.trial, found.trial)).unwrap_or_default();
         let version = format!("{}-{}", numbers[place], new.name);
         let run = scratch.path().join(version).join(directory(found.example + 1));
         let kept = home.builder.within(&name)?;
@@ -101,8 +109,9 @@ fn start(gate: &Gate, version: &Version, file: &Path, place: &Path) -> Result<Ch
     for setting in &gate.set {
         command.args(["--set", setting]);
     }
+    debug!(?command, "starting the {} version", version.name);
     let started = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-    started.map_err(|error| Error::BadInput(format!("cannot run the {} version: {error}", version.name)))
+    started.with_context(|| format!("cannot run the {} version", version.name)).map_err(Error::bad_input)
 }
 
 /// The metrics of all runs of a version with one fault. `None` if a result is missing.

@@ -2,6 +2,7 @@
 
 use std::{path::Path, process::Command};
 
+use anyhow::Context;
 use rumormill_harness::Error;
 use rumormill_sweep::files::read_text;
 use serde_json::Value;
@@ -64,7 +65,7 @@ fn protocol_in_settings(settings: &[String]) -> Option<String> {
 fn names(program: &Path) -> Result<Vec<String>, Error> {
     let answer = Command::new(program).args(["keys", "protocol", "--json"]).output();
     let answer =
-        answer.map_err(|error| Error::BadInput(format!("cannot run {}: {error}", program.display())))?;
+        answer.with_context(|| format!("cannot run {}", program.display())).map_err(Error::bad_input)?;
     let keys: Value = serde_json::from_slice(&answer.stdout).unwrap_or_default();
     let mut keys = keys.as_array().into_iter().flatten();
     let takes = keys.find(|key| key["path"] == "protocol").and_then(|key| key["takes"].as_str());

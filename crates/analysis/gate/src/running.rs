@@ -6,11 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use anyhow::Context;
 use rumormill_harness::{Error, Interrupted};
 use rustix::process::{Pid, Signal, kill_process};
+use tracing::debug;
 
 /// How often a waiting command checks whether a run has ended.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const CHECK_EVERY: Duration = Duration::from_millis(10);
 
 /// Waits for the end of a run. Ends it early at the time `until`, or if the user interrupts the command.
 pub(crate) fn wait(
@@ -19,10 +21,11 @@ pub(crate) fn wait(
     until: Option<Instant>,
     interrupted: &Interrupted,
 ) -> Result<ExitStatus, Error> {
-    let failed = |error| Error::Failed(format!("cannot wait for the {version} version: {error}"));
     let mut is_terminated = false;
     loop {
-        if let Some(status) = run.try_wait().map_err(failed)? {
+        let status = run.try_wait().with_context(|| format!("cannot wait for the {version} version"));
+        if let Some(status) = status.map_err(Error::failed)? {
+            debug!(%status, "a run of the {version} version has ended");
             return Ok(status);
         }
         let is_over = until.is_some_and(|until| Instant::now() >= until) || interrupted();
@@ -31,6 +34,6 @@ pub(crate) fn wait(
             let _ = kill_process(Pid::from_child(run), Signal::TERM);
             is_terminated = true;
         }
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(CHECK_EVERY);
     }
 }

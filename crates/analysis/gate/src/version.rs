@@ -6,6 +6,7 @@ use std::{
     process::{Child, Command, ExitStatus, Stdio},
 };
 
+use anyhow::Context;
 use rumormill_harness::Error;
 use rumormill_metrics::{RunResult, VerdictStatus};
 use rumormill_report::{Index, IndexEntry};
@@ -13,6 +14,7 @@ use rumormill_sweep::files::{
     RunDirectory, failed,
     result::{self, RESULT},
 };
+use tracing::info;
 
 use crate::{
     Gate,
@@ -53,11 +55,11 @@ impl Version {
         // Programs in real time never repeat a run exactly. With the same writes and crashes in each run, they differ less.
         let seed = if copy::is_recipe(&self.program) { 1 } else { number };
         command.args(["--quiet", "--seed", &seed.to_string(), "--out"]).arg(&directory);
-        let failed = |error| {
-            let program = self.program.display();
-            Error::BadInput(format!("cannot run the {} version, {program}: {error}", self.name))
-        };
-        command.stdout(Stdio::null()).spawn().map_err(failed)
+        info!(?command, "run {number} of the {} version", self.name);
+        let started = command.stdout(Stdio::null()).spawn();
+        started
+            .with_context(|| format!("cannot run the {} version, {}", self.name, self.program.display()))
+            .map_err(Error::bad_input)
     }
 
     /// Waits for the end of a run, and reads its result. The run itself prints what went wrong.
@@ -84,8 +86,7 @@ impl Version {
     /// The command that measures this version once.
     fn command(&self, gate: &Gate) -> Result<Command, Error> {
         let mut command = if copy::is_recipe(&self.program) {
-            let own = env::current_exe();
-            let own = own.map_err(|error| Error::Failed(format!("cannot find this program: {error}")))?;
+            let own = env::current_exe().context("cannot find this program").map_err(Error::failed)?;
             let mut command = Command::new(own);
             command.args(["run", "--program"]).arg(&self.program);
             command

@@ -52,14 +52,16 @@ impl Checks {
 
 /// The size of an attempt. Sizes are compared field by field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct AttemptSize { faults: usize,
-/// The number of nodes that the faults hit.
-hit: usize,
-/// The position of the total duration in [`SECONDS`]. A fault that does not end has the lowest one. A fault of one direction adds a step,
-/// because it is rare.
-step: usize,
-/// The number of faults of one direction.
-one_way: usize }
+pub(crate) struct AttemptSize {
+    faults: usize,
+    /// The number of nodes that the faults hit.
+    hit: usize,
+    /// The position of the total duration in [`SECONDS`]. A fault that does not end has the lowest one. A fault of one direction adds a step,
+    /// because it is rare.
+    step: usize,
+    /// The number of faults of one direction.
+    one_way: usize,
+}
 
 /// The writes that must reach all nodes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -79,7 +81,7 @@ impl Attempt {
     }
 
     /// How large the faults are.
-pub(crate) fn size(&self) -> AttemptSize {
+    pub(crate) fn size(&self) -> AttemptSize {
         let lasts: Duration = self.faults.iter().filter_map(Fault::ends_after).sum();
         let step = SECONDS.partition_point(|&seconds| Duration::from_secs(seconds) <= lasts);
         let one_way = self.faults.iter().filter(|fault| fault.settings.direction != Direction::Both).count();

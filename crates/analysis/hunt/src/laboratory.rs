@@ -5,8 +5,9 @@ use rumormill_metrics::statistics::fisher;
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulate_all;
+use tracing::{debug, info};
 
-use crate::{Invariant, attempt::Attempt};
+use crate::{Invariant, attempt::Attempt, words};
 
 /// The number of seeds behind each statement.
 pub(crate) const SEEDS: u64 = 20;
@@ -53,28 +54,47 @@ pub(crate) struct TestedFault {
     pub(crate) attempt: Attempt,
     /// `None` if the protocol or the cluster does not allow these faults.
     experiment: Option<Experiment>,
-    pub(crate) runs: Vec<TestedRun> }
+    pub(crate) runs: Vec<TestedRun>,
+}
 
 /// A finished run of an attempt.
-pub(crate) struct TestedRun { repetition: u64,
-/// For each invariant, whether the run broke it.
-pub(crate) broken: Vec<bool> }
+pub(crate) struct TestedRun {
+    repetition: u64,
+    /// For each invariant, whether the run broke it.
+    pub(crate) broken: Vec<bool>,
+}
 
 /// How often runs broke an invariant.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct BreakRate {
-/// The number of runs that broke it.
-pub(crate) hits: u64,
-/// The number of all runs.
-pub(crate) runs: u64 }
+    /// The number of runs that broke it.
+    pub(crate) hits: u64,
+    /// The number of all runs.
+    pub(crate) runs: u64,
+}
 
-impl BreakRate { pub(crate) const fn add(&mut self, other: Self) { self.hits += other.hits; self.runs += other.runs; }
+impl BreakRate {
+    pub(crate) const fn add(&mut self, other: Self) {
+        self.hits += other.hits;
+        self.runs += other.runs;
+    }
 
-/// The probability that chance explains the difference between two rates (Fisher's exact test).
-pub(crate) fn fisher(self, other: Self) -> f64 { fisher((self.hits, self.runs), (other.hits, other.runs)) } }
+    /// The probability that chance explains the difference between two rates (Fisher's exact test).
+    pub(crate) fn fisher(self, other: Self) -> f64 {
+        fisher((self.hits, self.runs), (other.hits, other.runs))
+    }
+}
 
 /// Counts runs. Each item says whether its run broke the invariant.
-impl FromIterator<bool> for BreakRate { fn from_iter<I: IntoIterator<Item = bool>>(runs: I) -> Self { let mut rate = Self::default(); for is_broken in runs { rate.add(Self { hits: u64::from(is_broken), runs: 1 }); } rate } }
+impl FromIterator<bool> for BreakRate {
+    fn from_iter<I: IntoIterator<Item = bool>>(runs: I) -> Self {
+        let mut rate = Self::default();
+        for is_broken in runs {
+            rate.add(Self { hits: u64::from(is_broken), runs: 1 });
+        }
+        rate
+    }
+}
 
 impl Laboratory<'_> {
     /// Whether no more runs may begin.
@@ -108,7 +128,30 @@ impl Laboratory<'_> {
             let runs = &mut self.tested[place].runs;
             runs.push(TestedRun { repetition, broken });
             runs.sort_unstable_by_key(|run| run.repetition);
-        })
+        })?;
+        places.dedup_by_key(|(place, _)| *place);
+        for (place, _) in places {
+            self.log(&self.tested[place].attempt);
+        }
+        Ok(())
+    }
+
+    /// Logs the runs of an attempt so far.
+    fn log(&self, attempt: &Attempt) {
+        info!(nodes = attempt.nodes, runs = self.hits(attempt, 0).runs, broken = ?self.broken(attempt), "tested: {}", words::faults(attempt, &self.special));
+        debug!(?attempt.checks, ?attempt.age, "further events of these runs");
+    }
+
+    /// The consequence of each invariant that an attempt broke, with the number of such runs.
+    fn broken(&self, attempt: &Attempt) -> Vec<String> {
+        let mut broken = Vec::new();
+        for (number, invariant) in self.invariants.iter().enumerate() {
+            let hits = self.hits(attempt, number).hits;
+            if hits > 0 {
+                broken.push(format!("{}: {hits}", invariant.broken(attempt)));
+            }
+        }
+        broken
     }
 
     fn place(&mut self, attempt: &Attempt) -> usize {
@@ -140,11 +183,7 @@ impl Laboratory<'_> {
     /// The first repetition that broke an invariant.
     pub(crate) fn example(&self, attempt: &Attempt, invariant: usize) -> Option<u64> {
         let tested = self.tested.iter().find(|tested| tested.attempt == *attempt)?;
-        tested
-            .since(self.stage.first)
-            .iter()
-            .find(|run| run.broken[invariant])
-            .map(|run| run.repetition)
+        tested.since(self.stage.first).iter().find(|run| run.broken[invariant]).map(|run| run.repetition)
     }
 
     /// Whether an attempt breaks an invariant in significantly more runs than its baseline does.
@@ -154,7 +193,12 @@ impl Laboratory<'_> {
 
     /// The probability that chance alone explains why an attempt breaks an invariant more often than its baseline.
     fn chance(&self, attempt: &Attempt, invariant: usize) -> f64 {
-        let rate = self.hits(attempt, invariant); let Some(baseline) = attempt.baseline() else { return if rate.runs >= SEEDS && rate.hits * OFTEN >= rate.runs { 0.0 } else { 1.0 }; }; let usual = self.hits(&baseline, invariant); if rate.hits * usual.runs > usual.hits * rate.runs { rate.fisher(usual) } else { 1.0 }
+        let rate = self.hits(attempt, invariant);
+        let Some(baseline) = attempt.baseline() else {
+            return if rate.runs >= SEEDS && rate.hits * OFTEN >= rate.runs { 0.0 } else { 1.0 };
+        };
+        let usual = self.hits(&baseline, invariant);
+        if rate.hits * usual.runs > usual.hits * rate.runs { rate.fisher(usual) } else { 1.0 }
     }
 
     /// Tests an attempt until it is clear whether it breaks an invariant. Most attempts that break nothing end after a few runs.

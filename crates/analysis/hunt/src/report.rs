@@ -89,8 +89,7 @@ impl HuntReport {
             let others = if report.finds.is_empty() { others } else { &[] };
             report.finds.push(found.describe(laboratory, others)?);
         }
-        let has_size =
-            |tested: &&TestedFault| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
+        let has_size = |tested: &&TestedFault| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
         let relevant: Vec<_> = laboratory.tested.iter().filter(has_size).collect();
         let mut different = Vec::new();
         for tested in relevant.iter().filter(|tested| !tested.runs.is_empty()) {
@@ -173,7 +172,13 @@ impl fmt::Display for HuntReport {
         };
         say("", &first.sentence)?;
         if first.durations.len() > 1 {
-            let mut durations = "  lasts       ".to_owned(); let mut hits = format!("  of {SEEDS} seeds "); for row in &first.durations { durations += &format!("{:>6}", words::time(row.lasts)); hits += &format!("{:>6}", row.hits); } write!(out, "\n{durations}\n{hits}\n\n")?;
+            let mut durations = "  lasts       ".to_owned();
+            let mut hits = format!("  of {SEEDS} seeds ");
+            for row in &first.durations {
+                durations += &format!("{:>6}", words::time(row.lasts));
+                hits += &format!("{:>6}", row.hits);
+            }
+            write!(out, "\n{durations}\n{hits}\n\n")?;
         }
         let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
         if !first.others.is_empty() {

@@ -9,6 +9,7 @@ use rumormill_metrics::VariantResult;
 use rumormill_protocol::{Purpose, generator, stream};
 use rumormill_scenario::{FaultKind, Scenario, ScenarioBuilder};
 use rumormill_sim::simulate_all;
+use tracing::info;
 
 use crate::{
     HuntReport, Invariant,
@@ -65,7 +66,7 @@ pub enum News<'a> {
     /// The share of the budget that has passed, and the time since the start.
     Progress(f64, Duration),
     /// A fault that breaks an invariant. It can still become smaller.
-    Counterexample(&'a str),
+    Found(&'a str),
 }
 
 /// An attempt that breaks an invariant.
@@ -114,6 +115,7 @@ impl Hunt<'_> {
         let needed = begun.elapsed().mul_f64(runs as f64 / cores() as f64);
         // The finds need as much time again.
         ladder.is_slow = 2 * needed > budget.mul_f64(SEARCHING);
+        info!(?sizes, invariants = invariants.len(), is_slow = ladder.is_slow, "the search begins");
         let laboratory = Laboratory {
             registry: self.registry,
             base: &base,
@@ -124,8 +126,15 @@ impl Hunt<'_> {
             stage: SearchStage { first: 0, deadline: begun + budget.mul_f64(SHRINKING) },
             tested: Vec::new(),
         };
-        let mut search =
-            FaultSearch { laboratory, ladder, found: Vec::new(), refuted: Vec::new(), begun, budget, on_news };
+        let mut search = FaultSearch {
+            laboratory,
+            ladder,
+            found: Vec::new(),
+            refuted: Vec::new(),
+            begun,
+            budget,
+            on_news,
+        };
         if !scenario.faults.is_empty() {
             search.examine(&[Attempt::new(scenario.cluster.nodes, scenario.faults.clone())])?;
         }
@@ -337,10 +346,12 @@ impl FaultSearch<'_, '_> {
         for invariant in 0..self.laboratory.invariants.len() {
             let own = self.found.iter().filter(|found| found.invariant == invariant);
             if let Some(found) = own.min_by_key(|found| self.size(found)) {
+                info!("making a find smaller: {}", found.sentence(&self.laboratory));
                 let steps = self.laboratory.shrink(found.attempt.clone(), invariant, is_fixed)?;
                 shrunk.push((invariant, steps));
             }
         }
+        info!(finds = shrunk.len(), "repeating the finds with new seeds");
         let search = self.laboratory.stage;
         self.laboratory.stage = SearchStage { first: NEW_SEEDS, deadline: self.begun + self.budget };
         let mut smallest = Vec::new();
@@ -353,6 +364,7 @@ impl FaultSearch<'_, '_> {
             }
             if repeated.is_none() {
                 self.found.retain(|found| found.invariant != invariant || found.attempt != steps[0]);
+                info!("new seeds did not repeat a find");
                 self.refuted.push(Counterexample { invariant, attempt: steps[0].clone() });
             }
             smallest.extend(repeated);
@@ -370,7 +382,8 @@ impl FaultSearch<'_, '_> {
         let Some(Counterexample { invariant, attempt: first }) = smallest else { return Ok(Vec::new()) };
         self.laboratory.test(&first.durations(), SEEDS)?;
         let mut others: Vec<Attempt> = Vec::new();
-        for Counterexample { attempt, .. } in self.found.iter().filter(|found| found.invariant == *invariant) {
+        for Counterexample { attempt, .. } in self.found.iter().filter(|found| found.invariant == *invariant)
+        {
             let is_new = others.iter().chain([first]).all(|other| !other.has_same_faults(attempt));
             if is_new && attempt.faults.len() == 1 {
                 others.push(attempt.clone());

@@ -1,12 +1,9 @@
 //! Compares two versions of a protocol under the same faults.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use rumormill_harness::Error;
-use rumormill_metrics::{
-    VariantResult,
-    statistics::holm,
-};
+use rumormill_metrics::{VariantResult, statistics::holm};
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::{ScenarioBuilder, Victims};
 
@@ -26,6 +23,13 @@ pub struct Trial {
     /// The scenario file. It names no protocol.
     pub file: String,
     attempt: Attempt,
+}
+
+/// The fault, such as `one node is offline for 8 s`.
+impl fmt::Display for Trial {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&words::faults(&self.attempt, &[]))
+    }
 }
 
 /// Scenarios with all kinds of faults, in the order of the kinds.
@@ -56,12 +60,13 @@ fn traits() -> ProtocolTraits {
 
 /// A trial, with the runs of the old and of the new version.
 pub struct VersionTrial {
-/// The scenario.
-pub trial: Trial,
-/// The runs of the old version.
-pub old: Vec<VariantResult>,
-/// The runs of the new version.
-pub new: Vec<VariantResult> }
+    /// The scenario.
+    pub trial: Trial,
+    /// The runs of the old version.
+    pub old: Vec<VariantResult>,
+    /// The runs of the new version.
+    pub new: Vec<VariantResult>,
+}
 
 /// An invariant that the new version breaks more often.
 pub struct Regression<'a> {
@@ -79,8 +84,11 @@ pub fn regressions(tried: &[VersionTrial]) -> Vec<Regression<'_>> {
     let invariants = Invariant::usual();
     let mut compared = Vec::new();
     for group in tried.chunk_by(|left, right| left.trial.attempt.has_same_faults(&right.trial.attempt)) {
-for invariant in &invariants { compared.push(compare(group, invariant)); } }
-let corrected = holm(&compared.iter().map(|(chance, _)| *chance).collect::<Vec<_>>());
+        for invariant in &invariants {
+            compared.push(compare(group, invariant));
+        }
+    }
+    let corrected = holm(&compared.iter().map(|(chance, _)| *chance).collect::<Vec<_>>());
     let worse = compared.into_iter().zip(corrected).filter(|(_, chance)| *chance < CHANCE);
     worse.filter_map(|((_, regression), _)| regression).collect()
 }
@@ -88,18 +96,34 @@ let corrected = holm(&compared.iter().map(|(chance, _)| *chance).collect::<Vec<_
 /// Compares both versions with all durations of one fault. Returns the probability that chance explains the difference, and the trial in
 /// which the new version is worst.
 fn compare<'a>(group: &'a [VersionTrial], invariant: &Invariant) -> (f64, Option<Regression<'a>>) {
-let mut all_old = BreakRate::default(); let mut all_new = BreakRate::default(); let mut rates = Vec::new();
-for tried in group { let old = tried.trial.rate(&tried.old, invariant); let new = tried.trial.rate(&tried.new, invariant); all_old.add(old); all_new.add(new); rates.push((tried, old, new)); }
-let worst = rates.into_iter().max_by_key(|(_, old, new)| new.hits.saturating_sub(old.hits));
-let Some((tried, old, new)) = worst.filter(|(_, old, new)| new.hits > old.hits) else { return (1.0, None) };
-let trial = &tried.trial;
-let attempt = Attempt { checks: invariant.checks()[0], ..trial.attempt.clone() };
-let what = words::sentence(&attempt, invariant, &[]);
-let sentence = format!("{what}: {} of {} runs, and {} of {} before.", new.hits, new.runs, old.hits, old.runs);
-let written = trial.attempt.written(&traits());
-let example = tried.new.iter().position(|run| invariant.is_broken(run, written)).unwrap_or_default();
-(all_old.fisher(all_new), Some(Regression { sentence, trial, example })) }
+    let mut all_old = BreakRate::default();
+    let mut all_new = BreakRate::default();
+    let mut rates = Vec::new();
+    for tried in group {
+        let old = tried.trial.rate(&tried.old, invariant);
+        let new = tried.trial.rate(&tried.new, invariant);
+        all_old.add(old);
+        all_new.add(new);
+        rates.push((tried, old, new));
+    }
+    let worst = rates.into_iter().max_by_key(|(_, old, new)| new.hits.saturating_sub(old.hits));
+    let Some((tried, old, new)) = worst.filter(|(_, old, new)| new.hits > old.hits) else {
+        return (1.0, None);
+    };
+    let trial = &tried.trial;
+    let attempt = Attempt { checks: invariant.checks()[0], ..trial.attempt.clone() };
+    let what = words::sentence(&attempt, invariant, &[]);
+    let sentence =
+        format!("{what}: {} of {} runs, and {} of {} before.", new.hits, new.runs, old.hits, old.runs);
+    let written = trial.attempt.written(&traits());
+    let example = tried.new.iter().position(|run| invariant.is_broken(run, written)).unwrap_or_default();
+    (all_old.fisher(all_new), Some(Regression { sentence, trial, example }))
+}
 
 impl Trial {
-/// How often these runs of the scenario broke an invariant.
-fn rate(&self, runs: &[VariantResult], invariant: &Invariant) -> BreakRate { let written = self.attempt.written(&traits()); runs.iter().map(|run| invariant.is_broken(run, written)).collect() } }
+    /// How often these runs of the scenario broke an invariant.
+    fn rate(&self, runs: &[VariantResult], invariant: &Invariant) -> BreakRate {
+        let written = self.attempt.written(&traits());
+        runs.iter().map(|run| invariant.is_broken(run, written)).collect()
+    }
+}

@@ -23,14 +23,7 @@ pub(crate) fn sentence(attempt: &Attempt, invariant: &Invariant, special: &[Spec
 
 /// Everything that breaks an invariant, such as `one node is offline for 30 s, and 15 s later one node joins`. Empty if there is no cause.
 pub(crate) fn condition(attempt: &Attempt, invariant: &Invariant, special: &[SpecialNodes]) -> String {
-    let mut parts = Vec::new();
-    let mut faults: Vec<_> = attempt.faults.iter().collect();
-    faults.sort_by_key(|fault| fault.at);
-    for fault in &faults {
-        let later = fault.at - faults[0].at;
-        let after = if later.is_zero() { String::new() } else { format!("{} later ", time(later)) };
-        parts.push(after + &clause(fault, attempt, special));
-    }
+    let mut parts = clauses(attempt, special);
     if invariant.needs_more(attempt.checks) {
         let Checks { write_during, write_after, crash } = attempt.checks;
         let more = [
@@ -48,6 +41,24 @@ pub(crate) fn condition(attempt: &Attempt, invariant: &Invariant, special: &[Spe
         text += &format!(" when the cluster is {} old", time(age));
     }
     text
+}
+
+/// The faults of an attempt, for the log.
+pub(crate) fn faults(attempt: &Attempt, special: &[SpecialNodes]) -> String {
+    if attempt.faults.is_empty() { "no fault".to_owned() } else { clauses(attempt, special).join(", ") }
+}
+
+/// A clause for each fault, in the order of their start.
+fn clauses(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<String> {
+    let mut clauses = Vec::new();
+    let mut faults: Vec<_> = attempt.faults.iter().collect();
+    faults.sort_by_key(|fault| fault.at);
+    for fault in &faults {
+        let later = fault.at - faults[0].at;
+        let after = if later.is_zero() { String::new() } else { format!("{} later ", time(later)) };
+        clauses.push(after + &clause(fault, attempt, special));
+    }
+    clauses
 }
 
 /// A fault and its nodes, such as `one node is offline for 3 s`.
@@ -93,7 +104,8 @@ fn subject(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String
     // Seed nodes are like others as long as nobody joins.
     let joins = [FaultKind::JoinStorm, FaultKind::Restart, FaultKind::Leave];
     let has_joins = attempt.faults.iter().any(|fault| joins.contains(&fault.kind));
-    match special.iter().find(|special| special.nodes == named && (has_joins || !special.are_seeds)) { Some(special) => format!("{} ({numbers})", special.name),
+    match special.iter().find(|special| special.nodes == named && (has_joins || !special.are_seeds)) {
+        Some(special) => format!("{} ({numbers})", special.name),
         None => numbers,
     }
 }

@@ -10,6 +10,7 @@ use rumormill_sweep::SweepProgress;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use toml::Table;
+use tracing::info;
 
 use crate::Store;
 
@@ -230,6 +231,7 @@ impl HuntedLibrary {
             goes_on: false,
             interrupted: progress.interruption(),
         };
+        info!(?budget, "hunting in {}", self.name);
         let report = hunt.run(&mut |_| {});
         progress.check_interruption()?;
         let report = report?;

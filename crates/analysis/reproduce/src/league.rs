@@ -1,5 +1,6 @@
 //! Ranks several libraries in the same scenarios.
 
+use anyhow::Context;
 use rumormill_harness::{Error, Registry};
 use rumormill_protocol::text::list;
 use rumormill_report::Index;
@@ -7,6 +8,7 @@ use rumormill_scenario::{LEAGUE, LIBRARIES, Matrix, MatrixCell, REAL_NODES, Scen
 use rumormill_sweep::SweepProgress;
 use serde::Deserialize;
 use toml::Table;
+use tracing::info;
 
 use crate::{
     Store, found,
@@ -102,8 +104,8 @@ pub fn rank(
     let mut rankings = Vec::new();
     for ((ScenarioFile { name, text }, place), directory) in chosen.into_iter().zip(&places).zip(directories)
     {
-        let broken = |why: String| Error::BadInput(format!("{name}: {why}"));
-        let QuestionFile { question } = toml::from_str(&text).map_err(|error| broken(error.message().to_owned()))?;
+        let QuestionFile { question } =
+            toml::from_str(&text).map_err(|error| Error::BadInput(format!("{name}: {}", error.message())))?;
         let source = format!("{text}\n{LIBRARIES}");
         let kept_reasons = store.kept_text(&format!("{place}/{LEFT_OUT}"))?;
         let (index, left_out) = match (store.kept(place, &source)?, kept_reasons) {
@@ -111,6 +113,7 @@ pub fn rank(
             _ => {
                 let sizes = question.sizes.iter().copied();
                 let sizes: Vec<_> = sizes.filter(|size| !quick || *size <= NODES_QUICK).collect();
+                info!(?sizes, "measuring the question {name}");
                 let plan = plan(&text, &libraries, &sizes, registry)?;
                 (measure(&plan.series, registry, progress)?, plan.left_out)
             }
@@ -119,7 +122,7 @@ pub fn rank(
             keep(&directory, &index, &source)?;
             directory.write(LEFT_OUT, left_out.join("\n").as_bytes())?;
         }
-        let ranking = Ranking::new(question, &index, left_out).map_err(broken)?;
+        let ranking = Ranking::new(question, &index, left_out).context(name).map_err(Error::bad_input)?;
         each(&ranking)?;
         rankings.push(ranking);
     }
@@ -173,7 +176,8 @@ fn plan(
     registry: &Registry,
 ) -> Result<LeaguePlan, Error> {
     // The clusters that run several times, and those that run once.
-    let mut cells = [Vec::new(), Vec::new()];
+    let mut repeated = Vec::new();
+    let mut single = Vec::new();
     let mut left_out = Vec::new();
     for library in libraries {
         let mut refusals: Vec<(usize, String)> = Vec::new();
@@ -182,7 +186,8 @@ fn plan(
                 Ok(scenario) => {
                     let values = [(LIBRARY, library.name.clone()), (NODES, nodes.to_string())];
                     let values = values.map(|(key, value)| (key.to_owned(), value)).into();
-                    cells[usize::from(nodes > NODES_QUICK)].push(MatrixCell { values, scenario });
+                    let cells = if nodes > NODES_QUICK { &mut single } else { &mut repeated };
+                    cells.push(MatrixCell { values, scenario });
                 }
                 Err(why) => refusals.push((nodes, why.to_string())),
             }
@@ -194,7 +199,7 @@ fn plan(
         }
     }
     let mut series = Vec::new();
-    for (cells, repetitions) in cells.into_iter().zip([REPETITIONS, 1]) {
+    for (cells, repetitions) in [(repeated, REPETITIONS), (single, 1)] {
         let mut builder = registry.builder();
         builder.overlay(text)?;
         let mut all = builder.series()?;

@@ -1,10 +1,12 @@
 //! Repeats published results, and compares them with the publications.
 
+use anyhow::Context;
 use rumormill_harness::{Error, Registry};
 use rumormill_report::Index;
 use rumormill_scenario::{PAPERS, RUMORMILL};
 use rumormill_sweep::{Plan, SweepProgress};
 use serde::Deserialize;
+use tracing::info;
 
 use crate::{
     Store,
@@ -60,15 +62,19 @@ impl PaperFile {
 
     fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Error> {
         let mut builder = registry.builder();
-        let within = |why: String| Error::BadInput(format!("{}: {why}", self.name));
-        builder.overlay(&self.text).map_err(|error| within(error.to_string()))?;
+        info!("repeating {}", self.name);
+        builder.overlay(&self.text).with_context(|| self.name.clone()).map_err(Error::bad_input)?;
         let series = builder.series()?;
         let plan = Plan::new(&series, registry, |scenario| {
             rumormill_epidemic::experiment(&scenario)
                 .unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
         })?;
         // An unknown metric should not cost minutes.
-        self.head.paper.compare(&plan.index()).map_err(within)?;
+        self.head
+            .paper
+            .compare(&plan.index())
+            .with_context(|| self.name.clone())
+            .map_err(Error::bad_input)?;
         rumormill_sweep::metrics(&plan, &self.head.paper.metrics(), progress)
     }
 }
@@ -125,7 +131,7 @@ pub fn reproduce(
         let protocol = protocol.filter(|_| !is_epidemic);
         let protocol =
             protocol.unwrap_or_else(|| if is_epidemic { "epidemic" } else { RUMORMILL }.to_owned());
-        let comparisons = paper.compare(&index).map_err(Error::BadInput)?;
+        let comparisons = paper.compare(&index).map_err(Error::bad_input)?;
         let result = Reproduction { name, protocol, paper, comparisons };
         each(&result)?;
         if let Some(directory) = directory {

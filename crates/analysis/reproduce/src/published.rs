@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{Context, bail};
 use rumormill_metrics::Metric;
 use rumormill_protocol::{
     Unit,
@@ -124,14 +125,14 @@ impl Target {
 }
 
 impl Published {
-    fn target(&self, unit: Unit) -> Result<Target, String> {
+    fn target(&self, unit: Unit) -> anyhow::Result<Target> {
         let (make, value): (fn(f64) -> Target, _) = match (&self.value, &self.at_most, &self.at_least) {
             (Some(value), None, None) => (Target::Near, value),
             (None, Some(value), None) => (Target::AtMost, value),
             (None, None, Some(value)) => (Target::AtLeast, value),
-            _ => return Err("give one of value, at_most and at_least".to_owned()),
+            _ => bail!("give one of value, at_most and at_least"),
         };
-        unit.parse(&text(value)).map(make).map_err(|error| error.to_string())
+        parse(value, unit).map(make)
     }
 
     /// The metric in a cell, or its multiple of the metric in another cell.
@@ -143,27 +144,22 @@ impl Published {
         }
     }
 
-    fn compare(&self, index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Result<Comparison, String> {
-        let metric = Metric::find(&self.metric).ok_or("there is no such metric")?;
+    fn compare(&self, index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> anyhow::Result<Comparison> {
+        let metric = Metric::find(&self.metric).context("there is no such metric")?;
         for wanted in [Some(&self.cell), self.relative_to.as_ref()].into_iter().flatten() {
             if !index.runs.iter().any(|run| fits(run.cell_settings(), wanted)) {
-                return Err(format!("the matrix has no cell {}", named(wanted)));
+                bail!("the matrix has no cell {}", named(wanted));
             }
         }
         let unit = if self.relative_to.is_some() { Unit::Share } else { metric.unit };
         let target = self.target(unit)?;
         let tolerance = self.tolerance.unwrap_or(TOLERANCE);
-        let here = self
-            .here
-            .as_ref()
-            .map(|here| unit.parse(&text(here)))
-            .transpose()
-            .map_err(|error| error.to_string())?;
+        let here = self.here.as_ref().map(|here| parse(here, unit)).transpose()?;
         if tolerance > TOLERANCE && self.because.is_none() {
-            return Err(format!("a tolerance of {} needs a reason in `because`", units::percent(tolerance)));
+            bail!("a tolerance of {} needs a reason in `because`", units::percent(tolerance));
         }
         if here.is_some() && self.because.is_none() {
-            return Err("another value `here` needs a reason in `because`".to_owned());
+            bail!("another value `here` needs a reason in `because`");
         }
         let measured = self.measured(cells, &metric);
         let meets = |target: Target| measured.is_some_and(|measured| target.is_met_by(&measured, tolerance));
@@ -229,6 +225,10 @@ fn named(cell: &BTreeMap<String, Value>) -> String {
     pairs.join(", ")
 }
 
+fn parse(value: &Value, unit: Unit) -> anyhow::Result<f64> {
+    unit.parse(&text(value)).map_err(anyhow::Error::msg)
+}
+
 fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
@@ -244,12 +244,12 @@ impl Paper {
     /// # Errors
     /// If a published value does not belong to a metric and a cell of these runs. This does not depend on whether the runs have
     /// finished.
-    pub fn compare(&self, index: &Index) -> Result<Vec<Comparison>, String> {
+    pub fn compare(&self, index: &Index) -> anyhow::Result<Vec<Comparison>> {
         let cells = cells(index);
         let mut comparisons = Vec::new();
         for published in &self.published {
             let compared = published.compare(index, &cells);
-            let compared = compared.map_err(|why| format!("paper.published, {}: {why}", published.metric))?;
+            let compared = compared.with_context(|| format!("paper.published, {}", published.metric))?;
             comparisons.push(compared);
         }
         Ok(comparisons)

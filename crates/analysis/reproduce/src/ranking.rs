@@ -2,6 +2,7 @@
 
 use std::cmp::{Ordering, Reverse};
 
+use anyhow::Context;
 use rumormill_metrics::{Better, Metric, detection::FALSE_POSITIVES};
 use rumormill_protocol::text::paragraph;
 use rumormill_report::{
@@ -28,7 +29,7 @@ pub(crate) struct Question {
     pub(crate) title: String,
     /// Short names of the metrics that answer it. The first one decides the order, and the next one if it is equal.
     #[serde(rename = "figures")]
-pub(crate) metrics: Vec<String>,
+    pub(crate) metrics: Vec<String>,
     /// Whether libraries that do not notice dead nodes come last.
     #[serde(default)]
     pub(crate) needs_detection: bool,
@@ -56,8 +57,8 @@ impl Ranking {
     ///
     /// # Errors
     /// If the question names an unknown metric.
-    pub(crate) fn new(question: Question, index: &Index, left_out: Vec<String>) -> Result<Self, String> {
-        let find = |name: &String| Metric::find(name).ok_or_else(|| format!("there is no metric {name}"));
+    pub(crate) fn new(question: Question, index: &Index, left_out: Vec<String>) -> anyhow::Result<Self> {
+        let find = |name: &String| Metric::find(name).with_context(|| format!("there is no metric {name}"));
         let metrics = question.metrics.iter().map(find).collect::<Result<Vec<_>, _>>()?;
         let cells = cells(index);
         let rows: Vec<&VariantRuns<'_>> = cells.iter().flatten().collect();
@@ -68,7 +69,9 @@ impl Ranking {
             entrants.push(Entrant::new(library, &rows, &metrics, &sizes));
         }
         let order = by_weight(&entrants, metrics.len(), sizes.len());
-        entrants.sort_by(|left, right| { let by_detection = left.is_blind.cmp(&right.is_blind); let by_metrics = left.compare(right, &order);
+        entrants.sort_by(|left, right| {
+            let by_detection = left.is_blind.cmp(&right.is_blind);
+            let by_metrics = left.compare(right, &order);
             if question.needs_detection { by_detection.then(by_metrics) } else { by_metrics }
         });
         let lines = entrants.into_iter().map(|entrant| (entrant.library, shown(entrant.places))).collect();
@@ -188,7 +191,12 @@ impl Standing {
     }
 
     /// Missing metrics come last.
-    fn compare(left: Option<&Self>, right: Option<&Self>) -> Ordering { match (left, right) { (Some(left), Some(right)) => { left.is_uncertain.cmp(&right.is_uncertain).then(left.rank.total_cmp(&right.rank)) } _ => right.is_some().cmp(&left.is_some()),
+    fn compare(left: Option<&Self>, right: Option<&Self>) -> Ordering {
+        match (left, right) {
+            (Some(left), Some(right)) => {
+                left.is_uncertain.cmp(&right.is_uncertain).then(left.rank.total_cmp(&right.rank))
+            }
+            _ => right.is_some().cmp(&left.is_some()),
         }
     }
 }

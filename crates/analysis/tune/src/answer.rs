@@ -116,7 +116,8 @@ impl SteadyAnswer<'_, '_> {
 
     /// The effect of one change.
     fn effect(&self, before: Choice, after: Choice) -> String {
-        let old = self.search.formula.uncorrected(before); let new = self.search.formula.uncorrected(after);
+        let old = self.search.formula.uncorrected(before);
+        let new = self.search.formula.uncorrected(after);
         let mut effects = Vec::new();
         let bytes = (new.wire / old.wire - 1.0) * 100.0;
         if bytes.abs() >= 0.5 {
@@ -126,7 +127,11 @@ impl SteadyAnswer<'_, '_> {
         if seconds.abs() >= 0.05 {
             effects.push(format!("{seconds:+.1} s detection"));
         }
-        let most = old.false_deaths.max(new.false_deaths); let least = old.false_deaths.min(new.false_deaths); if most > 0.1 && most > 2.0 * least { let old = units::significant(old.false_deaths); let new = units::significant(new.false_deaths);
+        let most = old.false_deaths.max(new.false_deaths);
+        let least = old.false_deaths.min(new.false_deaths);
+        if most > 0.1 && most > 2.0 * least {
+            let old = units::significant(old.false_deaths);
+            let new = units::significant(new.false_deaths);
             effects.push(format!("{old} → {new} false deaths per hour"));
         }
         effects.join(", ").replace('-', "−")
@@ -138,11 +143,15 @@ impl SteadyAnswer<'_, '_> {
         let then = self.metrics(self.found.choice);
         let Limits { detection, false_deaths } = self.search.limits;
         let mut text = format!("\n{:<36}{:>13}{:>13}{:>10}\n", "", "now", "then", "limit");
-        let before = units::bytes_per_second(now.wire); let after = units::bytes_per_second(then.wire);
+        let before = units::bytes_per_second(now.wire);
+        let after = units::bytes_per_second(then.wire);
         text += &format!("{:<36}{before:>13}{after:>13}\n", "sent per node");
-        let before = units::seconds(now.detection); let after = units::seconds(then.detection); let limit = units::seconds(detection);
+        let before = units::seconds(now.detection);
+        let after = units::seconds(then.detection);
+        let limit = units::seconds(detection);
         text += &format!("{:<36}{before:>13}{after:>13}{limit:>10}\n", "all nodes know of a dead node, p99");
-        let before = self.deaths(self.search.current); let after = self.deaths(self.found.choice);
+        let before = self.deaths(self.search.current);
+        let after = self.deaths(self.found.choice);
         let limit = units::significant(false_deaths);
         text += &format!("{:<36}{before:>13}{after:>13}{limit:>10}\n\n", "live nodes declared dead per hour");
         text
@@ -151,7 +160,9 @@ impl SteadyAnswer<'_, '_> {
     /// The number of false deaths per hour. A single one says little about the rate, so it is shown with the simulated time.
     fn deaths(&self, choice: Choice) -> String {
         match self.search.formula.measured(choice) {
-            Some(measured) if measured.false_deaths == 1 => format!("1 in {} h", units::significant(measured.hours())),
+            Some(measured) if measured.false_deaths == 1 => {
+                format!("1 in {} h", units::significant(measured.hours()))
+            }
             _ => units::significant(self.metrics(choice).false_deaths),
         }
     }
@@ -166,7 +177,8 @@ impl SteadyAnswer<'_, '_> {
             units::count(measured.detections.count()),
             units::significant(measured.hours()),
         );
-        let p99 = units::seconds(measured.detection(0.99)); let most = units::seconds(self.search.formula.expect(self.found.choice).detection_max);
+        let p99 = units::seconds(measured.detection(0.99));
+        let most = units::seconds(self.search.formula.expect(self.found.choice).detection_max);
         if p99 != most {
             text += &format!(" The p99 of other hours can differ by chance, up to {most}.");
         }

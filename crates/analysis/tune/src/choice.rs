@@ -152,10 +152,12 @@ impl Choice {
 
     /// The steps that lead from `current` to these settings. Each step changes one more setting.
     pub(crate) fn changes(self, current: Self) -> Vec<SettingChoice> {
-        if let Some(before) = current.preset && let Some(after) = self.preset
+        if let Some(before) = current.preset
+            && let Some(after) = self.preset
             && before != after
         {
-            let before = SettingValue::Name(before); let after = SettingValue::Name(after);
+            let before = SettingValue::Name(before);
+            let after = SettingValue::Name(after);
             return vec![SettingChoice { name: PRESET, before, after, reached: self }];
         }
         let mut changes = Vec::new();

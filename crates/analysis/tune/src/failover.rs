@@ -9,6 +9,7 @@ use rumormill_protocol::{text::paragraph, units};
 use rumormill_report::{Candidate, Per, Role, Tradeoff};
 use rumormill_scenario::import::{self, SettingsChange};
 use rumormill_sweep::{Plan, Quiet, SweepProgress};
+use tracing::info;
 
 use crate::{Recommendation, Tune};
 
@@ -50,6 +51,7 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
     for factor in if now < SHORT { LONGER } else { SHORTER } {
         // Ten values per second are enough.
         let timeout = ((now.as_secs_f64() * factor * 10.0).round() as u64).max(1) * 100;
+        info!(runs = RUNS, "testing a node timeout of {timeout} ms");
         let mut own = tune.builder.clone();
         own.set(&format!("node.node_timeout={timeout}ms"))?;
         let mut series = own.series()?;
@@ -145,7 +147,9 @@ fn table(outages: &[Outage]) -> String {
     );
     for outage in outages {
         let now = if outage.change.values.is_empty() { " (now)" } else { "" };
-        let usual = units::seconds(outage.usual);let longest = units::seconds(outage.longest);let refused = units::seconds(outage.refused);
+        let usual = units::seconds(outage.usual);
+        let longest = units::seconds(outage.longest);
+        let refused = units::seconds(outage.refused);
         let wire = units::bytes_per_second(outage.wire);
         let line = format!("{}{now}", outage.line);
         text += &format!("{line:<34}{usual:>18}{longest:>12}{refused:>18}{wire:>15}\n");

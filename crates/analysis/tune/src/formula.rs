@@ -99,7 +99,10 @@ impl Formula {
 
     /// The simulated metrics of these settings.
     pub(crate) fn measured(&self, choice: Choice) -> Option<&TrialResult> {
-        self.simulated.iter().find(|simulated| simulated.choice == choice).map(|simulated| &simulated.measured)
+        self.simulated
+            .iter()
+            .find(|simulated| simulated.choice == choice)
+            .map(|simulated| &simulated.measured)
     }
 
     /// The number of simulated settings.
@@ -144,10 +147,13 @@ impl Formula {
     /// each message. The rest does not depend on these settings.
     fn wire(&self, choice: Choice) -> f64 {
         let first = self.simulated.iter().find(|simulated| self.first == Some(simulated.choice));
-        let Correction { choice: current, measured, .. } = first.expect("the current settings were simulated");
-        let probes = measured.probe_wire(); let news = measured.news_wire();
+        let Correction { choice: current, measured, .. } =
+            first.expect("the current settings were simulated");
+        let probes = measured.probe_wire();
+        let news = measured.news_wire();
         let rest = measured.wire() - probes - news;
-        let before = self.suspicions(*current, 1.0); let after = self.suspicions(choice, 1.0);
+        let before = self.suspicions(*current, 1.0);
+        let after = self.suspicions(choice, 1.0);
         let suspicions = if before > 0.0 { after / before } else { 1.0 };
         let copies = choice.retransmit_mult as f64 / current.retransmit_mult as f64;
         rest + probes * current.probe_interval.div_duration_f64(choice.probe_interval)

@@ -14,6 +14,7 @@ use rumormill_scenario::{
     Fault, FaultKind, FaultSettings, Matrix, ProtocolSettings, Scenario, Victims, import,
 };
 use rumormill_sweep::{Plan, Quiet, SweepProgress, files::RunDirectory};
+use tracing::info;
 
 use crate::{Recommendation, Tune, choice::Choice, options::Limits};
 use answer::IncidentAnswer;
@@ -115,7 +116,10 @@ struct IncidentSearch<'a> {
 }
 
 /// Times until all nodes know of a crash, in seconds.
-struct ExpectedDetection { median: f64, slowest: f64 }
+struct ExpectedDetection {
+    median: f64,
+    slowest: f64,
+}
 
 /// Whether the scenario has a fault that happens once. Others go on all the time, such as pauses that recur.
 pub(crate) fn is_incident(scenario: &Scenario) -> bool {
@@ -205,7 +209,8 @@ impl IncidentSearch<'_> {
         }
         let more = builder.series()?.cells.remove(0).scenario.node;
         let runs = INCIDENTS_MIN * 3;
-        let now = IncidentOutcome::from_results(&self.measure(now, 3, runs, None)?).runs_with_deaths; let more = IncidentOutcome::from_results(&self.measure(more, 3, runs, None)?).runs_with_deaths;
+        let now = IncidentOutcome::from_results(&self.measure(now, 3, runs, None)?).runs_with_deaths;
+        let more = IncidentOutcome::from_results(&self.measure(more, 3, runs, None)?).runs_with_deaths;
         let words = words.join(" and ");
         Ok(if more < now {
             format!(
@@ -257,7 +262,12 @@ impl IncidentSearch<'_> {
     /// The time in which all nodes are expected to know of a crash.
     fn expected_detection(&self, now: &IncidentOutcome, number: usize) -> ExpectedDetection {
         let nodes = self.whole.cells[0].scenario.cluster.nodes;
-        let new = self.suspicions[number - 1].suspicion_seconds(nodes); let old = self.suspicions[self.current - 1].suspicion_seconds(nodes); ExpectedDetection { median: (now.detection + new - old).max(0.0), slowest: (now.slowest_detection + new - old).max(0.0) }
+        let new = self.suspicions[number - 1].suspicion_seconds(nodes);
+        let old = self.suspicions[self.current - 1].suspicion_seconds(nodes);
+        ExpectedDetection {
+            median: (now.detection + new - old).max(0.0),
+            slowest: (now.slowest_detection + new - old).max(0.0),
+        }
     }
 
     /// The shortest suspicion above `low` and up to `high` that keeps the limit for false deaths. `None` if `high` breaks it.
@@ -279,6 +289,7 @@ impl IncidentSearch<'_> {
     /// Whether these settings keep the limit for false deaths in half of the incidents. The kept results confirm the answer of the search
     /// with more.
     fn prevents(&mut self, number: usize) -> Result<bool, Error> {
+        info!("testing {}", self.words(number));
         let incidents = self.incidents() / 2;
         let accepted = self.limits.false_deaths * incidents as f64;
         let mut results = Vec::new();
@@ -304,6 +315,7 @@ impl IncidentSearch<'_> {
 
     /// Measures the incidents of the report, and keeps their results.
     fn keep(&mut self, number: usize, name: &str) -> Result<Vec<RunResult>, Error> {
+        info!(incidents = self.incidents(), "measuring the result \"{name}\" with {}", self.words(number));
         let home = self.home.within(name)?;
         let results = self.measure(self.node(number)?, 0, self.incidents(), Some(&home))?;
         self.tested.insert(number, IncidentOutcome::from_results(&results));

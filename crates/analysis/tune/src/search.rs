@@ -7,7 +7,7 @@ use crate::{
     choice::Choice,
     formula::{Expected, Formula},
     options::Limits,
-    trial::{Effort, TrialRunner, TrialResult},
+    trial::{Effort, TrialResult, TrialRunner},
 };
 
 /// The largest number of tests. Most searches need three.
@@ -56,8 +56,13 @@ impl SteadySearch<'_> {
         let measured = self.runner.test(self.current, 1, few)?;
         self.formula.correct(self.current, measured);
         self.say("now", self.current);
-        let mut found =
-            BestChoice { choice: self.current, keeps_limits: true, harder: None, harder_now: None, safer: None };
+        let mut found = BestChoice {
+            choice: self.current,
+            keeps_limits: true,
+            harder: None,
+            harder_now: None,
+            safer: None,
+        };
         for _ in 0..TESTS {
             found.choice = self.best(false);
             let before = self.formula.measured(found.choice).cloned();

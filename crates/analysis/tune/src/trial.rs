@@ -10,6 +10,7 @@ use rumormill_metrics::{Histogram, detection};
 use rumormill_scenario::{Fault, FaultKind, FaultSettings, Scenario, ScenarioBuilder, Victims};
 use rumormill_sim::{Sim, simulate_all};
 use rumormill_sweep::SweepProgress;
+use tracing::{debug, info};
 
 use crate::choice::Choice;
 
@@ -47,9 +48,12 @@ pub(crate) struct TrialResult {
     pub(crate) false_deaths: u64,
     seconds: f64,
     /// The duration of the runs without added crashes.
-quiet_seconds: f64,
-/// The bytes of a node in these runs: in total, for probes, and for news about members.
-wire_bytes: f64, probe_bytes: f64, news_bytes: f64 }
+    quiet_seconds: f64,
+    /// The bytes of a node in these runs: in total, for probes, and for news about members.
+    wire_bytes: f64,
+    probe_bytes: f64,
+    news_bytes: f64,
+}
 
 impl TrialResult {
     fn from_run(TrialRun { variant: planned, has_added_crashes }: &TrialRun, done: &MeasuredVariant) -> Self {
@@ -71,7 +75,9 @@ impl TrialResult {
             // Most packets are probes or news, so these share the headers.
             let headers = 1.0 + rate("ip-udp-headers") / (probes + news).max(1.0);
             let wire = run.bandwidth.wire_bytes_per_node_per_second.mean;
-            measured.wire_bytes = wire * seconds; measured.probe_bytes = probes * headers * seconds; measured.news_bytes = news * headers * seconds;
+            measured.wire_bytes = wire * seconds;
+            measured.probe_bytes = probes * headers * seconds;
+            measured.news_bytes = news * headers * seconds;
             measured.quiet_seconds = seconds;
         }
         measured
@@ -82,7 +88,9 @@ impl TrialResult {
         self.false_deaths += other.false_deaths;
         self.seconds += other.seconds;
         self.quiet_seconds += other.quiet_seconds;
-        self.wire_bytes += other.wire_bytes;self.probe_bytes += other.probe_bytes;self.news_bytes += other.news_bytes;
+        self.wire_bytes += other.wire_bytes;
+        self.probe_bytes += other.probe_bytes;
+        self.news_bytes += other.news_bytes;
     }
 
     pub(crate) fn hours(&self) -> f64 {
@@ -105,10 +113,14 @@ impl TrialResult {
     }
 
     /// The part of [`wire`](Self::wire) for probes.
-pub(crate) fn probe_wire(&self) -> f64 { self.probe_bytes / self.quiet_seconds }
+    pub(crate) fn probe_wire(&self) -> f64 {
+        self.probe_bytes / self.quiet_seconds
+    }
 
-/// The part of [`wire`](Self::wire) for news about members.
-pub(crate) fn news_wire(&self) -> f64 { self.news_bytes / self.quiet_seconds }
+    /// The part of [`wire`](Self::wire) for news about members.
+    pub(crate) fn news_wire(&self) -> f64 {
+        self.news_bytes / self.quiet_seconds
+    }
 
     /// A quantile of the times until all nodes know of a crash, in seconds.
     pub(crate) fn detection(&self, share: f64) -> f64 {
@@ -179,6 +191,7 @@ impl TrialRunner<'_> {
     /// If a simulation fails, or the user interrupts the search.
     pub(crate) fn test(&mut self, choice: Choice, harder: u32, effort: Effort) -> Result<TrialResult, Error> {
         let runs = self.plan(&self.scenario(Some(choice), harder)?, effort)?;
+        info!(?choice, harder, runs = runs.len(), effort.crashes, effort.hours, "testing settings");
         let work = &mut self.work;
         if work.planned == 0.0 {
             work.planned = runs.iter().map(TrialRun::work).sum::<f64>() * ALL_WORK;
@@ -195,6 +208,7 @@ impl TrialRunner<'_> {
         self.progress.check_interruption()?;
         let mut all = TrialResult::default();
         results.iter().flatten().for_each(|result| all.add(result));
+        debug!(wire = all.wire(), detection_p99 = all.detection(0.99), all.false_deaths, "tested settings");
         Ok(all)
     }
 

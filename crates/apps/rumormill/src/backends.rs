@@ -53,7 +53,7 @@ impl Backends<'_> {
             BackendKind::Sim => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
             BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
                 Capacity { processes: 1, force } => Arc::new(Local { force }),
-                capacity => Arc::new(Processes::new(capacity, VERSION, output::complain)),
+                capacity => Arc::new(Processes::new(capacity, VERSION, output::complain, None)),
             },
             BackendKind::Fleet => match self.fleet {
                 Some(options) => Arc::new(options.fleet(&scenario.name)?),

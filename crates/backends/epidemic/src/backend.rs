@@ -5,7 +5,9 @@ use std::{fmt, sync::Arc};
 use rumormill_harness::{
     Backend, Capabilities, Error, Experiment, MeasuredVariant, Progress, Variant, repeat,
 };
-use rumormill_metrics::{EpidemicResult, VariantResult, EpidemicTheory, Problem, Record, Rounds, StandardErrors, mean};
+use rumormill_metrics::{
+    EpidemicResult, EpidemicTheory, Problem, Record, Rounds, StandardErrors, VariantResult, mean,
+};
 use rumormill_scenario::{BackendKind, EpidemicSettings, Scenario, Spread, Stop};
 
 use crate::{Course, Epidemic};
@@ -45,8 +47,7 @@ impl Backend for EpidemicBackend {
         let is_interrupted = (courses.len() as u64) < settings.repetitions;
         let verdict = is_interrupted.then(Problem::interrupted).into_iter().collect();
         let report = report(settings, nodes, &courses);
-        let mut variant =
-            VariantResult::from_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
+        let mut variant = VariantResult::from_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
         variant.backend = Some(self.name());
         Ok(MeasuredVariant { variant, record: Record::default(), capabilities: Capabilities::default() })
     }
@@ -115,7 +116,12 @@ fn known_by_round(nodes: u32, courses: &[Course]) -> Vec<f64> {
 
 fn theory(settings: &EpidemicSettings, nodes: u32) -> EpidemicTheory {
     let theory = Epidemic::new(settings, nodes).theory();
-    EpidemicTheory { rounds_to_50: theory.reached[0], rounds_to_90: theory.reached[1], rounds_to_99: theory.reached[2], rounds_to_100: theory.reached[3], rounds_formula: theory.reached_formula.map(str::to_owned),
+    EpidemicTheory {
+        rounds_to_50: theory.reached[0],
+        rounds_to_90: theory.reached[1],
+        rounds_to_99: theory.reached[2],
+        rounds_to_100: theory.reached[3],
+        rounds_formula: theory.reached_formula.map(str::to_owned),
         residue: theory.residue,
         residue_formula: theory.residue_formula.map(str::to_owned),
         residue_of_traffic: None,

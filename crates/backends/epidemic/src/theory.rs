@@ -151,7 +151,8 @@ mod tests {
         let theory = epidemic(10_000, Spread::Push, Clock::Poisson, Stop::Never, 1);
         assert!(theory.reached[3].is_some_and(|mean| (mean - 19.573).abs() < 0.0005));
         let both = epidemic(10_000, Spread::PushPull, Clock::Poisson, Stop::Never, 1);
-        for (push, both) in theory.reached.iter().zip(both.reached) { assert_eq!(push.map(|rounds| rounds / 2.0), both);
+        for (push, both) in theory.reached.iter().zip(both.reached) {
+            assert_eq!(push.map(|rounds| rounds / 2.0), both);
         }
     }
 

@@ -9,6 +9,7 @@ use std::{
 use rumormill_harness::Cluster;
 use rumormill_scenario::{Protocols, Scenario};
 use thiserror::Error;
+use tracing::{debug, info};
 
 use crate::{
     SILENCE_MAX, frame,
@@ -26,7 +27,7 @@ use rumormill_net::tls::real::Authority;
 use share::AgentServer;
 
 /// Interval at which an agent checks its connection.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Settings of an agent.
 #[derive(Clone, Debug)]
@@ -45,19 +46,19 @@ pub trait Hosting {
     /// Binds sockets for the nodes to an address of this host, and returns their addresses.
     ///
     /// # Errors
-    /// A sentence with the reason.
+    /// If the protocol is unknown, or the sockets cannot be bound.
     fn prepare(
         &mut self,
         setup: &Setup,
         scenario: &Scenario,
         address: IpAddr,
-    ) -> Result<Vec<SocketAddr>, String>;
+    ) -> anyhow::Result<Vec<SocketAddr>>;
 
     /// Starts the nodes as a cluster. Node numbers are those of the whole fleet.
     ///
     /// # Errors
-    /// A sentence with the reason.
-    fn launch(&mut self, launch: Launch) -> Result<Box<dyn Cluster>, String>;
+    /// If the nodes were not prepared, or cannot start.
+    fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>>;
 }
 
 /// The data that is needed to start nodes.
@@ -94,17 +95,24 @@ pub fn serve(
     let version = options.version.clone();
     thread::spawn(move || receive(input, clock, &requests, &pongs));
     thread::spawn(move || send(output, &version, &outbox));
+    info!(version = options.version, "the agent waits for its coordinator");
     let mut agent = AgentServer::new(clock, hosting);
     loop {
-        match inbox.recv_timeout(agent.next_due().map_or(LOOK, |due| due.min(LOOK))) {
-            Ok(AgentRequest::End) => return Ok(()),
+        match inbox.recv_timeout(agent.next_due().map_or(CHECK_EVERY, |due| due.min(CHECK_EVERY))) {
+            Ok(AgentRequest::End) => {
+                info!("the coordinator has ended the run");
+                return Ok(());
+            }
             Ok(request) => {
                 for reply in agent.answer(request) {
                     replies.send(reply).map_err(|_| AgentError)?;
                 }
             }
             Err(RecvTimeoutError::Timeout) if heard.silence() < SILENCE_MAX => agent.act_when_due(),
-            Err(_) => return Err(AgentError),
+            Err(error) => {
+                debug!(%error, silence = ?heard.silence(), "no request arrives");
+                return Err(AgentError);
+            }
         }
     }
 }

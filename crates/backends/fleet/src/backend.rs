@@ -27,6 +27,8 @@ pub struct Fleet {
     pub version: &'static str,
     /// Receives the messages of the agents, line by line.
     pub log: fn(&str),
+    /// Selects what the agents log, in the syntax of `RUST_LOG`. `None` means nothing.
+    pub log_filter: Option<String>,
 }
 
 impl Fleet {
@@ -46,7 +48,11 @@ impl Fleet {
 
     /// The commands that start the agents, one per line.
     pub fn dry_run(&self) -> String {
-        self.launcher.commands(&self.program).iter().map(|command| format!("{command}\n")).collect()
+        self.launcher
+            .commands(&self.program, self.log_filter.as_deref())
+            .iter()
+            .map(|command| format!("{command}\n"))
+            .collect()
     }
 }
 
@@ -93,8 +99,8 @@ impl Backend for Fleet {
             log: self.log,
         };
         let mut agents = Vec::new();
-        for command in self.launcher.commands(&self.program) {
-            agents.push(command.start(spec.log).map_err(Error::Failed)?);
+        for command in self.launcher.commands(&self.program, self.log_filter.as_deref()) {
+            agents.push(command.start(spec.log).map_err(Error::failed)?);
         }
         let say = &mut |sentence: &str| progress.say(&format!("{}: {sentence}", variant.name));
         let cluster = FleetCluster::launch(agents, &spec, say)?;
@@ -110,15 +116,23 @@ pub struct Processes {
 }
 
 impl Processes {
-    /// Creates a backend with `capacity.processes` agents. Each is a copy of the running program. `version` and `log` are those of
-    /// [`Fleet`].
-    pub fn new(capacity: Capacity, version: &'static str, log: fn(&str)) -> Self {
+    /// Creates a backend with `capacity.processes` agents. Each is a copy of the running program. `version`, `log` and `log_filter`
+    /// are those of [`Fleet`].
+    pub fn new(capacity: Capacity, version: &'static str, log: fn(&str), log_filter: Option<String>) -> Self {
         let program =
             env::current_exe().map_or_else(|_| "rumormill".to_owned(), |path| path.display().to_string());
         let launcher = Launcher::Local(capacity.processes);
         Self {
             capacity,
-            fleet: Fleet { launcher, program, on_loss: OnLoss::End, wait: LOCAL_WAIT, version, log },
+            fleet: Fleet {
+                launcher,
+                program,
+                on_loss: OnLoss::End,
+                wait: LOCAL_WAIT,
+                version,
+                log,
+                log_filter,
+            },
         }
     }
 }

@@ -10,6 +10,7 @@ use rumormill_harness::{
 };
 use rumormill_metrics::{ClockOffset, FleetResult, LoadReport};
 use rumormill_protocol::{IpVersion, NodeId, Time};
+use tracing::{debug, info};
 
 use crate::{
     SILENCE_MAX,
@@ -115,15 +116,20 @@ impl FleetCluster {
     fn note_clocks(&mut self) {
         let now = self.now_ns();
         for link in self.agents.iter_mut().filter(|link| !link.lost) {
-            if let Some(known) = link.estimate(now) {
-                link.offsets.push(ClockOffset {
+            if let Some(estimate) = link.estimate(now) {
+                let offset = ClockOffset {
                     at_us: (now / 1_000).cast_signed(),
                     // Our clock starts with the run, but an agent's clock with 1970.
-                    offset_us: (known.offset_ns - self.began_ns) / 1_000,
-                    uncertainty_us: known.uncertainty_ns.div_ceil(1_000),
-                    round_trip_us: known.round_trip_ns.div_ceil(1_000),
-                });
-                link.uncertainty_ns_max = link.uncertainty_ns_max.max(known.uncertainty_ns);
+                    offset_us: (estimate.offset_ns - self.began_ns) / 1_000,
+                    uncertainty_us: estimate.uncertainty_ns.div_ceil(1_000),
+                    round_trip_us: estimate.round_trip_ns.div_ceil(1_000),
+                };
+                debug!(
+                    offset.offset_us,
+                    offset.uncertainty_us, offset.round_trip_us, "the clock of {}", link.name
+                );
+                link.offsets.push(offset);
+                link.uncertainty_ns_max = link.uncertainty_ns_max.max(estimate.uncertainty_ns);
             }
         }
     }
@@ -168,7 +174,7 @@ impl Cluster for FleetCluster {
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
         self.flush()?;
         loop {
-            self.look_after()?;
+            self.check_agents()?;
             let left = until - self.now();
             if left.is_zero() {
                 return Ok(());
@@ -202,7 +208,7 @@ impl Cluster for FleetCluster {
         for (number, reply) in replies {
             match reply {
                 Reply::Load(report) => reports.push((self.agents[number].location.machine.clone(), report)),
-                _ => drop(self.nonsense(number)),
+                _ => drop(self.reject_answer(number)),
             }
         }
         merge(&reports)
@@ -224,7 +230,7 @@ impl Cluster for FleetCluster {
             let events =
                 events.filter(|events| events.iter().all(|event| link.nodes.contains(&event.node.index())));
             let Some(events) = events else {
-                drop(self.nonsense(number));
+                drop(self.reject_answer(number));
                 continue;
             };
             for event in events {
@@ -237,12 +243,12 @@ impl Cluster for FleetCluster {
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         for (number, reply) in self.ask(|_| AgentRequest::CounterSnapshot)? {
             let Reply::CounterSnapshot { snapshot, late_us_max } = reply else {
-                return Err(self.nonsense(number));
+                return Err(self.reject_answer(number));
             };
             let link = &mut self.agents[number];
             link.late_us_max = late_us_max;
             if !link.snapshot.read(snapshot) {
-                return Err(self.nonsense(number));
+                return Err(self.reject_answer(number));
             }
         }
         let now = self.now_ns();
@@ -267,8 +273,10 @@ impl Cluster for FleetCluster {
             self.agents.iter().map(|link| link.snapshot.last.sent_wire_bytes(ip)).collect();
         for (number, reply) in self.ask(|_| AgentRequest::SentBytes(ip))? {
             match reply {
-                Reply::SentBytes(sent) if sent.len() == sent_by_agent[number].len() => sent_by_agent[number] = sent,
-                _ => return Err(self.nonsense(number)),
+                Reply::SentBytes(sent) if sent.len() == sent_by_agent[number].len() => {
+                    sent_by_agent[number] = sent
+                }
+                _ => return Err(self.reject_answer(number)),
             }
         }
         Ok(sent_by_agent.concat())
@@ -284,9 +292,9 @@ impl Cluster for FleetCluster {
                 Reply::Inspections(form) => form.read(nodes.len(), members.len(), writers.len()),
                 _ => None,
             };
-            let inspections =
-                inspections.filter(|all| all.iter().all(|inspection| nodes.contains(&inspection.node.index())));
-            all.extend(inspections.ok_or_else(|| self.nonsense(number))?);
+            let inspections = inspections
+                .filter(|all| all.iter().all(|inspection| nodes.contains(&inspection.node.index())));
+            all.extend(inspections.ok_or_else(|| self.reject_answer(number))?);
         }
         Ok(all)
     }
@@ -303,6 +311,7 @@ impl Cluster for FleetCluster {
 
     /// Waits until all agents have ended. Processes that are left, such as that of a silent agent, end with their link.
     fn shut_down(mut self: Box<Self>) {
+        info!("ending the agents");
         for link in &mut self.agents {
             link.connection.end();
         }

@@ -6,6 +6,9 @@ use std::{
     process::{Command, Stdio},
 };
 
+use anyhow::Context;
+use tracing::info;
+
 use crate::pipe::{AgentPipe, AgentProcess};
 
 mod kubernetes;
@@ -45,40 +48,44 @@ impl Launcher {
         }
     }
 
-    /// The commands that start the agents. `program` is the path of rumormill on their hosts.
-    pub fn commands(&self, program: &str) -> Vec<AgentCommand> {
+    /// The commands that start the agents. `program` is the path of rumormill on their hosts. `log_filter` selects what they log. It is an
+    /// option, because `ssh` and `kubectl` do not pass on the environment.
+    pub fn commands(&self, program: &str, log_filter: Option<&str>) -> Vec<AgentCommand> {
+        let log = log_filter.map(|filter| format!("--log={filter}"));
+        let mut agent = vec![program, "agent"];
+        agent.extend(log.as_deref());
         match self {
             Self::Local(agents) => {
-                (1..=*agents).map(|number| command(format!("process {number}"), [program, "agent"])).collect()
+                (1..=*agents).map(|number| command(format!("process {number}"), agent.clone())).collect()
             }
             Self::Ssh { hosts, config } => {
                 let config = config.as_ref().map(|file| format!("-F{}", file.display()));
-                hosts.iter().map(|host| ssh(program, host, config.as_deref())).collect()
+                hosts.iter().map(|host| ssh(&agent, host, config.as_deref())).collect()
             }
             Self::Slurm { agents, options } => {
                 // Inside a job, srun uses its nodes. Otherwise, each srun is a job that gets a whole node.
                 let has_job = env::var_os("SLURM_JOB_ID").is_some();
-                (0..*agents).map(|number| srun(program, number, has_job, options)).collect()
+                (0..*agents).map(|number| srun(&agent, number, has_job, options)).collect()
             }
-            Self::Kubernetes(pods) => pods.commands(program),
+            Self::Kubernetes(pods) => pods.commands(&agent),
         }
     }
 }
 
-fn ssh(program: &str, host: &str, config: Option<&str>) -> AgentCommand {
+fn ssh(agent: &[&str], host: &str, config: Option<&str>) -> AgentCommand {
     // Nobody can answer prompts. An unreachable host must be reported soon, and no ssh may stay in the background.
     let options =
         ["-T", "-oBatchMode=yes", "-oConnectTimeout=10", "-oServerAliveInterval=3", "-oControlPersist=no"];
-    let agent = line([program, "agent"]);
+    let agent = line(agent.iter().copied());
     let words = ["ssh"].into_iter().chain(config).chain(options).chain(["--", host, &agent]);
     command(host.to_owned(), words)
 }
 
-fn srun(program: &str, number: usize, has_job: bool, options: &[String]) -> AgentCommand {
+fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> AgentCommand {
     let node = if has_job { format!("--relative={number}") } else { "--exclusive".to_owned() };
     let options = options.iter().map(String::as_str);
     let words = ["srun", "--nodes=1", "--ntasks=1", &node].into_iter().chain(options);
-    command(format!("Slurm node {}", number + 1), words.chain(["--", program, "agent"]))
+    command(format!("Slurm node {}", number + 1), words.chain(["--"]).chain(agent.iter().copied()))
 }
 
 /// A command that starts one agent. `Display` shows it as a line for a shell.
@@ -97,15 +104,14 @@ impl AgentCommand {
     /// Starts the agent. `log` receives the lines that it prints to standard error, with the name of its host.
     ///
     /// # Errors
-    /// A sentence, if the command cannot be started.
-    pub fn start(&self, log: fn(&str)) -> Result<AgentPipe, String> {
+    /// If the command cannot be started.
+    pub fn start(&self, log: fn(&str)) -> anyhow::Result<AgentPipe> {
         let mut command = Command::new(&self.words[0]);
         command.args(&self.words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // Ctrl-C must only reach the coordinator, so the command gets its own process group.
-        let mut child = command
-            .process_group(0)
-            .spawn()
-            .map_err(|error| format!("cannot start {}: {error}", self.words[0]))?;
+        let mut child =
+            command.process_group(0).spawn().with_context(|| format!("cannot start {}", self.words[0]))?;
+        info!(host = self.name, pid = child.id(), "started {self}");
         let input = child.stdin.take().expect("it is piped");
         let output = child.stdout.take().expect("it is piped");
         let process = Some(AgentProcess::new(child, self.name.clone(), log));
@@ -148,10 +154,20 @@ mod tests {
     }
 
     #[test]
+    fn agents_get_the_log_filter_as_an_option() {
+        let ssh = Launcher::Ssh { hosts: vec!["a".to_owned()], config: None };
+        let slurm = Launcher::Slurm { agents: 1, options: Vec::new() };
+        for launcher in [Launcher::Local(1), ssh, slurm] {
+            let line = launcher.commands("rumormill", Some("rumormill=debug"))[0].to_string();
+            assert!(line.contains("rumormill agent --log=rumormill=debug"), "{line}");
+        }
+    }
+
+    #[test]
     fn each_command_starts_one_agent() {
         let hosts = vec!["a".to_owned(), "user@b".to_owned()];
         let ssh = Launcher::Ssh { hosts, config: Some("my config".into()) };
-        let [first, second] = &ssh.commands("/opt/my tools/rumormill")[..] else {
+        let [first, second] = &ssh.commands("/opt/my tools/rumormill", None)[..] else {
             panic!("one for each host")
         };
         assert_eq!(first.words[1], "-Fmy config");
@@ -162,8 +178,9 @@ mod tests {
         );
 
         let slurm = Launcher::Slurm { agents: 4, options: vec!["--partition=test".into()] };
-        assert_eq!(slurm.commands("rumormill").len(), slurm.agents());
-        let line = |has_job| srun("rumormill", 3, has_job, &["--partition=test".into()]).to_string();
+        assert_eq!(slurm.commands("rumormill", None).len(), slurm.agents());
+        let line =
+            |has_job| srun(&["rumormill", "agent"], 3, has_job, &["--partition=test".into()]).to_string();
         let rest = "--partition=test -- rumormill agent";
         assert_eq!(line(false), format!("srun --nodes=1 --ntasks=1 --exclusive {rest}"));
         assert_eq!(line(true), format!("srun --nodes=1 --ntasks=1 --relative=3 {rest}"));

@@ -15,10 +15,16 @@ pub(crate) struct Location {
 
 impl Location {
     pub(crate) fn here() -> Self {
-        let host = kernel_value("hostname"); let machine = kernel_value("random/boot_id");
+        let host = kernel_value("hostname");
+        let machine = kernel_value("random/boot_id");
         let namespace = fs::read_link("/proc/self/ns/net").unwrap_or_default();
         let network = format!("{machine} {}", namespace.display());
-        Self { host, machine, network } } }
+        Self { host, machine, network }
+    }
+}
 
 /// A value below `/proc/sys/kernel`. Empty if it cannot be read.
-fn kernel_value(name: &str) -> String { let text = fs::read_to_string(format!("/proc/sys/kernel/{name}")).unwrap_or_default(); text.trim().to_owned() }
+fn kernel_value(name: &str) -> String {
+    let text = fs::read_to_string(format!("/proc/sys/kernel/{name}")).unwrap_or_default();
+    text.trim().to_owned()
+}

@@ -6,6 +6,7 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, kill_process};
+use tracing::debug;
 
 /// The time in which a process must end after SIGTERM.
 const END_WITHIN: Duration = Duration::from_secs(5);
@@ -25,6 +26,8 @@ pub struct AgentPipe {
 /// The process that starts an agent, such as `ssh`. It ends with this value.
 pub struct AgentProcess {
     child: Child,
+    /// Name of the agent's host.
+    host: String,
     /// Passes on the lines of its standard error.
     log: JoinHandle<()>,
 }
@@ -32,6 +35,7 @@ pub struct AgentProcess {
 impl AgentProcess {
     /// `log` receives each line that the process or its agent prints to standard error, with the name of the host.
     pub(crate) fn new(mut child: Child, name: String, log: fn(&str)) -> Self {
+        let host = name.clone();
         let lines = child.stderr.take().map(BufReader::new);
         let log = thread::spawn(move || {
             for line in lines.into_iter().flat_map(|lines| lines.split(b'\n')).map_while(Result::ok) {
@@ -39,7 +43,7 @@ impl AgentProcess {
                 log(&format!("{name}: {}", String::from_utf8_lossy(&line).trim_end()));
             }
         });
-        Self { child, log }
+        Self { child, host, log }
     }
 
     /// The exit status, if the process has ended.
@@ -63,11 +67,15 @@ impl Drop for AgentProcess {
         // The last lines can say why the agent has failed.
         while self.status().is_none() || !self.log.is_finished() {
             if begun.elapsed() > END_WITHIN {
+                debug!(host = self.host, "killing a process that does not end");
                 let _ = self.child.kill();
                 let _ = self.child.wait();
                 return;
             }
             thread::sleep(Duration::from_millis(5));
+        }
+        if let Some(status) = self.status() {
+            debug!(host = self.host, %status, "the process of an agent has ended");
         }
     }
 }

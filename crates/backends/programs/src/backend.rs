@@ -5,9 +5,10 @@ use std::{fmt, sync::Arc, time::Duration};
 use rumormill_harness::{
     Backend, Error, MeasuredVariant, NEW_LOGS, Progress, Resources, Variant, network, raise_descriptor_limit,
 };
-use rumormill_metrics::{VariantResult, Family, Gap, Problem, VerdictStatus, churn};
+use rumormill_metrics::{Family, Gap, Problem, VariantResult, VerdictStatus, churn};
 use rumormill_protocol::{IpVersion, Unreported};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario};
+use tracing::info;
 
 use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch};
 
@@ -43,7 +44,7 @@ impl Backend for ProgramsBackend {
     }
 
     fn check(&self, variant: &Variant) -> Result<(), Error> {
-        self.recipe.ask_version().map_err(Error::BadInput)?;
+        self.recipe.ask_version()?;
         capacity::check(&variant.scenario, &Resources::here())
     }
 
@@ -53,7 +54,8 @@ impl Backend for ProgramsBackend {
         let Variant { scenario, name, .. } = variant;
         let phases = &scenario.phases;
         let congestion_control = scenario.network.congestion_control.name();
-        let version = self.recipe.ask_version().map_err(Error::BadInput)?;
+        let version = self.recipe.ask_version()?;
+        info!(program = name, version, nodes = scenario.nodes_ever(), "creating the network namespaces");
         let (cluster, endings) = launch(Spec {
             recipe: self.recipe.clone(),
             nodes: scenario.nodes_ever(),
@@ -165,7 +167,7 @@ pub fn protocol(program: &str) -> String {
 /// # Errors
 /// If the recipe cannot be read, or the program cannot run the scenario.
 pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
-    let (name, recipe) = Recipe::load(&scenario.protocol).map_err(Error::BadInput)?;
+    let (name, recipe) = Recipe::load(&scenario.protocol)?;
     refuse(&name, &recipe, scenario)?;
     let mut scenario = scenario.clone();
     scenario.run.on = BackendKind::Programs;
@@ -211,7 +213,8 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
     let has_partial_view = recipe.dials_random_members();
     let can_join = has_partial_view || events.alive.is_some() && recipe.view.is_none();
     let joins = remove_faults(&mut scenario.faults, !can_join, |kind| *kind == FaultKind::JoinStorm);
-    let traced_joins = scenario.trace.iter().any(|event| event.joins); let traced_leaves = scenario.trace.iter().any(|event| !event.joins);
+    let traced_joins = scenario.trace.iter().any(|event| event.joins);
+    let traced_leaves = scenario.trace.iter().any(|event| !event.joins);
     if joins || !can_join && (workload.joins_per_second > 0.0 || traced_joins) {
         unsupported.push(UnsupportedSetting::Joins);
         workload.joins_per_second = 0.0;
@@ -261,7 +264,8 @@ fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error>
         "cluster.boot is warm, but programs always join: set it to join".to_owned()
     } else if nodes > NODES_MAX {
         format!("cluster.nodes is {nodes}, but at most {NODES_MAX} programs have an address")
-    } else if let Some((key, bytes)) = scenario.longest_write() && let Some(most) = recipe.write_bytes_max
+    } else if let Some((key, bytes)) = scenario.longest_write()
+        && let Some(most) = recipe.write_bytes_max
         && bytes > most
     {
         format!("{key} is {bytes}, but {name} takes at most {most}: use --set {key}={most}")

@@ -56,7 +56,7 @@ pub fn rooms(footprint: &ProgramFootprint, there: &Resources) -> Vec<Room> {
             nodes: rounded(bytes * MEMORY_SHARE / footprint.memory_bytes),
         });
     }
-    
+
     rooms.push(Room {
         resource: "cores",
         each: units::significant(footprint.large.cores / footprint.large.nodes as f64),
@@ -113,9 +113,12 @@ mod tests {
 
     #[test]
     fn the_scarcest_resource_limits_the_number() {
-        let cores = |each: f64| [(4, 4.0 * each), (12, 12.0 * each)];
+        let sample = |nodes: usize, each: f64| crate::CpuSample { nodes, cores: nodes as f64 * each };
         let least = |memory_bytes, each| {
-            let rooms = rooms(&ProgramFootprint { memory_bytes, cores: cores(each) }, &machine());
+            let rooms = rooms(
+                &ProgramFootprint { memory_bytes, small: sample(4, each), large: sample(12, each) },
+                &machine(),
+            );
             let least = rooms.into_iter().min_by_key(|room| room.nodes).expect("a resource");
             (least.resource, least.nodes)
         };

@@ -10,8 +10,8 @@ use crate::{
     cluster::{MatchedLines, Matches, ProgramCluster},
     finding::PatternFinding,
     footprint::{CALM, advance},
-    recipe::Recipe,
     line_kind::LineKind,
+    recipe::Recipe,
     spec::{RENO, Spec},
 };
 
@@ -79,7 +79,8 @@ pub fn check(
     };
     let mut findings = Vec::new();
     for line_kind in trial.tried {
-        let MatchedLines { lines, about, is_known } = trial.cluster.matches().get(&line_kind).cloned().unwrap_or_default();
+        let MatchedLines { lines, about, is_known } =
+            trial.cluster.matches().get(&line_kind).cloned().unwrap_or_default();
         findings.push(PatternFinding { key: trial.recipe.key(line_kind), lines, about, is_known });
     }
     Ok(Checked { findings, failure })
@@ -96,7 +97,9 @@ struct RecipeTrial<'a> {
 
 impl RecipeTrial<'_> {
     fn steps(&mut self) -> Result<(), CheckEnd> {
-        let seed = NodeId(0); let witness = NodeId(1); let other = NodeId(2);
+        let seed = NodeId(0);
+        let witness = NodeId(1);
+        let other = NodeId(2);
         let seeds = self.cluster.contacts()[..1].to_vec();
         let boot = Arc::new(WarmBoot::new(seeds.clone(), Vec::new()));
         let join = Action::Command(Command::Join { seeds });
@@ -139,7 +142,8 @@ impl RecipeTrial<'_> {
         actions: &[Action],
         awaited: &[LineKind],
     ) -> Result<(), CheckEnd> {
-        let awaited: Vec<LineKind> = awaited.iter().copied().filter(|line_kind| self.cluster.expects(*line_kind)).collect();
+        let awaited: Vec<LineKind> =
+            awaited.iter().copied().filter(|line_kind| self.cluster.expects(*line_kind)).collect();
         let keys: Vec<_> = awaited.iter().map(|line_kind| self.recipe.key(*line_kind)).collect();
         let limit = match awaited[..] {
             [LineKind::Ready] => READY_MAX,
@@ -163,7 +167,8 @@ impl RecipeTrial<'_> {
         let end = self.cluster.now() + limit;
         loop {
             advance(&mut self.cluster, LOOK_EVERY, &self.interrupted)?;
-            let Some((silent, problem)) = awaited.iter().find_map(|line_kind| self.missing(node, *line_kind, &before))
+            let Some((silent, problem)) =
+                awaited.iter().find_map(|line_kind| self.missing(node, *line_kind, &before))
             else {
                 return Ok(());
             };
@@ -182,7 +187,11 @@ impl RecipeTrial<'_> {
         let cluster = &self.cluster;
         let key = self.recipe.key(line_kind);
         // Lines about joins and identities can come before the step that awaits them.
-        let earlier = if matches!(line_kind, LineKind::Alive | LineKind::Identity) { 0 } else { count(before, line_kind) };
+        let earlier = if matches!(line_kind, LineKind::Alive | LineKind::Identity) {
+            0
+        } else {
+            count(before, line_kind)
+        };
         if count(cluster.matches(), line_kind) == earlier {
             // A node that left or crashed logs nothing about it.
             let witness = if matches!(line_kind, LineKind::Left | LineKind::Dead) { NodeId(0) } else { node };

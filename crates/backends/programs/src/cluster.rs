@@ -16,13 +16,14 @@ use rumormill_harness::{
 };
 use rumormill_metrics::{Histogram, LoadReport};
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time, Value};
+use tracing::{debug, info};
 
 use crate::{
     leave::Leave,
+    line_kind::LineKind,
     log::{LogLine, tail},
     machine::Usage,
     node::{ProgramNode, RunContext, WriteText},
-    line_kind::LineKind,
     spec::{Endings, Spec},
     suspicions::Suspicions,
     switch::PacketSwitch,
@@ -48,11 +49,13 @@ pub(crate) type Matches = BTreeMap<LineKind, MatchedLines>;
 
 /// The log lines that matched one pattern.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MatchedLines { pub(crate) lines: u64,
-/// The name in the last line.
-pub(crate) about: String,
-/// Whether a node or a write has this name.
-pub(crate) is_known: bool }
+pub(crate) struct MatchedLines {
+    pub(crate) lines: u64,
+    /// The name in the last line.
+    pub(crate) about: String,
+    /// Whether a node or a write has this name.
+    pub(crate) is_known: bool,
+}
 
 /// Creates the namespaces of the nodes and connects them. No program runs yet. Also returns a list of
 /// programs that ended unexpectedly, which can be read after the run.
@@ -180,7 +183,9 @@ impl ProgramCluster {
     fn hear(&mut self, line: &LogLine) -> Result<(), ClusterError> {
         let &LogLine { at, node: id, life, line_kind, ref about } = line;
         let is_known = match line_kind {
-            LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => self.member(about).is_some(),
+            LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
+                self.member(about).is_some()
+            }
             LineKind::Value | LineKind::Copy | LineKind::Refused => parse(about).is_some(),
             LineKind::Ready | LineKind::Identity | LineKind::Refute => true,
         };
@@ -193,6 +198,7 @@ impl ProgramCluster {
         let event = match line_kind {
             LineKind::Ready => {
                 if !std::mem::replace(&mut node.is_ready, true) {
+                    debug!(node = %id, "a program accepts connections");
                     node.greet(&self.common).map_err(|error| ClusterError::system("greet a node", error))?;
                     if life > 0 {
                         self.welcome_back(id, at);
@@ -299,6 +305,7 @@ impl ProgramCluster {
             else {
                 continue;
             };
+            info!(node = %node.id, %status, is_leaving = node.leaves, "a program has ended");
             node.process = None;
             node.has_ended = true;
             self.common.expected.fetch_sub(1, Ordering::Relaxed);
@@ -320,6 +327,7 @@ impl ProgramCluster {
     /// Crashes a node. Its connection is cut before its program ends, so that the kernel cannot close TCP
     /// connections.
     fn crash(&mut self, id: NodeId) {
+        debug!(node = %id, "killing a program");
         self.switch.plug(id.index(), false);
         self.waiting.retain(|waiting| *waiting != id);
         self.events.extend(self.suspicions.came_true(self.now(), id));
@@ -519,7 +527,8 @@ fn content(dot: Dot, value: &Value) -> WriteText {
     let name = format!("w{}x{}", dot.writer.0, dot.counter);
     let bytes = value.iter().skip(name.len());
     let payload = bytes.map(|&byte| char::from(LETTERS[usize::from(byte) % LETTERS.len()])).collect();
-    WriteText { name, payload } }
+    WriteText { name, payload }
+}
 
 /// Parses a name that [`content`] created.
 fn parse(name: &str) -> Option<Dot> {

@@ -27,17 +27,19 @@ pub struct ProgramFootprint {
     /// Memory of one node in bytes.
     pub memory_bytes: f64,
     /// The CPU time of a small cluster.
-pub small: CpuSample,
-/// The CPU time of a larger cluster.
-pub large: CpuSample }
+    pub small: CpuSample,
+    /// The CPU time of a larger cluster.
+    pub large: CpuSample,
+}
 
 /// The CPU time of an idle cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct CpuSample {
-/// The size of the cluster.
-pub nodes: usize,
-/// The cores that all nodes together keep busy.
-pub cores: f64 }
+    /// The size of the cluster.
+    pub nodes: usize,
+    /// The cores that all nodes together keep busy.
+    pub cores: f64,
+}
 
 /// Starts a few nodes of a program, and measures what they need while nothing happens.
 ///
@@ -48,7 +50,6 @@ pub fn measure(
     logs: PathBuf,
     interrupted: Interrupted,
 ) -> Result<ProgramFootprint, ClusterError> {
-    
     let mut cluster = ProgramCluster::launch(Spec {
         recipe: Arc::new(recipe),
         nodes: NODES_LARGE,
@@ -61,7 +62,8 @@ pub fn measure(
     })?;
     let seeds = cluster.contacts()[..1].to_vec();
     let mut memory_bytes = 0.0;
-    let mut small = CpuSample::default(); let mut large = CpuSample::default();
+    let mut small = CpuSample::default();
+    let mut large = CpuSample::default();
     let mut started = 0;
     for (nodes, sample) in [(NODES_SMALL, &mut small), (NODES_LARGE, &mut large)] {
         for id in (started..nodes as u32).map(NodeId) {
@@ -117,7 +119,8 @@ impl ProgramFootprint {
     /// The number of idle nodes that keep this many cores busy. One part of the CPU time grows with the number
     /// of nodes. The other part grows with its square, because each node handles news of all others.
     pub fn nodes_on(&self, cores: f64) -> f64 {
-        let few = self.small.nodes as f64; let many = self.large.nodes as f64;
+        let few = self.small.nodes as f64;
+        let many = self.large.nodes as f64;
         // cores(n) = linear · n + square · n². Noise can make the square part negative.
         let square = ((self.large.cores / many - self.small.cores / few) / (many - few)).max(0.0);
         let linear = (self.large.cores / many - square * many).max(0.0);
@@ -134,7 +137,11 @@ mod tests {
 
     #[test]
     fn cpu_time_that_grows_with_the_square_limits_large_clusters() {
-        let on_two_cores = |small, large| { let small = CpuSample { nodes: 4, cores: small }; let large = CpuSample { nodes: 12, cores: large }; ProgramFootprint { memory_bytes: 1.0, small, large }.nodes_on(2.0).round() };
+        let on_two_cores = |small, large| {
+            let small = CpuSample { nodes: 4, cores: small };
+            let large = CpuSample { nodes: 12, cores: large };
+            ProgramFootprint { memory_bytes: 1.0, small, large }.nodes_on(2.0).round()
+        };
         // 1 % of a core for each node.
         assert_eq!(on_two_cores(0.04, 0.12), 200.0);
         // 0.01 % of a core for each pair of nodes: 141² pairs.

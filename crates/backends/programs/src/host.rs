@@ -101,7 +101,10 @@ impl VirtualHost {
         device.set_nonblocking(true)?;
         // This needs root outside of user namespaces. Otherwise the length stays at 500 packets.
         let _ = device.set_tx_queue_len(QUEUE_PACKETS);
-        let network = File::open("/proc/thread-self/ns/net")?; let names = File::open("/proc/thread-self/ns/uts")?; let counters = File::open("/proc/thread-self/net/dev")?; let host = Self { name, address, network, names, counters };
+        let network = File::open("/proc/thread-self/ns/net")?;
+        let names = File::open("/proc/thread-self/ns/uts")?;
+        let counters = File::open("/proc/thread-self/net/dev")?;
+        let host = Self { name, address, network, names, counters };
         Ok((host, device))
     }
 

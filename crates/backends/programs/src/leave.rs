@@ -1,3 +1,4 @@
+use anyhow::anyhow;
 use nix::sys::signal::Signal;
 use serde::Deserialize;
 
@@ -14,12 +15,12 @@ pub enum Leave {
 }
 
 impl TryFrom<Text> for Leave {
-    type Error = String;
+    type Error = anyhow::Error;
 
-    fn try_from(text: Text) -> Result<Self, String> {
+    fn try_from(text: Text) -> anyhow::Result<Self> {
         let Some(name) = text.after("signal ") else { return Ok(Self::Command(text)) };
         let signal = format!("SIG{name}").parse().map(Self::Signal);
-        signal.map_err(|_| format!("leave: there is no signal \"{name}\", but INT and TERM, for example"))
+        signal.map_err(|_| anyhow!("leave: there is no signal \"{name}\", but INT and TERM, for example"))
     }
 }
 

@@ -12,7 +12,7 @@ use std::{
 use rumormill_metrics::log_name;
 use rumormill_protocol::{NodeId, Time};
 
-use crate::{host::VirtualHost, pattern::Pattern, recipe::Recipe, line_kind::LineKind, urgent::be_urgent};
+use crate::{host::VirtualHost, line_kind::LineKind, pattern::Pattern, recipe::Recipe, urgent::be_urgent};
 
 /// Maximum length of a line. Longer lines are divided.
 const LINE_BYTES_MAX: usize = 64 * 1024;
@@ -78,8 +78,11 @@ impl LogReader {
         let name = &host.name;
         let ip = host.address.to_string();
         let log = self.open(name)?;
-        let patterns =
-            self.patterns.iter().map(|(line_kind, pattern)| (*line_kind, pattern.for_node(name, &ip))).collect();
+        let patterns = self
+            .patterns
+            .iter()
+            .map(|(line_kind, pattern)| (*line_kind, pattern.for_node(name, &ip)))
+            .collect();
         let reader = Self { patterns, ..self.clone() };
         let thread = thread::Builder::new().name(format!("log-{name}"));
         thread.spawn(move || reader.read(node, life, output, log)).map(drop)
@@ -119,7 +122,13 @@ impl LogReader {
         for (line_kind, pattern) in &*self.patterns {
             if let Some(about) = pattern.find(line) {
                 // If the receiver does not exist, the cluster has ended.
-                let _ = self.lines.send(LogLine { at, node, life, line_kind: *line_kind, about: about.to_owned() });
+                let _ = self.lines.send(LogLine {
+                    at,
+                    node,
+                    life,
+                    line_kind: *line_kind,
+                    about: about.to_owned(),
+                });
             }
         }
     }

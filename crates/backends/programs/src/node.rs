@@ -13,14 +13,15 @@ use std::{
 };
 
 use rumormill_protocol::{Dot, Event, NodeId, Time};
+use tracing::debug;
 
 use crate::{
     home::Home,
     host::VirtualHost,
+    line_kind::LineKind,
     log::{LogLine, LogReader},
     process::{Groups, Process, ask},
     recipe::Recipe,
-    line_kind::LineKind,
     text::Text,
     view::MemberView,
 };
@@ -45,7 +46,10 @@ pub(crate) struct RunContext {
 }
 
 impl RunContext {
-    fn contact(&self, id: NodeId) -> HostContact { let host = &self.hosts[id.index()]; HostContact { name: host.name.clone(), ip: host.address.to_string() } }
+    fn contact(&self, id: NodeId) -> HostContact {
+        let host = &self.hosts[id.index()];
+        HostContact { name: host.name.clone(), ip: host.address.to_string() }
+    }
 
     /// Runs a command of the recipe on a node, and returns its output. An error also goes to the node's log.
     fn run(&self, id: NodeId, values: &Placeholders, command: &Text) -> io::Result<String> {
@@ -56,6 +60,7 @@ impl RunContext {
             // Both texts can be long, and error messages of rumormill show only the end of the log.
             let error = error.to_string();
             let why = error.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
+            debug!(node = host.name, "the command \"{line:.80}\" failed: {why}");
             self.reader.note(&host.name, &format!("rumormill: the command \"{line:.80}\" failed: {why}"));
         }
         answer
@@ -176,7 +181,8 @@ impl ProgramNode {
                 let members: BTreeSet<&str> = alive.find_all(&answer).collect();
                 known = members.len();
                 for about in members {
-                    let line = LogLine { at, node: id, life, line_kind: LineKind::Alive, about: about.to_owned() };
+                    let line =
+                        LogLine { at, node: id, life, line_kind: LineKind::Alive, about: about.to_owned() };
                     let _ = common.lines.send(line);
                 }
                 // A request can start a process, so all nodes together make at most 40 requests per second.
@@ -222,10 +228,16 @@ fn write_new(path: &Path, text: &str) -> io::Result<()> {
 }
 
 /// The host name and the address of a node.
-struct HostContact { name: String, ip: String }
+struct HostContact {
+    name: String,
+    ip: String,
+}
 
 /// A write as the placeholders `{value}` and `{payload}`.
-pub(crate) struct WriteText { pub(crate) name: String, pub(crate) payload: String }
+pub(crate) struct WriteText {
+    pub(crate) name: String,
+    pub(crate) payload: String,
+}
 
 /// The values of placeholders for one node.
 struct Placeholders {
@@ -241,7 +253,7 @@ struct Placeholders {
     directory: String,
     here: String,
     environment: Vec<(String, String)>,
-    
+
     write: Option<WriteText>,
 }
 
@@ -282,7 +294,8 @@ impl Placeholders {
         if let Some(HostContact { name, ip }) = self.peers.first() {
             values.extend([("seed_name", name.as_str()), ("seed_ip", ip), ("peer_ips", &self.peer_ips)]);
         }
-        if let Some(WriteText { name, payload }) = &self.write { values.extend([("value", name.as_str()), ("payload", payload)]);
+        if let Some(WriteText { name, payload }) = &self.write {
+            values.extend([("value", name.as_str()), ("payload", payload)]);
         }
         text.fill(&values)
     }

@@ -1,3 +1,4 @@
+use anyhow::bail;
 use regex_lite::{Regex, escape};
 use serde::{Deserialize, Deserializer, de};
 
@@ -11,11 +12,11 @@ pub struct Pattern {
 }
 
 impl Pattern {
-    fn new(text: Text, name: &str, ip: &str) -> Result<Self, String> {
+    fn new(text: Text, name: &str, ip: &str) -> anyhow::Result<Self> {
         let filled = text.fill(&[("name", &escape(name)), ("ip", &escape(ip))]);
         match Regex::new(&filled) {
             Ok(regex) => Ok(Self { text, regex }),
-            Err(error) => Err(format!("\"{filled}\" is not a regular expression: {error}")),
+            Err(error) => bail!("\"{filled}\" is not a regular expression: {error}"),
         }
     }
 

@@ -18,6 +18,7 @@ use nix::{
     },
     unistd::Pid,
 };
+use tracing::{debug, trace};
 
 use crate::{host::VirtualHost, sandbox::ROLE};
 
@@ -69,6 +70,7 @@ impl Process {
             set_timerslack(TIMER_SLACK.as_nanos() as u64)?;
             command.spawn()
         })?;
+        debug!(node = host.name, pid = child.id(), "started {line}");
         groups.all().insert(child.id().cast_signed());
         Ok((Self { child, groups: groups.clone() }, output))
     }
@@ -108,6 +110,7 @@ pub(crate) fn ask(
     environment: &[(String, String)],
     line: &str,
 ) -> io::Result<String> {
+    trace!(node = host.name, "running {line:.200}");
     if let Some((port, text)) = line.strip_prefix("tcp ").and_then(|rest| rest.split_once(' ')) {
         let port = port.parse().map_err(io::Error::other)?;
         return host.inside(|| converse(port, text));

@@ -7,13 +7,17 @@ use std::{
     path::{Component, Path},
 };
 
+use anyhow::{Context, anyhow, bail};
 use regex_lite::Regex;
+use rumormill_harness::Error;
 use rumormill_metrics::stem;
 use rumormill_protocol::{NodeKind, RECIPE_SUFFIX};
 use serde::Deserialize;
+use tracing::debug;
 
 use crate::{
-    leave::Leave, pattern::Pattern, process::shell, line_kind::LineKind, steady_after::SteadyAfter, text::Text,
+    leave::Leave, line_kind::LineKind, pattern::Pattern, process::shell, steady_after::SteadyAfter,
+    text::Text,
 };
 
 /// The longest recipe file, in bytes.
@@ -120,8 +124,12 @@ impl Recipe {
     /// name of the program.
     ///
     /// # Errors
-    /// A sentence if there is no such recipe, or if it is not valid.
-    pub fn load(given: &str) -> Result<(String, Self), String> {
+    /// If there is no such recipe, or if it is not valid.
+    pub fn load(given: &str) -> Result<(String, Self), Error> {
+        Self::find(given).map_err(Error::bad_input)
+    }
+
+    fn find(given: &str) -> anyhow::Result<(String, Self)> {
         let path = Path::new(given);
         for (name, text) in BUILT_IN {
             if given.strip_suffix(RECIPE_SUFFIX).unwrap_or(given) == name {
@@ -130,37 +138,33 @@ impl Recipe {
         }
         if NodeKind::from_name(given) != NodeKind::Program {
             let names: Vec<_> = Self::built_in().collect();
-            return Err(format!(
+            bail!(
                 "there is no recipe \"{}\"; built in are {}, and a file of your own ends with .toml",
                 given.escape_debug(),
                 names.join(" and ")
-            ));
+            );
         }
         // The name becomes the name of the program, and of the directory with its logs.
         let Some(name) = stem(path) else {
-            return Err(format!(
+            bail!(
                 "{}: the file name of a recipe must not begin with a dot or contain control characters",
                 given.escape_debug()
-            ));
+            );
         };
-        let read = read(path).map_err(|error| format!("{given}: cannot read the recipe: {error}"));
-        let (text, here) = read?;
+        let (text, here) = read(path).with_context(|| format!("{given}: cannot read the recipe"))?;
         if text.len() as u64 > FILE_BYTES_MAX {
-            return Err(format!("{given}: the recipe is longer than {FILE_BYTES_MAX} bytes"));
+            bail!("{given}: the recipe is longer than {FILE_BYTES_MAX} bytes");
         }
-        let recipe = Self::parse(&text).map_err(|problem| format!("{given}: {problem}"))?;
+        let recipe = Self::parse(&text).with_context(|| given.to_owned())?;
         Ok((name.to_owned(), Self { here, ..recipe }))
     }
 
-    /// Reads a recipe from TOML.
-    ///
-    /// # Errors
-    /// A sentence that names the line and the problem.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    /// Reads a recipe from TOML. An error names the line and the problem.
+    pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
         let recipe: Self = toml::from_str(text).map_err(|error| {
             let line = error.span().map(|span| 1 + text[..span.start].matches('\n').count());
             let position = line.map(|line| format!("line {line}: ")).unwrap_or_default();
-            format!("{position}{}", error.message().replace('\n', " "))
+            anyhow!("{position}{}", error.message().replace('\n', " "))
         })?;
         recipe.check().map(|()| recipe)
     }
@@ -221,11 +225,12 @@ impl Recipe {
     /// Asks the program for its version. Returns `None` if the recipe has no command for that.
     ///
     /// # Errors
-    /// A sentence if the program is not installed.
-    pub fn ask_version(&self) -> Result<Option<String>, String> {
+    /// If the program is not installed.
+    pub fn ask_version(&self) -> Result<Option<String>, Error> {
         let Some(command) = &self.version else { return Ok(None) };
         let output = shell(command, Path::new("."), &[]).output();
-        let output = output.map_err(|error| format!("cannot run \"{command}\": {error}"))?;
+        let output = output.with_context(|| format!("cannot run \"{command}\"")).map_err(Error::bad_input)?;
+        debug!(command, %output.status, "asked the program for its version");
         if output.status.success() {
             let printed = String::from_utf8_lossy(&output.stdout);
             let number = Regex::new(r"\d+\.\d+\S*").expect("it is valid");
@@ -233,10 +238,10 @@ impl Recipe {
         }
         let errors = String::from_utf8_lossy(&output.stderr);
         let fix = self.install.as_ref().map(|install| format!("; install the program with: {install}"));
-        Err(format!("\"{command}\" fails: {}{}", errors.trim(), fix.unwrap_or_default()))
+        Err(Error::BadInput(format!("\"{command}\" fails: {}{}", errors.trim(), fix.unwrap_or_default())))
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> anyhow::Result<()> {
         let EventPatterns { alive, suspect, refute: _, dead, left, value, copy } = &self.events;
         let naming = [
             ("identity", &self.identity),
@@ -250,13 +255,13 @@ impl Recipe {
         let view = self.view.as_ref().map(|view| ("view.alive", &view.alive));
         let naming = naming.into_iter().filter_map(|(key, pattern)| Some((key, pattern.as_ref()?)));
         if let Some((key, _)) = naming.chain(view).find(|(_, pattern)| !pattern.names_something()) {
-            return Err(format!("{key} needs a group, such as (\\S+), that matches the name"));
+            bail!("{key} needs a group, such as (\\S+), that matches the name");
         }
         if let Some(name) = self.files.keys().find(|name| !is_plain_file_name(name)) {
-            return Err(format!(
+            bail!(
                 "files: \"{}\" is not a plain file name, but all files are in the directory of the node",
                 name.escape_debug()
-            ));
+            );
         }
         let everywhere =
             ["name", "ip", "seed_name", "seed_ip", "peer_ips", "ips", "index", "nodes", "dir", "here"];
@@ -268,15 +273,15 @@ impl Recipe {
         let then = self.then.iter().map(|command| ("then", Some(command)));
         let ask = self.view.as_ref().map(|view| ("view.ask", Some(&view.ask)));
         for (key, command) in commands.into_iter().chain(then).chain(ask) {
-            command
-                .map_or(Ok(()), |command| command.check(&everywhere))
-                .map_err(|error| format!("{key}: {error}"))?;
+            if let Some(command) = command {
+                command.check(&everywhere).context(key)?;
+            }
         }
         let Some(write) = &self.write else { return Ok(()) };
         let names: Vec<_> = everywhere.into_iter().chain(["value", "payload"]).collect();
-        write.check(&names).map_err(|error| format!("write: {error}"))?;
+        write.check(&names).context("write")?;
         if !write.mentions("value") {
-            return Err("write needs {value}, the name by which nodes log the write".to_owned());
+            bail!("write needs {{value}}, the name by which nodes log the write");
         }
         Ok(())
     }
@@ -308,7 +313,7 @@ mod tests {
 
     #[test]
     fn a_mistake_is_named_with_its_line() {
-        let problem = |text: &str| Recipe::parse(text).expect_err("a mistake");
+        let problem = |text: &str| format!("{:#}", Recipe::parse(text).expect_err("a mistake"));
         let valid = "start = 'a {name}'\nready = 'up'\n";
         assert!(Recipe::parse(valid).is_ok());
         let unknown = problem(&format!("{valid}redy = 'up'\n"));
@@ -329,7 +334,10 @@ mod tests {
             |name: &str| Recipe::parse(&format!("start = 'a'\nready = 'up'\n[files]\n'{name}' = ''\n"));
         assert!([".conf", "my conf", "a..b"].into_iter().all(|name| recipe(name).is_ok()));
         for name in ["", ".", "..", "../a", "/tmp/a", "a/b", "a/", "./a"] {
-            assert!(recipe(name).is_err_and(|problem| problem.contains("plain file name")), "{name}");
+            assert!(
+                recipe(name).is_err_and(|problem| problem.to_string().contains("plain file name")),
+                "{name}"
+            );
         }
     }
 
@@ -339,7 +347,8 @@ mod tests {
         for name in [".toml", "..toml", "...toml", ".a.toml", "a\u{1b}.toml", "a\nb.toml"] {
             let path = home.path().join(name);
             std::fs::write(&path, "start = 'a'\nready = 'up'\n").expect("writable");
-            let problem = Recipe::load(path.to_str().expect("text")).expect_err("the name is refused");
+            let problem =
+                Recipe::load(path.to_str().expect("text")).expect_err("the name is refused").to_string();
             assert!(problem.contains("must not begin with a dot"), "{problem}");
         }
     }

@@ -27,6 +27,7 @@ use nix::{
     },
     unistd::{Pid, getegid, geteuid},
 };
+use tracing::debug;
 
 use crate::{
     ProgramError,
@@ -80,6 +81,7 @@ pub fn enter() -> Result<Option<u8>, ProgramError> {
     let program =
         env::current_exe().map_err(|source| ProgramError::System { what: "find this program", source })?;
     separate()?;
+    debug!("starting this program again in a sandbox");
     let status = supervise(&program);
     let status = status.map_err(|source| ProgramError::System { what: "start the sandbox", source })?;
     match status.code() {

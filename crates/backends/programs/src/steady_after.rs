@@ -1,5 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
+use anyhow::Context;
 use humantime::parse_duration;
 use serde::Deserialize;
 
@@ -8,7 +9,7 @@ const TIME_MAX: Duration = Duration::from_secs(3_600);
 
 /// The time until all periodic traffic of a node has begun. It can depend on the size of the cluster.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(try_from = "Given")]
+#[serde(try_from = "SteadyAfterForm")]
 pub struct SteadyAfter {
     /// Times by the largest number of nodes for which they hold.
     times: BTreeMap<usize, Duration>,
@@ -19,25 +20,27 @@ pub struct SteadyAfter {
     untagged,
     expecting = "steady_after needs a time such as \"2m\", or times such as { 32 = \"1m\", 64 = \"90s\" }"
 )]
-enum Given {
+enum SteadyAfterForm {
     Always(String),
     BySize(BTreeMap<String, String>),
 }
 
-impl TryFrom<Given> for SteadyAfter {
-    type Error = String;
+impl TryFrom<SteadyAfterForm> for SteadyAfter {
+    type Error = anyhow::Error;
 
-    fn try_from(given: Given) -> Result<Self, String> {
+    fn try_from(given: SteadyAfterForm) -> anyhow::Result<Self> {
         let given = match given {
-            Given::Always(time) => BTreeMap::from([(usize::MAX.to_string(), time)]),
-            Given::BySize(times) => times,
+            SteadyAfterForm::Always(time) => BTreeMap::from([(usize::MAX.to_string(), time)]),
+            SteadyAfterForm::BySize(times) => times,
         };
         let mut times = BTreeMap::new();
         for (nodes, time) in given {
-            let size =
-                nodes.parse().map_err(|_| format!("steady_after: \"{nodes}\" is no number of nodes"))?;
+            let size = nodes
+                .parse()
+                .ok()
+                .with_context(|| format!("steady_after: \"{nodes}\" is no number of nodes"))?;
             let parsed = parse_duration(&time).ok().filter(|time| *time <= TIME_MAX);
-            let parsed = parsed.ok_or_else(|| {
+            let parsed = parsed.with_context(|| {
                 format!("steady_after: \"{time}\" is no time of at most 1h, such as \"2m\"")
             })?;
             times.insert(size, parsed);
@@ -61,7 +64,8 @@ mod tests {
 
     fn parse(steady_after: &str) -> Result<SteadyAfter, String> {
         let text = format!("start = 'a'\nready = 'up'\nsteady_after = {steady_after}");
-        Recipe::parse(&text).map(|recipe| recipe.steady_after.expect("it is given"))
+        let recipe = Recipe::parse(&text).map_err(|error| format!("{error:#}"))?;
+        Ok(recipe.steady_after.expect("it is given"))
     }
 
     /// memberlist waits for a random time of up to one interval, and then for one interval. Above 32 nodes, each doubling adds an

@@ -1,3 +1,4 @@
+use anyhow::bail;
 use serde::Deserialize;
 
 /// A text with placeholders such as `{name}`.
@@ -37,9 +38,9 @@ impl Text {
     }
 
     /// Returns an error if the text has an unknown placeholder.
-    pub(crate) fn check(&self, known: &[&str]) -> Result<(), String> {
+    pub(crate) fn check(&self, known: &[&str]) -> anyhow::Result<()> {
         match self.names().find(|name| !known.contains(name)) {
-            Some(name) => Err(format!("there is no {{{name}}}, but {{{}}}", known.join("}, {"))),
+            Some(name) => bail!("there is no {{{name}}}, but {{{}}}", known.join("}, {")),
             None => Ok(()),
         }
     }

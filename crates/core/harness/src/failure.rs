@@ -15,6 +15,18 @@ pub enum Error {
     Interrupted,
 }
 
+impl Error {
+    /// Reports an error as [`BadInput`](Self::BadInput). The sentence has all the context of an `anyhow::Error`.
+    pub fn bad_input(error: impl fmt::Display) -> Self {
+        Self::BadInput(format!("{error:#}"))
+    }
+
+    /// Reports an error as [`Failed`](Self::Failed). The sentence has all the context of an `anyhow::Error`.
+    pub fn failed(error: impl fmt::Display) -> Self {
+        Self::Failed(format!("{error:#}"))
+    }
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

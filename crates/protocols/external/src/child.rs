@@ -20,6 +20,7 @@ use nix::{
     sys::signal::{Signal, killpg},
     unistd::Pid,
 };
+use tracing::{debug, info};
 
 use crate::InterruptCheck;
 
@@ -106,6 +107,7 @@ impl ChildProcess {
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("exec {command}")]).process_group(0);
         let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        info!(pid = child.id(), "started the library {command}");
         groups().insert(child.id().cast_signed());
         let input = child.stdin.take();
         let output = child.stdout.take();
@@ -185,7 +187,8 @@ impl ChildProcess {
             let used = if self.unsent.is_empty() { 1 } else { 2 };
             // After a signal, no pipe is ready.
             let _ = poll(&mut pipes[..used], LOOK_EVERY_MS);
-            let has_output = pipes[0].any() != Some(false); let has_room = pipes[1].any() != Some(false);
+            let has_output = pipes[0].any() != Some(false);
+            let has_room = pipes[1].any() != Some(false);
             // If this process was stopped for a while, that time does not count.
             self.waited += begun.elapsed().min(Duration::from_millis(LOOK_EVERY_MS.into()));
             if self.waited > self.answer_max {
@@ -228,6 +231,7 @@ impl ChildProcess {
     fn end(&mut self) {
         let group = self.child.id().cast_signed();
         if groups().remove(&group) {
+            debug!(pid = group, "ending a library");
             kill(group);
             let _ = self.child.wait();
         }

@@ -13,7 +13,7 @@ use rumormill_protocol::{
 
 use crate::{
     InterruptCheck,
-    lines::{LineTransport, ReportedStatus, NodeOutput},
+    lines::{LineTransport, NodeOutput, ReportedStatus},
     process::{Idle, LibraryProcess},
 };
 
@@ -49,7 +49,13 @@ impl LibraryConfig {
     fn process(&self) -> MutexGuard<'_, LibraryProcess> {
         let process = self.process.get_or_init(|| {
             let interrupted = Arc::clone(&self.interrupted);
-            Mutex::new(LibraryProcess::start(&self.command, &self.idle, self.nodes, &self.settings, interrupted))
+            Mutex::new(LibraryProcess::start(
+                &self.command,
+                &self.idle,
+                self.nodes,
+                &self.settings,
+                interrupted,
+            ))
         });
         process.lock().unwrap_or_else(PoisonError::into_inner)
     }

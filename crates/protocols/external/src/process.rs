@@ -8,6 +8,7 @@ use std::{
 };
 
 use rumormill_protocol::{NodeId, Time, Unreported};
+use tracing::debug;
 
 use crate::{
     InterruptCheck,
@@ -47,9 +48,9 @@ pub(crate) struct LibraryProcess {
     has_input: bool,
     /// The number of answers since time went on, or since an input.
     repeats: usize,
-    /// By node, what it said and the simulator has not fetched.
+    /// For each node, the outputs that the simulator has not fetched.
     pub(crate) outputs: Vec<VecDeque<NodeOutput>>,
-    /// Nodes that said something since the last call of the simulator.
+    /// Nodes with new outputs since the last call of the simulator.
     pub(crate) woken: Vec<NodeId>,
     pub(crate) declared: LibraryTraits,
     pub(crate) failure: Option<String>,
@@ -73,6 +74,7 @@ impl LibraryProcess {
         let used = idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let child = match used {
             Some((child, known)) => {
+                debug!(nodes, "an idle library runs the next cluster");
                 declared = known;
                 Some(child)
             }
@@ -101,7 +103,7 @@ impl LibraryProcess {
         process
     }
 
-    /// Says a line.
+    /// Sends a line to the process.
     pub(crate) fn tell(&mut self, line: Arguments<'_>) {
         self.has_input = true;
         if let Some(child) = &mut self.child {
@@ -121,7 +123,7 @@ impl LibraryProcess {
         loop {
             let line = match child.line() {
                 Ok(line) => line,
-                // The run ends soon, because its observer notices the interruption too.
+                // The run ends soon, because the harness notices the interruption too.
                 Err(Stopped::Interrupted) => return self.child = None,
                 Err(why) => return self.fail(&why.to_string()),
             };
@@ -160,6 +162,7 @@ impl LibraryProcess {
 
     /// Ends the process, and keeps the reason with its last lines.
     fn fail(&mut self, why: &str) {
+        debug!(at = ?self.now, "the library {why}");
         let last = self.child.take().map_or_else(Vec::new, ChildProcess::last_lines);
         let last =
             if last.is_empty() { String::new() } else { format!("; its last lines: {}", last.join(" / ")) };
@@ -185,7 +188,8 @@ mod tests {
     /// A pipe holds 64 KiB, and the inputs are longer.
     #[test]
     fn a_process_that_reads_nothing_is_ended() {
-        let mut process = LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| false));
+        let mut process =
+            LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| false));
         process.child.as_mut().expect("it started").answer_max = Duration::from_millis(200);
         process.tell(format_args!("{}", "x".repeat(1 << 20)));
         process.run(Time(1));
@@ -195,7 +199,8 @@ mod tests {
 
     #[test]
     fn an_interruption_ends_the_wait_without_a_failure() {
-        let mut process = LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| true));
+        let mut process =
+            LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| true));
         process.run(Time(1));
         assert!(process.child.is_none() && process.failure.is_none());
         process.run(Time(2));

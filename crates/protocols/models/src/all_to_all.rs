@@ -317,7 +317,8 @@ impl AllToAll {
         for (Identity(id), reported) in members {
             let left = reported.status == Status::Left;
             let is_news = self.core.roster.member(id).is_none_or(|known| {
-                reported.life > known.life || (reported.life == known.life && left && known.status != Status::Left)
+                reported.life > known.life
+                    || (reported.life == known.life && left && known.status != Status::Left)
             });
             if id == self.core.start.me || !is_news {
                 continue;

@@ -89,7 +89,8 @@ impl Serialize for Peer {
 
 impl<'a> Deserialize<'a> for Peer {
     fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
-        let copies = <[[u8; 16]; 2]>::deserialize(deserializer)?; NodeId::from_wire(copies[0]).map(Self).map_err(serde::de::Error::custom)
+        let copies = <[[u8; 16]; 2]>::deserialize(deserializer)?;
+        NodeId::from_wire(copies[0]).map(Self).map_err(serde::de::Error::custom)
     }
 }
 

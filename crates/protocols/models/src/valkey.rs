@@ -312,7 +312,10 @@ impl Protocol for Valkey {
                 self.finish(now);
             }
             Command::Join { seeds } if self.next_cron.is_none() => self.join(now, &seeds),
-            Command::Leave => { self.next_cron = None; self.asks_at = None; }
+            Command::Leave => {
+                self.next_cron = None;
+                self.asks_at = None;
+            }
             Command::Put { number, key, value } if self.next_cron.is_some() => {
                 self.written += 1;
                 let dot = Dot { writer: self.start.me, counter: self.written };

@@ -130,7 +130,10 @@ impl Replication {
                 None => cx.emit(Event::Applied(dot)),
                 Some(outcome) => {
                     outcome.applied.into_iter().for_each(|dot| cx.emit(Event::Applied(dot)));
-                    outcome.conflicts.into_iter().for_each(|(first, second)| cx.emit(Event::Conflict(first, second)));
+                    outcome
+                        .conflicts
+                        .into_iter()
+                        .for_each(|(first, second)| cx.emit(Event::Conflict(first, second)));
                 }
             }
         }

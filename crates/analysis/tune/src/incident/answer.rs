@@ -33,7 +33,8 @@ impl IncidentAnswer {
         match &self.fixed {
             None if nearest.is_empty() => settings,
             Some((product, help)) if nearest.is_empty() => {
-                let old = &change.values[0][1]; let new = &change.values[0][2];
+                let old = &change.values[0][1];
+                let new = &change.values[0][2];
                 let title = product.title;
                 format!(
                     "{} keeps these limits. A suspicion multiplier of {new} instead of {old} would, but only the authors of {title} can change it.{help}",
@@ -52,7 +53,8 @@ impl IncidentAnswer {
         if !change.lines.is_empty() {
             text += &format!("\nLines for {}:\n{}", change.place, change.lines);
         }
-        let now = home.join(NOW).display().to_string(); let proposed = home.join(PROPOSED).display().to_string();
+        let now = home.join(NOW).display().to_string();
+        let proposed = home.join(PROPOSED).display().to_string();
         text + &format!(
             "\nOne page with both results:\nrumormill report {now} {proposed} --picture page.pdf\n"
         )
@@ -60,13 +62,33 @@ impl IncidentAnswer {
 
     /// The metrics of both results, and the limits.
     fn table(&self, limits: Limits) -> String {
-        let now = IncidentOutcome::from_results(&self.now); let proposed = IncidentOutcome::from_results(&self.proposed);
-let mut text = row("", "now", "proposed", "limit");
-text += &row("live nodes declared dead per incident", &deaths(now.deaths_per_run()), &deaths(proposed.deaths_per_run()), &deaths(limits.false_deaths));
-text += &row("all nodes know of a dead node, median", &units::seconds(now.detection), &units::seconds(proposed.detection), "");
-text += &row("the slowest detection", &units::seconds(now.slowest_detection), &units::seconds(proposed.slowest_detection), &units::seconds(limits.detection));
-text += &row("sent per node without faults", &now.quiet_rate(), &proposed.quiet_rate(), "");
-text + "\n" } }
+        let now = IncidentOutcome::from_results(&self.now);
+        let proposed = IncidentOutcome::from_results(&self.proposed);
+        let mut text = row("", "now", "proposed", "limit");
+        text += &row(
+            "live nodes declared dead per incident",
+            &deaths(now.deaths_per_run()),
+            &deaths(proposed.deaths_per_run()),
+            &deaths(limits.false_deaths),
+        );
+        text += &row(
+            "all nodes know of a dead node, median",
+            &units::seconds(now.detection),
+            &units::seconds(proposed.detection),
+            "",
+        );
+        text += &row(
+            "the slowest detection",
+            &units::seconds(now.slowest_detection),
+            &units::seconds(proposed.slowest_detection),
+            &units::seconds(limits.detection),
+        );
+        text += &row("sent per node without faults", &now.quiet_rate(), &proposed.quiet_rate(), "");
+        text + "\n"
+    }
+}
 
 /// A row of the table, after a line break.
-fn row(name: &str, now: &str, proposed: &str, limit: &str) -> String { format!("\n{name:<42}{now:>14}{proposed:>14}{limit:>10}").trim_end().to_owned() }
+fn row(name: &str, now: &str, proposed: &str, limit: &str) -> String {
+    format!("\n{name:<42}{now:>14}{proposed:>14}{limit:>10}").trim_end().to_owned()
+}

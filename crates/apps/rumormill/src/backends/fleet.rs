@@ -144,7 +144,15 @@ impl FleetOptions {
         };
         let on_loss = if self.on_lost_agent == Some(OnLost::GoOn) { OnLoss::GoOn } else { OnLoss::End };
         let program = self.agent_program.as_deref().unwrap_or("rumormill").to_owned();
-        Ok(Fleet { launcher, program, on_loss, wait, version: VERSION, log: output::complain })
+        Ok(Fleet {
+            launcher,
+            program,
+            on_loss,
+            wait,
+            version: VERSION,
+            log: output::complain,
+            log_filter: None,
+        })
     }
 
     fn agents(&self) -> Result<usize, Error> {

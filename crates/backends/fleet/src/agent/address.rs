@@ -3,6 +3,7 @@ use std::{
     net::{IpAddr, SocketAddr, UdpSocket},
 };
 
+use anyhow::Context;
 use rumormill_protocol::IpVersion;
 
 /// Variables with the address of the host that started this agent. Slurm also passes on the variables of the user's session, so
@@ -14,13 +15,13 @@ const FAR_AWAY: [&str; 2] = ["192.0.2.1", "2001:db8::1"];
 
 /// The address of this host at which other hosts can reach its nodes. It belongs to the route to the coordinator, or to the
 /// default route if the coordinator uses the other IP version.
-pub(super) fn own_address(ip: IpVersion) -> Result<IpAddr, String> {
+pub(super) fn own_address(ip: IpVersion) -> anyhow::Result<IpAddr> {
     let names = STARTED_FROM.iter().filter_map(|name| env::var(name).ok());
     let others = names.chain(FAR_AWAY.map(str::to_owned));
     let mut others = others.filter_map(|text| text.split(' ').next()?.parse::<IpAddr>().ok());
     let other = others.find(|address| IpVersion::from_address(*address) == ip);
     let own = other.and_then(|other| toward(other).ok());
-    own.ok_or_else(|| {
+    own.with_context(|| {
         format!("network.ip is {}, but this host has no {ip} address for other hosts", u8::from(ip))
     })
 }

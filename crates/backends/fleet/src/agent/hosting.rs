@@ -2,10 +2,12 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use anyhow::Context;
 use rumormill_harness::{Cluster, NodeFactory, Registry, raise_descriptor_limit};
 use rumormill_local::{BoundSockets, LocalCluster, LocalSpec, Share};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::{Protocols, Scenario};
+use tracing::debug;
 
 use crate::{Hosting, Launch, Setup};
 
@@ -41,29 +43,25 @@ impl Hosting for LocalHosting<'_> {
         setup: &Setup,
         scenario: &Scenario,
         address: IpAddr,
-    ) -> Result<Vec<SocketAddr>, String> {
-        let factory =
-            self.registry.named("the coordinator", &setup.protocol).map_err(|failure| failure.to_string())?;
+    ) -> anyhow::Result<Vec<SocketAddr>> {
+        let factory = self.registry.named("the coordinator", &setup.protocol)?;
         let shards = (setup.shards > 0).then_some(setup.shards as usize);
         raise_descriptor_limit();
-        let sockets = BoundSockets::bind(setup.nodes as usize, address).map_err(|error| error.to_string())?;
+        let sockets = BoundSockets::bind(setup.nodes as usize, address)?;
         let addresses = sockets.addresses().to_vec();
         let first = NodeId(setup.first);
         self.prepared = Some(Prepared { factory, scenario: scenario.clone(), shards, first, sockets });
         Ok(addresses)
     }
 
-    fn launch(&mut self, launch: Launch) -> Result<Box<dyn Cluster>, String> {
+    fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>> {
         let Launch { book, authority } = launch;
-        let prepared = self.prepared.take().ok_or("nodes must be prepared before they are launched")?;
+        let prepared = self.prepared.take().context("nodes must be prepared before they are launched")?;
         let Prepared { factory, scenario, shards, first, sockets } = prepared;
         let share = Share { first, sockets, authority, book };
-        let spec = LocalSpec::from_scenario(&scenario, factory, share.sockets.addresses().len());
-        let mut spec = spec.map_err(|error| error.to_string())?;
+        let mut spec = LocalSpec::from_scenario(&scenario, factory, share.sockets.addresses().len())?;
         spec.shards = shards.unwrap_or(spec.shards);
-        match LocalCluster::launch_share(spec, share) {
-            Ok(cluster) => Ok(Box::new(cluster)),
-            Err(error) => Err(error.to_string()),
-        }
+        debug!(threads = spec.shards, "starting the threads of the nodes");
+        Ok(Box::new(LocalCluster::launch_share(spec, share)?))
     }
 }

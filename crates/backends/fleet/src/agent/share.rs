@@ -1,9 +1,11 @@
 use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
+use anyhow::Context;
 use rumormill_harness::{Action, Cluster, LoadMeter, TimedEvent, contacts, warm_boot};
 use rumormill_net::tls::real::{Authority, Seal};
 use rumormill_protocol::{IpVersion, NodeId, Time, WarmBoot};
 use rumormill_scenario::{Scenario, ScenarioBuilder};
+use tracing::{debug, info, trace};
 
 use super::{AgentClock, Hosting, Launch, address::own_address};
 use crate::{
@@ -81,6 +83,7 @@ impl<'a> AgentServer<'a> {
         let replies = match request {
             AgentRequest::Act(form) => self.take_actions(form),
             AgentRequest::BeginLoad => {
+                debug!("the measured phase begins");
                 self.load = Some(LoadMeter::start());
                 Ok(Vec::new())
             }
@@ -105,27 +108,30 @@ impl<'a> AgentServer<'a> {
                 self.failure = Some(failure);
                 replies
             }
-            (Ok(_), Some(failure)) | (Err(failure), _) => vec![Reply::Failed(failure)],
+            (Ok(_), Some(failure)) => vec![Reply::Failed(failure)],
+            (Err(error), _) => vec![Reply::Failed(error.to_string())],
         }
     }
 
-    fn prepare(&mut self, setup: Setup) -> Result<Reply, String> {
+    fn prepare(&mut self, setup: Setup) -> anyhow::Result<Reply> {
         let mut builder = ScenarioBuilder::new(self.hosting.protocols().clone());
-        builder.overlay(&setup.scenario).map_err(|error| error.to_string())?;
-        let scenario = builder.finish().map_err(|error| error.to_string())?;
+        builder.overlay(&setup.scenario)?;
+        let scenario = builder.finish()?;
         let ip = scenario.network.ip;
         let address = if setup.loopback { ip.loopback() } else { own_address(ip)? };
         let addresses = self.hosting.prepare(&setup, &scenario, address)?;
+        info!(protocol = setup.protocol, first = setup.first, nodes = setup.nodes, %address, "bound the sockets");
         self.share = Some((setup, scenario));
         Ok(Reply::Prepared { location: Location::here(), addresses })
     }
 
-    fn launch(&mut self, book: Vec<SocketAddr>, seal: &Seal) -> Result<Reply, String> {
+    fn launch(&mut self, book: Vec<SocketAddr>, seal: &Seal) -> anyhow::Result<Reply> {
         let (setup, scenario) =
-            self.share.as_ref().ok_or("nodes must be prepared before they are launched")?;
-        let authority = Authority::from_seal(seal).map_err(|error| error.to_string())?;
+            self.share.as_ref().context("nodes must be prepared before they are launched")?;
+        let authority = Authority::from_seal(seal)?;
         let warm = Arc::new(warm_boot(scenario, &contacts(book.iter().copied())));
         let cluster = self.hosting.launch(Launch { book, authority })?;
+        info!(nodes = setup.nodes, "started the nodes");
         let capabilities = cluster.capabilities();
         self.running = Some(Running {
             origin_ns: origin_ns(cluster.as_ref(), self.clock),
@@ -136,9 +142,10 @@ impl<'a> AgentServer<'a> {
         Ok(Reply::Launched(capabilities))
     }
 
-    fn take_actions(&mut self, form: ActionsForm) -> Result<Vec<Reply>, String> {
+    fn take_actions(&mut self, form: ActionsForm) -> anyhow::Result<Vec<Reply>> {
         let warm = self.running()?.warm.clone();
-        let actions = form.read(&warm).ok_or("the actions are not valid")?;
+        let actions = form.read(&warm).context("the actions are not valid")?;
+        trace!(actions = actions.len(), "received actions");
         for (due_ns, node, action) in actions {
             if due_ns == 0 {
                 self.act(node, action);
@@ -151,19 +158,20 @@ impl<'a> AgentServer<'a> {
         Ok(Vec::new())
     }
 
-    fn events(&mut self) -> Result<Vec<Reply>, String> {
+    fn events(&mut self) -> anyhow::Result<Vec<Reply>> {
         let running = self.running()?;
         let origin = Duration::from_nanos(running.origin_ns);
         let mut events = Vec::new();
         running.cluster.drain_events(&mut |event| {
             events.push(TimedEvent { at: event.at + origin, ..event });
         });
+        trace!(events = events.len(), "sending events");
         let mut replies = Vec::new();
         loop {
             let rest = events.split_off(events.len().min(EVENTS_MAX));
             let more = !rest.is_empty();
-            let form = postcard::to_stdvec(&EventsForm::from_events(events));
-            replies.push(Reply::Events { events: form.map_err(|error| error.to_string())?, more });
+            let form = postcard::to_stdvec(&EventsForm::from_events(events))?;
+            replies.push(Reply::Events { events: form, more });
             if !more {
                 return Ok(replies);
             }
@@ -171,27 +179,25 @@ impl<'a> AgentServer<'a> {
         }
     }
 
-    fn take_snapshot(&mut self) -> Result<Reply, String> {
+    fn take_snapshot(&mut self) -> anyhow::Result<Reply> {
         let running = self.running()?;
-        let mut snapshot = running.cluster.snapshot().map_err(|error| error.to_string())?;
+        let mut snapshot = running.cluster.snapshot()?;
         let origin = Duration::from_nanos(running.origin_ns);
         snapshot.stalls.iter_mut().for_each(|stall| stall.began += origin);
         Ok(Reply::CounterSnapshot { snapshot: self.snapshot.write(snapshot), late_us_max: self.late_us_max })
     }
 
-    fn sent_bytes(&mut self, ip: IpVersion) -> Result<Reply, String> {
-        let sent = self.running()?.cluster.sent_wire_bytes(ip);
-        Ok(Reply::SentBytes(sent.map_err(|error| error.to_string())?))
+    fn sent_bytes(&mut self, ip: IpVersion) -> anyhow::Result<Reply> {
+        Ok(Reply::SentBytes(self.running()?.cluster.sent_wire_bytes(ip)?))
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Reply, String> {
-        let inspections = self.running()?.cluster.inspect(members, writers);
-        let inspections = inspections.map_err(|error| error.to_string())?;
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> anyhow::Result<Reply> {
+        let inspections = self.running()?.cluster.inspect(members, writers)?;
         Ok(Reply::Inspections(InspectionsForm::from_inspections(&inspections)))
     }
 
-    fn running(&mut self) -> Result<&mut Running, String> {
-        self.running.as_mut().ok_or_else(|| "the nodes were not launched".into())
+    fn running(&mut self) -> anyhow::Result<&mut Running> {
+        self.running.as_mut().context("the nodes were not launched")
     }
 }
 
@@ -202,11 +208,11 @@ fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
     let mut origin = 0;
     for _ in 0..16 {
         let before = clock.now_ns();
-        let there = (cluster.now() - Time::ZERO).as_nanos() as u64;
+        let cluster_ns = (cluster.now() - Time::ZERO).as_nanos() as u64;
         let after = clock.now_ns();
         if after - before < shortest {
             shortest = after - before;
-            origin = before.midpoint(after).saturating_sub(there);
+            origin = before.midpoint(after).saturating_sub(cluster_ns);
         }
     }
     origin

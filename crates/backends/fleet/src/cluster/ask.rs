@@ -1,8 +1,9 @@
 use std::time::Duration;
 
 use rumormill_harness::{ClusterError, NodeSnapshot};
+use tracing::info;
 
-use super::{FleetCluster, OnLoss, link::AgentLink};
+use super::{FleetCluster, OnLoss, connection::ConnectionError, link::AgentLink};
 use crate::message::{AgentRequest, Reply};
 
 impl FleetCluster {
@@ -13,7 +14,7 @@ impl FleetCluster {
     ) -> Result<Vec<(usize, Reply)>, ClusterError> {
         self.flush()?;
         for link in self.agents.iter().filter(|link| !link.lost) {
-            link.connection.say(request(link));
+            link.connection.send_request(request(link));
         }
         let mut replies = Vec::new();
         for number in 0..self.agents.len() {
@@ -23,7 +24,7 @@ impl FleetCluster {
             }
             match link.connection.answer(&self.patience) {
                 Ok(parts) => replies.extend(parts.into_iter().map(|part| (number, part))),
-                Err(why) => self.lose(number, &why),
+                Err(error) => self.lose(number, &error),
             }
         }
         self.failure()?;
@@ -33,7 +34,7 @@ impl FleetCluster {
     /// Sends a request without an answer to all agents.
     pub(super) fn tell(&mut self, request: impl Fn() -> AgentRequest) {
         for link in self.agents.iter().filter(|link| !link.lost) {
-            link.connection.say(request());
+            link.connection.send_request(request());
         }
     }
 
@@ -41,14 +42,14 @@ impl FleetCluster {
     pub(super) fn flush(&mut self) -> Result<(), ClusterError> {
         for link in self.agents.iter_mut().filter(|link| !link.lost) {
             if let Some(actions) = link.actions.take() {
-                link.connection.say(AgentRequest::Act(actions));
+                link.connection.send_request(AgentRequest::Act(actions));
             }
         }
         self.failure()
     }
 
     /// Marks agents as lost if their connection has ended.
-    pub(super) fn look_after(&mut self) -> Result<(), ClusterError> {
+    pub(super) fn check_agents(&mut self) -> Result<(), ClusterError> {
         for number in 0..self.agents.len() {
             let link = &self.agents[number];
             if link.lost {
@@ -56,18 +57,20 @@ impl FleetCluster {
             }
             match link.connection.next_reply(Duration::ZERO, &self.patience) {
                 Ok(None) => {}
-                Ok(Some(Reply::Failed(why))) | Err(why) => self.lose(number, &why),
-                Ok(Some(_)) => drop(self.nonsense(number)),
+                Ok(Some(Reply::Failed(why))) => self.lose(number, &ConnectionError::AgentFailed(why)),
+                Err(error) => self.lose(number, &error),
+                Ok(Some(_)) => drop(self.reject_answer(number)),
             }
         }
         self.failure()
     }
 
-    pub(super) fn lose(&mut self, number: usize, why: &str) {
+    pub(super) fn lose(&mut self, number: usize, error: &ConnectionError) {
         let link = &mut self.agents[number];
         if link.lost {
             return;
         }
+        info!(%error, "lost {}", link.name);
         link.lost = true;
         link.connection.end();
         link.connection.cut();
@@ -82,7 +85,7 @@ impl FleetCluster {
         let name = link.name.clone();
         let all = self.agents.iter().all(|link| link.lost);
         if self.on_loss == OnLoss::End || all {
-            self.failed.get_or_insert(format!("lost {name}: {why}"));
+            self.failed.get_or_insert(format!("lost {name}: {error}"));
         }
     }
 
@@ -91,8 +94,8 @@ impl FleetCluster {
     }
 
     /// Handles an answer that does not fit the request.
-    pub(super) fn nonsense(&mut self, number: usize) -> ClusterError {
-        self.lose(number, "its answer is not valid");
+    pub(super) fn reject_answer(&mut self, number: usize) -> ClusterError {
+        self.lose(number, &ConnectionError::InvalidAnswer);
         ClusterError::Fleet(format!("the answer of {} is not valid", self.agents[number].name))
     }
 }

@@ -9,6 +9,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use thiserror::Error;
+use tracing::debug;
+
 use super::{FleetSpec, Patience, WATCH, lock};
 use crate::{
     AgentPipe,
@@ -28,11 +31,31 @@ const PING_EVERY: Duration = Duration::from_millis(250);
 /// The longest time for one answer.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
+/// The reason why the coordinator gives up an agent.
+#[derive(Debug, Error)]
+pub(super) enum ConnectionError {
+    /// The agent has sent this sentence.
+    #[error("{0}")]
+    AgentFailed(String),
+    #[error("there was no answer within {} s", ANSWER_WITHIN.as_secs())]
+    NoAnswer,
+    #[error("it has been silent for {:.0} s", .0.as_secs_f64())]
+    Silent(Duration),
+    #[error("its connection has ended")]
+    Ended,
+    #[error("its answer is not valid")]
+    InvalidAnswer,
+    #[error("it is {agent}, but the coordinator is {coordinator}. Both must be the same build")]
+    OtherVersion { agent: String, coordinator: String },
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
 /// The connection with an agent. One thread writes, and another one reads.
 pub(super) struct Connection {
     requests: Sender<AgentRequest>,
     /// The answers, or the reason why the agent is lost.
-    replies: Receiver<Result<Reply, String>>,
+    replies: Receiver<Result<Reply, ConnectionError>>,
     heard: Heard,
     shared: Arc<Shared>,
     process: Option<AgentProcess>,
@@ -75,24 +98,24 @@ impl Connection {
     }
 
     /// Sends a request. If the agent is lost, waiting for the answer reports it.
-    pub(super) fn say(&self, request: AgentRequest) {
+    pub(super) fn send_request(&self, request: AgentRequest) {
         let _ = self.requests.send(request);
     }
 
     /// Reads all parts of one answer. Fails if the agent is lost, with the reason.
-    pub(super) fn answer(&self, patience: &Patience) -> Result<Vec<Reply>, String> {
+    pub(super) fn answer(&self, patience: &Patience) -> Result<Vec<Reply>, ConnectionError> {
         let begun = Instant::now();
         let mut parts = Vec::new();
         loop {
             match self.next_reply(WATCH, patience)? {
-                Some(Reply::Failed(why)) => return Err(why),
+                Some(Reply::Failed(why)) => return Err(ConnectionError::AgentFailed(why)),
                 Some(part @ Reply::Events { more: true, .. }) => parts.push(part),
                 Some(last) => {
                     parts.push(last);
                     return Ok(parts);
                 }
                 None if begun.elapsed() > ANSWER_WITHIN => {
-                    return Err(format!("there was no answer within {} s", ANSWER_WITHIN.as_secs()));
+                    return Err(ConnectionError::NoAnswer);
                 }
                 None => {}
             }
@@ -100,14 +123,18 @@ impl Connection {
     }
 
     /// Waits for this time. Fails if the agent is lost, with the reason.
-    pub(super) fn next_reply(&self, wait: Duration, patience: &Patience) -> Result<Option<Reply>, String> {
+    pub(super) fn next_reply(
+        &self,
+        wait: Duration,
+        patience: &Patience,
+    ) -> Result<Option<Reply>, ConnectionError> {
         match self.replies.recv_timeout(wait) {
             Ok(reply) => reply.map(Some),
             Err(RecvTimeoutError::Timeout) if self.is_silent(patience) => {
-                Err(format!("it has been silent for {:.0} s", self.heard.silence().as_secs_f64()))
+                Err(ConnectionError::Silent(self.heard.silence()))
             }
             Err(RecvTimeoutError::Timeout) => Ok(None),
-            Err(RecvTimeoutError::Disconnected) => Err("its connection has ended".into()),
+            Err(RecvTimeoutError::Disconnected) => Err(ConnectionError::Ended),
         }
     }
 
@@ -118,7 +145,7 @@ impl Connection {
 
     /// Tells the agent to end, and closes its standard input.
     pub(super) fn end(&mut self) {
-        self.say(AgentRequest::End);
+        self.send_request(AgentRequest::End);
         // The thread that writes ends with its last sender.
         self.requests = mpsc::channel().0;
     }
@@ -173,7 +200,7 @@ fn send(
     }
 }
 
-/// Reads what an agent says.
+/// Reads an agent's messages.
 struct AgentReader {
     name: String,
     version: String,
@@ -184,18 +211,20 @@ struct AgentReader {
 
 impl AgentReader {
     /// Returns if the cluster has ended, and fails if the connection has ended.
-    fn receive(&self, output: impl Read, replies: &Sender<Result<Reply, String>>) -> Result<(), String> {
+    fn receive(
+        &self,
+        output: impl Read,
+        replies: &Sender<Result<Reply, ConnectionError>>,
+    ) -> Result<(), ConnectionError> {
         let mut output = BufReader::new(output);
         let log = |line: &str| (self.log)(&format!("{}: {line}", self.name));
-        let theirs = frame::read_opening(&mut output, log).map_err(|error| error.to_string())?;
-        if theirs != self.version {
-            let ours = &self.version;
-            return Err(format!(
-                "it is {theirs}, but the coordinator is {ours}. Both must be the same build"
-            ));
+        let version = frame::read_opening(&mut output, log)?;
+        debug!(host = self.name, version, "an agent has answered");
+        if version != self.version {
+            return Err(ConnectionError::OtherVersion { agent: version, coordinator: self.version.clone() });
         }
         loop {
-            match frame::read(&mut output).map_err(|error| error.to_string())? {
+            match frame::read(&mut output)? {
                 Reply::Pong { sent_ns, clock_ns } => {
                     self.shared.is_open.store(true, Relaxed);
                     if let Some((sent_ns, epoch)) = sent_ns.zip(self.epoch.get()) {

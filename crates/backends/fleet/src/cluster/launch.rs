@@ -9,6 +9,7 @@ use std::{
 use rumormill_harness::{Capabilities, ClusterError, Pulse};
 use rumormill_net::tls::real;
 use rumormill_protocol::Time;
+use tracing::info;
 
 use super::{
     FleetCluster, FleetSpec, OnLoss, Patience,
@@ -28,7 +29,7 @@ use crate::{
 const LEAD: Duration = Duration::from_millis(30);
 
 /// Interval between two checks while the coordinator waits for agents.
-const LOOK: Duration = Duration::from_millis(10);
+const CHECK_EVERY: Duration = Duration::from_millis(10);
 
 impl FleetCluster {
     /// Waits for the agents, assigns the nodes, and starts them. The nodes are idle until they get commands. `say` receives a
@@ -83,7 +84,7 @@ impl FleetCluster {
             .map_err(|error| ClusterError::system("make the nodes' certificate authority", error))?;
         let replies = fleet.ask(|_| AgentRequest::Launch { book: book.clone(), seal: seal.clone() })?;
         for (number, reply) in replies {
-            let Reply::Launched(capabilities) = reply else { return Err(fleet.nonsense(number)) };
+            let Reply::Launched(capabilities) = reply else { return Err(fleet.reject_answer(number)) };
             fleet.capabilities = capabilities;
         }
         fleet.synchronise()?;
@@ -105,13 +106,16 @@ impl FleetCluster {
         })?;
         let mut book = Vec::with_capacity(spec.nodes);
         for (number, reply) in replies {
-            let Reply::Prepared { location, addresses } = reply else { return Err(self.nonsense(number)) };
+            let Reply::Prepared { location, addresses } = reply else {
+                return Err(self.reject_answer(number));
+            };
             let link = &mut self.agents[number];
             if addresses.len() != link.nodes.len() {
-                return Err(self.nonsense(number));
+                return Err(self.reject_answer(number));
             }
             link.location = location;
             link.address = addresses.first().map(|address| address.ip().to_string()).unwrap_or_default();
+            info!(host = link.location.host, address = link.address, nodes = ?link.nodes, "{} is ready", link.name);
             book.extend(addresses);
         }
         if let Some(cut_off) = among_others_on_loopback(&book) {
@@ -129,7 +133,7 @@ impl FleetCluster {
     fn synchronise(&mut self) -> Result<(), ClusterError> {
         let begun = Instant::now();
         while self.agents.iter().any(|link| link.connection.clock().len() < FIRST_PINGS) {
-            self.look_after()?;
+            self.check_agents()?;
             if (self.patience.interrupted)() {
                 return Err(ClusterError::Interrupted);
             }
@@ -139,9 +143,14 @@ impl FleetCluster {
             thread::sleep(FIRST_PING_EVERY);
         }
         let now = self.now_ns();
-        let longest =
-            self.agents.iter().filter_map(|link| link.estimate(now)).map(|known| known.round_trip_ns).max();
+        let longest = self
+            .agents
+            .iter()
+            .filter_map(|link| link.estimate(now))
+            .map(|estimate| estimate.round_trip_ns)
+            .max();
         self.lead = LEAD + Duration::from_nanos(longest.unwrap_or(0));
+        info!(lead = ?self.lead, "compared the clocks of all agents");
         self.note_clocks();
         Ok(())
     }
@@ -160,8 +169,8 @@ fn wait_for(
         for (number, link) in agents.iter().enumerate() {
             if link.connection.is_open() && !open[number] {
                 open[number] = true;
-                let there = open.iter().filter(|is_open| **is_open).count();
-                say(&format!("{} has connected, {there} of {}", link.name, agents.len()));
+                let connected = open.iter().filter(|is_open| **is_open).count();
+                say(&format!("{} has connected, {connected} of {}", link.name, agents.len()));
             }
             link.connection
                 .next_reply(Duration::ZERO, patience)
@@ -179,7 +188,7 @@ fn wait_for(
                 silent.join(", ")
             )));
         }
-        thread::sleep(LOOK);
+        thread::sleep(CHECK_EVERY);
     }
     Ok(())
 }

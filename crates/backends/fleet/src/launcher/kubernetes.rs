@@ -25,12 +25,13 @@ pub struct Pods {
 }
 
 impl Pods {
-    pub(super) fn commands(&self, program: &str) -> Vec<AgentCommand> {
+    pub(super) fn commands(&self, agent: &[&str]) -> Vec<AgentCommand> {
         // Pods of an earlier run can still exist.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let run = format!("{}-{}", self.name, now.as_secs());
         let image = format!("--image={}", self.image);
-        let pod = format!("--overrides={}", self.pod(program, &run)); let timeout = format!("--pod-running-timeout={}s", self.start_seconds);
+        let pod = format!("--overrides={}", self.pod(agent, &run));
+        let timeout = format!("--pod-running-timeout={}s", self.start_seconds);
         let options = ["--stdin", "--quiet", "--rm", "--restart=Never", &timeout, &image, &pod];
         let mut commands = Vec::new();
         for number in 1..=self.agents {
@@ -41,7 +42,7 @@ impl Pods {
     }
 
     /// The parts of a pod that `kubectl run` has no options for.
-    fn pod(&self, program: &str, run: &str) -> Value {
+    fn pod(&self, agent: &[&str], run: &str) -> Value {
         let labels =
             json!({ "app.kubernetes.io/name": "rumormill-agent", "app.kubernetes.io/instance": run });
         let amounts = json!({ "cpu": self.cpu, "memory": self.memory });
@@ -60,7 +61,7 @@ impl Pods {
                 "containers": [{
                     "name": "agent",
                     "image": self.image,
-                    "command": [program, "agent"],
+                    "command": agent,
                     "stdin": true,
                     "stdinOnce": true,
                     "resources": { "requests": amounts, "limits": amounts },

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use anyhow::{Context, bail};
 use rumormill_fleet::{
     AgentError, AgentOptions, AgentPipe, FleetCluster, FleetSpec, Hosting, Launch, OnLoss, Setup, serve,
 };
@@ -132,11 +133,11 @@ impl Hosting for StillHosting {
         setup: &Setup,
         scenario: &Scenario,
         address: IpAddr,
-    ) -> Result<Vec<SocketAddr>, String> {
+    ) -> anyhow::Result<Vec<SocketAddr>> {
         assert_eq!(scenario.cluster.nodes, 5);
         assert_eq!(address, scenario.network.ip.loopback());
         if self.refuses {
-            return Err("there is no room here".into());
+            bail!("there is no room here");
         }
         self.setup = Some(setup.clone());
         Ok((0..setup.nodes)
@@ -144,10 +145,10 @@ impl Hosting for StillHosting {
             .collect())
     }
 
-    fn launch(&mut self, launch: Launch) -> Result<Box<dyn Cluster>, String> {
+    fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>> {
         let ports: Vec<u16> = launch.book.iter().map(SocketAddr::port).collect();
         assert_eq!(ports, [1_000, 1_001, 1_002, 1_003, 1_004], "the address book has all nodes");
-        let Setup { first, nodes, .. } = self.setup.take().ok_or("prepare comes first")?;
+        let Setup { first, nodes, .. } = self.setup.take().context("prepare comes first")?;
         let crashed = vec![false; nodes as usize];
         let truth = self.truth.clone();
         Ok(Box::new(Still { epoch: Instant::now(), first, nodes, events: Vec::new(), crashed, truth }))

@@ -14,6 +14,7 @@ use std::{
 use rumormill_harness::{ClusterError, Pulse, Resources};
 use rumormill_metrics::Histogram;
 use rumormill_protocol::NodeId;
+use tracing::info;
 
 use super::{Matches, ProgramCluster};
 use crate::{
@@ -55,6 +56,7 @@ impl ProgramCluster {
             .map_err(|error| ClusterError::system("make the directory of the logs", error))?;
         let home =
             Home::new().map_err(|error| ClusterError::system("make the directory of programs", error))?;
+        info!(logs = %spec.logs.display(), home = %home.path().display(), "the programs can start");
         let epoch = Instant::now();
         let groups = Groups::default();
         let network = Arc::new(spec.network);

@@ -57,7 +57,9 @@ impl ChitchatDigest {
         let mut nodes = Vec::with_capacity(count);
         for _ in 0..count {
             let id = ChitchatId::read(reader, ipv6)?;
-            let heartbeat = u64::from_le_bytes(reader.array()?);let forgotten = u64::from_le_bytes(reader.array()?);let version = u64::from_le_bytes(reader.array()?);
+            let heartbeat = u64::from_le_bytes(reader.array()?);
+            let forgotten = u64::from_le_bytes(reader.array()?);
+            let version = u64::from_le_bytes(reader.array()?);
             if forgotten != 0 {
                 return Err(DecodeError::Range);
             }

@@ -72,7 +72,8 @@ impl Wire for FocaPacket {
             Content::Swim(bytes) => out.extend_from_slice(bytes),
             Content::Broadcast(message) => {
                 let size = (length(|out| message.put(out)) as u32).to_be_bytes();
-                out.push(FIRST_BYTE); out.extend_from_slice(&size[1..]);
+                out.push(FIRST_BYTE);
+                out.extend_from_slice(&size[1..]);
                 message.put(out);
             }
         }

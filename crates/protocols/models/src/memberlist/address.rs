@@ -34,7 +34,12 @@ impl Address {
     }
 
     pub(super) fn ip(self, ipv6: bool) -> IpAddr {
-        let host = self.id().0 & 0x00ff_ffff; if ipv6 { Ipv6Addr::from(0xfd << 120 | u128::from(host)).into() } else { Ipv4Addr::from(10 << 24 | host).into() }
+        let host = self.id().0 & 0x00ff_ffff;
+        if ipv6 {
+            Ipv6Addr::from(0xfd << 120 | u128::from(host)).into()
+        } else {
+            Ipv4Addr::from(10 << 24 | host).into()
+        }
     }
 
     pub(super) fn port(self) -> u16 {

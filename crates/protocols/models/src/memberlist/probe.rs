@@ -210,7 +210,8 @@ impl Memberlist {
             return;
         }
         // Missing nacks suggest that this node has problems of its own.
-        let missing = if probe.expected_nacks > 0 { probe.expected_nacks.saturating_sub(probe.nacks) } else { 1 };
+        let missing =
+            if probe.expected_nacks > 0 { probe.expected_nacks.saturating_sub(probe.nacks) } else { 1 };
         self.change_health(missing as i32);
         let Probe { incarnation, target, .. } = probe;
         self.suspect(now, Accusation { incarnation, node: target, from: self.start.me });

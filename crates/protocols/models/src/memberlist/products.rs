@@ -25,7 +25,17 @@ const fn dskit(name: &'static str) -> [(&'static str, SettingValue); 4] {
 
 /// Tempo sets four more defaults.
 const fn tempo() -> [(&'static str, SettingValue); 8] {
-    let common = dskit("tempo-{}-????????"); [common[0], common[1], common[2], common[3], ("retransmit_mult", SettingValue::Whole(2)), ("gossip_nodes", SettingValue::Whole(2)), seconds("gossip_interval", 1), ("compress", SettingValue::Flag(false))]
+    let common = dskit("tempo-{}-????????");
+    [
+        common[0],
+        common[1],
+        common[2],
+        common[3],
+        ("retransmit_mult", SettingValue::Whole(2)),
+        ("gossip_nodes", SettingValue::Whole(2)),
+        seconds("gossip_interval", 1),
+        ("compress", SettingValue::Flag(false)),
+    ]
 }
 
 /// dskit adds eight random letters to each name.

@@ -209,7 +209,8 @@ impl Memberlist {
         let answered = &mut self.exchanges.answered;
         answered.retain(|_, (at, _)| now.since(*at) < answered_for);
         // A table from another generation of the peer is a new request, because the peer has restarted.
-        let generation = state.members.iter().find(|record| record.id() == from).map(|record| record.member.life());
+        let generation =
+            state.members.iter().find(|record| record.id() == from).map(|record| record.member.life());
         let is_answer = answered.get(&from).is_some_and(|(_, answered)| *answered == generation);
         if purpose.is_none() && !is_answer {
             answered.insert(from, (now, generation));

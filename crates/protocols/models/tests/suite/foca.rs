@@ -150,8 +150,10 @@ fn a_node_pushes_a_write_again_after_longer_and_longer_pauses() {
         }
     }
     assert_eq!(pushes.len(), 7 * 3);
-    let pauses =
-        pushes.chunks(3).zip(pushes.chunks(3).skip(1)).map(|(previous, next)| (next[0] - previous[2]).as_millis());
+    let pauses = pushes
+        .chunks(3)
+        .zip(pushes.chunks(3).skip(1))
+        .map(|(previous, next)| (next[0] - previous[2]).as_millis());
     assert_eq!(pauses.collect::<Vec<_>>(), [100, 200, 300, 400, 500, 600]);
 }
 

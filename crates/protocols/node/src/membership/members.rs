@@ -53,7 +53,11 @@ impl Members {
     }
 
     /// Applies a state. Returns the previous one if the new one replaces it.
-    pub(in crate::membership) fn merge(&mut self, member: NodeId, reported: MemberState) -> Option<MemberState> {
+    pub(in crate::membership) fn merge(
+        &mut self,
+        member: NodeId,
+        reported: MemberState,
+    ) -> Option<MemberState> {
         let before = self.state(member);
         if reported <= before || member.index() >= MAX_MEMBERS {
             return None;
@@ -66,13 +70,20 @@ impl Members {
     pub(in crate::membership) fn withdraw(&mut self, member: NodeId) -> MemberState {
         let before = self.state(member);
         let after = before.with(Status::Alive);
-        self.replace(member, before, after); after }
+        self.replace(member, before, after);
+        after
+    }
 
     fn replace(&mut self, member: NodeId, before: MemberState, after: MemberState) {
         self.table.set(member, after);
         self.count = self.count + usize::from(after.is_member()) - usize::from(before.is_member());
         self.electorate = self.electorate + usize::from(may_vote(after)) - usize::from(may_vote(before));
-        self.generations = self.generations.wrapping_sub(generation_hash(member, before)).wrapping_add(generation_hash(member, after)); self.hash = self.hash.wrapping_sub(state_hash(member, before)).wrapping_add(state_hash(member, after));
+        self.generations = self
+            .generations
+            .wrapping_sub(generation_hash(member, before))
+            .wrapping_add(generation_hash(member, after));
+        self.hash =
+            self.hash.wrapping_sub(state_hash(member, before)).wrapping_add(state_hash(member, after));
     }
 
     pub(crate) fn state(&self, member: NodeId) -> MemberState {

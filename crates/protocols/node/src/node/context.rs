@@ -197,7 +197,8 @@ impl Context {
     /// A short hash of what this node knows. Nodes that know different things can have the same hash by chance, but not with each salt.
     pub(crate) fn check(&self, salt: u16) -> Check {
         let state = self.summary.state.wrapping_add(self.summary.settled);
-        let salt = u64::from(salt); Check { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }
+        let salt = u64::from(salt);
+        Check { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }
     }
 
     /// The state of a member as a message names it: with the member's address if the receiver may not know it.

@@ -41,7 +41,9 @@ impl Node {
         // If there is a tree, partners outside it receive updates with the next message that they get anyway.
         let recipients = if eager == 0 { behind } else { behind & eager };
         let mut waiting = self.cx.connected_partners();
-        waiting.retain(|peer| self.cx.links.bit(*peer) & recipients != 0 || self.replication.owes(&self.cx, *peer));
+        waiting.retain(|peer| {
+            self.cx.links.bit(*peer) & recipients != 0 || self.replication.owes(&self.cx, *peer)
+        });
         waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
         let mut later = waiting.split_off(waiting.len().min(self.cx.config.fanout));
         for peer in waiting {

@@ -109,7 +109,8 @@ fn all_nodes_apply_each_write_once_whatever_connections_end() {
         let mut random = generator(seed);
         let mut nodes: Vec<Node> = (0..NODES).map(|number| Node::new(number, dissemination)).collect();
         let mut pipes = Pipes::new();
-        let pairs = || (0..NODES).flat_map(|from| (from + 1..NODES).map(move |to| (NodeId(from), NodeId(to))));
+        let pairs =
+            || (0..NODES).flat_map(|from| (from + 1..NODES).map(move |to| (NodeId(from), NodeId(to))));
         for step in 0..3_000u64 {
             let ends = step >= 1_500;
             for (from, to) in pairs() {

@@ -395,7 +395,8 @@ impl Consensus {
         let electorate = cx.members.electorate();
         let generations = cx.members.generations();
         let Some(slot) = self.open_slot(number) else { return };
-        let Some(proposer) = &mut slot.proposer else { return }; let Some((wave, echo)) = &slot.wave else { return };
+        let Some(proposer) = &mut slot.proposer else { return };
+        let Some((wave, echo)) = &slot.wave else { return };
         let wave = *wave;
         let promises = echo.total();
         let enough = if number == ROLL_CALL { electorate } else { electorate / 2 + 1 };

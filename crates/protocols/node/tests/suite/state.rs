@@ -24,7 +24,9 @@ fn delete(key: &str) -> Command {
 }
 
 fn conflicts(world: &World) -> BTreeSet<(Dot, Dot)> {
-    let pair = |event: &Event| if let Event::Conflict(first, second) = event { Some((*first, *second)) } else { None };
+    let pair = |event: &Event| {
+        if let Event::Conflict(first, second) = event { Some((*first, *second)) } else { None }
+    };
     world.events.iter().filter_map(|(_, _, event)| pair(event)).collect()
 }
 

@@ -9,7 +9,7 @@ use crate::terminal::{interruption, output};
 
 /// Tests a recipe with three nodes, and prints how often each pattern matched. Stops at the first step that fails.
 pub(crate) fn check(given: &str) -> Result<(), Error> {
-    let (name, recipe) = Recipe::load(&protocol(given)).map_err(Error::BadInput)?;
+    let (name, recipe) = Recipe::load(&protocol(given))?;
     let questions = recipe.open_questions();
     let logs = tempfile::Builder::new()
         .prefix(&format!("rumormill-check-{name}-"))

@@ -15,7 +15,7 @@ pub(crate) fn examine(program: &str, wanted: Option<&str>, json: bool) -> Result
         _ => Err(Error::BadInput(format!("--nodes {text} is not a number of nodes"))),
     });
     let wanted = wanted.transpose()?;
-    let (name, recipe) = Recipe::load(&super::protocol(program)).map_err(Error::BadInput)?;
+    let (name, recipe) = Recipe::load(&super::protocol(program))?;
     let there = Resources::here();
     raise_descriptor_limit();
     let logs = tempfile::tempdir().map_err(|error| failed("cannot make a directory for the logs", &error))?;

@@ -91,7 +91,8 @@ impl Membership {
             self.link_queue.withdraw(member);
             self.piggyback.withdraw(member);
             cx.members_divergence.changed(cx.now);
-            let before = cx.members.state(member); let after = cx.members.withdraw(member);
+            let before = cx.members.state(member);
+            let after = cx.members.withdraw(member);
             cx.emit(Event::Alive(member));
             follow(cx, member, before, after);
         }
@@ -115,7 +116,13 @@ impl Membership {
     /// Applies what a member table says, or a death that this node doubts. After a cut each side holds the other for dead. So a death
     /// counts as a suspicion, which the member can refute. The reporter has waited for the end of a suspicion already. The new one
     /// therefore lasts only as long as in SWIM.
-    pub(crate) fn apply_table(&mut self, cx: &mut Context, from: NodeId, member: NodeId, reported: MemberState) {
+    pub(crate) fn apply_table(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        member: NodeId,
+        reported: MemberState,
+    ) {
         if !cx.members.state(member).is_member() || reported.status() != Status::Dead {
             return self.apply(cx, Some(from), Update::new(member, reported));
         }

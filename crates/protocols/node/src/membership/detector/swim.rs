@@ -41,7 +41,8 @@ impl Membership {
             self.accuse(cx, failed.target);
         }
         let target = self.next_to_probe(cx)?;
-        let period = self.health.stretch(cx.config.protocol_period); let mut timeout = self.health.stretch(cx.config.probe_timeout);
+        let period = self.health.stretch(cx.config.protocol_period);
+        let mut timeout = self.health.stretch(cx.config.probe_timeout);
         let mut repeat_at = None;
         // Partners get the time that their acks usually take, and a second ping over the stream. Uniform peers get SWIM's single packet.
         if cx.config.is_sticky() {

@@ -370,8 +370,12 @@ mod tests {
             let histories = &self.histories;
             debug_assert!(histories.contains_key(&first));
             self.reported.iter().flatten().any(|(left, right)| {
-                let stands =
-                    |left, right| has_seen(left, first) && !has_seen(right, first) && has_seen(right, second) && !has_seen(left, second);
+                let stands = |left, right| {
+                    has_seen(left, first)
+                        && !has_seen(right, first)
+                        && has_seen(right, second)
+                        && !has_seen(left, second)
+                };
                 stands(left, right) || stands(right, left)
             })
         }

@@ -185,8 +185,9 @@ impl StatePage {
             change += newcomer_bytes(old, names, log.writer()) as isize
                 - boot.squeezed_log(log.writer(), &squeeze_log) as isize;
         }
-        let boot_bytes =
-            *unchanged.squeezed.get_or_init(|| squeeze_page(self.over(Snapshot::from_boot(Arc::clone(boot)))));
+        let boot_bytes = *unchanged
+            .squeezed
+            .get_or_init(|| squeeze_page(self.over(Snapshot::from_boot(Arc::clone(boot)))));
         if bytes <= unchanged.bytes / 4 {
             return (boot_bytes + squeezed).checked_add_signed(change);
         }

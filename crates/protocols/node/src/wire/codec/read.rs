@@ -37,7 +37,9 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::NACK => Body::Nack { seq: seq(&mut reader)? },
         kind::UPDATES => Body::Updates(updates(&mut reader)?),
         kind::HELLO => {
-            let roster = u64::from_le_bytes(reader.array()?);let members = u64::from_le_bytes(reader.array()?);let state = u64::from_le_bytes(reader.array()?);
+            let roster = u64::from_le_bytes(reader.array()?);
+            let members = u64::from_le_bytes(reader.array()?);
+            let state = u64::from_le_bytes(reader.array()?);
             let number = reader.varint()?;
             let generation = u32::try_from(number >> 2).map_err(|_| DecodeError::Range)?;
             let settled = if reader.remaining() > 0 { u64::from_le_bytes(reader.array()?) } else { 0 };

@@ -56,8 +56,9 @@ impl<S: Sink> Writer<'_, S> {
             }
             Body::Rumors(entries) => self.entries(entries),
             Body::Have(dots) => {
-                for run in dots.chunk_by(|previous, next| previous.writer == next.writer && previous.counter <= next.counter)
-                {
+                for run in dots.chunk_by(|previous, next| {
+                    previous.writer == next.writer && previous.counter <= next.counter
+                }) {
                     self.dots(run);
                 }
             }
@@ -143,7 +144,9 @@ impl<S: Sink> Writer<'_, S> {
 
     /// Encodes the writes, which fill the rest of the message. Consecutive writes of one writer make a run with one name.
     fn entries(&mut self, entries: &[Entry]) {
-        entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer).for_each(|run| self.run(run));
+        entries
+            .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)
+            .for_each(|run| self.run(run));
     }
 
     /// Ascending writes of one writer. Each counter is encoded as the difference to the previous one.
