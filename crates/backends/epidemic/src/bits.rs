@@ -1,13 +1,15 @@
-/// A set of nodes with one bit each. A set of a million nodes fits into a level 2 cache.
+use fixedbitset::{Block, FixedBitSet};
+
+/// A set of nodes with one bit each, which counts its nodes. A set of a million nodes fits into a level 2 cache.
 pub(crate) struct BitSet {
-    words: Vec<u64>,
+    bits: FixedBitSet,
     count: u32,
 }
 
 impl BitSet {
     /// An empty set for nodes with numbers below `nodes`.
     pub(crate) fn new(nodes: u32) -> Self {
-        Self { words: vec![0; (nodes as usize).div_ceil(64)], count: 0 }
+        Self { bits: FixedBitSet::with_capacity(nodes as usize), count: 0 }
     }
 
     /// The number of nodes in the set.
@@ -17,18 +19,18 @@ impl BitSet {
 
     #[inline(always)]
     pub(crate) fn contains(&self, node: u32) -> bool {
-        self.words[node as usize / 64] >> (node % 64) & 1 == 1
+        self.bits.contains(node as usize)
     }
 
     /// Adds a node. Returns whether it was new.
     pub(crate) fn insert(&mut self, node: u32) -> bool {
-        // Do not replace this with an unconditional `|=` and `count += u32::from(is_new)`. In optimised
+        // Do not replace this with an unconditional insertion and `count += u32::from(is_new)`. In optimised
         // builds, rustc 1.95 (LLVM 22) drops that addition if a second insertion depends on the result of the
         // first.
         if self.contains(node) {
             return false;
         }
-        self.words[node as usize / 64] |= 1 << (node % 64);
+        self.bits.insert(node as usize);
         self.count += 1;
         true
     }
@@ -38,20 +40,21 @@ impl BitSet {
         if !self.contains(node) {
             return false;
         }
-        self.words[node as usize / 64] &= !(1 << (node % 64));
+        self.bits.remove(node as usize);
         self.count -= 1;
         true
     }
 
     /// The number of words for [`Self::word`].
     pub(crate) fn words(&self) -> usize {
-        self.words.len()
+        self.bits.as_slice().len()
     }
 
-    /// The nodes of one word in ascending order. Later changes of the set are not visible.
+    /// The nodes of one word in ascending order. Unlike `FixedBitSet::ones`, this does not borrow the set, so the caller can
+    /// change it meanwhile.
     pub(crate) fn word(&self, at: usize) -> impl Iterator<Item = u32> + use<> {
-        let mut word = self.words[at];
-        let first = at as u32 * 64;
+        let mut word = self.bits.as_slice()[at];
+        let first = at as u32 * Block::BITS;
         std::iter::from_fn(move || {
             let node = (word != 0).then(|| first + word.trailing_zeros())?;
             word &= word - 1;

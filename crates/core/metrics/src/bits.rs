@@ -1,36 +1,30 @@
-/// A set of numbers, stored as a bitmap.
+use fixedbitset::FixedBitSet;
+
+/// A set of numbers, stored as a bitmap that grows.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Bits(Vec<u64>);
+pub(crate) struct Bits(FixedBitSet);
 
 impl Bits {
     pub(crate) fn contains(&self, number: usize) -> bool {
-        self.0.get(number / 64).is_some_and(|word| word >> (number % 64) & 1 == 1)
+        self.0.contains(number)
     }
 
     pub(crate) fn insert(&mut self, number: usize) {
-        if self.0.len() <= number / 64 {
-            self.0.resize(number / 64 + 1, 0);
-        }
-        self.0[number / 64] |= 1 << (number % 64);
+        self.0.grow_and_insert(number);
     }
 
     pub(crate) fn add(&mut self, other: &Self) {
-        if self.0.len() < other.0.len() {
-            self.0.resize(other.0.len(), 0);
-        }
-        self.0.iter_mut().zip(&other.0).for_each(|(word, more)| *word |= more);
+        self.0.union_with(&other.0);
     }
 
     pub(crate) fn without(&self, other: &Self) -> Self {
-        let others = other.0.iter().chain(std::iter::repeat(&0));
-        Self(self.0.iter().zip(others).map(|(word, less)| word & !less).collect())
+        let mut rest = self.0.clone();
+        rest.difference_with(&other.0);
+        Self(rest)
     }
 
     /// The numbers in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = usize> {
-        let words = self.0.iter().enumerate();
-        words.flat_map(|(at, &word)| {
-            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| at * 64 + bit)
-        })
+        self.0.ones()
     }
 }

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
-use rumormill_protocol::{Command, NodeId, WarmBoot};
+use rumormill_protocol::{Command, NodeId, NodeSet, WarmBoot};
 
 /// Maximum number of addresses in the directory's own table. Further ones are ignored.
 pub const MAX_ADDRESSES: usize = 1 << 20;
@@ -12,8 +12,8 @@ pub const MAX_ADDRESSES: usize = 1 << 20;
 #[derive(Debug)]
 pub struct Directory {
     book: Arc<[SocketAddr]>,
-    /// Bit `i` means that node `i` was introduced with the address in the book.
-    introduced: Vec<u64>,
+    /// The nodes that were introduced with the address in the book.
+    introduced: NodeSet,
     warm: Option<Arc<WarmBoot>>,
     others: BTreeMap<NodeId, SocketAddr>,
 }
@@ -22,7 +22,7 @@ impl Directory {
     /// An empty directory. `book` has the addresses of nodes by node number. It only saves memory and can be
     /// empty.
     pub const fn new(book: Arc<[SocketAddr]>) -> Self {
-        Self { book, introduced: Vec::new(), warm: None, others: BTreeMap::new() }
+        Self { book, introduced: NodeSet::new(), warm: None, others: BTreeMap::new() }
     }
 
     /// Adds the addresses in a command.
@@ -42,11 +42,7 @@ impl Directory {
     pub fn introduce(&mut self, node: NodeId, address: SocketAddr) {
         if self.book.get(node.index()) == Some(&address) {
             self.others.remove(&node);
-            let word = node.index() / 64;
-            if self.introduced.len() <= word {
-                self.introduced.resize(word + 1, 0);
-            }
-            self.introduced[word] |= 1 << (node.index() % 64);
+            self.introduced.insert(node);
         } else if self.others.len() < MAX_ADDRESSES || self.others.contains_key(&node) {
             self.others.insert(node, address);
         }
@@ -57,8 +53,7 @@ impl Directory {
         if let Some(&address) = self.others.get(&node) {
             return Some(address);
         }
-        let word = self.introduced.get(node.index() / 64).copied().unwrap_or(0);
-        if word >> (node.index() % 64) & 1 == 1 {
+        if self.introduced.contains(node) {
             return self.book.get(node.index()).copied();
         }
         let contact = self.warm.as_ref()?.roster.get(node.index())?;

@@ -1,45 +1,51 @@
+use fixedbitset::{Block, FixedBitSet};
+
 use crate::NodeId;
+
+/// A set grows by this number of bits, because each step is a slow call.
+const GROWTH: usize = 128;
 
 /// A set of nodes with one bit per node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct NodeSet {
-    words: Vec<u64>,
-}
+pub struct NodeSet(FixedBitSet);
 
 impl NodeSet {
+    /// An empty set.
+    pub const fn new() -> Self {
+        Self(FixedBitSet::new())
+    }
+
     /// Whether the set contains `node`.
     #[inline]
     pub fn contains(&self, node: NodeId) -> bool {
-        self.words.get(node.index() / 64).is_some_and(|word| word >> (node.index() % 64) & 1 == 1)
+        self.0.contains(node.index())
     }
 
     /// Adds `node`.
     #[inline]
     pub fn insert(&mut self, node: NodeId) {
-        let word = node.index() / 64;
-        if word >= self.words.len() {
-            self.words.resize(word + 1, 0);
+        if node.index() >= self.0.len() {
+            self.0.grow((node.index() + 1).next_multiple_of(GROWTH));
         }
-        self.words[word] |= 1 << (node.index() % 64);
+        self.0.insert(node.index());
     }
 
     /// Removes `node`.
     pub fn remove(&mut self, node: NodeId) {
-        if let Some(word) = self.words.get_mut(node.index() / 64) {
-            *word &= !(1 << (node.index() % 64));
+        if node.index() < self.0.len() {
+            self.0.remove(node.index());
         }
     }
-}
 
-impl NodeSet {
-    /// The bits of the set, with 64 nodes per word.
-    pub fn words(&self) -> &[u64] {
-        &self.words
+    /// The bits of the set, with 8 nodes per byte. The bytes are the same on all platforms.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        self.0.as_slice().iter().flat_map(|block| block.to_le_bytes()).collect()
     }
 
-    /// The set with these [`words`](Self::words).
-    pub const fn from_words(words: Vec<u64>) -> Self {
-        Self { words }
+    /// Reads the result of [`to_bytes`](Self::to_bytes).
+    pub fn from_bytes(bytes: &[u8]) -> Self {
+        let blocks = bytes.as_chunks().0.iter().map(|block| Block::from_le_bytes(*block));
+        Self(FixedBitSet::with_capacity_and_blocks(bytes.len() * 8, blocks))
     }
 }
 
@@ -62,5 +68,6 @@ mod tests {
         set.remove(NodeId(999));
         let held: Vec<u32> = (0..300).filter(|&number| set.contains(NodeId(number))).collect();
         assert_eq!(held, [0, 63, 64, 200]);
+        assert_eq!(NodeSet::from_bytes(&set.to_bytes()), set);
     }
 }

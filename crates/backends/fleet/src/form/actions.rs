@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// nodes that several actions use are stored once.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ActionsForm {
-    sets: Vec<Vec<u64>>,
+    sets: Vec<Vec<u8>>,
     actions: Vec<(u64, u32, ActionForm)>,
 }
 
@@ -60,8 +60,9 @@ impl Actions {
     fn set(&mut self, set: Arc<NodeSet>) -> u32 {
         let known = self.sets.iter().rposition(|known| Arc::ptr_eq(known, &set));
         let index = known.unwrap_or_else(|| {
-            self.bytes += 8 * set.words().len();
-            self.form.sets.push(set.words().to_vec());
+            let bytes = set.to_bytes();
+            self.bytes += bytes.len();
+            self.form.sets.push(bytes);
             self.sets.push(set);
             self.sets.len() - 1
         });
@@ -81,7 +82,7 @@ impl Actions {
 impl ActionsForm {
     /// The actions with their due times. `None` if the form is not valid.
     pub(crate) fn read(self, warm: &Arc<WarmBoot>) -> Option<Vec<(u64, NodeId, Action)>> {
-        let sets: Vec<_> = self.sets.into_iter().map(|words| Arc::new(NodeSet::from_words(words))).collect();
+        let sets: Vec<_> = self.sets.iter().map(|bytes| Arc::new(NodeSet::from_bytes(bytes))).collect();
         let mut actions = Vec::new();
         for (due_ns, node, form) in self.actions {
             actions.push((due_ns, NodeId(node), form.read(warm, &sets)?));
