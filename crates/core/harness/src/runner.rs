@@ -149,6 +149,7 @@ impl<'a> Run<'a> {
             capabilities: cluster.capabilities(),
             initial_writes: initial_writes(scenario) as u64,
             replaced_writes: residents.map(|writer| replaced_writes(scenario, writer)).collect(),
+            ..InitialState::default()
         };
         let mut recorder = Recorder::new(scenario, &state);
         // The recorder must know which leader each node follows when it starts, the shard that it serves, and its last initial write.

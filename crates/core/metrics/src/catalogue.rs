@@ -8,7 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
     Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus,
-    convergence, detection, election, epidemic, fault, load, membership, queues, shards, utilization,
+    convergence, detection, election, epidemic, fault, load, membership, queues, shards, throughput,
+    utilization,
 };
 
 /// All metrics, with those of the causes, failures and faults of these variants.
@@ -18,6 +19,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         bandwidth::by_layer(),
         bandwidth::by_cause(variants),
         convergence::section(),
+        throughput::section(),
         queues::section(),
         detection::section(variants),
         fault::section(variants),

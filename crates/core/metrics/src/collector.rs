@@ -7,9 +7,9 @@ use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Anomaly, Capabilities, Histograms, Look,
+    Anomaly, Capabilities, Histograms, LoadReport, Look,
     traffic::Traffic,
-    truth::{Asked, GroundTruth, Pair},
+    truth::{GroundTruth, Pair, Reach, WriteRequest},
 };
 
 /// Computes one block of a result. A collector reads the ground truth, but no other collector.
@@ -38,9 +38,14 @@ pub(crate) enum Observation<'a> {
     /// [`Wrote`](Self::Wrote) and [`Applied`](Self::Applied) instead.
     Reported { node: NodeId, event: Event },
     /// A node made a write other than its initial ones. `request` is missing if the run did not ask for it.
-    Wrote { node: NodeId, dot: Dot, request: Option<&'a Asked> },
+    Wrote { node: NodeId, dot: Dot, request: Option<&'a WriteRequest> },
     /// A node applied or received a write, and had not lost this write before.
     Applied { node: NodeId, dot: Dot },
+    /// The generator gave up a write after the warm-up.
+    WriteDropped,
+    /// The truth is about to forget a write of the warm-up or the measured phase. The last write of each writer comes first. Writes that are
+    /// still open at the end never come, so a collector adds them in [`Collector::finish`].
+    WriteFinished(&'a Reach<'a>),
     /// Nodes were asked to propose values for a slot. The time is the scheduled one.
     Proposed { slot: u64, proposers: &'a [NodeId] },
     /// An observer declared a member dead that is down.
@@ -110,6 +115,8 @@ pub(crate) struct End<'a> {
     pub(crate) truth: &'a GroundTruth,
     /// The counters of the measured phase.
     pub(crate) traffic: &'a Traffic<'a>,
+    /// The load of the machine in the measured phase.
+    pub(crate) load: &'a LoadReport,
 }
 
 /// The parts of a result to which all families add.

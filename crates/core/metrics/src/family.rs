@@ -16,6 +16,8 @@ pub enum Family {
     Utilization,
     /// The dissemination of writes.
     Convergence,
+    /// Offered and delivered writes.
+    Throughput,
     /// Stale reads.
     Staleness,
     /// Messages that wait for gossip.
@@ -25,6 +27,7 @@ pub enum Family {
     /// The faults of the scenario.
     Faults,
     /// Nodes that joined, left or restarted.
+    #[serde(rename = "turnover")]
     Churn,
     /// The member lists at the end.
     Membership,

@@ -128,6 +128,12 @@ impl Readable for u64 {
     }
 }
 
+impl Readable for bool {
+    fn read(&self, _: Option<Statistic>) -> Option<MetricValue> {
+        u64::from(*self).read(None)
+    }
+}
+
 impl<T: Readable> Readable for Option<T> {
     fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         self.as_ref()?.read(statistic)

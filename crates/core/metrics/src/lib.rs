@@ -47,11 +47,13 @@ mod snapshot;
 mod split;
 mod stall;
 pub mod statistics;
+pub mod throughput;
 mod time;
 mod traffic;
 mod truth;
 mod unreported;
 pub mod utilization;
+mod write_sample;
 mod zone_times;
 
 pub use bandwidth::{Bandwidth, Layers, bytes_by_cause, cause_path, causes, wire_bytes_by_cause};
@@ -88,7 +90,7 @@ pub use phase::Phase;
 pub use problem::Problem;
 pub use queues::{QueueDepth, QueueDepths};
 pub use record::Record;
-pub use recorder::{Ending, InitialState, Recorder};
+pub use recorder::{EarlierRuns, Ending, InitialState, Recent, Recorder};
 pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
 pub use regression::{
     Compared, ComparedCell, ComparedMetric, CountedRuns, Diff, Finding, Growth, Method, VersionAnswer,
@@ -101,4 +103,5 @@ pub use shards::{Shards, UnservedAt};
 pub use snapshot::{Capabilities, CounterSnapshot, Interface, Look, TimedSnapshot};
 pub use split::{Leaderless, Split};
 pub use stall::Stall;
+pub use throughput::Throughput;
 pub use utilization::{Busiest, Utilization};

@@ -1,29 +1,38 @@
 //! Turns a run into its result. [`Recorder`] keeps the ground truth, and passes observations to the collectors of all families.
 //!
-//! This file records the actions of the driver, `events` the events of nodes, and `inspection` their final state.
+//! This file records the actions of the driver, `events` the events of nodes, and `inspection` their final state. `folding` keeps
+//! the memory bounded.
 
 mod collectors;
 mod conditions;
+mod continuation;
 mod events;
+mod folding;
 mod inspection;
+mod recent;
 mod result;
 
 use std::ops::Range;
 
-use rumormill_protocol::{Dot, Key, NodeId, Time, is_shared};
+use rumormill_protocol::{Dot, Key, NodeId, Time};
 use rumormill_scenario::{CountedNodes, FaultKind, Scenario};
 
 use crate::{
     Capabilities, Look, TimedSnapshot,
     collector::{Departure, DepartureKind, Observation},
     traffic::Meter,
-    truth::{Asked, GroundTruth, Pair, ZoneMap},
+    truth::{GroundTruth, Pair, WriteRequest, ZoneMap},
 };
 use collectors::Collectors;
+pub use continuation::EarlierRuns;
+use continuation::Roles;
+use folding::FoldSchedule;
+pub use recent::Recent;
+use recent::RecentWrites;
 pub use result::Ending;
 
 /// The state of a cluster when its warm-up begins.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct InitialState {
     /// The beginning of the warm-up.
     pub at: Time,
@@ -35,6 +44,8 @@ pub struct InitialState {
     pub initial_writes: u64,
     /// By node number, the number of writes before a warm boot that later ones have replaced.
     pub replaced_writes: Vec<u64>,
+    /// The state that earlier runs have left in the cluster. It is empty after a boot. See [`Recorder::continued_state`].
+    pub earlier_runs: EarlierRuns,
 }
 
 /// Records a run from its warm-up on, and [computes its result](Self::finish).
@@ -43,6 +54,7 @@ pub struct InitialState {
 #[derive(Debug)]
 pub struct Recorder<'a> {
     scenario: &'a Scenario,
+    start: InitialState,
     truth: GroundTruth,
     collectors: Collectors,
     /// The readings of the measured phase. `None` before it.
@@ -51,6 +63,9 @@ pub struct Recorder<'a> {
     writes_due: u64,
     /// Writes applied so far, summed over all nodes.
     applied: u64,
+    folds: FoldSchedule,
+    recent: RecentWrites,
+    roles: Roles,
 }
 
 impl<'a> Recorder<'a> {
@@ -76,12 +91,24 @@ impl<'a> Recorder<'a> {
         // A probe that began during a fault can fail up to one protocol period later.
         truth.faults.late_alarms = scenario.node.traits.period;
         truth.has_partial_views = start.capabilities.has_partial_views(scenario);
-        Self::with_truth(scenario, truth)
+        let mut recorder = Self::with_truth(scenario, start.clone(), truth);
+        recorder.continue_after(&start.earlier_runs);
+        recorder
     }
 
-    fn with_truth(scenario: &'a Scenario, truth: GroundTruth) -> Self {
-        let collectors = Collectors::new(scenario, &truth);
-        Self { scenario, truth, collectors, meter: None, writes_due: 0, applied: 0 }
+    fn with_truth(scenario: &'a Scenario, start: InitialState, truth: GroundTruth) -> Self {
+        Self {
+            scenario,
+            collectors: Collectors::new(scenario, &truth),
+            meter: None,
+            writes_due: 0,
+            applied: 0,
+            folds: FoldSchedule::new(start.capabilities.real_time, truth.lives.nodes()),
+            recent: RecentWrites::new(&truth),
+            roles: Roles::default(),
+            start,
+            truth,
+        }
     }
 
     /// The warm-up ends and the measured phase begins with this snapshot. False alarms that exist at this moment count.
@@ -132,7 +159,21 @@ impl<'a> Recorder<'a> {
     /// A node will be asked to write a key. `at` is the scheduled time. Returns the number of the write.
     pub fn intend(&mut self, writer: NodeId, at: Time, key: &Key) -> u64 {
         self.writes_due += u64::from(self.is_measuring());
-        self.truth.writes.intend(Asked { writer, at, shared: is_shared(key).then(|| key.clone()) })
+        self.recent.offered();
+        self.truth.writes.intend(WriteRequest { writer, at, key: key.clone() })
+    }
+
+    /// The generator gives up a write, instead of calling [`intend`](Self::intend). Calls before
+    /// [`begin_measured`](Self::begin_measured) do not count.
+    pub fn drop_write(&mut self) {
+        if self.meter.is_some() {
+            self.observe(self.truth.measured.start, Observation::WriteDropped);
+        }
+    }
+
+    /// The writes since the last call, in all phases. The call has no effect on the result.
+    pub fn take_recent(&mut self) -> Recent {
+        self.recent.take()
     }
 
     /// Some nodes were asked to propose values for a slot. `at` is the scheduled time.

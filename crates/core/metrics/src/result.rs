@@ -25,7 +25,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, Convergence, Detection, Difference,
     ElectionResult, EpidemicResult, FaultReport, Gap, LoadReport, MembershipResult, QueueDepths, Shards,
-    Utilization,
+    Throughput, Utilization,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -127,6 +127,9 @@ pub struct VariantResult {
     /// How fast writes reached the nodes.
     #[serde(default)]
     pub convergence: Convergence,
+    /// Whether the cluster kept up with the writes. Missing without writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub throughput: Option<Throughput>,
     /// How many reads are stale. Missing without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staleness: Option<Staleness>,

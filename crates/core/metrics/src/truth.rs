@@ -24,7 +24,7 @@ use joins::Joins;
 pub(crate) use lives::Lives;
 pub(crate) use pending::Pending;
 pub(crate) use receivers::{Receiver, Receivers};
-pub(crate) use writes::{Arrival, Asked, Reach, Writes};
+pub(crate) use writes::{Arrival, Reach, WriteHistory, WriteProgress, WriteRequest, Writes};
 pub(crate) use zones::ZoneMap;
 
 /// The facts that several families of metrics need. Only the recorder changes them, and collectors read them.

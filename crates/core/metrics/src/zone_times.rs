@@ -5,27 +5,27 @@ use rumormill_protocol::NodeId;
 use crate::{CensoredHistogram, ZoneConvergence, ZoneDetection, truth::ZoneMap};
 
 /// The times that events at one node took to reach another node, by the zones of both nodes.
-#[derive(Debug)]
-pub(crate) struct ZoneTimes<'a> {
-    zones: &'a ZoneMap,
+#[derive(Clone, Debug)]
+pub(crate) struct ZoneTimes {
+    zones: ZoneMap,
     /// By zone of the receiver, then by zone of the origin. The key `None` has the times from all origins.
-    times: BTreeMap<&'a str, BTreeMap<Option<&'a str>, CensoredHistogram>>,
+    times: BTreeMap<u8, BTreeMap<Option<u8>, CensoredHistogram>>,
     /// The times until events reached all nodes of a zone.
-    of_all: BTreeMap<&'a str, CensoredHistogram>,
+    complete: BTreeMap<u8, CensoredHistogram>,
 }
 
-impl<'a> ZoneTimes<'a> {
-    pub(crate) const fn new(zones: &'a ZoneMap) -> Self {
-        Self { zones, times: BTreeMap::new(), of_all: BTreeMap::new() }
+impl ZoneTimes {
+    pub(crate) fn new(zones: &ZoneMap) -> Self {
+        Self { zones: zones.clone(), times: BTreeMap::new(), complete: BTreeMap::new() }
     }
 
     /// Adds the time `came` after which an event reached a node. `None` means that the event was still missing when the run ended,
     /// `waited` after its start.
     pub(crate) fn add(&mut self, from: NodeId, to: NodeId, came: Option<Duration>, waited: Duration) {
-        let Some(to) = self.zones.name(to) else { return };
-        let of_zone = self.times.entry(to).or_default();
-        for origin in [None, self.zones.name(from)] {
-            let times = of_zone.entry(origin).or_default();
+        let Some(to) = self.zones.number(to) else { return };
+        let by_origin = self.times.entry(to).or_default();
+        for origin in [None, self.zones.number(from)] {
+            let times = by_origin.entry(origin).or_default();
             match came {
                 Some(time) => times.came(time),
                 None => times.missing(waited),
@@ -34,18 +34,26 @@ impl<'a> ZoneTimes<'a> {
     }
 
     /// Adds the time after which an event reached each of these nodes.
-    pub(crate) fn add_all(&mut self, from: NodeId, came: &[(NodeId, Option<Duration>)], waited: Duration) {
-        let mut last = BTreeMap::<&str, Option<Duration>>::new();
-        for &(to, came) in came {
+    pub(crate) fn add_all(
+        &mut self,
+        from: NodeId,
+        by_node: impl Iterator<Item = (NodeId, Option<Duration>)>,
+        waited: Duration,
+    ) {
+        if self.zones.names().is_empty() {
+            return;
+        }
+        let mut last = BTreeMap::<u8, Option<Duration>>::new();
+        for (to, came) in by_node {
             self.add(from, to, came, waited);
-            if let Some(zone) = self.zones.name(to) {
+            if let Some(zone) = self.zones.number(to) {
                 let last = last.entry(zone).or_insert(Some(Duration::ZERO));
                 // One missing node decides.
                 *last = last.zip(came).map(|(last, came)| last.max(came));
             }
         }
         for (zone, last) in last {
-            let times = self.of_all.entry(zone).or_default();
+            let times = self.complete.entry(zone).or_default();
             match last {
                 Some(time) => times.came(time),
                 None => times.missing(waited),
@@ -55,18 +63,22 @@ impl<'a> ZoneTimes<'a> {
 
     pub(crate) fn convergence(&self) -> BTreeMap<String, ZoneConvergence> {
         let mut by_zone = BTreeMap::new();
-        for (zone, times) in &self.times {
-            let t100_us = self.of_all.get(zone).map(CensoredHistogram::summary).unwrap_or_default();
+        for (&zone, times) in &self.times {
+            let t100_us = self.complete.get(&zone).map(CensoredHistogram::summary).unwrap_or_default();
             let mut report = ZoneConvergence { t100_us, ..ZoneConvergence::default() };
-            for (from, times) in times {
+            for (&from, times) in times {
                 match from {
-                    Some(from) => drop(report.from.insert((*from).to_owned(), times.summary())),
+                    Some(from) => drop(report.from.insert(self.name(from), times.summary())),
                     None => report.pairs_us = times.summary(),
                 }
             }
-            by_zone.insert((*zone).to_owned(), report);
+            by_zone.insert(self.name(zone), report);
         }
         by_zone
+    }
+
+    fn name(&self, zone: u8) -> String {
+        self.zones.names()[usize::from(zone)].clone()
     }
 
     /// Reports for all zones, with the number of their nodes and the times from all origins.
@@ -78,9 +90,9 @@ impl<'a> ZoneTimes<'a> {
                 zone.nodes += 1;
             }
         }
-        for (name, zone) in &mut all {
-            let times = self.times.get(name.as_str()).and_then(|times| times.get(&None));
-            zone.pairs_us = times.map(CensoredHistogram::summary).unwrap_or_default();
+        for (&zone, times) in &self.times {
+            let pairs_us = times.get(&None).map(CensoredHistogram::summary).unwrap_or_default();
+            all.entry(self.name(zone)).or_default().pairs_us = pairs_us;
         }
         all
     }

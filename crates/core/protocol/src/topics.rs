@@ -42,6 +42,11 @@ impl Topics {
         Self { groups: (!groups.is_empty()).then(|| groups.into()), ..self }
     }
 
+    /// The number of all topics.
+    pub const fn count(&self) -> usize {
+        self.count as usize
+    }
+
     /// The number of topics of a node.
     fn count_of(&self, node: NodeId) -> u8 {
         let mut groups = self.groups.iter().flat_map(|groups| groups.iter());

@@ -5,6 +5,7 @@
 mod better;
 mod false_deaths;
 mod missed;
+mod overload;
 mod questions;
 
 use rumormill_metrics::{
@@ -31,6 +32,7 @@ use crate::{
 };
 pub use better::{better, has_two_libraries};
 pub(crate) use false_deaths::false_deaths;
+use overload::overload;
 use questions::{
     DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, RESIDUE, RUMOR, SHORT_PARTITION, START, Times, WRITES,
 };
@@ -107,13 +109,17 @@ fn leading(result: &RunResult) -> Option<String> {
 
 /// The answer of a comparison, the worst thing that happened, and then all answers as sentences. Metrics that are not valid give no answers.
 pub(crate) fn in_words(result: &RunResult) -> String {
-    let sentences = [comparison(result), worst(result), Some(all_answers(result))];
+    let sentences = [overload(result), comparison(result), worst(result), Some(all_answers(result))];
     sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 /// The same as [`in_words`] without the worst thing that happened.
 pub(crate) fn without_worst(result: &RunResult) -> String {
-    [comparison(result), Some(all_answers(result))].into_iter().flatten().collect::<Vec<_>>().join(" ")
+    [overload(result), comparison(result), Some(all_answers(result))]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// The answer of a comparison: the savings of deltas, or the better version of a library.

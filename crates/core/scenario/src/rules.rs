@@ -12,8 +12,8 @@ use crate::{
 /// The maximum size of all values in a cluster, 1 GiB. Each value is stored once per process.
 const STATE_BYTES_MAX: usize = 1 << 30;
 
-/// The maximum number of writes in the measured phase. The recorder tracks each write at each node.
-const WRITES_MAX: f64 = 1e6;
+/// The maximum number of writes in all tables `[[write]]`. The driver plans them before the run.
+const FIXED_WRITES_MAX: f64 = 1e6;
 
 /// The maximum number of consensus slots in the measured phase. The recorder tracks each slot at each node.
 const PROPOSALS_MAX: f64 = 1e4;
@@ -161,15 +161,11 @@ fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
         return conflict("workload.proposers", problem, "give at most cluster.nodes");
     }
     let (fixed, _) = scenario.fixed_writes();
-    if fixed as f64 > WRITES_MAX {
-        let problem = format!("gives {fixed} writes with all tables, over the limit of {WRITES_MAX}");
+    if fixed as f64 > FIXED_WRITES_MAX {
+        let problem = format!("gives {fixed} writes with all tables, over the limit of {FIXED_WRITES_MAX}");
         return conflict("write.count", problem, "lower it");
     }
     let writes = rate * scenario.phases.measure.as_secs_f64();
-    if writes > WRITES_MAX {
-        let problem = format!("is {rate}, which gives {writes:.0} writes, over the limit of {WRITES_MAX}");
-        return conflict("workload.writes_per_second", problem, "lower it or phases.measure");
-    }
     let all = writes + rate * scenario.phases.warm_up.as_secs_f64() + fixed as f64;
     if scenario.workload.hot_keys > 0 && all > SHARED_WRITES_MAX {
         let problem = format!(

@@ -1,12 +1,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_protocol::{Dot, Event, Key, NodeId, Time};
+use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_shared};
 
 use super::Conflicts;
 use crate::{
     bits::Bits,
     collector::{Collector, Details, End, Observation},
-    truth::{Asked, GroundTruth, Lives},
+    truth::{GroundTruth, Lives},
 };
 
 /// Records which writes each write to a shared key had seen, that is, which writes its node had applied
@@ -52,13 +52,15 @@ impl Collector for ConflictsCollector {
         match *observation {
             Observation::Wrote { node, dot, request } => {
                 self.writes(node);
-                if let Some(Asked { at: intended, shared: Some(key), .. }) = request {
-                    self.wrote(at, dot, key.clone(), truth.writes.counts(*intended));
+                if let Some(request) = request.filter(|request| is_shared(&request.key)) {
+                    self.wrote(at, dot, request.key.clone(), truth.writes.counts(request.at));
                 }
             }
             Observation::Applied { node, dot } => self.applied(node, dot),
-            Observation::Reported { event: Event::Conflict(one, two), .. } => {
-                self.reported.insert((one, two));
+            Observation::Reported { event: Event::Conflict(first, second), .. }
+                if !truth.writes.is_from_earlier_run(first) && !truth.writes.is_from_earlier_run(second) =>
+            {
+                self.reported.insert((first, second));
             }
             Observation::Down(departure) => self.forgot(departure.node),
             _ => {}

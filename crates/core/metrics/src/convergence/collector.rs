@@ -1,81 +1,158 @@
-use rumormill_protocol::{Cause, NodeId, Time};
+use std::{cmp::Reverse, time::Duration};
+
+use rumormill_protocol::{Cause, Dot, NodeId, Time};
 
 use super::{Convergence, spread::WriteSpread};
 use crate::{
     Anomaly, AnomalyKind,
-    collector::{Collector, Details, End},
+    collector::{Collector, Details, End, Observation},
     time::micros_between,
-    truth::{GroundTruth, Receivers, Writes},
+    truth::{GroundTruth, Reach},
+    write_sample::WriteSample,
 };
 
 /// The number of missing writes that a result names.
 const MISSING_MAX: usize = 3;
 
-/// Computes how fast writes reached the nodes. The ground truth has the arrivals, so this collector keeps nothing.
+/// The maximum number of writes from which the effect of stalls is computed.
+const COMPLETIONS_MAX: usize = 10_000;
+
+/// Computes how fast writes reached the nodes.
 ///
 /// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end of the run counts as a lower
 /// bound. A write is ignored if its writer crashed and no live node has the write.
 #[derive(Debug)]
-pub(crate) struct ConvergenceCollector;
+pub(crate) struct ConvergenceCollector {
+    /// These cover the finished writes. The ground truth has the open ones.
+    totals: Totals,
+    clock_effects: ClockEffects,
+}
+
+/// The sums over counted writes.
+#[derive(Clone, Debug)]
+struct Totals {
+    writes: u64,
+    unconverged_writes: u64,
+    /// Pairs of a write and a node that started before it during the run, but lacked it at the end.
+    missed_by_new_nodes: u64,
+    spread: WriteSpread,
+    /// The first writes that a live node lacked.
+    missing: Vec<(Dot, Anomaly)>,
+    slowest: Option<SlowestWrite>,
+}
+
+#[derive(Clone, Debug)]
+struct SlowestWrite {
+    took: Duration,
+    dot: Dot,
+    anomaly: Anomaly,
+}
+
+/// The data that shows whether clocks and stalls of real machines have changed the times.
+#[derive(Clone, Debug, Default)]
+struct ClockEffects {
+    negative_latencies: u64,
+    /// For writes that reached all nodes, the time from which they count, and their last arrival.
+    completions: WriteSample<(Time, Time)>,
+}
 
 impl Collector for ConvergenceCollector {
     type Block = Convergence;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        if let Observation::WriteFinished(reach) = *observation
+            && reach.counts()
+        {
+            // With an ordered log, only the final inspection tells whether a node lacks a write.
+            let is_lacked = !truth.writes.are_ordered() && reach.was_lacked();
+            self.totals.add(reach, is_lacked, at, truth);
+            self.clock_effects.add(reach);
+        }
+    }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
         truth.catch_up.settled() && truth.writes.settled(&truth.lives.receivers())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Convergence {
-        let GroundTruth { writes, disappeared, lives, zones, measured, .. } = end.truth;
+        let GroundTruth { writes, disappeared, lives, measured, .. } = end.truth;
         let receivers = lives.receivers();
-        details.anomalies.extend(anomalies(writes, measured.start, &receivers));
-        details.anomalies.extend(disappeared.anomaly(measured.start, |write| writes.asked(write)));
-        let spread = WriteSpread::from_writes(writes, end.at, &receivers, zones);
+        let mut totals = self.totals.clone();
+        writes.for_each(&receivers, |reach| totals.add(reach, reach.was_lacked(), end.at, end.truth));
+        details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
+        details.anomalies.extend(totals.slowest.map(|slowest| slowest.anomaly));
+        details.anomalies.extend(disappeared.anomaly(measured.start, writes));
         // If all writes of the run share the same tree paths, the spread between writes underestimates the error.
         if !(end.scenario.node.traits.shares_paths && end.traffic.has(Cause::Announce)) {
-            spread.add_errors(&mut details.standard_errors);
+            totals.spread.add_errors(totals.writes, &mut details.standard_errors);
         }
+        let has_new_nodes =
+            receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty());
         let reports_losses = end.capabilities.reports_losses;
         let mut convergence = Convergence {
-            missed_by_new_nodes: missed_by_new(writes, &receivers),
+            writes: totals.writes,
+            unconverged_writes: totals.unconverged_writes + writes.count_forgotten_and_lacked(&receivers),
+            missed_by_new_nodes: has_new_nodes.then_some(totals.missed_by_new_nodes),
             refused_writes: writes.count_refused(),
             unmade_writes: writes.count_unmade(),
             disappeared: reports_losses.then(|| disappeared.count()),
             disappeared_of_healthy: reports_losses.then(|| disappeared.count_of_healthy()),
-            ..spread.into_report(&mut details.histograms)
+            ..totals.spread.into_report(&mut details.histograms)
         };
         end.traffic.add_messages(&mut convergence.over_time);
         convergence
     }
 }
 
-/// The number of pairs of a counted write and a node that started before it during the run, but lacked it at the end. `None` if no
-/// node started during the run.
-fn missed_by_new(writes: &Writes, receivers: &Receivers) -> Option<u64> {
-    if !receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty()) {
-        return None;
+impl ConvergenceCollector {
+    pub(crate) fn new(truth: &GroundTruth) -> Self {
+        let totals = Totals {
+            writes: 0,
+            unconverged_writes: 0,
+            missed_by_new_nodes: 0,
+            spread: WriteSpread::new(truth),
+            missing: Vec::new(),
+            slowest: None,
+        };
+        Self { totals, clock_effects: ClockEffects::default() }
     }
-    let mut missed = 0;
-    writes.all(receivers, |reach| {
-        if reach.was_lost_with_writer() {
-            return true;
-        }
-        let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_up_at_end());
-        let due = new.filter(|(receiver, _)| receiver.up.start <= reach.intended);
-        missed += due.filter(|(_, had)| had.is_none()).count() as u64;
-        true
-    });
-    Some(missed)
+
+    /// The number of pairs of a counted write and a node that had it before its scheduled time.
+    pub(crate) fn negative_latencies(&self, truth: &GroundTruth) -> u64 {
+        self.all_clock_effects(truth).negative_latencies
+    }
+
+    /// For counted writes that reached all nodes, the time from which they count, and their last arrival.
+    pub(crate) fn completions(&self, truth: &GroundTruth) -> Vec<(Time, Time)> {
+        self.all_clock_effects(truth).completions.values().copied().collect()
+    }
+
+    fn all_clock_effects(&self, truth: &GroundTruth) -> ClockEffects {
+        let mut effects = self.clock_effects.clone();
+        truth.writes.for_each(&truth.lives.receivers(), |reach| effects.add(reach));
+        effects
+    }
 }
 
-/// The first writes that a live node lacked at the end, and the write that took longest. The measured phase began at `start`.
-fn anomalies(writes: &Writes, start: Time, receivers: &Receivers) -> Vec<Anomaly> {
-    let mut anomalies = Vec::new();
-    let mut slowest = None;
-    writes.all(receivers, |reach| {
+impl Totals {
+    /// Adds a counted write. Nodes that lack it have waited until `now`.
+    fn add(&mut self, reach: &Reach<'_>, is_lacked: bool, now: Time, truth: &GroundTruth) {
+        self.writes += 1;
+        // A write that was lost with its writer can reach no node.
         if reach.was_lost_with_writer() {
-            return true;
+            return;
         }
+        self.unconverged_writes += u64::from(is_lacked);
+        let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_up_at_end());
+        let due = new.filter(|(receiver, _)| receiver.up.start <= reach.intended);
+        self.missed_by_new_nodes += due.filter(|(_, had)| had.is_none()).count() as u64;
+        self.spread.add(reach, now);
+        self.add_anomaly(reach, truth.measured.start);
+    }
+
+    /// Keeps a write if it is among the first missing ones, or the slowest. The measured phase began at `start`.
+    fn add_anomaly(&mut self, reach: &Reach<'_>, start: Time) {
         let anomaly = |kind, first: NodeId, nodes| Anomaly {
             kind,
             at_us: micros_between(start, reach.intended),
@@ -84,21 +161,33 @@ fn anomalies(writes: &Writes, start: Time, receivers: &Receivers) -> Vec<Anomaly
             nodes,
             write: Some(reach.number()),
         };
-        let mut lacking = reach.awaited_nodes().filter(|(_, had)| had.is_none()).map(|(node, _)| node);
+        let dot = reach.dot;
+        let mut lacking = reach.awaited().filter(|pair| pair.had.is_none());
         if let Some(first) = lacking.next() {
-            anomalies.push(anomaly(AnomalyKind::MissingWrite, first, 1 + lacking.count() as u64));
-        } else if let Some((at, last)) =
-            reach.awaited_nodes().filter_map(|(node, had)| Some((had?, node))).max()
+            self.missing
+                .push((dot, anomaly(AnomalyKind::MissingWrite, first.node, 1 + lacking.count() as u64)));
+            self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
+            self.missing.truncate(MISSING_MAX);
+        } else if let Some((at, last)) = reach.awaited().filter_map(|pair| Some((pair.had?, pair.node))).max()
         {
             let took = at.since(reach.intended);
-            if slowest.as_ref().is_none_or(|(longest, _)| took > *longest) {
-                slowest = Some((took, anomaly(AnomalyKind::SlowestWrite, last, 1)));
+            if self.slowest.as_ref().is_none_or(|slowest| (took, dot) > (slowest.took, slowest.dot)) {
+                self.slowest =
+                    Some(SlowestWrite { took, dot, anomaly: anomaly(AnomalyKind::SlowestWrite, last, 1) });
             }
         }
-        true
-    });
-    anomalies.sort_by_key(|anomaly| anomaly.at_us);
-    anomalies.truncate(MISSING_MAX);
-    anomalies.extend(slowest.map(|(_, anomaly)| anomaly));
-    anomalies
+    }
+}
+
+impl ClockEffects {
+    fn add(&mut self, reach: &Reach<'_>) {
+        let times = reach.awaited().filter_map(|pair| pair.had);
+        self.negative_latencies += times.filter(|&at| at < reach.intended).count() as u64;
+        if reach.awaited().next().is_some()
+            && let Some(last) = reach.completed()
+        {
+            self.completions.add(reach.number(), (reach.intended, last.max(reach.intended)));
+            self.completions.limit(COMPLETIONS_MAX);
+        }
+    }
 }

@@ -18,11 +18,11 @@ impl Route {
     /// The way of a write to a node that got it at this time. `None` if a hop is unknown.
     pub(super) fn trace_back(reach: &Reach<'_>, mut node: NodeId, mut at: Time) -> Option<Self> {
         let mut route = Self::default();
-        for _ in 0..=reach.arrivals().len() {
+        for _ in 0..=reach.count_arrivals() {
             if node == reach.dot.writer {
                 return Some(route);
             }
-            let arrival = reach.arrivals().iter().find(|one| one.node == node && one.at <= at)?;
+            let arrival = reach.arrival(node, at)?;
             let Delivery { from, times } = arrival.delivery?;
             route.add_hop(times);
             node = from;
@@ -42,7 +42,7 @@ impl Route {
 }
 
 /// The last deliveries of all writes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct LastDeliveries {
     count: u64,
     hops: u64,

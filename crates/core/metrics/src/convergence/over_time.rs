@@ -3,13 +3,16 @@ use std::{ops::Range, time::Duration};
 use rumormill_protocol::Time;
 
 use super::WritesAt;
-use crate::time::micros;
+use crate::{time::micros, write_sample::WriteSample};
 
 /// The number of parts of the measured phase for which the spread of writes is reported.
 const PARTS: usize = 50;
 
+/// The maximum number of writes from which the medians of all parts come.
+const SAMPLED_MAX: usize = 20_000;
+
 /// How far writes spread in each part of the measured phase.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct OverTime {
     start: Time,
     length: Duration,
@@ -22,10 +25,11 @@ struct TimeSlice {
     writes: u64,
     /// Sum of the shares of live nodes that the writes reached.
     shares: f64,
-    /// For each write that reached 95 % of the live nodes, the time until it did. Others count as later ones.
-    t95: Vec<Duration>,
-    /// The number of writes with hops, and their sum.
-    hops: (u32, u64),
+    /// The time until a write reached 95 % of the live nodes. [`Duration::MAX`] if it never did.
+    t95: WriteSample<Duration>,
+    /// The number of writes whose hops are known, and the sum of these hops.
+    traced_writes: u64,
+    hops: u64,
 }
 
 impl OverTime {
@@ -34,8 +38,15 @@ impl OverTime {
         Self { start: measured.start, length, parts: vec![TimeSlice::default(); PARTS] }
     }
 
-    /// Adds a write that was due at `at`. `times` has its sorted delivery times, and `awaited` is the number of live nodes.
-    pub(super) fn add(&mut self, at: Time, times: &[Duration], awaited: usize, hops: Option<u32>) {
+    /// Adds the write with this number, which was due at `at`. `times` has its sorted delivery times, and `awaited` is the number of live nodes.
+    pub(super) fn add(
+        &mut self,
+        number: u64,
+        at: Time,
+        times: &[Duration],
+        awaited: usize,
+        hops: Option<u32>,
+    ) {
         if awaited == 0 {
             return;
         }
@@ -43,9 +54,16 @@ impl OverTime {
         let part = &mut self.parts[(index as usize).min(PARTS - 1)];
         part.writes += 1;
         part.shares += times.len() as f64 / awaited as f64;
-        part.t95.extend(times.get((awaited * 95).div_ceil(100) - 1));
+        let t95 = times.get((awaited * 95).div_ceil(100) - 1);
+        part.t95.add(number, t95.copied().unwrap_or(Duration::MAX));
         if let Some(hops) = hops {
-            part.hops = (part.hops.0 + 1, part.hops.1 + u64::from(hops));
+            part.traced_writes += 1;
+            part.hops += u64::from(hops);
+        }
+        if self.parts.iter().map(|part| part.t95.len()).sum::<usize>() > SAMPLED_MAX
+            && let Some(largest) = self.parts.iter_mut().max_by_key(|part| part.t95.len())
+        {
+            largest.t95.limit(largest.t95.len() - 1);
         }
     }
 
@@ -59,14 +77,15 @@ impl OverTime {
     /// All parts with writes.
     pub(super) fn report(self) -> Vec<WritesAt> {
         let mut report = Vec::new();
-        for (index, mut part) in self.parts.into_iter().enumerate().filter(|(_, part)| part.writes > 0) {
-            part.t95.sort_unstable();
+        for (index, part) in self.parts.into_iter().enumerate().filter(|(_, part)| part.writes > 0) {
+            let mut t95: Vec<_> = part.t95.values().copied().collect();
+            t95.sort_unstable();
             report.push(WritesAt {
                 from_us: micros(self.length * index as u32),
                 writes: part.writes,
                 reliability: part.shares / part.writes as f64,
-                t95_us: part.t95.get(part.writes as usize / 2).copied().map(micros),
-                last_hops: (part.hops.0 > 0).then(|| part.hops.1 as f64 / f64::from(part.hops.0)),
+                t95_us: t95.get(t95.len() / 2).copied().filter(|&time| time < Duration::MAX).map(micros),
+                last_hops: (part.traced_writes > 0).then(|| part.hops as f64 / part.traced_writes as f64),
                 ..WritesAt::default()
             });
         }
@@ -84,8 +103,8 @@ mod tests {
         let mut over_time = OverTime::new(&(second(10)..second(60)));
         let time = Duration::from_millis(7);
         // All 4 nodes get the first write, and half of them the write of the 31st second.
-        over_time.add(second(10), &[time; 4], 4, Some(3));
-        over_time.add(second(40), &[time; 2], 4, None);
+        over_time.add(1, second(10), &[time; 4], 4, Some(3));
+        over_time.add(2, second(40), &[time; 2], 4, None);
         assert_eq!(over_time.reliability(), Some(0.75));
         let [before, outage] = &over_time.report()[..] else { panic!("two parts have writes") };
         assert_eq!(

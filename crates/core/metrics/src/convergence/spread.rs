@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     CensoredHistogram, Histograms, time_errors,
-    truth::{Reach, Receivers, Writes, ZoneMap},
+    truth::{GroundTruth, Reach},
     zone_times::ZoneTimes,
 };
 
@@ -17,62 +17,44 @@ use crate::{
 const SHARES: [usize; 5] = [50, 90, 95, 99, 100];
 
 /// How fast writes reached the nodes.
-pub(super) struct WriteSpread<'a> {
-    /// The end of the run.
-    end: Time,
-    writes: u64,
-    unconverged_writes: u64,
+#[derive(Clone, Debug)]
+pub(super) struct WriteSpread {
     awaited_pairs: u64,
     pairs: CensoredHistogram,
     /// In the order of [`SHARES`].
     shares: [CensoredHistogram; 5],
     last: LastDeliveries,
     over_time: OverTime,
-    by_zone: ZoneTimes<'a>,
+    by_zone: ZoneTimes,
 }
 
-impl<'a> WriteSpread<'a> {
-    /// Adds up all counted writes of a run that ended at `end`.
-    pub(super) fn from_writes(writes: &Writes, end: Time, receivers: &Receivers, zones: &'a ZoneMap) -> Self {
-        let mut spread = Self {
-            end,
-            writes: 0,
-            unconverged_writes: 0,
+impl WriteSpread {
+    pub(super) fn new(truth: &GroundTruth) -> Self {
+        Self {
             awaited_pairs: 0,
             pairs: CensoredHistogram::default(),
             shares: SHARES.map(|_| CensoredHistogram::default()),
             last: LastDeliveries::default(),
-            over_time: OverTime::new(writes.counted()),
-            by_zone: ZoneTimes::new(zones),
-        };
-        writes.all(receivers, |reach| {
-            spread.writes += 1;
-            // A write that was lost with its writer can reach no node.
-            if !reach.was_lost_with_writer() {
-                spread.add(reach);
-            }
-            true
-        });
-        spread
+            over_time: OverTime::new(truth.writes.counted()),
+            by_zone: ZoneTimes::new(&truth.zones),
+        }
     }
 
-    fn add(&mut self, reach: &Reach<'_>) {
-        self.unconverged_writes += u64::from(reach.was_lacked());
-        let waited = self.end - reach.intended;
+    /// Adds a counted write. Nodes that lack it have waited until `now`.
+    pub(super) fn add(&mut self, reach: &Reach<'_>, now: Time) {
+        let waited = now - reach.intended;
         let mut times = Vec::new();
         let mut missing = 0;
         let mut last = None;
-        let mut of_nodes = Vec::new();
-        for (node, had) in reach.awaited_nodes() {
-            let came = had.map(|at| at - reach.intended);
-            of_nodes.push((node, came));
-            match came {
-                Some(time) => times.push(time),
+        for pair in reach.awaited() {
+            match pair.had {
+                Some(at) => times.push(at - reach.intended),
                 None => missing += 1,
             }
-            last = last.max(had.map(|at| (at, node)));
+            last = last.max(pair.had.map(|at| (at, pair.node)));
         }
-        self.by_zone.add_all(reach.dot.writer, &of_nodes, waited);
+        let by_node = reach.awaited().map(|pair| (pair.node, pair.had.map(|at| at - reach.intended)));
+        self.by_zone.add_all(reach.dot.writer, by_node, waited);
         times.sort_unstable();
         let awaited = times.len() + missing;
         self.awaited_pairs += awaited as u64;
@@ -80,7 +62,7 @@ impl<'a> WriteSpread<'a> {
         if let (Some(route), Some(time), 0) = (&route, times.last(), missing) {
             self.last.add(*time, route);
         }
-        self.over_time.add(reach.intended, &times, awaited, route.map(|route| route.hops));
+        self.over_time.add(reach.number(), reach.intended, &times, awaited, route.map(|route| route.hops));
         times.iter().for_each(|&time| self.pairs.came(time));
         (0..missing).for_each(|_| self.pairs.missing(waited));
         for (percent, share) in SHARES.into_iter().zip(&mut self.shares) {
@@ -93,9 +75,9 @@ impl<'a> WriteSpread<'a> {
         }
     }
 
-    /// Adds the standard errors of the times.
-    pub(super) fn add_errors(&self, errors: &mut BTreeMap<String, f64>) {
-        errors.extend(time_errors(DELIVERY, &self.pairs.at_least(), self.writes));
+    /// Adds the standard errors of the times of this number of writes.
+    pub(super) fn add_errors(&self, writes: u64, errors: &mut BTreeMap<String, f64>) {
+        errors.extend(time_errors(DELIVERY, &self.pairs.at_least(), writes));
         for (row, share) in [(T99, &self.shares[3]), (T100, &self.shares[4])] {
             let times = share.at_least();
             errors.extend(time_errors(row, &times, times.count()));
@@ -108,7 +90,6 @@ impl<'a> WriteSpread<'a> {
         let reliability = self.over_time.reliability();
         let over_time = self.over_time.report();
         Convergence {
-            writes: self.writes,
             awaited_pairs: self.awaited_pairs,
             pairs_us: kept.keep(DELIVERY, self.pairs),
             t50_us: kept.keep(T50, t50),
@@ -121,7 +102,6 @@ impl<'a> WriteSpread<'a> {
             reliability,
             lowest_reliability: over_time.iter().map(|part| part.reliability).reduce(f64::min),
             over_time,
-            unconverged_writes: self.unconverged_writes,
             by_zone: self.by_zone.convergence(),
             ..Convergence::default()
         }

@@ -1,22 +1,57 @@
-use std::{ops::Range, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Dot, NodeId, Time};
 
 use super::STALE_READS;
 use crate::{
     Staleness,
-    collector::{Collector, Details, End},
+    collector::{Collector, Details, End, Observation},
     statistics::{BATCHES, error_of_sum},
     truth::{GroundTruth, Reach, Receiver},
 };
 
-/// Computes how often reads return old data in the measured phase.
-#[derive(Debug)]
-pub(crate) struct StalenessCollector;
+/// Computes how often reads return old data in the measured phase. It adds up how long each node lacked the latest write of each writer.
+///
+/// A node is stale from the scheduled time of a write until it has the write. To count overlapping gaps once, each write adds only the time
+/// after the node had the previous write.
+#[derive(Clone, Debug)]
+pub(crate) struct StalenessCollector {
+    measured: Range<Time>,
+    has_writes: bool,
+    /// The time in which reads are stale, by the tenth of the measured phase in which the gap begins.
+    parts: [Duration; BATCHES],
+    /// The write added last. It counts only after the next call, which can add the previous write of the same writer.
+    waiting: Option<StaleWrite>,
+    /// The latest write of the present writer, if a later one will need it.
+    latest: Option<StaleWrite>,
+    /// By writer, the predecessor of its first open write.
+    predecessors: BTreeMap<NodeId, StaleWrite>,
+}
+
+/// The times in which nodes lacked a write.
+#[derive(Clone, Debug)]
+struct StaleWrite {
+    dot: Dot,
+    intended: Time,
+    /// By node number, the time at which the node got the write or went down. [`Time::ZERO`] if the write does not count for the node.
+    until: Vec<Time>,
+}
 
 impl Collector for StalenessCollector {
     /// `None` if there were no writes, or if nodes do not store values.
     type Block = Option<Staleness>;
+
+    #[inline]
+    fn observe(&mut self, _: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        if let Observation::WriteFinished(reach) = *observation
+            && truth.writes.are_ordered()
+        {
+            let is_latest = self.add(reach, truth);
+            if is_latest && truth.writes.has_successor(reach.dot) {
+                self.latest.clone_from(&self.waiting);
+            }
+        }
+    }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Option<Staleness> {
         let GroundTruth { writes, lives, measured, .. } = end.truth;
@@ -24,70 +59,74 @@ impl Collector for StalenessCollector {
             return None;
         }
         let receivers = lives.receivers();
-        let time = measured.start..end.traffic.after.at.min(measured.end);
-        let mut stale = Stale::new(time, receivers.all(), lives.residents());
-        let mut has_writes = false;
+        let mut all = self.clone();
+        all.end_writer();
+        all.measured.end = end.traffic.after.at.min(measured.end);
         // Nodes can still lack writes of the warm-up.
-        writes.all_since(Time::ZERO, &receivers, |reach| {
-            has_writes |= writes.counts(reach.intended);
-            stale.add(reach);
-            true
+        writes.for_each_since(Time::ZERO, &receivers, |reach| {
+            all.add(reach, end.truth);
         });
-        if !has_writes {
+        all.end_writer();
+        if !all.has_writes {
             return None;
         }
-        let (staleness, error) = stale.into_staleness();
+        let seconds: f64 =
+            receivers.all().iter().map(|receiver| all.read_seconds(receiver, lives.residents())).sum();
+        let shares = all.parts.map(|part| if seconds > 0.0 { part.as_secs_f64() / seconds } else { 0.0 });
+        let error = error_of_sum(&shares).expect("there are several parts");
         details.standard_errors.insert(STALE_READS.path(), error);
-        Some(staleness)
+        Some(Staleness { share: shares.iter().sum() })
     }
 }
 
-/// Adds up how long each receiver lacked the latest write of each writer.
-///
-/// A receiver is stale from the scheduled time of a write until it has the write. To count overlapping gaps
-/// once, each write adds only the time after the receiver had the previous write.
-struct Stale<'a> {
-    measured: Range<Time>,
-    receivers: &'a [Receiver],
-    /// The number of nodes that write.
-    writers: usize,
-    /// The time in which reads are stale, by the tenth of the measured phase in which the gap begins.
-    parts: [Duration; BATCHES],
-    /// The write added last, with its scheduled time and the times at which receivers got it. It counts
-    /// only after the next call, which can add the previous write of the same writer.
-    later: Option<(NodeId, Time, Vec<Option<Time>>)>,
-}
-
-impl<'a> Stale<'a> {
-    fn new(measured: Range<Time>, receivers: &'a [Receiver], writers: usize) -> Self {
-        Self { measured, receivers, writers, parts: [Duration::ZERO; BATCHES], later: None }
+impl StalenessCollector {
+    pub(crate) const fn new(measured: Range<Time>) -> Self {
+        Self {
+            measured,
+            has_writes: false,
+            parts: [Duration::ZERO; BATCHES],
+            waiting: None,
+            latest: None,
+            predecessors: BTreeMap::new(),
+        }
     }
 
-    /// Adds a write. Writes of one writer must come in reverse order.
-    fn add(&mut self, reach: &Reach<'_>) {
-        let is_before = self.later.as_ref().is_some_and(|(writer, ..)| *writer == reach.dot.writer);
-        self.settle(is_before.then_some(reach));
-        self.later = Some((reach.dot.writer, reach.intended, reach.had.to_vec()));
+    /// Adds a write. The writes of a writer come in batches, each in reverse order. Returns whether this write begins a batch.
+    fn add(&mut self, reach: &Reach<'_>, truth: &GroundTruth) -> bool {
+        self.has_writes |= reach.counts();
+        let mut until = vec![Time::ZERO; truth.lives.nodes()];
+        for (receiver, had) in reach.everyone().filter(|(receiver, _)| receiver.counts(reach.intended)) {
+            until[receiver.node.index()] = had.unwrap_or(Receiver::NEVER).min(receiver.up.end);
+        }
+        let write = StaleWrite { dot: reach.dot, intended: reach.intended, until };
+        let successor =
+            self.waiting.take_if(|later| later.dot.writer == write.dot.writer && later.dot > write.dot);
+        match &successor {
+            Some(successor) => self.count(successor, Some(&write)),
+            None => self.end_writer(),
+        }
+        self.waiting = Some(write);
+        successor.is_none()
     }
 
-    /// Adds the staleness due to the waiting write. `before` is the previous write of the same writer.
-    fn settle(&mut self, before: Option<&Reach<'_>>) {
-        let Some((writer, intended, had)) = self.later.take() else { return };
-        let receivers = self.receivers.iter().zip(had).enumerate();
-        for (index, (receiver, had)) in receivers {
-            if receiver.node == writer || !receiver.counts(intended) {
-                continue;
-            }
-            let since = intended.max(self.measured.start);
-            // While a receiver lacks the previous write, that write accounts for the staleness.
-            let from = match before.filter(|before| receiver.counts(before.intended)) {
-                Some(before) => match before.had[index] {
-                    Some(had) => had.max(since),
-                    None => continue,
-                },
-                None => since,
-            };
-            let until = had.unwrap_or(Receiver::NEVER).min(receiver.up.end).min(self.measured.end);
+    /// Ends a batch of writes of one writer.
+    fn end_writer(&mut self) {
+        if let Some(first) = self.waiting.take() {
+            let predecessor = self.predecessors.remove(&first.dot.writer);
+            self.count(&first, predecessor.as_ref());
+        }
+        if let Some(latest) = self.latest.take() {
+            self.predecessors.insert(latest.dot.writer, latest);
+        }
+    }
+
+    /// Adds the staleness due to a write.
+    fn count(&mut self, write: &StaleWrite, predecessor: Option<&StaleWrite>) {
+        let since = write.intended.max(self.measured.start);
+        for (node, &until) in write.until.iter().enumerate() {
+            // While a node lacks the previous write, that write accounts for the staleness.
+            let from = predecessor.map_or(since, |predecessor| predecessor.until[node].max(since));
+            let until = until.min(self.measured.end);
             if from < until {
                 self.parts[self.part(from)] += until - from;
             }
@@ -101,20 +140,10 @@ impl<'a> Stale<'a> {
         ((share * BATCHES as f64) as usize).min(BATCHES - 1)
     }
 
-    /// The staleness, and the standard error of its share.
-    fn into_staleness(mut self) -> (Staleness, f64) {
-        self.settle(None);
-        let all_seconds: f64 = self.receivers.iter().map(|receiver| self.read_seconds(receiver)).sum();
-        let shares =
-            self.parts.map(|part| if all_seconds > 0.0 { part.as_secs_f64() / all_seconds } else { 0.0 });
-        let error = error_of_sum(&shares).expect("there are several parts");
-        (Staleness { share: shares.iter().sum() }, error)
-    }
-
-    /// For how long reads at this receiver count, in seconds summed over all other writers.
-    fn read_seconds(&self, receiver: &Receiver) -> f64 {
+    /// For how long reads at this receiver count, in seconds summed over the other ones of the first `writers` nodes.
+    fn read_seconds(&self, receiver: &Receiver, writers: usize) -> f64 {
         let Some(caught_up) = receiver.caught_up else { return 0.0 };
-        let others = self.writers - usize::from(receiver.node.index() < self.writers);
+        let others = writers - usize::from(receiver.node.index() < writers);
         let from = caught_up.max(self.measured.start);
         let until = receiver.up.end.min(self.measured.end);
         others as f64 * (until - from).as_secs_f64()

@@ -86,7 +86,7 @@ impl Failures {
     }
 
     /// The detection times by zone, for a run that ended at `end`.
-    pub(super) fn by_zone<'a>(&self, end: Time, live: &[bool], zones: &'a ZoneMap) -> ZoneTimes<'a> {
+    pub(super) fn by_zone(&self, end: Time, live: &[bool], zones: &ZoneMap) -> ZoneTimes {
         let mut times = ZoneTimes::new(zones);
         for (&victim, crash) in self.crashes.iter().filter(|_| !zones.names().is_empty()) {
             for (observer, _) in (0..).zip(live).filter(|(_, live)| **live) {

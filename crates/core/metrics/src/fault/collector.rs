@@ -7,7 +7,7 @@ use super::FaultReport;
 use crate::{
     collector::{Collector, Details, End, Observation},
     time::{micros, micros_between},
-    truth::{ActiveFault, GroundTruth, Pair},
+    truth::{ActiveFault, GroundTruth, Pair, Reach},
 };
 
 /// Largest shares of wrong views of live nodes for [`FaultReport::healed_95_us`] and [`FaultReport::healed_99_us`].
@@ -48,6 +48,28 @@ struct Recovery {
     /// Restarted and new nodes that others must know again before the fault has healed. The last one is checked
     /// first.
     awaited: Vec<NodeId>,
+    /// Covers the finished writes.
+    agreement: Agreement,
+}
+
+/// The time at which all nodes had all counted writes that were scheduled before the end of a fault. `None` if a node lacks one.
+#[derive(Clone, Copy, Debug)]
+struct Agreement(Option<Time>);
+
+impl Default for Agreement {
+    fn default() -> Self {
+        Self(Some(Time::ZERO))
+    }
+}
+
+impl Agreement {
+    /// Adds a write. Ignores writes that were lost with their writer.
+    fn add(&mut self, reach: &Reach<'_>, fault: &ActiveFault) {
+        let is_before_end = fault.ended.is_none_or(|ended| reach.intended < ended);
+        if reach.counts() && is_before_end && !reach.cannot_spread() {
+            self.0 = self.0.and_then(|agreed| Some(agreed.max(reach.completed()?)));
+        }
+    }
 }
 
 impl Collector for RecoveryCollector {
@@ -63,6 +85,13 @@ impl Collector for RecoveryCollector {
                 self.healing.push(number);
             }
             Observation::WronglyDeclaredDead(pair) => self.declared(at, pair, truth),
+            Observation::WriteFinished(reach) => {
+                for (fault, recovery) in truth.faults.all().iter().zip(&mut self.all) {
+                    if fault.planned.lasts.is_some() {
+                        recovery.agreement.add(reach, fault);
+                    }
+                }
+            }
             _ => {}
         }
     }
@@ -216,8 +245,9 @@ impl RecoveryCollector {
             no_false_death_us,
             healed_us,
             agreed_us: ended.and_then(|ended| {
-                let agreed = truth.writes.agreed(ended, &truth.lives.receivers())?;
-                Some(micros(agreed.max(ended) - ended))
+                let mut agreement = recovery.agreement;
+                truth.writes.for_each(&truth.lives.receivers(), |reach| agreement.add(reach, fault));
+                Some(micros(agreement.0?.max(ended) - ended))
             }),
         })
     }

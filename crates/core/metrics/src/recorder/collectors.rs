@@ -17,6 +17,7 @@ use crate::{
     membership::MembershipCollector,
     queues::QueuesCollector,
     shards::ShardsCollector,
+    throughput::ThroughputCollector,
     traffic::checks_per_period,
     truth::GroundTruth,
     utilization,
@@ -34,7 +35,8 @@ pub(super) struct Collectors {
     pub(super) recovery: RecoveryCollector,
     pub(super) detection: DetectionCollector,
     staleness: StalenessCollector,
-    convergence: ConvergenceCollector,
+    throughput: ThroughputCollector,
+    pub(super) convergence: ConvergenceCollector,
     /// These are stored beside the result.
     pub(super) opinions: Opinions,
 }
@@ -54,8 +56,9 @@ impl Collectors {
             queues: QueuesCollector::default(),
             recovery: RecoveryCollector::new(truth),
             detection: DetectionCollector::new(truth),
-            staleness: StalenessCollector,
-            convergence: ConvergenceCollector,
+            staleness: StalenessCollector::new(truth.measured.clone()),
+            throughput: ThroughputCollector::default(),
+            convergence: ConvergenceCollector::new(truth),
             opinions: Opinions::default(),
         }
     }
@@ -72,6 +75,7 @@ impl Collectors {
         self.recovery.observe(at, observation, truth);
         self.detection.observe(at, observation, truth);
         self.staleness.observe(at, observation, truth);
+        self.throughput.observe(at, observation, truth);
         self.convergence.observe(at, observation, truth);
         self.opinions.observe(at, observation, truth);
     }
@@ -88,6 +92,7 @@ impl Collectors {
             && self.recovery.is_settled(truth)
             && self.detection.is_settled(truth)
             && self.staleness.is_settled(truth)
+            && self.throughput.is_settled(truth)
             && self.convergence.is_settled(truth)
     }
 
@@ -107,6 +112,7 @@ impl Collectors {
             membership: self.membership.finish(end, details),
             queues: self.queues.finish(end, details),
             staleness: self.staleness.finish(end, details),
+            throughput: self.throughput.finish(end, details),
             bandwidth: bandwidth::finish(end, &faults, convergence.writes, details),
             wire_parts: bandwidth::wire_parts(end),
             seed_differences: bandwidth::seed_differences(traffic, detection.false_suspicions),

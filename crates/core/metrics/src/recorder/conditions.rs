@@ -105,7 +105,7 @@ impl Recorder<'_> {
         if stalls.is_empty() {
             return Vec::new();
         }
-        let arrivals = self.truth.writes.arrivals(&self.truth.lives.receivers());
+        let arrivals = self.collectors.convergence.completions(&self.truth);
         let detected = self.collectors.detection.detected(&self.truth);
         let effects = [
             stall::effect("all nodes have a write", &arrivals, stalls),

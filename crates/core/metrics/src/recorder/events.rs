@@ -33,13 +33,14 @@ impl Recorder<'_> {
             // These do not show that a node has caught up, or that a fault has healed.
             Event::Ignored(_) | Event::Dropped(_) => return,
             // These change no ground truth.
-            Event::Conflict(..)
-            | Event::LeaderChosen { .. }
+            Event::LeaderChosen { .. }
             | Event::LeaderLost
             | Event::Serves(_)
             | Event::Yields(_)
-            | Event::Refuses(_)
-            | Event::Settled { .. } => {}
+            | Event::Refuses(_) => {
+                self.roles.add(TimedEvent { at, node, event, delivery });
+            }
+            Event::Conflict(..) | Event::Settled { .. } => {}
         }
         // A new node writes its own keys before it has contact with others.
         if !matches!(event, Event::Wrote { .. } | Event::Refused { .. })
@@ -57,6 +58,7 @@ impl Recorder<'_> {
         } else {
             let request = self.truth.writes.wrote(at, number, dot);
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
+            self.fold_if_due(at);
         }
         self.has_writes_until(node, dot);
     }
@@ -67,12 +69,13 @@ impl Recorder<'_> {
         if self.truth.disappeared.is_back(node, dot) {
             return;
         }
-        let count = self.truth.writes.applied(dot, arrival);
+        let progress = self.truth.writes.applied(dot, arrival);
+        self.recent.arrived(arrival.at, dot, progress, &self.truth);
         self.observe(arrival.at, Observation::Applied { node, dot });
         if !has_earlier {
             return self.truth.writes.spread_separately();
         }
-        if 2 * count >= self.truth.lives.count_up() {
+        if 2 * progress.count >= self.truth.lives.count_up() {
             self.truth.catch_up.spread(dot);
         }
         self.has_writes_until(node, dot);

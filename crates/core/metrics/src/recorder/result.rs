@@ -78,6 +78,7 @@ impl Recorder<'_> {
             capabilities: &ending.capabilities,
             truth: &self.truth,
             traffic,
+            load: &ending.load,
         };
         let blocks = self.collectors.finish(&end, details);
         let has_partial_views = ending.capabilities.has_partial_views(scenario);
@@ -112,7 +113,7 @@ impl Recorder<'_> {
             packet_hash: ending.snapshot.snapshot.packet_hash.clone(),
             unsupported,
             fleet: ending.fleet.clone().map(|fleet| {
-                let negative_latencies = self.truth.writes.negative_latencies(&self.truth.lives.receivers());
+                let negative_latencies = self.collectors.convergence.negative_latencies(&self.truth);
                 traffic.add_to_agents(FleetResult { negative_latencies, ..fleet })
             }),
             ..blocks

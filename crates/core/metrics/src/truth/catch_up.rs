@@ -37,6 +37,11 @@ impl CatchUp {
         *last = dot.counter.max(*last);
     }
 
+    /// For each writer, the last write that at least half of the nodes have.
+    pub(crate) fn spread_writes(&self) -> impl Iterator<Item = Dot> {
+        self.spread.iter().map(|(&writer, &counter)| Dot { writer, counter })
+    }
+
     /// A node starts without data. Returns whether others have any.
     pub(crate) fn begin(&mut self, node: NodeId) -> bool {
         let missing = if self.has_initial { self.residents } else { 0 };

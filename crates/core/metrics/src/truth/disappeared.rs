@@ -2,6 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
+use super::Writes;
 use crate::{Anomaly, AnomalyKind, time::micros_between};
 
 /// Writes that live nodes had, and do not have any more.
@@ -39,18 +40,21 @@ impl Disappeared {
         self.healthy.values().map(Vec::len).sum::<usize>() as u64
     }
 
-    /// The first write of a healthy node that disappeared at healthy nodes. `asked` returns the number and the scheduled time of a write.
-    pub(crate) fn anomaly(&self, start: Time, asked: impl Fn(Dot) -> Option<(u64, Time)>) -> Option<Anomaly> {
+    /// The first write of a healthy node that disappeared at healthy nodes. A forgotten write has the time of its loss, and no number.
+    pub(crate) fn anomaly(&self, start: Time, writes: &Writes) -> Option<Anomaly> {
         let (write, losses) = self.healthy.iter().min_by_key(|(_, losses)| losses.first())?;
-        let (_, first) = losses.first()?;
-        let (number, intended) = asked(*write)?;
+        let (lost_at, first) = losses.first()?;
+        let request = writes.request(*write);
+        if request.is_none() && !writes.is_forgotten(*write) {
+            return None;
+        }
         Some(Anomaly {
             kind: AnomalyKind::LostWrite,
-            at_us: micros_between(start, intended),
+            at_us: micros_between(start, request.map_or(*lost_at, |(_, intended)| intended)),
             node: write.writer.0,
             first: first.0,
             nodes: losses.len() as u64,
-            write: Some(number),
+            write: request.map(|(number, _)| number),
         })
     }
 }

@@ -1,12 +1,25 @@
-use std::{collections::BTreeMap, ops::Range};
+//! Tracks each write until all nodes have it.
 
-use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, TopicSet, Topics};
+mod arrivals;
+mod forgotten;
+mod reach;
 
-use super::receivers::{Receiver, Receivers};
-use crate::{Delivery, bits::Bits};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-/// Tracks writes and the nodes that apply them. Stores one entry for each pair of a write and a node that
-/// applies it after the warm-up. The scenario limits the number of writes.
+use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, Topics, is_shared};
+
+use super::receivers::Receivers;
+use crate::bits::Bits;
+pub(crate) use arrivals::Arrival;
+use arrivals::Arrivals;
+use forgotten::ForgottenWrites;
+pub(crate) use reach::Reach;
+
+/// The time after which a write that spreads separately counts as missing at the nodes that still lack it.
+const WAIT_MAX: Duration = Duration::from_secs(300);
+
+/// Tracks writes and the nodes that apply them. Stores one entry for each pair of an open write and a node that has applied it. A write is
+/// open until the recorder has folded it into the collectors, and calls [`forget`](Self::forget).
 #[derive(Debug)]
 pub(crate) struct Writes {
     /// Writes with a scheduled time in this range count.
@@ -15,11 +28,18 @@ pub(crate) struct Writes {
     booted: u64,
     /// The last initial write of each writer that made its own ones.
     initial: BTreeMap<NodeId, u64>,
+    /// The last write of each writer in earlier runs on the same cluster.
+    earlier_runs: BTreeMap<NodeId, u64>,
     /// The number of the last requested write.
-    requested: u64,
+    last_number: u64,
+    /// The number of requested writes that count.
+    offered: u64,
     /// By number, the requested writes that the nodes have not made yet.
-    asked: BTreeMap<u64, Asked>,
-    made: BTreeMap<Dot, Made>,
+    pending: BTreeMap<u64, WriteRequest>,
+    open: BTreeMap<Dot, OpenWrite>,
+    /// The latest open write to each key, by the owner of the key. Shared keys have no owner.
+    latest_by_key: BTreeMap<(Option<NodeId>, Key), Dot>,
+    forgotten: BTreeMap<NodeId, ForgottenWrites>,
     /// Writes that count but were refused, by reason.
     refused: BTreeMap<Refusal, u64>,
     /// Writes that count but were never made, because the node went down first.
@@ -36,40 +56,51 @@ pub(crate) struct Writes {
     inspected: bool,
 }
 
-/// A requested write.
+/// A write that the driver has asked a node to make.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct WriteRequest {
     pub(crate) writer: NodeId,
+    /// The scheduled time.
     pub(crate) at: Time,
-    /// The key, if it is a shared one.
-    pub(crate) shared: Option<Key>,
+    pub(crate) key: Key,
 }
 
-/// A write. Reports from receivers can arrive before the report of the writer.
+/// A write with its arrivals. Reports from receivers can arrive before the report of the writer.
 #[derive(Debug, Default)]
-struct Made {
+struct OpenWrite {
     /// The number of the request.
     number: u64,
     intended: Option<Time>,
+    /// The time of the next write to the same key.
+    replaced: Option<Time>,
     /// Number of nodes that applied it.
     count: usize,
     /// Numbers of the nodes that applied it during the warm-up.
     early: Bits,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
-    arrivals: Vec<Arrival>,
+    arrivals: Arrivals,
     /// Whether a live node had it at the end.
     held: bool,
     /// Whether a live node lacked it at the end.
     lacked: bool,
 }
 
-/// A write arrives at a node.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Arrival {
-    pub(crate) node: NodeId,
-    pub(crate) at: Time,
-    /// `None` if the backend does not know how it came.
-    pub(crate) delivery: Option<Delivery>,
+/// The state of a write after an arrival.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct WriteProgress {
+    /// The number of nodes that have applied it. 0 for writes that are not tracked.
+    pub(crate) count: usize,
+    /// The scheduled time, if the writer has reported the write.
+    pub(crate) intended: Option<Time>,
+}
+
+/// The writes that earlier runs have made on a cluster.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WriteHistory {
+    /// The last write of each writer.
+    versions: BTreeMap<NodeId, u64>,
+    last_number: u64,
+    unordered: bool,
 }
 
 impl Writes {
@@ -78,9 +109,13 @@ impl Writes {
             counted,
             booted,
             initial: BTreeMap::new(),
-            requested: 0,
-            asked: BTreeMap::new(),
-            made: BTreeMap::new(),
+            earlier_runs: BTreeMap::new(),
+            last_number: 0,
+            offered: 0,
+            pending: BTreeMap::new(),
+            open: BTreeMap::new(),
+            latest_by_key: BTreeMap::new(),
+            forgotten: BTreeMap::new(),
             refused: BTreeMap::new(),
             unmade: 0,
             from_origin: false,
@@ -91,11 +126,36 @@ impl Writes {
         }
     }
 
+    /// All writes until now, for the next run on the same cluster.
+    pub(crate) fn history(&self) -> WriteHistory {
+        let mut versions = self.initial.clone();
+        let forgotten = self.forgotten.iter().map(|(&writer, writes)| Dot { writer, counter: writes.last() });
+        for dot in forgotten.chain(self.open.keys().copied()) {
+            let version = versions.entry(dot.writer).or_default();
+            *version = dot.counter.max(*version);
+        }
+        WriteHistory { versions, last_number: self.last_number, unordered: self.unordered }
+    }
+
+    /// Continues after earlier runs. Their writes become initial writes.
+    pub(crate) fn continue_after(&mut self, history: &WriteHistory) {
+        self.initial.extend(&history.versions);
+        self.earlier_runs.clone_from(&history.versions);
+        self.last_number = history.last_number;
+        self.unordered = history.unordered;
+    }
+
+    /// Whether a write was made before this run, by an earlier run on the same cluster.
+    pub(crate) fn is_from_earlier_run(&self, dot: Dot) -> bool {
+        self.earlier_runs.get(&dot.writer).is_some_and(|&last| dot.counter <= last)
+    }
+
     /// Returns the number of the requested write.
-    pub(crate) fn intend(&mut self, asked: Asked) -> u64 {
-        self.requested += 1;
-        self.asked.insert(self.requested, asked);
-        self.requested
+    pub(crate) fn intend(&mut self, request: WriteRequest) -> u64 {
+        self.last_number += 1;
+        self.offered += u64::from(self.counts(request.at));
+        self.pending.insert(self.last_number, request);
+        self.last_number
     }
 
     /// The last initial write of a node.
@@ -109,24 +169,31 @@ impl Writes {
     }
 
     /// The writer made a write. Returns the request that it belongs to.
-    pub(crate) fn wrote(&mut self, at: Time, number: u64, dot: Dot) -> Option<Asked> {
-        let asked = self.asked.remove(&number);
-        let write = self.made.entry(dot).or_default();
+    pub(crate) fn wrote(&mut self, at: Time, number: u64, dot: Dot) -> Option<WriteRequest> {
+        let request = self.pending.remove(&number);
+        if let Some(request) = &request {
+            let owner = (!is_shared(&request.key)).then_some(dot.writer);
+            let previous = self.latest_by_key.insert((owner, request.key.clone()), dot);
+            if let Some(previous) = previous.and_then(|previous| self.open.get_mut(&previous)) {
+                previous.replaced = Some(at);
+            }
+        }
+        let write = self.open.entry(dot).or_default();
         write.number = number;
-        write.intended = asked.as_ref().map(|asked| if self.from_origin { at } else { asked.at });
-        asked
+        write.intended = request.as_ref().map(|request| if self.from_origin { at } else { request.at });
+        request
     }
 
-    /// The number and the scheduled time of a write. `None` for initial writes.
-    pub(crate) fn asked(&self, write: Dot) -> Option<(u64, Time)> {
-        let made = self.made.get(&write)?;
-        made.intended.map(|intended| (made.number, intended))
+    /// The number and the scheduled time of an open write. `None` for other writes.
+    pub(crate) fn request(&self, dot: Dot) -> Option<(u64, Time)> {
+        let write = self.open.get(&dot)?;
+        write.intended.map(|intended| (write.number, intended))
     }
 
     /// A node refused a requested write.
     pub(crate) fn refused(&mut self, number: u64, why: Refusal) {
-        let asked = self.asked.remove(&number);
-        if asked.is_some_and(|asked| self.counts(asked.at)) {
+        let request = self.pending.remove(&number);
+        if request.is_some_and(|request| self.counts(request.at)) {
             *self.refused.entry(why).or_default() += 1;
         }
     }
@@ -136,6 +203,11 @@ impl Writes {
         self.refused.iter().max_by_key(|(_, count)| **count).map(|(&why, _)| why)
     }
 
+    /// The number of counted writes that nodes were asked to make.
+    pub(crate) const fn count_offered(&self) -> u64 {
+        self.offered
+    }
+
     /// The number of counted writes that nodes refused.
     pub(crate) fn count_refused(&self) -> u64 {
         self.refused.values().sum()
@@ -143,14 +215,18 @@ impl Writes {
 
     /// The number of counted writes that nodes have neither made nor refused.
     pub(crate) fn count_unmade(&self) -> u64 {
-        self.unmade + self.asked.values().filter(|asked| self.counts(asked.at)).count() as u64
+        self.unmade + self.pending().count() as u64
+    }
+
+    /// The counted writes that live nodes have yet to make or refuse.
+    pub(crate) fn pending(&self) -> impl Iterator<Item = &WriteRequest> {
+        self.pending.values().filter(|request| self.counts(request.at))
     }
 
     /// A node went down, so it will never make its pending writes.
     pub(crate) fn gone(&mut self, node: NodeId) {
-        let pending = self.asked.values().filter(|asked| asked.writer == node);
-        self.unmade += pending.filter(|asked| self.counts(asked.at)).count() as u64;
-        self.asked.retain(|_, asked| asked.writer != node);
+        self.unmade += self.pending().filter(|request| request.writer == node).count() as u64;
+        self.pending.retain(|_, request| request.writer != node);
     }
 
     /// The time in which writes count.
@@ -163,19 +239,27 @@ impl Writes {
         self.counted.contains(&at)
     }
 
-    /// A node applied a write. Returns how many nodes have applied it.
-    pub(crate) fn applied(&mut self, dot: Dot, arrival: Arrival) -> usize {
+    /// A node applied a write.
+    pub(crate) fn applied(&mut self, dot: Dot, arrival: Arrival) -> WriteProgress {
         if dot.counter <= self.last_initial(dot.writer) {
-            return 0;
+            return WriteProgress::default();
         }
-        let write = self.made.entry(dot).or_default();
+        let write = match self.open.get_mut(&dot) {
+            Some(write) => write,
+            None => {
+                if self.is_forgotten(dot) {
+                    return WriteProgress::default();
+                }
+                self.open.entry(dot).or_default()
+            }
+        };
         write.count += 1;
         if arrival.at < self.counted.start {
             write.early.insert(arrival.node.index());
         } else {
             write.arrivals.push(arrival);
         }
-        write.count
+        WriteProgress { count: write.count, intended: write.intended }
     }
 
     /// A node received a write without earlier ones, so the protocol spreads each write separately.
@@ -195,8 +279,11 @@ impl Writes {
             return;
         }
         self.inspected = true;
+        if let Some(forgotten) = self.forgotten.get_mut(&writer) {
+            forgotten.held(version);
+        }
         let all = Dot { writer, counter: 0 }..=Dot { writer, counter: u64::MAX };
-        for (dot, write) in self.made.range_mut(all) {
+        for (dot, write) in self.open.range_mut(all) {
             if dot.counter <= version {
                 write.held = true;
             } else {
@@ -207,190 +294,134 @@ impl Writes {
 
     /// All nodes that made writes.
     pub(crate) fn writers(&self) -> Vec<NodeId> {
-        let mut writers: Vec<_> = self.made.keys().map(|dot| dot.writer).collect();
+        let open = self.open.keys().map(|dot| dot.writer);
+        let mut writers: Vec<_> = open.chain(self.forgotten.keys().copied()).collect();
+        writers.sort_unstable();
         writers.dedup();
         writers
     }
 
+    /// The number of open writes.
+    pub(crate) fn count_open(&self) -> usize {
+        self.open.len()
+    }
+
+    /// Forgets these writes, and those that no metric needs. `finished` is in the order of [`all_since`](Self::all_since).
+    pub(crate) fn forget(&mut self, finished: &[Dot], now: Time) {
+        for &dot in finished.iter().rev() {
+            let intended = self.open.remove(&dot).and_then(|write| write.intended);
+            let is_inspected = !self.unordered && intended.is_some_and(|at| self.counts(at));
+            self.forgotten.entry(dot.writer).or_default().add(dot.counter, is_inspected);
+        }
+        self.open.retain(|dot, write| match write.intended {
+            Some(at) if self.ignored.contains(dot.writer) && now - at > WAIT_MAX => {
+                self.forgotten.entry(dot.writer).or_default().add(dot.counter, false);
+                false
+            }
+            Some(_) => true,
+            // A node can make a write that nobody has requested.
+            None => {
+                self.unordered
+                    || self.forgotten.get(&dot.writer).is_none_or(|writes| dot.counter > writes.last())
+            }
+        });
+        self.latest_by_key.retain(|_, dot| self.open.contains_key(dot));
+    }
+
+    /// Whether a write was open, and is not any more.
+    pub(crate) fn is_forgotten(&self, dot: Dot) -> bool {
+        self.forgotten.get(&dot.writer).is_some_and(|writes| dot.counter <= writes.last())
+            && dot.counter > self.last_initial(dot.writer)
+            && !self.open.contains_key(&dot)
+    }
+
+    /// The number of counted writes of ordered logs that are forgotten, but that a live node lacked in the final inspection.
+    pub(crate) fn count_forgotten_and_lacked(&self, receivers: &Receivers) -> u64 {
+        let writers = self.forgotten.iter();
+        writers.map(|(&writer, writes)| writes.count_lacked(receivers.is_throughout(writer))).sum()
+    }
+
+    /// Whether the writer has made a later write than this one, or has been asked to.
+    pub(crate) fn has_successor(&self, dot: Dot) -> bool {
+        let later = Dot { counter: dot.counter.saturating_add(1), ..dot }..=Dot { counter: u64::MAX, ..dot };
+        self.open.range(later).next().is_some()
+            || self.pending.values().any(|request| request.writer == dot.writer)
+    }
+
     /// Whether every counted write was made and has reached all live nodes.
     pub(crate) fn settled(&self, receivers: &Receivers) -> bool {
-        self.asked.is_empty()
-            && self.all(receivers, |reach| {
-                // If no live node has a write, it cannot spread.
-                let cannot_spread = !receivers.is_throughout(reach.dot.writer) && reach.is_lost();
-                reach.live().all(|had| had.is_some()) || cannot_spread
-            })
+        self.pending.is_empty() && self.all_since(self.counted.start, receivers, |reach| reach.is_settled())
     }
 
-    /// The number of pairs of a counted write and a node that had it before its scheduled time.
-    pub(crate) fn negative_latencies(&self, receivers: &Receivers) -> u64 {
-        let mut negative = 0;
-        self.all(receivers, |reach| {
-            negative += reach.awaited().flatten().filter(|&at| at < reach.intended).count() as u64;
+    /// Visits all open writes that count, in the order of [`all_since`](Self::all_since).
+    pub(crate) fn for_each(&self, receivers: &Receivers, visit: impl FnMut(&Reach<'_>)) {
+        self.for_each_since(self.counted.start, receivers, visit);
+    }
+
+    /// Visits all open writes from `start` to the end of the measured phase, in the order of [`all_since`](Self::all_since).
+    pub(crate) fn for_each_since(
+        &self,
+        start: Time,
+        receivers: &Receivers,
+        mut visit: impl FnMut(&Reach<'_>),
+    ) {
+        self.all_since(start, receivers, |reach| {
+            visit(reach);
             true
         });
-        negative
     }
 
-    /// For each counted write that reached all nodes, the time from which it counts, and its last arrival.
-    pub(crate) fn arrivals(&self, receivers: &Receivers) -> Vec<(Time, Time)> {
-        let mut arrivals = Vec::new();
-        self.all(receivers, |reach| {
-            let times: Option<Vec<Time>> = reach.awaited().collect();
-            let last = times.and_then(|times| times.into_iter().max());
-            arrivals.extend(last.map(|last| (reach.intended, last.max(reach.intended))));
-            true
-        });
-        arrivals
-    }
-
-    /// The time at which all nodes had all counted writes scheduled before `end`. `None` if that never
-    /// happened. Writes that were lost with their writer are ignored.
-    pub(crate) fn agreed(&self, end: Time, receivers: &Receivers) -> Option<Time> {
-        let mut agreed = Time::ZERO;
-        let all = self.all(receivers, |reach| {
-            if reach.intended >= end || !receivers.is_throughout(reach.dot.writer) && reach.is_lost() {
-                return true;
-            }
-            agreed = reach.awaited().flatten().fold(agreed, Time::max);
-            reach.awaited().all(|had| had.is_some())
-        });
-        all.then_some(agreed)
-    }
-
-    /// Whether all counted writes pass `check`. Stops at the first write that fails.
-    pub(crate) fn all(&self, receivers: &Receivers, check: impl FnMut(&Reach<'_>) -> bool) -> bool {
-        self.all_since(self.counted.start, receivers, check)
-    }
-
-    /// Whether all writes from `start` to the end of the measured phase pass `check`.
+    /// Whether all open writes from `start` to the end of the measured phase pass `check`. Stops at the first write that fails.
     ///
     /// The order is by writer, and from the last write of each writer to the first. With an ordered log, a
     /// node that applied a write also has all earlier ones. This includes overwritten writes, which the node
     /// never receives separately.
-    pub(crate) fn all_since(
+    fn all_since(
         &self,
         start: Time,
         receivers: &Receivers,
         mut check: impl FnMut(&Reach<'_>) -> bool,
     ) -> bool {
         let mut had = vec![None; receivers.all().len()];
+        let mut reported = vec![None; receivers.all().len()];
         let mut writer = None;
         let topics: Vec<_> =
             receivers.all().iter().map(|receiver| self.topics.node_topics(receiver.node)).collect();
-        let writes = self.made.iter().rev();
+        let writes = self.open.iter().rev();
         for (&dot, write) in writes.filter(|(_, write)| write.intended.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.unordered {
                 had.fill(None);
             }
             // No node restarts during the warm-up, so each number is also the index of the receiver.
-            write.early.iter().for_each(|index| had[index] = Some(Time::ZERO));
+            for index in write.early.iter() {
+                had[index] = Some(Time::ZERO);
+                reported[index] = Some(dot);
+            }
             // Ignore the writer, because a restarted writer can get its own writes back.
-            for &Arrival { node, at, .. } in write.arrivals.iter().filter(|one| one.node != dot.writer) {
+            for (node, at) in write.arrivals.times().filter(|(node, _)| *node != dot.writer) {
                 let Some(index) = receivers.index(node, at) else { continue };
                 had[index] = Some(had[index].map_or(at, |first: Time| first.min(at)));
+                reported[index] = Some(dot);
             }
             let Some(intended) = write.intended.filter(|&at| at < self.counted.end) else { continue };
             if self.ignored.contains(dot.writer) {
                 continue;
             }
-            let topics = &topics[..];
-            let topic = self.topics.write_topic(dot);
-            let unordered = self.unordered;
-            let inspected = self.inspected;
-            let ignored = &self.ignored;
             let reach = Reach {
                 dot,
                 intended,
                 write,
+                writes: self,
                 had: &had,
+                reported: &reported,
                 receivers,
-                unordered,
-                inspected,
-                topics,
-                topic,
-                ignored,
+                topics: &topics,
+                topic: self.topics.write_topic(dot),
             };
             if !check(&reach) {
                 return false;
             }
         }
         true
-    }
-}
-
-/// How far a write has spread.
-pub(crate) struct Reach<'a> {
-    pub(crate) dot: Dot,
-    pub(crate) intended: Time,
-    write: &'a Made,
-    /// By receiver index, the time at which the receiver got the write.
-    pub(crate) had: &'a [Option<Time>],
-    receivers: &'a Receivers,
-    unordered: bool,
-    /// Whether the final inspection took place.
-    inspected: bool,
-    /// By receiver index, the topics to which the receiver subscribes.
-    topics: &'a [TopicSet],
-    topic: u8,
-    /// Nodes that need no writes.
-    ignored: &'a NodeSet,
-}
-
-impl Reach<'_> {
-    /// The number of the request.
-    pub(crate) const fn number(&self) -> u64 {
-        self.write.number
-    }
-
-    /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
-    pub(crate) fn arrivals(&self) -> &[Arrival] {
-        &self.write.arrivals
-    }
-
-    /// For each receiver that the write counts for, the time at which it got the write. Excludes receivers
-    /// that went down without it.
-    fn awaited(&self) -> impl Iterator<Item = Option<Time>> {
-        self.awaited_nodes().map(|(_, had)| had)
-    }
-
-    /// The nodes that count for this write, with the time at which each got it.
-    pub(crate) fn awaited_nodes(&self) -> impl Iterator<Item = (NodeId, Option<Time>)> {
-        let counted = self.others().filter(|(receiver, _)| receiver.counts(self.intended));
-        let awaited = counted.filter(|(receiver, had)| had.is_some() || receiver.is_up_at_end());
-        awaited.map(|(receiver, had)| (receiver.node, had))
-    }
-
-    /// For each node that is up at the end, the time at which it got the write. Without an ordered log, new
-    /// nodes do not get old writes and are excluded.
-    fn live(&self) -> impl Iterator<Item = Option<Time>> {
-        let live = self.others().filter(|(receiver, _)| receiver.is_up_at_end());
-        live.filter(|(receiver, _)| !self.unordered || receiver.counts(self.intended)).map(|(_, had)| had)
-    }
-
-    /// Whether no live node has the write.
-    fn is_lost(&self) -> bool {
-        self.live().all(|had| had.is_none())
-    }
-
-    /// Whether a live node lacked the write at the end.
-    pub(crate) fn was_lacked(&self) -> bool {
-        if self.inspected { self.write.lacked } else { self.live().any(|had| had.is_none()) }
-    }
-
-    /// Whether the writer went down before another node had the write.
-    pub(crate) fn was_lost_with_writer(&self) -> bool {
-        let was_held = if self.inspected { self.write.held } else { !self.is_lost() };
-        !self.receivers.is_throughout(self.dot.writer) && !was_held
-    }
-
-    /// The subscribers except the writer, with the time at which each got the write.
-    pub(crate) fn others(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
-        let subscribers = self.topics.iter().map(|topics| topics.contains(self.topic));
-        let all = self.receivers.all().iter().zip(self.had).zip(subscribers);
-        let others =
-            all.filter(|((receiver, _), subscribes)| *subscribes && receiver.node != self.dot.writer);
-        let others = others.filter(|((receiver, _), _)| !self.ignored.contains(receiver.node));
-        others.map(|((receiver, had), _)| (receiver, *had))
     }
 }

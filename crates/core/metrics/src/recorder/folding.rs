@@ -1,0 +1,53 @@
+//! Folds finished writes into the collectors and forgets them, so that memory does not grow with the duration of a run.
+
+use rumormill_protocol::Time;
+
+use super::Recorder;
+use crate::collector::Observation;
+
+/// A simulation keeps its first writes, up to these numbers of writes and of pairs of a write and a node. A short run then judges each write
+/// with all later restarts.
+const KEPT_WRITES: usize = 2_000;
+const KEPT_PAIRS: usize = 4_000_000;
+
+/// The number of new pairs between two folds. A fold takes a few milliseconds, in which real nodes get no writes.
+const PAIRS_PER_FOLD: usize = 65_536;
+
+/// Decides when to fold.
+#[derive(Debug)]
+pub(super) struct FoldSchedule {
+    /// The number of open writes that starts the next fold.
+    next: usize,
+    /// The smallest number of new writes between two folds.
+    step: usize,
+}
+
+impl FoldSchedule {
+    pub(super) fn new(is_real_time: bool, nodes: usize) -> Self {
+        let step = (PAIRS_PER_FOLD / nodes.max(1)).clamp(1, KEPT_WRITES);
+        let kept = (KEPT_PAIRS / nodes.max(1)).clamp(1, KEPT_WRITES);
+        Self { next: if is_real_time { step } else { kept }, step }
+    }
+}
+
+impl Recorder<'_> {
+    pub(super) fn fold_if_due(&mut self, now: Time) {
+        if self.truth.writes.count_open() > self.folds.next {
+            self.fold(now);
+            // A fold visits all open writes. With a large backlog, folds become rare, so their cost per write stays constant.
+            let open = self.truth.writes.count_open();
+            self.folds.next = open + self.folds.step.max(open / 4);
+        }
+    }
+
+    pub(super) fn fold(&mut self, now: Time) {
+        let mut finished = Vec::new();
+        self.truth.writes.for_each_since(Time::ZERO, &self.truth.lives.receivers(), |reach| {
+            if reach.is_finished(now) {
+                self.collectors.observe(now, &Observation::WriteFinished(reach), &self.truth);
+                finished.push(reach.dot);
+            }
+        });
+        self.truth.writes.forget(&finished, now);
+    }
+}

@@ -1,0 +1,87 @@
+//! Counts the latest writes for a live view.
+
+use rumormill_protocol::{Dot, NodeId, Time, TopicSet, Topics};
+
+use crate::{
+    Histogram,
+    truth::{GroundTruth, WriteProgress},
+};
+
+/// The writes of a short time. The values are estimates, which only a live view should use.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Recent {
+    /// Writes that the generator handed to nodes.
+    pub offered: u64,
+    /// Deliveries, each divided by the number of receivers of its write.
+    pub delivered_writes: f64,
+    /// The median time until all nodes had a write, over the writes that arrived at their last node. `None` if no write did.
+    pub convergence_p50_us: Option<u64>,
+    /// The 99th percentile of the same times.
+    pub convergence_p99_us: Option<u64>,
+}
+
+#[derive(Debug)]
+pub(super) struct RecentWrites {
+    offered: u64,
+    delivered_writes: f64,
+    convergence: Histogram,
+    /// The topics of each node, and the number of subscribers of each topic after the boot. Both are empty with a single topic.
+    topics: Vec<TopicSet>,
+    subscribers: Vec<usize>,
+}
+
+impl RecentWrites {
+    pub(super) fn new(truth: &GroundTruth) -> Self {
+        let mut topics = Vec::new();
+        let mut subscribers = Vec::new();
+        if truth.writes.topics.count() > 1 {
+            topics.extend(
+                (0..truth.lives.nodes() as u32).map(|node| truth.writes.topics.node_topics(NodeId(node))),
+            );
+            subscribers.resize(Topics::MAX, 0);
+            for topic in topics[..truth.lives.residents()].iter().flat_map(|topics| topics.iter()) {
+                subscribers[usize::from(topic)] += 1;
+            }
+        }
+        Self { offered: 0, delivered_writes: 0.0, convergence: Histogram::default(), topics, subscribers }
+    }
+
+    pub(super) const fn offered(&mut self) {
+        self.offered += 1;
+    }
+
+    /// A write arrived at a node.
+    #[inline]
+    pub(super) fn arrived(&mut self, at: Time, dot: Dot, progress: WriteProgress, truth: &GroundTruth) {
+        let receivers = self.receivers(dot, truth);
+        // Restarted nodes get old writes again.
+        if progress.count == 0 || progress.count > receivers {
+            return;
+        }
+        self.delivered_writes += 1.0 / receivers as f64;
+        if progress.count == receivers
+            && let Some(intended) = progress.intended
+        {
+            self.convergence.record(at - intended);
+        }
+    }
+
+    fn receivers(&self, dot: Dot, truth: &GroundTruth) -> usize {
+        let Some(writer_topics) = self.topics.get(dot.writer.index()) else {
+            return truth.lives.count_up().saturating_sub(1);
+        };
+        let topic = truth.writes.topics.write_topic(dot);
+        self.subscribers[usize::from(topic)].saturating_sub(usize::from(writer_topics.contains(topic)))
+    }
+
+    pub(super) fn take(&mut self) -> Recent {
+        let convergence = std::mem::take(&mut self.convergence);
+        let has_times = convergence.count() > 0;
+        Recent {
+            offered: std::mem::take(&mut self.offered),
+            delivered_writes: std::mem::take(&mut self.delivered_writes),
+            convergence_p50_us: has_times.then(|| convergence.quantile(0.5)),
+            convergence_p99_us: has_times.then(|| convergence.quantile(0.99)),
+        }
+    }
+}

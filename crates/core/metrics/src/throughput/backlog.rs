@@ -1,0 +1,146 @@
+//! Decides whether the backlog of writes grows.
+//!
+//! In an overloaded queue, the latency of a write rises linearly with its scheduled time. So the test divides the writes into thirds, and
+//! compares their latencies. It leaves out writes that had not arrived at the end, because their lower bounds fall with time.
+
+use std::time::Duration;
+
+use rumormill_protocol::Time;
+
+/// The smallest number of writes in a third. Chance can order fewer latencies.
+const THIRD_WRITES_MIN: usize = 15;
+
+/// The smallest rise of the median from the first third to the last one, in seconds and as a share of the first median.
+const RISE_SECONDS_MIN: f64 = 0.1;
+const RISE_SHARE_MIN: f64 = 0.1;
+
+/// The smallest growth, in seconds per second.
+const GROWTH_MIN: f64 = 0.01;
+
+/// The smallest share of the rise between two neighbouring thirds. A fault causes a single step.
+const STEP_SHARE_MIN: f64 = 0.2;
+
+/// The latency of one write.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WriteLatency {
+    pub(super) intended: Time,
+    pub(super) latency: Duration,
+}
+
+/// The trend of the latency.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Backlog {
+    pub(super) grows: bool,
+    /// In seconds per second. 0 if the latency falls, or if there are too few writes.
+    pub(super) growth: f64,
+}
+
+/// The median scheduled time and the quartiles of the latency of some writes, in seconds.
+struct Third {
+    at: f64,
+    lower: f64,
+    median: f64,
+    upper: f64,
+}
+
+impl Backlog {
+    pub(super) fn new(mut writes: Vec<WriteLatency>) -> Self {
+        let length = writes.len() / 3;
+        if length < THIRD_WRITES_MIN {
+            return Self::default();
+        }
+        writes.sort_by_key(|write| write.intended);
+        let first = Third::new(&writes[..length]);
+        let middle = Third::new(&writes[length..writes.len() - length]);
+        let last = Third::new(&writes[writes.len() - length..]);
+        let rise = last.median - first.median;
+        // The writes of a single burst queue up even in an idle cluster.
+        if rise <= 0.0 || last.at <= middle.at || middle.at <= first.at {
+            return Self::default();
+        }
+        let growth = rise / (last.at - first.at);
+        let is_large = rise >= RISE_SECONDS_MIN.max(RISE_SHARE_MIN * first.median) && growth >= GROWTH_MIN;
+        let is_steady =
+            (middle.median - first.median).min(last.median - middle.median) >= STEP_SHARE_MIN * rise;
+        let exceeds_noise = last.lower > first.upper;
+        Self { grows: is_large && is_steady && exceeds_noise, growth }
+    }
+}
+
+impl Third {
+    /// `writes` are in the order of time.
+    fn new(writes: &[WriteLatency]) -> Self {
+        let mut latencies: Vec<_> = writes.iter().map(|write| write.latency).collect();
+        latencies.sort_unstable();
+        let count = writes.len();
+        Self {
+            at: writes[count / 2].intended.seconds(),
+            lower: latencies[count / 4].as_secs_f64(),
+            median: latencies[count / 2].as_secs_f64(),
+            upper: latencies[count - 1 - count / 4].as_secs_f64(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::RngExt;
+    use rumormill_protocol::generator;
+
+    use super::*;
+
+    /// The trend of 100 writes per second. `latency` maps the scheduled time to the latency, both in seconds.
+    fn backlog(seconds: u32, mut latency: impl FnMut(f64) -> f64) -> Backlog {
+        let times = (0..100 * seconds).map(|write| f64::from(write) / 100.0);
+        let writes = times.map(|at| WriteLatency {
+            intended: Time::ZERO + Duration::from_secs_f64(at),
+            latency: Duration::from_secs_f64(latency(at)),
+        });
+        Backlog::new(writes.collect())
+    }
+
+    #[test]
+    fn an_overloaded_queue_gains_its_overload_each_second() {
+        for (seconds, overload) in [(4, 0.1), (30, 0.03), (4, 9.0)] {
+            for warm_up in [0.0, 10.0] {
+                let found = backlog(seconds, |at| 0.02 + overload * (warm_up + at));
+                assert!(found.grows && (found.growth - overload).abs() < 1e-6, "{found:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn long_and_random_latencies_are_steady() {
+        let mut random = generator(1);
+        for _ in 0..100 {
+            assert!(!backlog(4, |_| random.random_range(2.0..8.0)).grows);
+        }
+    }
+
+    #[test]
+    fn periodic_rounds_are_steady() {
+        for period in (1..100).map(|tenths| f64::from(tenths) / 10.0) {
+            for offset in (0..10).map(|tenths| period * f64::from(tenths) / 10.0) {
+                assert!(!backlog(4, |at| period - (at + offset) % period).grows, "{period} {offset}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_step_a_hiccup_and_a_filling_cluster_are_steady() {
+        for start in (0..40).map(|tenths| f64::from(tenths) / 10.0) {
+            assert!(!backlog(4, |at| if at < start { 0.02 } else { 1.0 }).grows);
+            assert!(!backlog(4, |at| if at < start { 0.02 } else { (start + 1.0 - at).max(0.02) }).grows);
+        }
+        assert!(!backlog(4, |at| at.min(1.5)).grows);
+    }
+
+    #[test]
+    fn few_writes_have_no_trend() {
+        let writes = (0..40).map(|second| WriteLatency {
+            intended: Time::ZERO + Duration::from_secs(second),
+            latency: Duration::from_secs(second),
+        });
+        assert_eq!(Backlog::new(writes.collect()), Backlog::default());
+    }
+}

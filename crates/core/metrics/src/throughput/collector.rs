@@ -1,0 +1,172 @@
+use std::{ops::Range, time::Duration};
+
+use rumormill_protocol::{Time, Unreported};
+
+use super::{
+    Throughput,
+    backlog::{Backlog, WriteLatency},
+};
+use crate::{
+    collector::{Collector, Details, End, Observation},
+    time::micros,
+    truth::{GroundTruth, Reach, WriteRequest},
+    write_sample::WriteSample,
+};
+
+/// A write is late if its node takes it later than this after the scheduled time.
+const DELAY_MAX: Duration = Duration::from_millis(100);
+
+/// The same for programs, which start a command for each write.
+const COMMAND_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// The maximum number of writes from which the trend of the latency is computed.
+const SAMPLED_MAX: usize = 4_096;
+
+/// If a smaller share of the pairs has arrived, the writes of the measured phase may be stuck behind those of the warm-up.
+const MOSTLY_ARRIVED: f64 = 0.99;
+
+/// Counts offered, late and delivered writes.
+#[derive(Debug, Default)]
+pub(crate) struct ThroughputCollector {
+    late_writes: u64,
+    dropped_writes: u64,
+    /// Covers the finished writes. The ground truth has the open ones.
+    totals: Totals,
+}
+
+/// The sums over writes. Unless a field states otherwise, only those of the measured phase count.
+#[derive(Clone, Debug, Default)]
+struct Totals {
+    writes: u64,
+    awaited_pairs: u64,
+    deliveries: u64,
+    skipped_pairs: u64,
+    last_arrival: Time,
+    /// Deliveries during the measured phase, also of writes of the warm-up.
+    deliveries_in_phase: u64,
+    /// The times until half of the receivers had a write, and until all had it. They include the warm-up.
+    median_latencies: WriteSample<WriteLatency>,
+    last_latencies: WriteSample<WriteLatency>,
+}
+
+impl Collector for ThroughputCollector {
+    /// `None` without writes, or if nodes do not report them.
+    type Block = Option<Throughput>;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        match *observation {
+            Observation::Wrote { request: Some(request), .. } => {
+                self.late_writes += u64::from(is_late(request, at, truth));
+            }
+            Observation::WriteDropped => self.dropped_writes += 1,
+            Observation::WriteFinished(reach) => self.totals.add(reach, &truth.measured),
+            _ => {}
+        }
+    }
+
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Throughput> {
+        let GroundTruth { writes, lives, measured, .. } = end.truth;
+        let offered = writes.count_offered();
+        if offered + self.dropped_writes == 0 || end.capabilities.unreported.contains(&Unreported::Writes) {
+            return None;
+        }
+        let mut totals = self.totals.clone();
+        writes.for_each_since(Time::ZERO, &lives.receivers(), |reach| totals.add(reach, measured));
+        let seconds = (end.at.min(measured.end) - measured.start).as_secs_f64();
+        let awaited = totals.awaited_pairs as f64;
+        let receivers = ratio(awaited, totals.writes as f64);
+        let arrived = totals.deliveries + totals.skipped_pairs;
+        let arrived_share = ratio(arrived as f64, awaited);
+        let backlog = totals.backlog(measured.start, arrived_share < MOSTLY_ARRIVED);
+        let never_taken =
+            writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
+        let has_recovered = arrived == totals.awaited_pairs && writes.pending().next().is_none();
+        let cpu_seconds = end.load.cpu_seconds;
+        Some(Throughput {
+            offered_per_second: ratio(offered as f64, seconds),
+            delivered_per_second: ratio(totals.deliveries_in_phase as f64, receivers * seconds),
+            late_writes: self.late_writes + never_taken,
+            dropped_writes: self.dropped_writes,
+            deliveries: totals.deliveries,
+            skipped_share: ratio(totals.skipped_pairs as f64, awaited),
+            arrived_share,
+            backlog_grows: backlog.grows,
+            backlog_growth: backlog.growth,
+            recovery_us: has_recovered.then(|| micros(totals.last_arrival - measured.end)),
+            deliveries_per_cpu_second: (end.capabilities.real_time && cpu_seconds > 0.0)
+                .then(|| totals.deliveries_in_phase as f64 / cpu_seconds),
+        })
+    }
+}
+
+impl Totals {
+    /// Adds a write of the warm-up or the measured phase.
+    fn add(&mut self, reach: &Reach<'_>, measured: &Range<Time>) {
+        if reach.was_lost_with_writer() {
+            return;
+        }
+        let mut times = Vec::new();
+        let mut awaited = 0;
+        let mut skipped = 0;
+        for pair in reach.awaited() {
+            awaited += 1;
+            let Some(at) = pair.had else { continue };
+            times.push(at);
+            skipped += u64::from(pair.is_skipped);
+            self.deliveries_in_phase += u64::from(!pair.is_skipped && measured.contains(&at));
+        }
+        let last = times.iter().copied().max().unwrap_or_default();
+        if reach.counts() {
+            self.writes += 1;
+            self.awaited_pairs += awaited as u64;
+            self.deliveries += times.len() as u64 - skipped;
+            self.skipped_pairs += skipped;
+            self.last_arrival = self.last_arrival.max(last);
+        }
+        if times.len() > awaited / 2 {
+            let (_, &mut median, _) = times.select_nth_unstable(awaited / 2);
+            add_latency(&mut self.median_latencies, reach, median, measured);
+        }
+        if times.len() == awaited {
+            add_latency(&mut self.last_latencies, reach, last, measured);
+        }
+    }
+
+    /// The first trend that grows, or else that of the median receiver. A single full link delays only the last receivers.
+    fn backlog(&self, start: Time, includes_warm_up: bool) -> Backlog {
+        let mut trends = Vec::new();
+        for since in [start].into_iter().chain(includes_warm_up.then_some(Time::ZERO)) {
+            for sample in [&self.median_latencies, &self.last_latencies] {
+                trends.push(Backlog::new(
+                    sample.values().copied().filter(|write| write.intended >= since).collect(),
+                ));
+            }
+        }
+        trends.iter().copied().find(|trend| trend.grows).unwrap_or(trends[0])
+    }
+}
+
+/// Adds the latency of a write that arrived at this time. Arrivals in the warm-up have no times.
+fn add_latency(sample: &mut WriteSample<WriteLatency>, reach: &Reach<'_>, at: Time, measured: &Range<Time>) {
+    if at >= measured.start {
+        sample.add(reach.number(), WriteLatency { intended: reach.intended, latency: at - reach.intended });
+        sample.limit(SAMPLED_MAX);
+    }
+}
+
+/// Whether a counted write is late if its node takes it at this time. A fault of the node explains any delay.
+fn is_late(request: &WriteRequest, at: Time, truth: &GroundTruth) -> bool {
+    let delay_max = if truth.writes.from_origin { COMMAND_DELAY_MAX } else { DELAY_MAX };
+    let writer = request.writer;
+    truth.writes.counts(request.at)
+        && at - request.at > delay_max
+        && truth.lives.is_throughout(writer)
+        && !truth.faults.disturb(writer, writer, request.at)
+        && !truth.faults.disturb(writer, writer, at)
+}
+
+/// The quotient, or 0 if the divisor is 0.
+fn ratio(dividend: f64, divisor: f64) -> f64 {
+    if divisor > 0.0 { dividend / divisor } else { 0.0 }
+}

@@ -1,0 +1,57 @@
+use rumormill_protocol::{NodeId, Time};
+
+use crate::{Delivery, TransitTimes};
+
+/// The sender of an arrival whose message the backend does not know.
+const UNKNOWN_SENDER: NodeId = NodeId(u32::MAX);
+
+/// A write arrives at a node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Arrival {
+    pub(crate) node: NodeId,
+    pub(crate) at: Time,
+    /// `None` if the backend does not know how it came.
+    pub(crate) delivery: Option<Delivery>,
+}
+
+/// The arrivals of one write. Each takes 16 B, or 32 B if the backend knows its transit times.
+#[derive(Debug, Default)]
+pub(super) struct Arrivals {
+    hops: Vec<Hop>,
+    /// In the order of `hops`. Ends with the last hop that has transit times.
+    transit_times: Vec<TransitTimes>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Hop {
+    at: Time,
+    from: NodeId,
+    to: NodeId,
+}
+
+impl Arrivals {
+    pub(super) fn push(&mut self, Arrival { node, at, delivery }: Arrival) {
+        if let Some(delivery) = delivery.filter(|delivery| delivery.times != TransitTimes::default()) {
+            self.transit_times.resize(self.hops.len(), TransitTimes::default());
+            self.transit_times.push(delivery.times);
+        }
+        self.hops.push(Hop { at, from: delivery.map_or(UNKNOWN_SENDER, |delivery| delivery.from), to: node });
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.hops.len()
+    }
+
+    /// The node and the time of each arrival.
+    pub(super) fn times(&self) -> impl Iterator<Item = (NodeId, Time)> {
+        self.hops.iter().map(|hop| (hop.to, hop.at))
+    }
+
+    /// The first arrival at a node that is not later than `until`.
+    pub(super) fn find(&self, node: NodeId, until: Time) -> Option<Arrival> {
+        let index = self.hops.iter().position(|hop| hop.to == node && hop.at <= until)?;
+        let Hop { at, from, .. } = self.hops[index];
+        let times = self.transit_times.get(index).copied().unwrap_or_default();
+        Some(Arrival { node, at, delivery: (from != UNKNOWN_SENDER).then_some(Delivery { from, times }) })
+    }
+}

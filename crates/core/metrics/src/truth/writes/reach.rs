@@ -1,0 +1,148 @@
+use std::time::Duration;
+
+use rumormill_protocol::{Dot, NodeId, Time, TopicSet};
+
+use super::{Arrival, OpenWrite, WAIT_MAX, Writes};
+use crate::truth::{Receiver, Receivers};
+
+/// The shortest time for which a write stays open. Events of different nodes come only roughly in order.
+const WAIT_MIN: Duration = Duration::from_secs(1);
+
+/// How far a write has spread.
+#[derive(Debug)]
+pub(crate) struct Reach<'a> {
+    pub(crate) dot: Dot,
+    pub(crate) intended: Time,
+    pub(super) write: &'a OpenWrite,
+    pub(super) writes: &'a Writes,
+    /// By receiver index, the time at which the receiver got the write.
+    pub(super) had: &'a [Option<Time>],
+    /// By receiver index, this write if the receiver has reported it, and not only a later one.
+    pub(super) reported: &'a [Option<Dot>],
+    pub(super) receivers: &'a Receivers,
+    /// By receiver index, the topics to which the receiver subscribes.
+    pub(super) topics: &'a [TopicSet],
+    pub(super) topic: u8,
+}
+
+/// A pair of a write and a node that counts for it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AwaitedPair {
+    pub(crate) node: NodeId,
+    /// The time at which the node got the write, or a later write that replaced it.
+    pub(crate) had: Option<Time>,
+    /// Whether a later write to the same key replaced the write on its way, so that its value never arrived.
+    pub(crate) is_skipped: bool,
+}
+
+impl Reach<'_> {
+    /// The number of the request.
+    pub(crate) const fn number(&self) -> u64 {
+        self.write.number
+    }
+
+    /// Whether the write belongs to the measured phase.
+    pub(crate) fn counts(&self) -> bool {
+        self.writes.counts(self.intended)
+    }
+
+    /// The number of arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
+    pub(crate) const fn count_arrivals(&self) -> usize {
+        self.write.arrivals.len()
+    }
+
+    /// The first of these arrivals at a node that is not later than `until`.
+    pub(crate) fn arrival(&self, node: NodeId, until: Time) -> Option<Arrival> {
+        self.write.arrivals.find(node, until)
+    }
+
+    /// The nodes that count for this write. Excludes nodes that went down without it.
+    pub(crate) fn awaited(&self) -> impl Iterator<Item = AwaitedPair> {
+        self.subscribers().filter_map(|(index, receiver)| {
+            let had = self.had[index];
+            let is_awaited = receiver.counts(self.intended) && (had.is_some() || receiver.is_up_at_end());
+            // Some nodes report only the last one of several writes that they apply together. So a missing report proves nothing.
+            let was_replaced = self.write.replaced.zip(had).is_some_and(|(replaced, had)| replaced <= had);
+            let is_skipped = was_replaced && self.reported[index] != Some(self.dot);
+            is_awaited.then_some(AwaitedPair { node: receiver.node, had, is_skipped })
+        })
+    }
+
+    /// The time at which all awaited nodes had the write, which is [`Time::ZERO`] if there are none. `None` if one of them lacks it.
+    pub(crate) fn completed(&self) -> Option<Time> {
+        self.awaited().try_fold(Time::ZERO, |last, pair| Some(last.max(pair.had?)))
+    }
+
+    /// Whether all live nodes have the write, or it cannot spread.
+    pub(super) fn is_settled(&self) -> bool {
+        self.live().all(|had| had.is_some()) || self.cannot_spread()
+    }
+
+    /// Whether the writer went down, and no live node has reported the write.
+    pub(crate) fn cannot_spread(&self) -> bool {
+        !self.receivers.is_throughout(self.dot.writer) && self.is_lost()
+    }
+
+    /// Whether no later event can change the times of the write, or the recorder stops waiting for it.
+    pub(crate) fn is_finished(&self, now: Time) -> bool {
+        let age = now - self.intended;
+        let waits = |(receiver, had): (&Receiver, Option<Time>)| {
+            had.is_none() && receiver.is_up_at_end() && receiver.up.start <= self.intended
+        };
+        if age < WAIT_MIN {
+            false
+        } else if self.writes.unordered {
+            age > WAIT_MAX || !self.others().any(waits)
+        } else {
+            // Stale reads also count at ignored nodes.
+            !self.everyone().any(waits)
+        }
+    }
+
+    /// For each node that is up at the end, the time at which it got the write. Without an ordered log, new
+    /// nodes do not get old writes and are excluded.
+    fn live(&self) -> impl Iterator<Item = Option<Time>> {
+        let live = self.others().filter(|(receiver, _)| receiver.is_up_at_end());
+        live.filter(|(receiver, _)| !self.writes.unordered || receiver.counts(self.intended))
+            .map(|(_, had)| had)
+    }
+
+    /// Whether no live node has the write.
+    fn is_lost(&self) -> bool {
+        self.live().all(|had| had.is_none())
+    }
+
+    /// Whether a live node lacked the write at the end.
+    pub(crate) fn was_lacked(&self) -> bool {
+        if self.writes.inspected { self.write.lacked } else { self.live().any(|had| had.is_none()) }
+    }
+
+    /// Whether the writer went down before another node had the write.
+    pub(crate) fn was_lost_with_writer(&self) -> bool {
+        if self.writes.inspected {
+            !self.receivers.is_throughout(self.dot.writer) && !self.write.held
+        } else {
+            self.cannot_spread()
+        }
+    }
+
+    /// All receivers except the writer, with the time at which each got the write.
+    pub(crate) fn everyone(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
+        let all = self.receivers.all().iter().zip(self.had.iter().copied());
+        all.filter(|(receiver, _)| receiver.node != self.dot.writer)
+    }
+
+    /// The subscribers except the writer, with the time at which each got the write.
+    pub(crate) fn others(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
+        self.subscribers().map(|(index, receiver)| (receiver, self.had[index]))
+    }
+
+    /// The subscribers except the writer and ignored nodes, with their indexes.
+    fn subscribers(&self) -> impl Iterator<Item = (usize, &Receiver)> {
+        self.receivers.all().iter().enumerate().filter(|&(index, receiver)| {
+            self.topics[index].contains(self.topic)
+                && receiver.node != self.dot.writer
+                && !self.writes.ignored.contains(receiver.node)
+        })
+    }
+}

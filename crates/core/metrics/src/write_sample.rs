@@ -1,0 +1,56 @@
+/// Values of a limited number of writes. It has all writes at first, and every second, fourth, ... one when it is thinned.
+///
+/// The number of a write decides whether it belongs to the sample, so the order of the writes does not matter.
+#[derive(Clone, Debug)]
+pub(crate) struct WriteSample<T> {
+    /// The sample has the writes whose numbers are multiples of this.
+    stride: u64,
+    values: Vec<(u64, T)>,
+}
+
+impl<T> Default for WriteSample<T> {
+    fn default() -> Self {
+        Self { stride: 1, values: Vec::new() }
+    }
+}
+
+impl<T> WriteSample<T> {
+    /// Adds the value of the write with this number, if it belongs to the sample.
+    pub(crate) fn add(&mut self, number: u64, value: T) {
+        if number.is_multiple_of(self.stride) {
+            self.values.push((number, value));
+        }
+    }
+
+    pub(crate) const fn len(&self) -> usize {
+        self.values.len()
+    }
+
+    /// Removes every second write until at most `length` remain.
+    pub(crate) fn limit(&mut self, length: usize) {
+        while self.values.len() > length {
+            self.stride *= 2;
+            self.values.retain(|(number, _)| number.is_multiple_of(self.stride));
+            self.values.shrink_to_fit();
+        }
+    }
+
+    pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
+        self.values.iter().map(|(_, value)| value)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_sample_keeps_writes_at_equal_distances() {
+        let mut sample = WriteSample::default();
+        for number in 1..=100 {
+            sample.add(number, number);
+            sample.limit(10);
+        }
+        assert_eq!(sample.values().copied().collect::<Vec<_>>(), [16, 32, 48, 64, 80, 96]);
+    }
+}
