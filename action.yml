@@ -22,7 +22,7 @@ inputs:
     description: Limits of single metrics, one on each line, such as "bandwidth <= +10%"
     default: ""
   options:
-    description: More options of "rumormill gate", such as "--nodes 50 --within 10m"
+    description: More options of "rumormill gate", such as "--nodes 50 --budget 10m"
     default: ""
   comment:
     description: Whether to write the result as a comment on the pull request. The job needs "pull-requests" set to "write"

@@ -68,12 +68,12 @@ compare_10000() {
 }
 
 state() {
-    run run "$directory/scenario.toml" --on sim ${quick:+--set matrix.nodes=[20] --seconds 20}
+    run run "$directory/scenario.toml" --on sim ${quick:+--set matrix.nodes=[20] --duration 20s}
     keep_cells
 }
 
 detection() {
-    run run "$directory/scenario.toml" --on sim ${quick:+--nodes 40 --seconds 65 --repetitions 1}
+    run run "$directory/scenario.toml" --on sim ${quick:+--nodes 40 --duration 65s --repetitions 1}
     keep_cells
 }
 
@@ -83,7 +83,7 @@ epidemics() {
 }
 
 backends() {
-    run compare "$directory/scenario.toml" --backends sim,local --fidelity quic ${quick:+--nodes 40 --seconds 115}
+    run compare "$directory/scenario.toml" --backends sim,local --fidelity quic ${quick:+--nodes 40 --duration 115s}
     keep result.json
 }
 
@@ -93,7 +93,7 @@ gossipsub() {
     while read -r name program options; do
         # shellcheck disable=SC2086
         run compare "$scenarios/blocks.toml" --protocols gossipsub --programs "$program" --on sim $options \
-            --set workload.write_bytes="${name%-*}" ${quick:+--nodes 10 --seconds 10}
+            --set workload.write_bytes="${name%-*}" ${quick:+--nodes 10 --duration 10s}
         directory=$scenarios/$name
         [[ -n $quick ]] || mkdir -p "$directory"
         keep result.json
@@ -110,7 +110,7 @@ END
 chitchat() {
     local scenarios=$directory scenario
     for scenario in idle writes crash; do
-        run compare "$scenarios/$scenario.toml" --protocols chitchat --programs chitchat --on sim ${quick:+--nodes 10 --seconds 10}
+        run compare "$scenarios/$scenario.toml" --protocols chitchat --programs chitchat --on sim ${quick:+--nodes 10 --duration 10s}
         directory=$scenarios/$scenario
         [[ -n $quick ]] || mkdir -p "$directory"
         keep result.json

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Runs 10,000 real nodes on one machine: first `rumormill doctor`, then an idle cluster, a cluster in which 1 % of the nodes
+# Runs 10,000 real nodes on one machine: first `rumormill check`, then an idle cluster, a cluster in which 1 % of the nodes
 # crash, and a cluster that overloads two cores. The last result must be reported as saturated on such a machine.
 #
 # usage: scripts/ten-thousand.sh [N] [OUT]      default: 10000, ten-thousand
 #
 # RUMORMILL names the program. Without it the script builds one. All files go to the directory OUT, and a summary to
-# OUT/summary.txt. Exit code 0 means that the doctor found no problem, the idle cluster and the crash gave valid results, and
+# OUT/summary.txt. Exit code 0 means that the check found no problem, the idle cluster and the crash gave valid results, and
 # the last run finished.
 set -u
 nodes=${1:-10000}
@@ -56,13 +56,13 @@ try() {
     if [ -f "$out/$name/result.json" ]; then metrics "$out/$name/result.json"; fi
 }
 
-"$RUMORMILL" doctor --nodes "$nodes" >"$out/doctor.txt" 2>&1
+"$RUMORMILL" check --nodes "$nodes" >"$out/check.txt" 2>&1
 code=$?
-say "doctor: exit code $code"
-cat "$out/doctor.txt"
+say "check: exit code $code"
+cat "$out/check.txt"
 if [ "$code" != 0 ]; then exit "$code"; fi
 
-try idle 0 --preset idle --seconds 30
-try crash 0 --preset crash --seconds 150
-try saturated "0 3" --preset idle --seconds 20 --set node.protocol_period=100ms --set node.probe_timeout=50ms --force
+try idle 0 --preset idle --duration 30s
+try crash 0 --preset crash --duration 150s
+try saturated "0 3" --preset idle --duration 20s --set node.protocol_period=100ms --set node.probe_timeout=50ms --force
 exit "$good"

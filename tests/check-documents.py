@@ -111,7 +111,8 @@ def few(number: re.Match) -> str:
 
 
 def quick(line: str) -> str:
-    size = "--seconds 6" if "--nodes" in line else "--seconds 6 --nodes 20"
+    line = re.sub(r" --duration \S+", "", line)
+    size = "--duration 6s" if "--nodes" in line else "--duration 6s --nodes 20"
     return re.sub(r"rumormill (run|compare)", rf"\g<0> {size}", line)
 
 

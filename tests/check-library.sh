@@ -46,12 +46,12 @@ crash() {
         --require 'unnoticed <= 0' --require 'false-dead <= 0' >/dev/null
 }
 
-# js-libp2p's gossipsub does not notice crashes, so `library check` tries it.
+# js-libp2p's gossipsub does not notice crashes, so `check --library` tries it.
 gossipsub() {
     if ! timeout 120 npm ci --silent --prefix examples/library/gossipsub-js >&2; then
         skip gossipsub "npm cannot install js-libp2p"
     else
-        timeout 120 "$rumormill" library check "node examples/library/gossipsub-js/gossipsub.js"
+        timeout 120 "$rumormill" check --library "node examples/library/gossipsub-js/gossipsub.js"
     fi
 }
 

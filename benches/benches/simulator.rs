@@ -53,12 +53,13 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
         group.sampling_mode(SamplingMode::Flat).sample_size(10);
         for preset in PRESETS {
             let experiment = experiment(&registry, protocol, preset);
-            let (_, records) = experiment.run(&registry, &mut Silent).expect("the scenario is valid");
+            let (_, records) =
+                experiment.measure_variants(&registry, &mut Silent).expect("the scenario is valid");
             let seconds = records[0].spans.last().map_or(0.0, |last| last.run_seconds);
             let nodes = experiment.scenario.cluster.nodes as f64;
             group.throughput(Throughput::Elements((nodes * seconds) as u64));
             group.bench_function(preset, |bencher| {
-                bencher.iter(|| experiment.run(&registry, &mut Silent).expect("it ran before"));
+                bencher.iter(|| experiment.measure_variants(&registry, &mut Silent).expect("it ran before"));
             });
         }
     }

@@ -11,7 +11,7 @@ use rumormill::{Registry, protocol::*};
 use serde::{Deserialize, Serialize};
 
 fn main() -> ExitCode {
-    rumormill::run(&registry())
+    rumormill::run_command_line(&registry())
 }
 
 /// The usual protocols and `mine`.

@@ -55,7 +55,7 @@ pub fn explain(
 ) -> Result<(Story, VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
-    let (result, _) = experiment.run(registry, &mut Noted { progress, trace: &trace })?;
+    let (result, _) = experiment.measure_variants(registry, &mut Noted { progress, trace: &trace })?;
     let seen = trace.seen(&variant.scenario);
     let metrics = result.variants.into_iter().next().unwrap_or_default();
     let (headline, nodes) = match subject {
@@ -123,7 +123,7 @@ fn differs(
         return Ok(false);
     }
     let experiment = Experiment::new(variant.scenario.clone(), vec![variant.clone()])?;
-    let (again, _) = experiment.run(registry, progress)?;
+    let (again, _) = experiment.measure_variants(registry, progress)?;
     Ok(again.variants.iter().any(|again| again.event_hash != metrics.event_hash))
 }
 

@@ -36,6 +36,10 @@ pub struct GateReport {
     pub verdict: GateVerdict,
     /// The answer with its metrics, as text for a terminal.
     pub text: String,
+    /// The change of each metric that counts.
+    pub growths: Vec<Growth>,
+    /// A sentence for each broken limit or invariant.
+    pub broken: Vec<String>,
     /// The page with all metrics of the old version.
     pub old_page: PathBuf,
     /// The page with all metrics of the new version.
@@ -95,12 +99,12 @@ impl Gate {
                 faults::compare(self, &old, &new, &home, began + within)?;
             findings.broken.extend(worse);
             if tested < all {
-                say(&format!("the time was enough for {tested} of {all} faults: see --within"));
+                say(&format!("the time was enough for {tested} of {all} faults: see --budget"));
             }
             if tested == 0 {
                 findings
                     .obstacle
-                    .get_or_insert_with(|| "No fault was tested. Use more time (--within).".to_owned());
+                    .get_or_insert_with(|| "No fault was tested. Use more time (--budget).".to_owned());
             }
         }
         drop(copies);
@@ -212,6 +216,8 @@ fn finish(
     Ok(GateReport {
         verdict,
         text: versions.text(),
+        growths: growths.clone(),
+        broken: broken.clone(),
         old_page: home.path().join(old.name).join(Index::PAGE),
         new_page: home.path().join(new.name).join(Index::PAGE),
     })
@@ -233,5 +239,5 @@ fn obstacle(found: &[Growth], old: &Version, new: &Version) -> Option<String> {
         || "the runs of one version differ too much.".to_owned(),
         |why| format!("this machine is too busy. {why}"),
     );
-    Some(format!("{why} Use fewer nodes (--nodes), a quieter machine, or more time (--within)."))
+    Some(format!("{why} Use fewer nodes (--nodes), a quieter machine, or more time (--budget)."))
 }

@@ -5,10 +5,10 @@ use std::{path::PathBuf, process::ExitStatus, time::Duration};
 use rumormill_harness::{Error, Interrupted, Registry};
 use rumormill_metrics::{Limit, Metric};
 
-/// The default of `--within` for real programs and nodes.
+/// The default of `--budget` for real programs and nodes.
 const WITHIN: Duration = Duration::from_secs(7 * 60);
 
-/// The default of `--within` in virtual time, and with `--hunt`.
+/// The default of `--budget` in virtual time, and with `--hunt`.
 const SIMULATED_WITHIN: Duration = Duration::from_secs(50);
 const HUNT_WITHIN: Duration = Duration::from_secs(5 * 60);
 

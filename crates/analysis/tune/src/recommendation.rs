@@ -12,7 +12,8 @@ pub struct Recommendation {
     pub text: String,
     /// Whether users of the product can choose settings that keep the limits.
     pub keeps_limits: bool,
-    pub(crate) page: Tradeoff,
+    /// The tested settings with their metrics.
+    pub page: Tradeoff,
     pub(crate) home: NewDirectory,
 }
 

@@ -15,7 +15,10 @@ use rumormill_local::{Capacity, Local};
 use rumormill_scenario::{BackendKind, Crypto, Fidelity, Scenario};
 use rumormill_sim::Sim;
 
-use crate::{options::BackendOptions, terminal::output};
+use crate::{
+    options::BackendOptions,
+    terminal::{log, output},
+};
 use fleet::{FleetOptions, VERSION};
 
 /// Creates the experiment of a scenario in virtual time: an epidemic, or one simulated cluster.
@@ -53,7 +56,9 @@ impl Backends<'_> {
             BackendKind::Sim => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
             BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
                 Capacity { processes: 1, force } => Arc::new(Local { force }),
-                capacity => Arc::new(Processes::new(capacity, VERSION, output::complain, None)),
+                capacity => {
+                    Arc::new(Processes::new(capacity, VERSION, output::complain, log::active_filter()))
+                }
             },
             BackendKind::Fleet => match self.fleet {
                 Some(options) => Arc::new(options.fleet(&scenario.name)?),
@@ -87,7 +92,7 @@ impl Backends<'_> {
 
 /// Returns an error if an option of fleets is given for another backend.
 pub(crate) fn refuse_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
-    match fleet.given().filter(|_| backend != BackendKind::Fleet) {
+    match fleet.first_given().filter(|_| backend != BackendKind::Fleet) {
         Some(option) => {
             Err(Error::BadInput(format!("{option} is an option of the backend fleet: add --on fleet")))
         }

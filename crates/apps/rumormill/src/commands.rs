@@ -1,35 +1,31 @@
 //! The command line: the commands with their arguments. Each command has its own file.
 
-mod across;
 mod agent;
+mod check;
 mod compare;
 mod diff;
-mod doctor;
 mod explain;
 mod gate;
+mod help;
 mod hunt;
 mod keys;
-mod library;
+mod mistakes;
 mod presets;
-mod recipe;
 mod report;
 mod reproduce;
 mod run;
 mod tune;
 mod view;
 
-use std::{ffi::OsString, path::PathBuf};
+use std::ffi::OsString;
 
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
 use rumormill_harness::{Error, Registry};
-use rumormill_metrics::RESULT_SCHEMA;
-use rumormill_scenario::RUMORMILL;
 
 use crate::{
     exit_code::DONE,
-    terminal::{interruption, output},
+    terminal::{interruption, log, output},
 };
-use library::LibraryCommand;
 
 /// The output of --version.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("RUMORMILL_COMMIT"), ")");
@@ -42,19 +38,20 @@ Examples:
   rumormill hunt --protocol consul           the smallest fault that breaks a cluster
   rumormill diff runs/before runs/after      whether a change made anything worse
 
-rumormill COMMAND -h lists the main options of a command, and --help lists all.";
+rumormill COMMAND -h lists the main options of a command, and rumormill help COMMAND lists all.";
 
 const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill compare
   rumormill compare --nodes 10000 --on sim
+  rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --preset crash --nodes 200
   rumormill run --preset writes --print > writes.toml
   rumormill run writes.toml --set node.partners=12
   rumormill run --preset crash --nodes 200 --on fleet --hosts a,b,c
   rumormill hunt --protocol consul --nodes 50
   rumormill diff runs/before runs/after
-  rumormill doctor --nodes 10000
+  rumormill check --nodes 10000
 
 Exit codes:
   0    the result is valid, and diff found no regression
@@ -75,7 +72,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ("Measure", &["run", "compare", "reproduce"]),
     ("Understand", &["hunt", "explain", "view", "report"]),
     ("Improve", &["tune", "diff", "gate"]),
-    ("Look up", &["keys", "doctor", "recipe", "library", "schema", "completions"]),
+    ("Look up", &["keys", "check", "completions"]),
 ];
 
 const TEMPLATE: &str = "\
@@ -87,11 +84,11 @@ const TEMPLATE: &str = "\
 
 /// The commands with their descriptions, by purpose.
 fn groups() -> String {
-    let all = CliCommand::augment_subcommands(clap::Command::new("rumormill"));
+    let parser = CliCommand::augment_subcommands(clap::Command::new("rumormill"));
     let mut text = String::new();
     for (purpose, names) in GROUPS {
         text += &format!("{purpose}:\n");
-        for command in names.iter().filter_map(|name| all.find_subcommand(name)) {
+        for command in names.iter().filter_map(|name| parser.find_subcommand(name)) {
             let about = command.get_about().map(ToString::to_string).unwrap_or_default();
             text += &format!("  {:<12} {about}\n", command.get_name());
         }
@@ -103,10 +100,13 @@ fn groups() -> String {
 
 /// Benchmark and load test for gossip protocols: bandwidth, convergence and detection
 #[derive(Debug, Parser)]
-#[command(name = "rumormill", version = VERSION, help_template = TEMPLATE, before_help = groups(), after_help = EXAMPLES, after_long_help = MORE_EXAMPLES, subcommand_required = true, disable_help_subcommand = true)]
+#[command(name = "rumormill", version = VERSION, help_template = TEMPLATE, before_help = groups(), after_help = EXAMPLES, after_long_help = MORE_EXAMPLES, subcommand_required = true)]
 pub(crate) struct Arguments {
+    /// Logs what happens to standard error, with -vv in more detail. RUST_LOG chooses single modules
+    #[arg(short, long, global = true, action = ArgAction::Count, display_order = 900)]
+    verbose: u8,
     #[command(subcommand)]
-    pub(crate) command: CliCommand,
+    command: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
@@ -121,17 +121,17 @@ pub(crate) enum CliCommand {
     #[command(after_help = diff::EXAMPLES)]
     Diff(diff::DiffArgs),
     /// Measures two versions of a program in turn, and ends with exit code 1 if the new one is worse
-    #[command(after_help = gate::EXAMPLES)]
+    #[command(after_help = gate::EXAMPLES, mut_arg("seed", hide), mut_arg("config", hide))]
     Gate(gate::GateArgs),
     /// Finds the cheapest settings that keep your limits
-    #[command(after_help = tune::EXAMPLES)]
+    #[command(after_help = tune::EXAMPLES, mut_arg("duration", hide))]
     Tune(tune::TuneArgs),
     /// Finds the smallest fault that breaks a cluster
-    #[command(after_help = hunt::EXAMPLES)]
+    #[command(after_help = hunt::EXAMPLES, mut_arg("duration", hide))]
     Hunt(hunt::HuntArgs),
-    /// Checks whether this machine can run a number of real nodes
-    #[command(after_help = doctor::EXAMPLES)]
-    Doctor(doctor::DoctorArgs),
+    /// Checks whether real nodes fit on this machine, or tries your recipe or library
+    #[command(after_help = check::EXAMPLES)]
+    Check(check::CheckArgs),
     /// Shows a cluster in a web page, and simulates it after each click
     #[command(after_help = view::EXAMPLES)]
     View(view::ViewArgs),
@@ -147,20 +147,17 @@ pub(crate) enum CliCommand {
     /// Explains the keys of a scenario
     #[command(after_help = keys::EXAMPLES)]
     Keys(keys::KeysArgs),
-    /// Tries the recipe of a program
-    #[command(subcommand)]
-    Recipe(recipe::RecipeCommand),
-    /// Tries a library that runs as all nodes in virtual time
-    #[command(subcommand)]
-    Library(LibraryCommand),
-    /// Prints the JSON Schema of result.json
-    Schema,
     /// Prints a completion script for a shell
     #[command(after_help = COMPLETIONS_EXAMPLES)]
-    Completions(Completions),
+    Completions(CompletionsArgs),
     /// Runs some of the nodes for a coordinator, which starts this command itself
     #[command(hide = true)]
     Agent(agent::AgentArgs),
+}
+
+/// Hides a shared option whose value the command chooses itself. The command refuses it, and says what to use instead.
+fn hide(option: clap::Arg) -> clap::Arg {
+    option.hide(true)
 }
 
 const COMPLETIONS_EXAMPLES: &str = "\
@@ -170,7 +167,7 @@ Examples:
   rumormill completions fish > ~/.config/fish/completions/rumormill.fish";
 
 #[derive(Debug, Args)]
-pub(crate) struct Completions {
+pub(crate) struct CompletionsArgs {
     /// The shell
     #[arg(value_name = "SHELL")]
     pub(crate) shell: clap_complete::Shell,
@@ -179,145 +176,91 @@ pub(crate) struct Completions {
 impl CliCommand {
     /// The command lines that start libraries as all nodes. A scenario file can have one too, which is shown before it starts.
     fn libraries(&self) -> Vec<String> {
-        let of = |option: &Option<String>, file: &Option<PathBuf>| {
-            option.clone().or_else(|| library::command_in_file(file.as_deref()?)).into_iter().collect()
+        let library = match self {
+            Self::Compare(args) => return args.variants.libraries.clone(),
+            Self::Run(args) => args.library.clone().or_else(|| args.options.source.library()),
+            Self::Hunt(args) => args.library.clone().or_else(|| args.source.library()),
+            Self::Explain(args) => args.library.clone(),
+            Self::View(args) => args.library.clone(),
+            Self::Check(args) => args.library.clone(),
+            _ => None,
         };
-        match self {
-            Self::Run(args) => of(&args.library, &args.options.source.file),
-            Self::Hunt(args) => of(&args.library, &args.source.file),
-            Self::Explain(args) => of(&args.library, &None),
-            Self::View(args) => of(&args.library, &None),
-            Self::Compare(args) => args.variants.libraries.clone(),
-            Self::Library(LibraryCommand::Check(args)) => vec![args.command.clone()],
-            _ => Vec::new(),
-        }
+        library.into_iter().collect()
     }
+}
 
-    /// Carries out the command and returns its exit code.
-    pub(crate) fn run(self, registry: &Registry) -> Result<u8, Error> {
-        let mut registry = registry.clone();
-        registry.extend(rumormill_external::all(&self.libraries(), &interruption::flag()));
-        let registry = &registry;
-        let text = match self {
-            Self::Compare(args) => return compare::run(args, registry),
-            Self::Run(args) => return run::run(args, registry),
-            Self::Diff(args) => return diff::run(&args, registry),
-            Self::Gate(args) => return gate::run(args),
-            Self::Tune(args) => return tune::run(&args, registry),
-            Self::Hunt(args) => return hunt::run(&args, registry),
-            Self::Doctor(args) => return doctor::run(args, registry),
-            Self::View(args) => return view::run(&args, registry),
-            Self::Explain(args) => return explain::run(&args, registry),
-            Self::Report(args) => return report::run(&args, registry),
-            Self::Reproduce(args) => return reproduce::run(&args, registry),
-            Self::Recipe(args) => return recipe::run(&args),
-            Self::Library(LibraryCommand::Check(args)) => return library::check(&args, registry),
-            Self::Agent(args) => return agent::run(&args, registry),
-            Self::Keys(args) => keys::text(&args, registry.protocols())?,
-            Self::Schema => RESULT_SCHEMA.to_owned(),
-            Self::Completions(args) => completions(args.shell, registry),
-        };
-        output::print(&text).map(|()| DONE)
+/// Reads a command line, and passes it to its command. Returns the exit code.
+pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Error> {
+    let Arguments { verbose, command } = match read(line, registry)? {
+        Request::Work(arguments) => *arguments,
+        Request::Text(text) => return output::print(&format!("{}\n", text.trim_end())).map(|()| DONE),
+    };
+    match &command {
+        CliCommand::Agent(agent::AgentArgs { log: Some(filter), .. }) => log::start(filter)?,
+        _ => log::start(&log::filter(verbose))?,
+    }
+    tracing::info!(version = VERSION, arguments = ?&line[1..], "rumormill starts");
+    let mut registry = registry.clone();
+    registry.extend(rumormill_external::all(&command.libraries(), &interruption::flag()));
+    let registry = &registry;
+    match command {
+        CliCommand::Compare(args) => compare::run(args, registry),
+        CliCommand::Run(args) => run::run(args, registry),
+        CliCommand::Diff(args) => diff::run(&args, registry),
+        CliCommand::Gate(args) => gate::run(args),
+        CliCommand::Tune(args) => tune::run(&args, registry),
+        CliCommand::Hunt(args) => hunt::run(&args, registry),
+        CliCommand::Check(args) => check::run(args, registry),
+        CliCommand::View(args) => view::run(&args, registry),
+        CliCommand::Explain(args) => explain::run(&args, registry),
+        CliCommand::Report(args) => report::run(&args, registry),
+        CliCommand::Reproduce(args) => reproduce::run(&args, registry),
+        CliCommand::Agent(args) => agent::run(&args, registry),
+        CliCommand::Keys(args) => output::print(&keys::text(&args, registry.protocols())?).map(|()| DONE),
+        CliCommand::Completions(args) => output::print(&completions(args.shell, registry)).map(|()| DONE),
     }
 }
 
 /// The parsed command line.
 #[derive(Debug)]
-pub(crate) enum Request {
-    Work(Box<CliCommand>),
-    /// The text of --help or --version.
+enum Request {
+    Work(Box<Arguments>),
+    /// The text of the help or of --version.
     Text(String),
 }
 
-impl Arguments {
-    pub(crate) fn read(
-        line: impl IntoIterator<Item = OsString>,
-        registry: &Registry,
-    ) -> Result<Request, Error> {
-        let matches = name_protocols(Self::command(), registry).try_get_matches_from(line);
-        match matches.and_then(|matches| Self::from_arg_matches(&matches)) {
-            Ok(arguments) => Ok(Request::Work(Box::new(arguments.command))),
-            Err(error) => match error.kind() {
-                ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
-                    Ok(Request::Text(error.render().to_string()))
-                }
-                ErrorKind::MissingSubcommand | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-                    Err(Error::BadInput(missing_command()))
-                }
-                _ => Err(Error::BadInput(sentence(&error.render().to_string()))),
-            },
-        }
+/// Parses a command line. Its first word is the name of the program.
+fn read(line: &[OsString], registry: &Registry) -> Result<Request, Error> {
+    let mut parser = help::with_choices(Arguments::command(), registry);
+    let matches = parser.try_get_matches_from_mut(line);
+    match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
+        Ok(arguments) => Ok(Request::Work(Box::new(arguments))),
+        Err(error) => match error.kind() {
+            ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+                Ok(Request::Text(error.render().to_string()))
+            }
+            ErrorKind::MissingSubcommand | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                Ok(Request::Text(parser.render_help().to_string()))
+            }
+            _ => Err(Error::BadInput(mistakes::explain(&error, line, &parser, registry))),
+        },
     }
-}
-
-/// Writes the help of the options that take protocols. It lists those of the registry.
-fn name_protocols(command: clap::Command, registry: &Registry) -> clap::Command {
-    let names: Vec<_> = registry.names().collect();
-    let products = registry.protocols().products().map(|product| product.name);
-    let products: Vec<_> = products.filter(|product| !names.contains(product)).collect();
-    let names = names.join(", ");
-    let of_run =
-        format!("Protocol of the nodes: {names} (also {}) [default: {RUMORMILL}]", products.join(", "));
-    let of_compare = format!("Compares these protocols: {names}");
-    // `mut_subcommand` and `mut_arg` would change the order of commands and arguments.
-    command.mut_subcommands(|command| match command.get_name() {
-        "run" => with_help(command, "protocol", &of_run),
-        "compare" => with_help(command, "protocols", &of_compare),
-        _ => command,
-    })
-}
-
-fn with_help(command: clap::Command, option: &str, help: &str) -> clap::Command {
-    command.mut_args(
-        |argument| if argument.get_id() == option { argument.help(help.to_owned()) } else { argument },
-    )
 }
 
 /// A completion script for a shell.
 fn completions(shell: clap_complete::Shell, registry: &Registry) -> String {
+    let mut parser = help::with_choices(Arguments::command(), registry);
     let mut script = Vec::new();
-    clap_complete::generate(
-        shell,
-        &mut name_protocols(Arguments::command(), registry),
-        "rumormill",
-        &mut script,
-    );
+    clap_complete::generate(shell, &mut parser, "rumormill", &mut script);
     String::from_utf8_lossy(&script).into_owned()
-}
-
-fn missing_command() -> String {
-    let command = Arguments::command();
-    let names: Vec<_> = command.get_subcommands().map(clap::Command::get_name).collect();
-    format!("a command is missing, either {}; rumormill --help shows examples", names.join(" or "))
-}
-
-/// The parser's message without label, usage and the hint about --help. Tips remain.
-fn sentence(message: &str) -> String {
-    let mut problem = Vec::new();
-    let mut tips = Vec::new();
-    for line in message.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        if line.starts_with("Usage:") || line.starts_with("For more information") {
-            break;
-        }
-        match line.strip_prefix("tip: ") {
-            Some(tip) => tips.push(tip),
-            None => problem.push(line.strip_prefix("error: ").unwrap_or(line)),
-        }
-    }
-    let mut sentence = problem.join(" ");
-    for tip in tips {
-        sentence.push_str("; ");
-        sentence.push_str(tip);
-    }
-    sentence
 }
 
 /// The command of a valid command line.
 #[cfg(test)]
 fn parse(line: &str) -> CliCommand {
-    let line = ["rumormill"].into_iter().chain(line.split_whitespace());
-    match Arguments::read(line.map(Into::into), &crate::standard_registry()) {
-        Ok(Request::Work(command)) => *command,
+    let line: Vec<_> = ["rumormill"].into_iter().chain(line.split_whitespace()).map(OsString::from).collect();
+    match read(&line, &crate::standard_registry()) {
+        Ok(Request::Work(arguments)) => arguments.command,
         other => panic!("not a command: {other:?}"),
     }
 }
@@ -343,10 +286,27 @@ mod tests {
     }
 
     #[test]
-    fn parser_messages_become_one_sentence() {
-        let message = "error: unexpected argument '--nodse' found\n\n  tip: a similar argument exists: '--nodes'\n\n\
-                       Usage: rumormill compare --nodes <N>\n\nFor more information, try '--help'.\n";
-        let expected = "unexpected argument '--nodse' found; a similar argument exists: '--nodes'";
-        assert_eq!(sentence(message), expected);
+    fn each_command_has_the_shared_options_that_it_can_use() {
+        let parser = Arguments::command();
+        for (options, commands) in [
+            ("nodes rate topology set preset protocol", "run compare tune hunt gate check view"),
+            ("duration", "run compare gate check view"),
+            ("seed config", "run compare tune hunt check view"),
+            ("json", "run compare tune hunt gate check explain diff keys"),
+            ("print", "run compare tune hunt"),
+            ("jobs", "run compare tune hunt explain reproduce"),
+            ("out", "run compare tune hunt gate reproduce"),
+            ("quiet", "run compare tune hunt gate reproduce explain"),
+            ("require", "run compare hunt gate diff"),
+            ("library", "run compare hunt gate check view explain"),
+            ("budget", "hunt gate"),
+        ] {
+            for name in commands.split(' ') {
+                let command = parser.find_subcommand(name).expect("a command");
+                for option in options.split(' ') {
+                    assert!(mistakes::has_option(command, option), "{name} lacks --{option}");
+                }
+            }
+        }
     }
 }

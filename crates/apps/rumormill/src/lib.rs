@@ -1,6 +1,7 @@
 //! The command line of rumormill, for a registry of protocols.
 //!
-//! To measure your own protocol, fill a [`Registry`] and call [`run`]. `commands` has a file for each command. They
+//! To measure your own protocol, fill a [`Registry`] and call [`run_command_line`]. `commands` has a file for each command, and `options` has the options
+//! that they share. The commands
 //! create experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome. `backends` lists where nodes
 //! can run. All input is checked before anything starts or is written.
 
@@ -13,15 +14,13 @@ mod monitor;
 mod options;
 mod picture;
 mod replay;
+mod results;
 mod server;
 mod sweep;
 mod terminal;
-#[cfg(test)]
-mod testing;
 mod variants;
 mod watch;
 
-use commands::{Arguments, Request};
 use rumormill_protocol::LIBRARY;
 use terminal::output;
 
@@ -44,19 +43,13 @@ pub fn standard_registry() -> Registry {
 }
 
 /// Runs the command line of this process and returns its exit code.
-pub fn run(registry: &Registry) -> ExitCode {
+pub fn run_command_line(registry: &Registry) -> ExitCode {
     if backends::programs::serve_as_init() {
         return ExitCode::SUCCESS;
     }
-    let code = match Arguments::read(std::env::args_os(), registry) {
-        Ok(Request::Work(command)) => command.run(registry),
-        Ok(Request::Text(text)) => {
-            output::print(&(text.trim_end().to_owned() + "\n")).map(|()| exit_code::DONE)
-        }
-        Err(failure) => Err(failure),
-    };
-    ExitCode::from(code.unwrap_or_else(|failure| {
-        output::complain(&failure.to_string());
-        exit_code::after(&failure)
+    let line: Vec<_> = std::env::args_os().collect();
+    ExitCode::from(commands::dispatch(&line, registry).unwrap_or_else(|error| {
+        output::complain(&error.to_string());
+        exit_code::after(&error)
     }))
 }

@@ -8,5 +8,5 @@ use rumormill::standard_registry;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    rumormill::run(&standard_registry())
+    rumormill::run_command_line(&standard_registry())
 }

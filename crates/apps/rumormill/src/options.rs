@@ -15,7 +15,7 @@ use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::files::Existing;
 
 use crate::watch::WatchOption;
-pub(crate) use scenario::{ScenarioOptions, Source, apply_config, apply_file, set};
+pub(crate) use scenario::{ScenarioOptions, Source, apply_file, new_builder, set, set_if_given};
 use values::count_up_to;
 
 const SIM_HEADING: &str = "Options of the backend sim";
@@ -70,6 +70,15 @@ pub(crate) struct JobsOption {
     /// Number of simulations at the same time, one thread each [default: one per core, fewer if memory is short]
     #[arg(short, long, hide_short_help = true, value_name = "N", value_parser = count_up_to(THREADS_MAX))]
     pub(crate) jobs: Option<usize>,
+}
+
+impl JobsOption {
+    /// Limits all simulations of this process.
+    pub(crate) fn apply(&self) {
+        if let Some(jobs) = self.jobs {
+            rumormill_harness::set_jobs(jobs);
+        }
+    }
 }
 
 /// The place of the result, and what the terminal shows.
@@ -132,7 +141,7 @@ pub(crate) struct RunOptions {
 impl RunOptions {
     /// The scenarios of the source with all options applied. `protocols` names the protocols that the user chose.
     pub(crate) fn matrix(&self, protocols: &[String], registry: &Registry) -> Result<Matrix, Error> {
-        let mut builder = scenario::new_builder(registry);
+        let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
         builder.compare(protocols)?;
         for (option, key, value) in [
@@ -142,7 +151,7 @@ impl RunOptions {
             ("--price-per-gb", "price_per_gb", &self.price_per_gb),
             ("--repetitions", "repetitions", &self.repetitions),
         ] {
-            scenario::set_if_given(&mut builder, option, key, value.as_deref())?;
+            set_if_given(&mut builder, option, key, value.as_deref())?;
         }
         self.scenario.apply(&mut builder)?;
         Ok(builder.series()?)
@@ -157,7 +166,7 @@ impl RunOptions {
             return false;
         }
         self.source.preset = Some("compare".to_owned());
-        let nodes = self.scenario.nodes.as_deref().and_then(|nodes| nodes.parse::<usize>().ok());
+        let nodes = self.scenario.nodes.as_deref().and_then(|nodes| values::index::<usize>(nodes).ok());
         if nodes.is_some_and(|nodes| nodes < NODES_FOR_ALL_CRASHES) {
             self.scenario.set_defaults(&["fault.nodes=1"]);
         }
@@ -201,6 +210,11 @@ pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Err
         metrics.push(metric);
     }
     Ok(metrics)
+}
+
+/// Returns an error if the user gave a shared option whose value the command chooses itself.
+pub(crate) fn refuse_option<T>(option: &str, value: Option<T>, advice: &str) -> Result<(), Error> {
+    value.map_or(Ok(()), |_| Err(Error::BadInput(format!("{option} cannot be set, because {advice}"))))
 }
 
 /// Returns an error if the scenario is an epidemic and the command needs a cluster.

@@ -13,18 +13,19 @@ use rumormill_sweep::files::{unusable, write};
 const CONVERTER: &str = "rsvg-convert";
 
 /// Writes an SVG chart to a file whose name ends in `.svg`, `.pdf` or `.png`.
-pub(crate) fn save_chart(file: &Path, picture: &str) -> Result<(), Error> {
-    let ending = file.extension().and_then(|ending| ending.to_str()).unwrap_or_default().to_lowercase();
-    if !["svg", "pdf", "png"].contains(&ending.as_str()) {
+pub(crate) fn save_chart(file: &Path, svg: &str) -> Result<(), Error> {
+    let extension =
+        file.extension().and_then(|extension| extension.to_str()).unwrap_or_default().to_lowercase();
+    if !["svg", "pdf", "png"].contains(&extension.as_str()) {
         let problem = format!("--picture {}: the name must end in .svg, .pdf or .png", file.display());
         return Err(Error::BadInput(problem));
     }
-    let content = if ending == "svg" { picture.as_bytes().to_vec() } else { converted(picture, &ending)? };
+    let content = if extension == "svg" { svg.as_bytes().to_vec() } else { converted(svg, &extension)? };
     write(file, &content).map_err(|error| unusable(&format!("cannot write {}", file.display()), &error))
 }
 
 /// Converts an SVG chart to `pdf` or `png`. A PNG has twice the size, so that it is sharp on slides.
-fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Error> {
+fn converted(svg: &str, format: &str) -> Result<Vec<u8>, Error> {
     let zoom = if format == "png" { "--zoom=2" } else { "--zoom=1" };
     let started = Command::new(CONVERTER)
         .args(["--format", format, zoom])
@@ -39,7 +40,7 @@ fn converted(picture: &str, format: &str) -> Result<Vec<u8>, Error> {
         ))
     })?;
     // The converter reads the whole chart before it writes.
-    let sent = converter.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(picture.as_bytes()));
+    let sent = converter.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(svg.as_bytes()));
     let output = sent.and_then(|()| converter.wait_with_output());
     match output {
         Ok(output) if output.status.success() => Ok(output.stdout),

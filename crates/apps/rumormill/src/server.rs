@@ -47,14 +47,18 @@ pub(crate) struct Server {
 impl Server {
     /// Serves the page together with `routes`. Port 0 means any free port.
     pub(crate) fn open(port: u16, routes: Router) -> Result<Self, Error> {
-        Self::start(port, routes)
-            .map_err(|error| Error::BadInput(format!("cannot use port {port} for the page: {error}")))
+        Self::start(port, routes).map_err(|error| {
+            Error::BadInput(format!(
+                "cannot use port {port} for the page: {error}; choose another one, or 0 for any free port"
+            ))
+        })
     }
 
     fn start(port: u16, routes: Router) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         listener.set_nonblocking(true)?;
         let url = format!("http://{}/", listener.local_addr()?);
+        tracing::info!(url, "serves the page");
         let routes = routes
             .route("/", get(|| file(Path("index.html".to_owned()))))
             .route("/{name}", get(file))
@@ -114,6 +118,7 @@ async fn guard(request: Request, next: Next) -> Response {
     let mut response = if is_from_here(request.headers()) {
         next.run(request).await
     } else {
+        tracing::info!(path = request.uri().path(), "refused a request from another origin");
         (StatusCode::FORBIDDEN, "only this machine and this page have access\n").into_response()
     };
     for (name, value) in

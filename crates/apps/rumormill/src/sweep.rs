@@ -37,12 +37,13 @@ pub(crate) fn measure_and_print(
     {
         return Ok(code);
     }
+    tracing::debug!(jobs = ?plan.jobs, limits = plan.limits.len(), "the input is valid");
     let mut monitor = Monitor::open(options.output.quiet)?;
     let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing())?;
     if let Some(port) = options.watch.watch {
         monitor.live = Some(open_page(&plan, port, registry)?);
     }
-    match rumormill_sweep::run(&plan, &destination, &mut monitor)? {
+    match rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)? {
         Outcome::One(run) => show_one(*run, destination.path(), options, &mut monitor),
         Outcome::Several(summary) => show_several(*summary, destination.path(), options, &mut monitor),
     }

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use anyhow::Context;
 use axum::{Json, Router, http::header, response::Response, routing::get};
 use clap::Args;
 use rumormill_harness::{Error, Experiment, LiveStatus, NEW_LOGS, Phase, Registry};
@@ -153,9 +154,9 @@ impl Live {
 }
 
 impl KeptChanges {
-    fn add(&mut self, line: &str) -> Result<(), String> {
-        self.left = self.left.checked_sub(line.len()).ok_or("it keeps at most 50 MB")?;
-        self.file.write_all(line.as_bytes()).map_err(|error| error.to_string())
+    fn add(&mut self, line: &str) -> anyhow::Result<()> {
+        self.left = self.left.checked_sub(line.len()).context("it keeps at most 50 MB")?;
+        Ok(self.file.write_all(line.as_bytes())?)
     }
 }
 
@@ -165,7 +166,9 @@ impl Shown {
     }
 
     fn routes(&self) -> Router {
-        let [start, run, metrics] = [self, self, self].map(Self::clone);
+        let start = self.clone();
+        let run = self.clone();
+        let metrics = self.clone();
         Router::new()
             .route("/start.json", get(async move || Json(start.lock().start())))
             .route("/runs/{name}", get(async move || run.follow()))
@@ -218,8 +221,8 @@ fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
     let labels = [("scenario", scenario), ("variant", variant)];
     for phase in [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown] {
         let labels = [labels[0], labels[1], ("phase", phase.name())];
-        let is = f64::from(u8::from(snapshot.phase == phase));
-        exposition.gauge("rumormill_phase", "1 for the current phase, 0 for others.", &labels, is);
+        let is_current = f64::from(u8::from(snapshot.phase == phase));
+        exposition.gauge("rumormill_phase", "1 for the current phase, 0 for others.", &labels, is_current);
     }
     for (name, help, value) in [
         (

@@ -38,7 +38,7 @@ pub fn simulate(text: &str, registry: &Registry, page: &mut dyn Page) -> Result<
     let watch = Watch::new(registry);
     experiment.variants.iter_mut().for_each(|variant| watch.follow(variant));
     let mut viewer = Viewer { watch, page };
-    let ran = experiment.run(registry, &mut viewer);
+    let ran = experiment.measure_variants(registry, &mut viewer);
     let (result, records) = ran.map_err(|failure| failure.to_string())?;
     if viewer.interrupted() {
         return Err("the page has closed".to_owned());
@@ -186,7 +186,7 @@ mod tests {
         let watched = watched.expect("a valid scenario").result;
         let scenario = outline::scenario(SCENARIO, &registry).expect("a valid scenario");
         let experiment = rumormill_sim::simulated(scenario, &registry).expect("a valid experiment");
-        let (alone, _) = experiment.run(&registry, &mut Silent).expect("it runs");
+        let (alone, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
         assert_eq!(watched.variants[0].event_hash, alone.variants[0].event_hash);
     }
 }

@@ -1,4 +1,4 @@
-//! Checks whether this machine can run a cluster of real nodes. Used by `doctor` and before each run.
+//! Checks whether this machine can run a cluster of real nodes. Used by `check` and before each run.
 
 use humantime::format_duration;
 use rumormill_harness::{

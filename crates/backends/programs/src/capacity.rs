@@ -36,7 +36,7 @@ pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Error>
     Err(Error::BadInput(format!(
         "{}, which takes {} file descriptors ({DESCRIPTORS_PER_NODE} per program and {SPARE_DESCRIPTORS} more), but a process \
          may open {}: at most {} programs fit; raise the limit of this shell with sudo prlimit --pid $$ \
-         --nofile={needed}:{needed}, and see rumormill doctor --program for memory and cores",
+         --nofile={needed}:{needed}, and see rumormill check --program for memory and cores",
         how_many(scenario),
         units::count(needed),
         units::count(limit),

@@ -80,7 +80,7 @@ pub fn measure(
             if cluster.now() >= end {
                 let log = cluster.log_end(NodeId(started - 1));
                 return Err(ClusterError::Programs(format!(
-                    "{nodes} nodes did not form a cluster within {} s; try rumormill recipe check. The last lines of a log:\n{log}",
+                    "{nodes} nodes did not form a cluster within {} s; try rumormill check RECIPE. The last lines of a log:\n{log}",
                     BOOT_MAX.as_secs()
                 )));
             }

@@ -36,7 +36,7 @@ pub use factory::{NodeFactory, how_many};
 pub use failure::Error;
 pub use machine::{
     LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
-    interface_counters, room_for,
+    interface_counters, room_for, set_jobs,
 };
 #[cfg(unix)]
 pub use machine::{Lock, raise_descriptor_limit};

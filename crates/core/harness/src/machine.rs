@@ -23,4 +23,4 @@ pub use lock::Lock;
 pub use proc::interface_counters;
 pub use pulse::Pulse;
 pub use resources::Resources;
-pub use room::{MEMORY_SHARE, SPARE_DESCRIPTORS, cores, room_for};
+pub use room::{MEMORY_SHARE, SPARE_DESCRIPTORS, cores, room_for, set_jobs};

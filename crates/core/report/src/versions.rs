@@ -96,7 +96,7 @@ impl Versions<'_> {
         open.extend(labels(self.growths, VersionAnswer::NotMeasured));
         if !open.is_empty() {
             return format!(
-                "No regression was found. These runs cannot tell about {}. More time (`--within`) or a quieter machine helps.",
+                "No regression was found. These runs cannot tell about {}. More time (`--budget`) or a quieter machine helps.",
                 list(&open)
             );
         }

@@ -35,7 +35,7 @@ pub struct DeclaredProtocol {
     /// Named sets of published values.
     pub presets: &'static [Preset],
     /// The products that use it.
-    pub(crate) products: &'static [Product],
+    pub products: &'static [Product],
     /// The product, if the scenario names one instead of the protocol.
     pub product: Option<&'static Product>,
     /// The code that the nodes run. With a library, `[node]` can have any other keys too, and the nodes get them as text.

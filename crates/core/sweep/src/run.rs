@@ -2,6 +2,7 @@
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult};
+use tracing::info;
 
 use crate::{
     Destination, Plan, SweepProgress, SweepSummary,
@@ -37,45 +38,39 @@ pub struct OneRun {
 ///
 /// # Errors
 /// If there is nothing to show. Later failures are a part of the outcome, so that measured metrics are not lost.
-pub fn run(
+pub fn measure_and_save(
     plan: &Plan<'_>,
     destination: &Destination,
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
     let runs = plan.runs();
-    let outcome = match runs.len() {
-        1 => one(plan, destination, progress).map(Box::new).map(Outcome::One),
-        _ => summary::measure(plan, &runs, destination, progress).map(Box::new).map(Outcome::Several),
-    };
-    progress.clear();
-    outcome
-}
-
-fn one(
-    plan: &Plan<'_>,
-    destination: &Destination,
-    progress: &mut dyn SweepProgress,
-) -> Result<OneRun, Error> {
     let home = &destination.home;
+    info!(cells = plan.cells.len(), runs = runs.len(), directory = %home.path().display(), "the sweep begins");
+    if runs.len() > 1 {
+        let summary = summary::collect(plan, &runs, destination, progress);
+        progress.clear();
+        return Ok(Outcome::Several(Box::new(summary?)));
+    }
     if destination.existing == Existing::Resume {
         let directory = resume::latest(plan, home)?;
         if let Some(result) = resume::finished(plan, &directory, "")? {
             let broken_limits = plan.broken_limits(&result);
             let saved = Ok(Saved { directory, files: Ok(()) });
-            return Ok(OneRun { result, records: Vec::new(), saved, broken_limits });
+            return Ok(Outcome::One(Box::new(OneRun { result, records: Vec::new(), saved, broken_limits })));
         }
     }
     let mut measured = None;
     let task = Task { number: 0, directory: "", experiment: plan.first().clone() };
-    task::measure_all(plan, &[task], home, progress, |_, result, records, _| {
+    let ended = task::schedule(plan, &[task], home, progress, |_, result, records, _| {
         measured = Some((result, records));
         Ok(())
-    })?;
+    });
     progress.clear();
+    ended?;
     // An early interruption leaves no measured variant.
     let (mut result, records) = measured.unwrap_or_else(|| plan.first().result(plan.registry, Vec::new()));
     plan.commit.clone_into(&mut result.environment.commit);
     let saved = save::save(home, &plan.file, &result, &records);
     let broken_limits = plan.broken_limits(&result);
-    Ok(OneRun { result, records, saved, broken_limits })
+    Ok(Outcome::One(Box::new(OneRun { result, records, saved, broken_limits })))
 }

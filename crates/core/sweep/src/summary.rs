@@ -45,7 +45,7 @@ struct Collected<'a> {
 }
 
 /// Measures all runs that did not finish earlier, and writes their files and a summary.
-pub(crate) fn measure(
+pub(crate) fn collect(
     plan: &Plan<'_>,
     runs: &[Run<'_>],
     destination: &Destination,
@@ -85,7 +85,7 @@ pub(crate) fn measure(
     }
     let mut finished = 0;
     let ended =
-        task::measure_all(plan, &waiting, &directory, progress, |task, mut result, records, progress| {
+        task::schedule(plan, &waiting, &directory, progress, |task, mut result, records, progress| {
             plan.commit.clone_into(&mut result.environment.commit);
             let own = directory.within(task.directory)?;
             save::save(&own, &task.experiment.scenario_toml(), &result, &records)?.files?;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use humantime::format_duration;
 use rumormill_harness::{Error, Experiment, room_for};
 use rumormill_metrics::{Record, RunResult};
+use tracing::{debug, info};
 
 use crate::{
     SweepProgress,
@@ -32,7 +33,7 @@ impl<'a> Task<'a> {
 
 /// Measures these runs, several variants at the same time if possible. Their directories are below `home`. Calls `finish` for each
 /// result.
-pub(crate) fn measure_all(
+pub(crate) fn schedule(
     plan: &Plan<'_>,
     tasks: &[Task<'_>],
     home: &RunDirectory,
@@ -44,28 +45,19 @@ pub(crate) fn measure_all(
     }
     let jobs = jobs(plan, tasks);
     let single: Option<Vec<_>> = tasks.iter().map(|task| task.experiment.on_one_thread()).collect();
-    let Some(single) = single.filter(|_| jobs > 1) else {
-        return measure_in_turn(plan, tasks, home, progress, finish);
-    };
-    parallel::measure(&single, jobs, plan.registry, progress, |finished, progress| {
-        let task = &tasks[finished.experiment];
-        let is_finished = finished.result.is_finished();
-        finish(task, finished.result, finished.records, progress)?;
-        if is_finished && tasks.len() > 1 {
-            progress.say(&format!("finished {}{}", task.directory, in_words(finished.left)));
-        }
-        Ok(())
-    })
-}
-
-/// Measures one run after the other.
-fn measure_in_turn(
-    plan: &Plan<'_>,
-    tasks: &[Task<'_>],
-    home: &RunDirectory,
-    progress: &mut dyn SweepProgress,
-    mut finish: impl FnMut(&Task<'_>, RunResult, Vec<Record>, &mut dyn SweepProgress) -> Result<(), Error>,
-) -> Result<(), Error> {
+    if let Some(single) = single.filter(|_| jobs > 1) {
+        info!(runs = tasks.len(), jobs, "simulating variants at the same time");
+        return parallel::measure(&single, jobs, plan.registry, progress, |finished, progress| {
+            let task = &tasks[finished.experiment];
+            let is_finished = finished.result.is_finished();
+            finish(task, finished.result, finished.records, progress)?;
+            if is_finished && tasks.len() > 1 {
+                progress.say(&format!("finished {}{}", task.directory, in_words(finished.left)));
+            }
+            Ok(())
+        });
+    }
+    info!(runs = tasks.len(), "measuring one variant after the other");
     let begun = Instant::now();
     let all: f64 = tasks.iter().map(|task| task.experiment.weight()).sum();
     let mut done = 0.0;
@@ -81,9 +73,10 @@ fn measure_in_turn(
         done += task.experiment.weight();
         let mut experiment = task.experiment.clone();
         progress.begin_run(&mut experiment, &home.path().join(task.directory));
-        let ran = experiment.run(plan.registry, progress);
-        progress.end_run(ran.is_ok())?;
-        let (result, records) = ran?;
+        debug!(run = task.number + 1, seed = experiment.scenario.run.seed, "the run begins");
+        let outcome = experiment.measure_variants(plan.registry, progress);
+        progress.end_run(outcome.is_ok())?;
+        let (result, records) = outcome?;
         finish(task, result, records, progress)?;
     }
     Ok(())
@@ -102,6 +95,7 @@ fn jobs(plan: &Plan<'_>, tasks: &[Task<'_>]) -> usize {
         memory_bytes = memory_bytes.max(variant.backend.memory_needed(variant));
     }
     let jobs = variants.len().min(room_for(memory_bytes));
+    debug!(memory_bytes, threads_alone, jobs, "estimated how many simulations fit");
     // A few large variants are faster one after the other, each with all cores.
     if jobs < threads_alone { 1 } else { jobs }
 }

@@ -73,6 +73,6 @@ fn measure(
     for (number, run) in runs.iter().enumerate() {
         tasks.push(Task::new(number, run)?);
     }
-    task::measure_all(plan, &tasks, home.unwrap_or(&scratch), progress, finish)?;
+    task::schedule(plan, &tasks, home.unwrap_or(&scratch), progress, finish)?;
     progress.check_interruption()
 }

@@ -6,20 +6,23 @@ use std::{
     time::Duration,
 };
 
-use clap::{ArgAction, Args, ValueEnum, value_parser};
+use clap::{ArgAction, Args, ValueEnum};
 use rumormill_fleet::{Fleet, Launcher, OnLoss, Pods};
 use rumormill_harness::Error;
 
-use crate::terminal::output;
+use crate::{
+    options::values,
+    terminal::{log, output},
+};
 
 /// Name, version and commit of this program. Agents must have the same.
 pub(crate) const VERSION: &str =
     concat!("rumormill ", env!("CARGO_PKG_VERSION"), " of commit ", env!("RUMORMILL_COMMIT"));
 
-const OF_FLEET: &str = "Options of the backend fleet";
+const FLEET_HEADING: &str = "Options of the backend fleet";
 
 /// The maximum number of agents in a run.
-const AGENTS_MAX: u16 = 1_024;
+const AGENTS_MAX: usize = 1_024;
 
 /// Limit for the size of a file with host names.
 const HOSTS_BYTES_MAX: u64 = 1 << 20;
@@ -48,46 +51,46 @@ pub(crate) enum OnLost {
 #[derive(Debug, Default, Args)]
 pub(crate) struct FleetOptions {
     /// Program that starts the agents [default: ssh]
-    #[arg(long, value_name = "ENGINE", help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, value_name = "ENGINE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) engine: Option<Engine>,
     /// Hosts of the agents: a,b,c, or @FILE with one host per line
-    #[arg(long, value_name = "HOSTS", help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, value_name = "HOSTS", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) hosts: Option<String>,
     /// Number of agents [default: one per host]
-    #[arg(long, value_name = "A", help_heading = OF_FLEET, hide_short_help = true, value_parser = value_parser!(u16).range(1..=AGENTS_MAX as i64))]
-    pub(crate) agents: Option<u16>,
+    #[arg(long, value_name = "A", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::count_up_to(AGENTS_MAX))]
+    pub(crate) agents: Option<usize>,
     /// Action when an agent is lost: end the run, or go-on without its nodes [default: end]
-    #[arg(long, value_name = "WHAT", help_heading = OF_FLEET, hide_short_help = true, hide_possible_values = true)]
+    #[arg(long, value_name = "WHAT", help_heading = FLEET_HEADING, hide_short_help = true, hide_possible_values = true)]
     pub(crate) on_lost_agent: Option<OnLost>,
     /// Longest wait for the agents, such as 5m [default: 1m]
-    #[arg(long, value_name = "TIME", help_heading = OF_FLEET, hide_short_help = true, value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::time)]
     pub(crate) wait: Option<Duration>,
     /// Path of rumormill on the agents' hosts [default: rumormill]
-    #[arg(long, value_name = "PATH", help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, value_name = "PATH", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) agent_program: Option<String>,
     /// Configuration file for ssh
-    #[arg(long, value_name = "FILE", help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, value_name = "FILE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) ssh_config: Option<PathBuf>,
     /// Additional option for srun; may be repeated
-    #[arg(long, value_name = "OPTION", help_heading = OF_FLEET, hide_short_help = true, action = ArgAction::Append, allow_hyphen_values = true)]
+    #[arg(long, value_name = "OPTION", help_heading = FLEET_HEADING, hide_short_help = true, action = ArgAction::Append, allow_hyphen_values = true)]
     pub(crate) srun: Vec<String>,
     /// Container image of the pods [default: rumormill:VERSION]
-    #[arg(long, value_name = "IMAGE", help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, value_name = "IMAGE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) image: Option<String>,
     /// CPU cores per pod [default: 2]
-    #[arg(long, value_name = "CORES", help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, value_name = "CORES", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) pod_cpu: Option<String>,
     /// Memory per pod [default: 2Gi]
-    #[arg(long, value_name = "MEMORY", help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, value_name = "MEMORY", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) pod_memory: Option<String>,
     /// Prints the commands that start the agents, and runs nothing
-    #[arg(long, help_heading = OF_FLEET, hide_short_help = true)]
+    #[arg(long, help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) dry_run: bool,
 }
 
 impl FleetOptions {
     /// The first given option that only affects fleets.
-    pub(crate) const fn given(&self) -> Option<&'static str> {
+    pub(crate) const fn first_given(&self) -> Option<&'static str> {
         match self {
             Self { engine: Some(_), .. } => Some("--engine"),
             Self { hosts: Some(_), .. } => Some("--hosts"),
@@ -107,7 +110,7 @@ impl FleetOptions {
 
     /// Returns an error if an option belongs to another engine.
     fn refuse_stray(&self, engine: Engine) -> Result<(), Error> {
-        for (given, option, of, name) in [
+        for (given, option, owner, name) in [
             (self.hosts.is_some(), "--hosts", Engine::Ssh, "ssh"),
             (self.ssh_config.is_some(), "--ssh-config", Engine::Ssh, "ssh"),
             (!self.srun.is_empty(), "--srun", Engine::Slurm, "slurm"),
@@ -115,8 +118,8 @@ impl FleetOptions {
             (self.pod_cpu.is_some(), "--pod-cpu", Engine::Kubernetes, "kubernetes"),
             (self.pod_memory.is_some(), "--pod-memory", Engine::Kubernetes, "kubernetes"),
         ] {
-            if given && of != engine {
-                return Err(bad(format!("{option} is an option of --engine {name}")));
+            if given && owner != engine {
+                return Err(bad_input(format!("{option} is an option of --engine {name}")));
             }
         }
         Ok(())
@@ -151,24 +154,25 @@ impl FleetOptions {
             wait,
             version: VERSION,
             log: output::complain,
-            log_filter: None,
+            log_filter: log::active_filter(),
         })
     }
 
     fn agents(&self) -> Result<usize, Error> {
-        let agents = self.agents.map(usize::from);
-        agents.ok_or_else(|| bad("--agents is missing: give the number of agents".into()))
+        self.agents.ok_or_else(|| bad_input("--agents is missing: give the number of agents".into()))
     }
 
     fn ssh_hosts(&self) -> Result<Vec<String>, Error> {
         let hosts = self.hosts.as_deref().map(hosts).transpose()?.unwrap_or_default();
         if hosts.is_empty() {
-            return Err(bad("--hosts is missing, which --engine ssh needs".into()));
+            return Err(bad_input("--hosts is missing, which --engine ssh needs: add --hosts a,b,c".into()));
         }
-        match self.agents.map(usize::from).filter(|agents| *agents != hosts.len()) {
+        match self.agents.filter(|agents| *agents != hosts.len()) {
             Some(agents) => {
-                let of = hosts.len();
-                Err(bad(format!("--agents is {agents}, but --engine ssh starts one on each of {of} hosts")))
+                let count = hosts.len();
+                Err(bad_input(format!(
+                    "--agents is {agents}, but --engine ssh starts one on each of {count} hosts"
+                )))
             }
             None => Ok(hosts),
         }
@@ -186,17 +190,20 @@ fn label(name: &str) -> String {
 fn hosts(text: &str) -> Result<Vec<String>, Error> {
     let list = match text.strip_prefix('@') {
         Some(file) => {
-            read(Path::new(file)).map_err(|why| bad(format!("--hosts: cannot read {file}: {why}")))?
+            read(Path::new(file)).map_err(|why| bad_input(format!("--hosts: cannot read {file}: {why}")))?
         }
         None => text.replace(',', "\n"),
     };
     let lines = list.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let hosts: Vec<String> = lines.map(str::to_owned).collect();
     match hosts.iter().find(|host| host.starts_with('-') || host.contains(char::is_whitespace)) {
-        Some(host) => Err(bad(format!("--hosts names {}, which is not a host name", host.escape_debug()))),
-        None if hosts.len() > usize::from(AGENTS_MAX) => {
-            Err(bad(format!("--hosts names {} hosts, but at most {AGENTS_MAX} are allowed", hosts.len())))
+        Some(host) => {
+            Err(bad_input(format!("--hosts names {}, which is not a host name", host.escape_debug())))
         }
+        None if hosts.len() > AGENTS_MAX => Err(bad_input(format!(
+            "--hosts names {} hosts, but at most {AGENTS_MAX} are allowed",
+            hosts.len()
+        ))),
         None => Ok(hosts),
     }
 }
@@ -208,7 +215,7 @@ fn read(file: &Path) -> io::Result<String> {
     fs::read_to_string(file)
 }
 
-const fn bad(problem: String) -> Error {
+const fn bad_input(problem: String) -> Error {
     Error::BadInput(problem)
 }
 
@@ -230,14 +237,14 @@ mod tests {
 
     #[test]
     fn ssh_starts_one_agent_on_each_host() {
-        let asked = |agents, hosts: &str| FleetOptions {
+        let ssh_options = |agents, hosts: &str| FleetOptions {
             engine: Some(Engine::Ssh),
             hosts: Some(hosts.to_owned()),
             agents,
             ..FleetOptions::default()
         };
-        assert_eq!(asked(None, "a,b").fleet("x").map(|fleet| fleet.launcher.agents()), Ok(2));
-        assert!(asked(Some(3), "a,b").fleet("x").is_err());
+        assert_eq!(ssh_options(None, "a,b").fleet("x").map(|fleet| fleet.launcher.agents()), Ok(2));
+        assert!(ssh_options(Some(3), "a,b").fleet("x").is_err());
         assert!(FleetOptions::default().fleet("x").is_err(), "which hosts?");
         assert_eq!(label("Crash under_loss!"), "crash-under-loss");
     }

@@ -17,17 +17,17 @@ pub(crate) fn variant(_: &Scenario) -> Result<Variant, Error> {
     Err(refusal())
 }
 
-pub(crate) fn check(_: &str) -> Result<(), Error> {
+pub(crate) fn check(_: &str, _: bool) -> Result<(), Error> {
     Err(refusal())
 }
 
-pub(crate) fn examine(_: &str, _: Option<&str>, _: bool) -> Result<(), Error> {
+pub(crate) fn examine(_: &str, _: Option<u64>, _: bool) -> Result<(), Error> {
     Err(refusal())
 }
 
 /// The programs with a built-in recipe.
-pub(crate) const fn built_in() -> [&'static str; 0] {
-    []
+pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
+    std::iter::empty()
 }
 
 pub(crate) fn set_options(options: &mut RunOptions) {

@@ -12,14 +12,17 @@ use rumormill_fleet::{AgentOptions, LocalHosting};
 use rumormill_harness::{Error, Registry};
 use rumormill_sweep::files::failed;
 
-use crate::{backends::fleet::VERSION, exit_code::DONE};
+use crate::{backends::fleet::VERSION, exit_code::DONE, options::values};
 
 /// Arguments of `agent`.
 #[derive(Debug, Args)]
 pub(crate) struct AgentArgs {
     /// Offset of this host's clock, for tests
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = values::time)]
     pub(crate) clock_ahead: Duration,
+    /// Filter of the log, in the form of RUST_LOG. The coordinator passes its own
+    #[arg(long, value_name = "FILTER")]
+    pub(crate) log: Option<String>,
 }
 
 /// Runs a share of the nodes until the run ends, and returns the exit code.

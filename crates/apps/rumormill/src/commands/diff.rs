@@ -1,5 +1,7 @@
 //! The command `diff`: compares two results.
 
+mod across;
+
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -8,19 +10,14 @@ use rumormill_metrics::{
     Compared, ComparedCell, CountedRuns, Limit, Metric, MetricValue, RunResult, VariantResult, diff,
     statistics::{Interval, median},
 };
-use rumormill_protocol::{Unit, printable};
-use rumormill_report::Index;
+use rumormill_protocol::{Unit, parse_share, printable};
 use rumormill_scenario::{Protocols, differences};
-use rumormill_sweep::files::{
-    index,
-    result::{self, RESULT},
-};
 use serde_json::json;
 
-use super::across;
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN, NOT_COMPARABLE, NOT_VALID},
     options::{limits, metrics},
+    results::read_cells,
     terminal::output,
 };
 
@@ -71,7 +68,7 @@ pub(crate) struct DiffArgs {
     /// Counts only these metrics and those of --require, such as bandwidth,detection
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
-    /// Prints the comparison as JSON
+    /// Prints only the result, as JSON
     #[arg(long)]
     pub(crate) json: bool,
     /// Prints the comparison as Markdown, for a comment on a pull request
@@ -85,7 +82,6 @@ pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     let limits = limits(&args.require, true)?;
     let only = metrics("--only", &args.only)?;
     let DiffOutput { sides, compared, defaults } = compare(args, min_effect, registry)?;
-    let [old, new] = &sides;
     let found = match compared {
         Compared::NotValid(reasons) => {
             refuse(args, "not_valid", &reasons, &list("Not valid", &reasons))?;
@@ -93,7 +89,8 @@ pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
         }
         Compared::NotComparable(reasons) => {
             let mut text = list("Not comparable", &reasons) + ADVICE;
-            if let ([old], [new]) = (&old[..], &new[..])
+            if let [old] = sides.old.as_slice()
+                && let [new] = sides.new.as_slice()
                 && other_differences(&old.runs[0], &new.runs[0], registry.protocols()).is_empty()
             {
                 text += ADVICE_FOR_SETTINGS;
@@ -135,10 +132,15 @@ pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     Ok(if is_worse { LIMIT_BROKEN } else { DONE })
 }
 
+/// The cells of the old and of the new result.
+struct Sides {
+    old: Vec<ComparedCell>,
+    new: Vec<ComparedCell>,
+}
+
 /// Two sides with their differences.
 struct DiffOutput {
-    /// The old and the new cells.
-    sides: [Vec<ComparedCell>; 2],
+    sides: Sides,
     compared: Compared,
     /// The defaults in which the programs of both sides differ.
     defaults: Vec<String>,
@@ -150,12 +152,12 @@ fn compare(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Res
     if let Some(settings) = &args.across {
         let sides = across::sides(&old, settings)
             .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
-        let compared = rumormill_metrics::across(&sides[0], &sides[1], min_effect);
+        let compared = rumormill_metrics::across(&sides.old, &sides.new, min_effect);
         return Ok(DiffOutput { sides, compared, defaults: Vec::new() });
     }
-    let new = read("NEW", args.new.as_deref().expect("one of both is asked for"))?;
+    let new = read("NEW", args.new.as_deref().expect("the parser requires NEW or --across"))?;
     let (compared, defaults) = results(&old, &new, min_effect, registry.protocols());
-    Ok(DiffOutput { sides: [old, new], compared, defaults })
+    Ok(DiffOutput { sides: Sides { old, new }, compared, defaults })
 }
 
 /// Prints the reasons why there is no comparison.
@@ -177,7 +179,7 @@ fn print_json(
         "broken_limits": broken_limits,
         "different_defaults": defaults,
     });
-    output::print(&format!("{all:#}\n"))
+    output::print_json(&all)
 }
 
 /// Explains the regressions of metrics that count although the user set no limit for them.
@@ -185,7 +187,8 @@ fn without_limit(counted: &[CountedRuns], found: &rumormill_metrics::Diff) -> Ve
     let mut worse = Vec::new();
     for metric in counted.iter().filter_map(CountedRuns::without_limit) {
         for row in found.regressions().filter(|row| row.metric == *metric) {
-            let [old, new] = [row.old, row.new].map(|value| metric.unit.show(value));
+            let old = metric.unit.show(row.old);
+            let new = metric.unit.show(row.new);
             worse.push(format!("{}: {} became worse, from {old} to {new}.", row.variant, metric.label));
         }
     }
@@ -193,15 +196,11 @@ fn without_limit(counted: &[CountedRuns], found: &rumormill_metrics::Diff) -> Ve
 }
 
 /// Explains for each variant of each cell how it breaks a limit.
-fn broken(
-    limit: &Limit,
-    found: &rumormill_metrics::Diff,
-    [olds, news]: &[Vec<ComparedCell>; 2],
-) -> Vec<String> {
+fn broken(limit: &Limit, found: &rumormill_metrics::Diff, sides: &Sides) -> Vec<String> {
     let metric = limit.metric();
     let mut broken = Vec::new();
-    for cell in news {
-        let before = olds.iter().find(|old| old.name == cell.name);
+    for cell in &sides.new {
+        let before = sides.old.iter().find(|old| old.name == cell.name);
         for VariantResult { name, .. } in cell.runs.iter().take(1).flat_map(|run| &run.variants) {
             let place = if cell.name.is_empty() { name.clone() } else { format!("{}, {name}", cell.name) };
             let mut rows = found.rows.iter().filter(|row| row.cell == cell.name && row.variant == *name);
@@ -211,8 +210,8 @@ fn broken(
                 (Some((new, row.new_is_bound)), Some(row.old))
             } else {
                 // Only the main metrics have rows. A limit applies to all metrics, as it does in `run`.
-                let old = before.and_then(|old| middle(old, name, metric)).map(|(value, _)| value);
-                (middle(cell, name, metric), old)
+                let old = before.and_then(|old| typical_value(old, name, metric)).map(|(value, _)| value);
+                (typical_value(cell, name, metric), old)
             };
             broken.extend(limit.broken_by_value(&place, new, old));
         }
@@ -222,13 +221,13 @@ fn broken(
 
 /// The median of a metric over the repetitions of a cell, or the mean for counts. Also returns whether it is a
 /// lower bound. `None` if a repetition lacks the metric.
-fn middle(cell: &ComparedCell, variant: &str, metric: &Metric) -> Option<(f64, bool)> {
+fn typical_value(cell: &ComparedCell, variant: &str, metric: &Metric) -> Option<(f64, bool)> {
     let variants = cell.variants(variant);
     let values: Vec<MetricValue> =
         variants.iter().map(|variant| metric.get(variant)).collect::<Option<_>>()?;
     let all: Vec<f64> = values.iter().map(|measured| measured.value).collect();
     let middle = if metric.unit == Unit::Count { Interval::from_values(&all)?.mean } else { median(&all)? };
-    Some((middle, values.iter().any(|one| one.is_bound && one.value <= middle)))
+    Some((middle, values.iter().any(|measured| measured.is_bound && measured.value <= middle)))
 }
 
 /// Compares two results of the same experiment. Also returns the defaults in which their programs differ.
@@ -242,9 +241,9 @@ fn results(
     if matches!(compared, Compared::NotValid(_)) {
         return (compared, Vec::new());
     }
-    let (unlike, defaults) = scenarios(old, new, protocols);
+    let (mismatches, defaults) = scenarios(old, new, protocols);
     let mut reasons = if let Compared::NotComparable(lines) = &compared { lines.clone() } else { Vec::new() };
-    reasons.extend(unlike);
+    reasons.extend(mismatches);
     if reasons.is_empty() {
         return (compared, defaults);
     }
@@ -253,8 +252,8 @@ fn results(
 }
 
 fn share(text: &str) -> Result<f64, Error> {
-    text.parse().ok().filter(|share| (0.0..=10.0).contains(share)).ok_or_else(|| {
-        let problem = format!("--min-effect {text}: give a share from 0 to 10, such as 0.05");
+    parse_share(text).ok().filter(|share| (0.0..=10.0).contains(share)).ok_or_else(|| {
+        let problem = format!("--min-effect {text}: give a share from 0 to 10, such as 0.05 or 5%");
         Error::BadInput(problem)
     })
 }
@@ -274,27 +273,29 @@ fn scenarios(
     new: &[ComparedCell],
     protocols: &Protocols,
 ) -> (Vec<String>, Vec<String>) {
-    let mut unlike = Vec::new();
+    let mut mismatches = Vec::new();
     let mut defaults = Vec::new();
     for cell in old {
         let other = new.iter().find(|other| other.name == cell.name).and_then(|other| other.runs.first());
-        let (Some(old), Some(new)) = (cell.runs.first(), other) else { continue };
-        let (Some(one), Some(two)) = (&old.scenario_toml, &new.scenario_toml) else { continue };
+        let Some((old, new)) = cell.runs.first().zip(other) else { continue };
+        let Some(old_text) = &old.scenario_toml else { continue };
+        let Some(new_text) = &new.scenario_toml else { continue };
         let name = if cell.name.is_empty() { String::new() } else { format!("{}: ", cell.name) };
-        let found = differences(one, two, false, ["in OLD", "in NEW"], protocols);
+        let found = differences(old_text, new_text, false, ["in OLD", "in NEW"], protocols);
         let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
         for difference in found {
             let is_of_defaults = changed.is_some_and(|(old, new)| difference.is_of_defaults([old, new]));
-            let lines = if is_of_defaults { &mut defaults } else { &mut unlike };
+            let lines = if is_of_defaults { &mut defaults } else { &mut mismatches };
             lines.push(format!("{name}{}", difference.text));
         }
     }
-    (unlike, defaults)
+    (mismatches, defaults)
 }
 
 /// The differences between two scenarios, besides the settings of the nodes.
 pub(super) fn other_differences(old: &RunResult, new: &RunResult, protocols: &Protocols) -> Vec<String> {
-    let [old, new] = [old, new].map(|run| run.scenario_toml.as_deref().unwrap_or_default());
+    let old = old.scenario_toml.as_deref().unwrap_or_default();
+    let new = new.scenario_toml.as_deref().unwrap_or_default();
     let mut found = differences(old, new, false, ["before", "after"], protocols);
     found.retain(|difference| !difference.is_of_settings());
     found.into_iter().map(|difference| difference.text).collect()
@@ -302,33 +303,5 @@ pub(super) fn other_differences(old: &RunResult, new: &RunResult, protocols: &Pr
 
 /// Reads one side of the comparison.
 fn read(side: &str, path: &Path) -> Result<Vec<ComparedCell>, Error> {
-    cells(path).map_err(|problem| Error::BadInput(format!("{side} {}: {problem}", path.display())))
-}
-
-/// Reads the cells of a result from a file or from the directory of a run or matrix.
-pub(super) fn cells(path: &Path) -> Result<Vec<ComparedCell>, String> {
-    if path.is_dir() && !path.join(RESULT).exists() {
-        let Some(index) = index::read(path)? else {
-            return Err(format!("holds no {RESULT}, nor the {} of a matrix", Index::NAME));
-        };
-        let mut cells: Vec<ComparedCell> = Vec::new();
-        for run in index.runs {
-            let file = path.join(&run.directory).join(RESULT);
-            // An interrupted matrix has no files for unfinished runs.
-            if !file.exists() {
-                continue;
-            }
-            let result = result::read(&file)?;
-            match cells.iter_mut().find(|cell| cell.name == run.cell) {
-                Some(cell) => cell.runs.push(result),
-                None => cells.push(ComparedCell { name: run.cell, runs: vec![result] }),
-            }
-        }
-        if cells.is_empty() {
-            return Err("holds no finished run".to_owned());
-        }
-        return Ok(cells);
-    }
-    let file = if path.is_dir() { path.join(RESULT) } else { path.to_owned() };
-    Ok(vec![ComparedCell { name: String::new(), runs: vec![result::read(&file)?] }])
+    read_cells(path).map_err(|problem| Error::BadInput(format!("{side} {}: {problem}", path.display())))
 }

@@ -19,13 +19,15 @@ use rumormill_sweep::{
         result::{self, RESULT},
     },
 };
+use serde::Serialize;
 use serde_json::json;
 
 use crate::{
     exit_code::DONE,
     monitor::Monitor,
+    options::{JobsOption, values},
     picture::save_chart,
-    replay,
+    replay, results,
     terminal::{interruption, output},
 };
 
@@ -46,13 +48,13 @@ pub(crate) struct ExplainArgs {
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
     /// Explains what happened to this node
-    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["write", "at"])]
+    #[arg(long, value_name = "NUMBER", value_parser = values::node, conflicts_with_all = ["write", "at"])]
     pub(crate) node: Option<u32>,
     /// Explains the way of this write, counted from 1
-    #[arg(long, value_name = "NUMBER", conflicts_with = "at")]
+    #[arg(long, value_name = "NUMBER", value_parser = values::index::<u64>, conflicts_with = "at")]
     pub(crate) write: Option<u64>,
     /// Explains what went wrong at this time of the measured phase, such as 45s
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = values::time)]
     pub(crate) at: Option<Duration>,
     /// Command that starts the library again, if the nodes of this run were a library
     #[arg(long, value_name = "COMMAND")]
@@ -60,50 +62,53 @@ pub(crate) struct ExplainArgs {
     /// Also draws the story as a message diagram in this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
     pub(crate) picture: Option<PathBuf>,
-    /// Prints JSON
+    /// Prints only the result, as JSON
     #[arg(long)]
     pub(crate) json: bool,
+    /// Shows no progress
+    #[arg(short, long, hide_short_help = true)]
+    pub(crate) quiet: bool,
+    #[command(flatten)]
+    pub(crate) parallel: JobsOption,
 }
 
+/// Explains a result, and returns the exit code.
 pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> {
-    let directory = run_in(&args.directory);
-    let path = directory.join(RESULT);
-    let result = result::read(&path).map_err(|problem| {
-        Error::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
-    })?;
+    args.parallel.apply();
+    let directory = run_in(results::directory(&args.directory, "explain")?);
+    let result = results::read_run(&directory)?;
     let Some((variant, subject)) = choose(args, &result) else {
         let problem = "nothing went wrong in this run: choose a node with --node, or a write with --write";
         return Err(Error::BadInput(problem.to_owned()));
     };
     if !result.backend.has_virtual_time() {
-        return believed(&directory, variant, &subject);
+        return print_beliefs(&directory, variant, &subject, args.json).map(|()| DONE);
     }
     let scenario = replay::scenario(&directory, &result, variant, registry)?;
     let experiment = rumormill_sim::simulated(scenario, registry)?;
-    let mut monitor = Monitor::open(args.json || !io::stderr().is_terminal())?;
-    let (story, again) = explain(&experiment.variants[0], &subject, TESTS_MAX, registry, &mut monitor)?;
+    let mut monitor = Monitor::open(args.quiet || args.json || !io::stderr().is_terminal())?;
+    let (story, repeated) = explain(&experiment.variants[0], &subject, TESTS_MAX, registry, &mut monitor)?;
     monitor.clear();
     interruption::check()?;
-    if again.event_hash != variant.event_hash {
-        let who = if variant.lacks(Unreported::Hashes) { "the library" } else { "this version of rumormill" };
-        output::complain(&format!("{who} runs differently this time, so the story can differ too"));
+    if repeated.event_hash != variant.event_hash {
+        let culprit =
+            if variant.lacks(Unreported::Hashes) { "the library" } else { "this version of rumormill" };
+        output::complain(&format!("{culprit} runs differently this time, so the story can differ too"));
     }
     if let Some(file) = &args.picture {
         save_chart(file, &chart(&story))?;
     }
-    let text = match args.json {
-        true => format!("{:#}\n", json!(story)),
-        false => {
-            let at = story.steps.first().map_or(0, |step| step.at_us.max(0) / 1_000_000);
-            let node = match &subject {
-                Subject::Anomaly(anomaly) => anomaly.node,
-                Subject::Node(node) => node.0,
-                Subject::Write(_) => story.steps.first().map_or(0, |step| step.node),
-            };
-            format!("{story}See it: rumormill view {} --at {at}s --node {node}\n", directory.display())
-        }
+    if args.json {
+        return output::print_json(&json!(story)).map(|()| DONE);
+    }
+    let at = story.steps.first().map_or(0, |step| step.at_us.max(0) / 1_000_000);
+    let node = match &subject {
+        Subject::Anomaly(anomaly) => anomaly.node,
+        Subject::Node(node) => node.0,
+        Subject::Write(_) => story.steps.first().map_or(0, |step| step.node),
     };
-    output::print(&text).map(|()| DONE)
+    let view = format!("rumormill view {} --at {at}s --node {node}", directory.display());
+    output::print(&format!("{story}See it: {view}\n")).map(|()| DONE)
 }
 
 /// The directory of the run to explain. Among several runs, it is the first one in which something went wrong.
@@ -131,8 +136,10 @@ fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
 
 /// The variant and the part of it that the user wants to understand. Without a choice, this is the worst anomaly.
 fn choose<'a>(args: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantResult, Subject)> {
-    let anomalies =
-        || result.variants.iter().flat_map(|variant| variant.anomalies.iter().map(move |one| (variant, one)));
+    let anomalies = result
+        .variants
+        .iter()
+        .flat_map(|variant| variant.anomalies.iter().map(move |anomaly| (variant, anomaly)));
     let fits = |anomaly: &Anomaly| match (args.node, args.write) {
         (Some(node), _) => anomaly.is_bad() && (anomaly.node == node || anomaly.first == node),
         (_, Some(write)) => anomaly.write == Some(write),
@@ -141,8 +148,9 @@ fn choose<'a>(args: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantR
     let distance = |anomaly: &Anomaly| {
         args.at.map_or(0, |at| anomaly.at_us.abs_diff(i64::try_from(at.as_micros()).unwrap_or(i64::MAX)))
     };
-    let best =
-        anomalies().filter(|(_, anomaly)| fits(anomaly)).min_by_key(|(_, one)| (distance(one), one.kind));
+    let best = anomalies
+        .filter(|(_, anomaly)| fits(anomaly))
+        .min_by_key(|(_, anomaly)| (distance(anomaly), anomaly.kind));
     let first = result.variants.first()?;
     match (best, args.node, args.write) {
         (Some((variant, anomaly)), ..) => Some((variant, Subject::Anomaly(anomaly.clone()))),
@@ -152,8 +160,34 @@ fn choose<'a>(args: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantR
     }
 }
 
+/// A row of `events.csv`: a node changed the status of a member.
+#[derive(Serialize)]
+struct Belief<'a> {
+    seconds: f64,
+    node: u32,
+    status: &'a str,
+}
+
+impl<'a> Belief<'a> {
+    /// Parses a row, if it belongs to this variant and is about this member.
+    fn parse(row: &'a str, variant: &str, member: u32) -> Option<Self> {
+        let mut fields = row.strip_prefix(variant)?.strip_prefix(',')?.split(',');
+        let belief = Self {
+            seconds: fields.next()?.parse().ok()?,
+            node: fields.next()?.parse().ok()?,
+            status: fields.next()?,
+        };
+        (fields.next()?.parse() == Ok(member)).then_some(belief)
+    }
+}
+
 /// Prints what real nodes believed about a node. Nobody knows their messages.
-fn believed(directory: &Path, variant: &VariantResult, subject: &Subject) -> Result<u8, Error> {
+fn print_beliefs(
+    directory: &Path,
+    variant: &VariantResult,
+    subject: &Subject,
+    json: bool,
+) -> Result<(), Error> {
     const LINES_MAX: usize = 18;
     let (headline, about) = match subject {
         Subject::Anomaly(anomaly) => (anomaly.to_string(), anomaly.node),
@@ -164,20 +198,17 @@ fn believed(directory: &Path, variant: &VariantResult, subject: &Subject) -> Res
         }
     };
     let events = read_text(&directory.join("events.csv")).map_err(Error::BadInput)?;
+    let beliefs: Vec<_> =
+        events.lines().skip(1).filter_map(|row| Belief::parse(row, &variant.name, about)).collect();
+    if json {
+        return output::print_json(&json!({"headline": headline, "node": about, "beliefs": beliefs}));
+    }
     let mut text = format!("{headline}. The nodes believed:\n\n");
-    let mut lines = 0;
-    for line in events.lines().skip(1) {
-        let fields: Vec<&str> = line.split(',').collect();
-        let [name, seconds, node, believes, other] = fields[..] else { continue };
-        if name == variant.name && other == about.to_string() {
-            lines += 1;
-            if lines <= LINES_MAX {
-                text += &format!("{seconds:>12} s  n{node} considers n{about} {believes}\n");
-            }
-        }
+    for Belief { seconds, node, status } in beliefs.iter().take(LINES_MAX) {
+        text += &format!("{seconds:>12.6} s  n{node} considers n{about} {status}\n");
     }
-    if lines > LINES_MAX {
-        text += &format!("{:>12}  {} later changes are in events.csv\n", "…", lines - LINES_MAX);
+    if beliefs.len() > LINES_MAX {
+        text += &format!("{:>12}  {} later changes are in events.csv\n", "…", beliefs.len() - LINES_MAX);
     }
-    output::print(&text).map(|()| DONE)
+    output::print(&text)
 }

@@ -3,12 +3,14 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use rumormill_gate::{Gate, GateVerdict};
+use rumormill_gate::{Gate, GateReport, GateVerdict};
 use rumormill_harness::Error;
+use rumormill_metrics::VersionAnswer;
+use serde_json::{Value, json};
 
 use crate::{
     exit_code::{DONE, FAILED, LIMIT_BROKEN, NOT_VALID},
-    options::{limits, metrics},
+    options::{OutputOptions, ScenarioOptions, limits, metrics, refuse_option, values},
     standard_registry,
     terminal::{interruption, output},
 };
@@ -60,15 +62,11 @@ pub(crate) struct GateArgs {
     /// Built-in scenario, such as crash or writes
     #[arg(long, value_name = "NAME", default_value = "versions")]
     preset: String,
-    /// Number of nodes (cluster.nodes)
-    #[arg(long, value_name = "N")]
-    nodes: Option<String>,
+    #[command(flatten)]
+    changes: ScenarioOptions,
     /// Backend of the nodes, if the versions are executables: local or sim
-    #[arg(long, value_name = "BACKEND")]
+    #[arg(long, alias = "backend", value_name = "BACKEND")]
     on: Option<String>,
-    /// Sets any key of the scenario, such as network.loss=0.01; may be repeated
-    #[arg(long, value_name = "KEY=VALUE")]
-    set: Vec<String>,
     /// Sets the limit of one metric, such as 'bandwidth <= +10%'. The other metrics still count; may be repeated
     #[arg(long, value_name = "LIMIT")]
     require: Vec<String>,
@@ -76,18 +74,21 @@ pub(crate) struct GateArgs {
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     only: Vec<String>,
     /// Also tests both versions with many faults of one node, as the command hunt does. Needs --on sim
-    #[arg(long)]
+    #[arg(long, conflicts_with = "duration")]
     hunt: bool,
     /// Stops after this time, even if some metrics are not decided [default: 7m, 50s with --on sim, and 5m with --hunt]
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
-    within: Option<Duration>,
-    /// Directory for the results [default: runs/TIME-gate]
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
+    #[arg(long, alias = "within", value_name = "TIME", value_parser = values::time)]
+    budget: Option<Duration>,
+    #[command(flatten)]
+    output: OutputOptions,
 }
 
 /// Measures both versions, prints the comparison, and returns the exit code.
-pub(crate) fn run(args: GateArgs) -> Result<u8, Error> {
+pub(crate) fn run(mut args: GateArgs) -> Result<u8, Error> {
+    refuse_option("--seed", args.changes.seed.as_ref(), "gate chooses the seed of each run: leave it out")?;
+    let advice = "both versions have their own settings: change single ones with --set";
+    refuse_option("--config", args.changes.config.as_ref(), advice)?;
+    let OutputOptions { out, json, quiet } = args.output;
     let gate = Gate {
         limits: limits(&args.require, true)?,
         only: metrics("--only", &args.only)?,
@@ -98,12 +99,12 @@ pub(crate) fn run(args: GateArgs) -> Result<u8, Error> {
         protocol: args.protocol,
         scenario: args.scenario,
         preset: args.preset,
-        nodes: args.nodes,
+        nodes: args.changes.nodes.take(),
         on: args.on,
-        set: args.set,
+        set: args.changes.settings(),
         hunt: args.hunt,
-        within: args.within,
-        out: args.out,
+        within: args.budget,
+        out,
         built_in: standard_registry(),
         has_failed: |status| status.code() == Some(FAILED.into()),
         interrupted: interruption::flag(),
@@ -113,11 +114,21 @@ pub(crate) fn run(args: GateArgs) -> Result<u8, Error> {
         return Ok(DONE);
     }
     let protocol = gate.choose_protocol(&programs)?;
-    output::print(&headline(&gate, protocol.as_deref()))?;
-    interruption::watch(false)?;
-    let report = gate.run(&programs, protocol.as_deref(), &mut output::complain)?;
-    let pages = format!("{} and {}", report.old_page.display(), report.new_page.display());
-    output::print(&format!("{}\nAll metrics: {pages}\n", report.text))?;
+    if !json {
+        output::print(&headline(&gate, protocol.as_deref()))?;
+    }
+    interruption::watch(quiet)?;
+    let report = gate.run(&programs, protocol.as_deref(), &mut |sentence| {
+        if !quiet {
+            output::complain(sentence);
+        }
+    })?;
+    if json {
+        output::print_json(&to_json(&report))?;
+    } else {
+        let pages = format!("{} and {}", report.old_page.display(), report.new_page.display());
+        output::print(&format!("{}\nAll metrics: {pages}\n", report.text))?;
+    }
     Ok(match report.verdict {
         GateVerdict::NoRegression => DONE,
         GateVerdict::Worse => LIMIT_BROKEN,
@@ -125,13 +136,41 @@ pub(crate) fn run(args: GateArgs) -> Result<u8, Error> {
     })
 }
 
+/// The output of --json. `verdict` and `broken_limits` mean the same as in `diff`.
+fn to_json(report: &GateReport) -> Value {
+    let mut rows = Vec::new();
+    for growth in &report.growths {
+        rows.push(json!({
+            "metric": growth.metric.name,
+            "old": growth.values[0].map(|old| old.value),
+            "new": growth.values[1].map(|new| new.value),
+            "growth": growth.growth,
+            "allowed_growth": growth.limit,
+            "is_decided": growth.answer != VersionAnswer::Open,
+            "is_worse": growth.answer == VersionAnswer::Worse,
+        }));
+    }
+    json!({
+        "verdict": match report.verdict {
+            GateVerdict::NoRegression => "no_regression",
+            GateVerdict::Worse => "regression",
+            GateVerdict::NotMeasured => "not_measured",
+        },
+        "metrics": rows,
+        "broken_limits": report.broken,
+        "summary": report.text,
+        "old_report": report.old_page.to_string_lossy(),
+        "new_report": report.new_page.to_string_lossy(),
+    })
+}
+
 /// The first line of the output: what is measured.
-fn headline(args: &Gate, protocol: Option<&str>) -> String {
+fn headline(gate: &Gate, protocol: Option<&str>) -> String {
     let protocol = protocol.map_or_else(String::new, |name| format!("the protocol {name} of "));
-    match (&args.programs[..], &args.base) {
+    match (&gate.programs[..], &gate.base) {
         ([old, new], _) => format!("Compares {protocol}{} and {}.\n\n", old.display(), new.display()),
         (programs, base) => {
-            let library = args.library.clone().unwrap_or_default();
+            let library = gate.library.clone().unwrap_or_default();
             let program = programs.first().map_or(library, |program| program.display().to_string());
             let base = base.as_deref().unwrap_or_default();
             format!("Compares {protocol}{program} in {base} and in the working tree.\n\n")

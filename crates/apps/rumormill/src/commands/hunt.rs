@@ -1,10 +1,10 @@
 //! The command `hunt`: finds the smallest fault that breaks a cluster.
 
-use std::{path::PathBuf, time::Duration};
+use std::{mem::discriminant, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
-use rumormill_hunt::{Find, Hunt, Invariant, News, kinds};
+use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, News, kinds};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{LIBRARY, Product, text::paragraph};
 use rumormill_report::worst;
@@ -14,11 +14,15 @@ use rumormill_sweep::{
     files::{NewDirectory, save},
 };
 use rumormill_tune::tunes_suspicions;
+use serde_json::{Value, json};
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
     monitor::Monitor,
-    options::{Source, apply_config, apply_file, limits, refuse_epidemic, set},
+    options::{
+        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, limits, new_builder,
+        refuse_epidemic, refuse_option, set_if_given, values,
+    },
     terminal::{interruption, output},
 };
 
@@ -27,10 +31,10 @@ const SMALLEST: &str = "smallest";
 
 /// Without --budget, a search takes at most this long. Large clusters and libraries need seconds for each run.
 const BUDGET: Duration = Duration::from_secs(60);
-const BUDGET_OF_SLOW: Duration = Duration::from_secs(180);
+const LONG_BUDGET: Duration = Duration::from_secs(180);
 
 /// The largest cluster for the short budget.
-const LARGE: usize = 100;
+const SHORT_BUDGET_NODES_MAX: usize = 100;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -41,66 +45,64 @@ Examples:
 
 The command simulates hundreds of clusters, and tries short faults of one node first. It leaves out all that the cluster does not need to
 break, and repeats the rest with 20 new seeds. If the scenario has faults, the command tests these first, and makes them smaller.
+Without --nodes, it finds the smallest cluster that breaks.
 Exit codes: 0 nothing found, 1 a fault breaks the cluster, 2 bad input, 3 interrupted.";
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
     #[command(flatten)]
     pub(crate) source: Source,
-    /// Protocol, or product that uses it [default: rumormill]
+    /// Protocol of the nodes, or a product that uses it [default: rumormill]
     #[arg(long, value_name = "NAME")]
     protocol: Option<String>,
     /// Command that starts your library as all nodes, such as "python3 gossip.py"
     #[arg(long, value_name = "COMMAND", conflicts_with = "protocol")]
     pub(crate) library: Option<String>,
-    /// Number of nodes [default: the smallest cluster that breaks]
-    #[arg(long, value_name = "N")]
-    nodes: Option<usize>,
-    /// Gossip settings of a product: its configuration file, its command line, or its environment variables
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// Kinds of faults to try [default: partition, pause, restart, block, leave, loss, slow, join_storm and crash]
+    #[command(flatten)]
+    scenario: ScenarioOptions,
+    /// Kinds of faults to try [default: all]
     #[arg(long, value_name = "KIND,...", value_delimiter = ',')]
     faults: Vec<String>,
     /// Searches for this long, also after the first find [default: until all short faults were tried, and at most 1m, or 3m with a library or more than 100 nodes]
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = values::time)]
     budget: Option<Duration>,
-    /// Tests only these invariants: messages, crashes, agreement, shards, writes, values or false-deaths [default: all that the protocol makes]
+    /// Tests only these invariants [default: all that apply to the protocol]
     #[arg(long, alias = "promises", value_name = "NAME,...", value_delimiter = ',')]
     invariants: Vec<String>,
     /// Adds an invariant, such as 'convergence-99-max <= 4s'. Its metric counts only writes between nodes that no fault hits; may be repeated
     #[arg(long, value_name = "LIMIT")]
     require: Vec<String>,
-    /// Sets any key of the scenario, such as node.suspicion_mult=6; may be repeated
-    #[arg(long, value_name = "KEY=VALUE")]
-    set: Vec<String>,
-    /// Seed of the random numbers
-    #[arg(long, value_name = "S")]
-    seed: Option<String>,
-    /// Directory for the smallest scenario and its result [default: runs/TIME-hunt]
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
-    /// Shows no progress
-    #[arg(long)]
-    quiet: bool,
+    #[command(flatten)]
+    parallel: JobsOption,
+    #[command(flatten)]
+    output: OutputOptions,
+    #[command(flatten)]
+    preview: PrintOption,
 }
 
+/// Searches, prints the smallest find, and returns the exit code.
 pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
-    let mut monitor = Monitor::open(args.quiet)?;
-    let (conditions, nodes) = builder(args, registry)?;
+    let conditions = conditions(args, registry)?;
     refuse_epidemic(&conditions.clone().finish()?, "hunt")?;
-    let is_slow = nodes > Some(LARGE) || registry.libraries().next().is_some();
+    if args.preview.print {
+        // Defaults are left out, because the search chooses the keys that the user did not set.
+        return output::print(&conditions.to_toml()).map(|()| DONE);
+    }
+    args.parallel.apply();
+    let mut monitor = Monitor::open(args.output.quiet)?;
+    let nodes = conditions.nodes();
+    let is_slow = nodes > Some(SHORT_BUDGET_NODES_MAX) || registry.libraries().next().is_some();
     let hunt = Hunt {
         registry,
         conditions,
         nodes,
-        kinds: chosen(&args.faults)?,
+        kinds: fault_kinds(&args.faults)?,
         invariants: invariants(args)?,
-        budget: args.budget.unwrap_or(if is_slow { BUDGET_OF_SLOW } else { BUDGET }),
+        budget: args.budget.unwrap_or(if is_slow { LONG_BUDGET } else { BUDGET }),
         goes_on: args.budget.is_some(),
         interrupted: monitor.interruption(),
     };
-    let answer = NewDirectory::claim(args.out.as_deref(), "hunt")?;
+    let directory = NewDirectory::claim(args.output.out.as_deref(), "hunt")?;
     let report = hunt.run(&mut |news| match news {
         News::Progress(share, elapsed) => monitor.share(share, None, elapsed),
         News::Found(sentence) => monitor.say(sentence),
@@ -108,45 +110,107 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     monitor.clear();
     // A search that tested nothing fails, but the interruption is the reason.
     let report = report.map_err(|failure| interruption::check().err().unwrap_or(failure))?;
-    let Some((smallest, others)) = report.finds.split_first() else {
+    if report.finds.is_empty() {
         interruption::check()?;
-        return output::print(&report.to_string()).map(|()| DONE);
-    };
-    output::print(&report.to_string())?;
-    answer.builder.write(&format!("{SMALLEST}.toml"), smallest.file.as_bytes())?;
-    for (number, find) in others.iter().enumerate() {
-        answer.builder.write(&format!("other-{}.toml", number + 1), find.file.as_bytes())?;
     }
-    let path = answer.path().join(SMALLEST);
+    if !args.output.json {
+        output::print(&report.to_string())?;
+    }
+    let Some(smallest) = report.finds.first() else {
+        if args.output.json {
+            output::print_json(&to_json(&report, "nothing_found", &directory))?;
+        }
+        return Ok(DONE);
+    };
+    for (index, find) in report.finds.iter().enumerate() {
+        directory.builder.write(&file_name(index), find.file.as_bytes())?;
+    }
+    let kept = keep(smallest, &directory, registry, &mut monitor);
+    // The scenarios stay, even if the run of the smallest one fails.
+    directory.finish()?;
+    let result = kept?;
+    if args.output.json {
+        let verdict = if result.is_some() { "found" } else { "interrupted" };
+        output::print_json(&to_json(&report, verdict, &directory))?;
+    } else {
+        output::print(&next_steps(args, smallest, result.as_ref(), &directory))?;
+    }
+    Ok(if result.is_some() { LIMIT_BROKEN } else { NOT_VALID })
+}
+
+/// The name of the scenario file of a find. The smallest find has the index 0.
+fn file_name(index: usize) -> String {
+    if index == 0 { format!("{SMALLEST}.toml") } else { format!("other-{index}.toml") }
+}
+
+/// Tells what happened in the kept run, and names the commands that repeat, explain and fix the find. `result` is `None` after an interruption.
+fn next_steps(
+    args: &HuntArgs,
+    smallest: &Find,
+    result: Option<&RunResult>,
+    directory: &NewDirectory,
+) -> String {
+    let path = directory.path().join(SMALLEST);
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
-    let mut commands = format!("\nRepeat: rumormill run {path}.toml{library}\n");
-    let kept = keep(smallest, &answer, registry, &mut monitor);
-    // The scenarios stay, even if the run of the smallest one fails.
-    answer.finish()?;
-    let Some(result) = kept? else {
-        output::print(&format!("\nInterrupted, so a smaller fault can exist.\n{commands}"))?;
-        return Ok(NOT_VALID);
+    let repeat = format!("\nRepeat: rumormill run {path}.toml{library}\n");
+    let Some(result) = result else {
+        return format!("\nInterrupted, so a smaller fault can exist.\n{repeat}");
     };
-    if let Some(worst) = worst(&result) {
-        output::print(&paragraph("", &format!("In the kept run, this happened: {worst}")))?;
+    let mut text = String::new();
+    if let Some(worst) = worst(result) {
+        text += &paragraph("", &format!("In the kept run, this happened: {worst}"));
     }
-    commands += &format!("Why:    rumormill explain {path}{library}\n");
+    text += &format!("{repeat}Why:    rumormill explain {path}{library}\n");
     let is_fixed = smallest.scenario.node.product.is_some_and(Product::fixes_detector);
     if tunes_suspicions(&smallest.scenario)
         && !is_fixed
         && matches!(smallest.invariant, Invariant::NoFalseDeaths)
     {
-        commands += &format!("Fix:    rumormill tune {path}.toml --detect-within 60s\n");
+        text += &format!("Fix:    rumormill tune {path}.toml --detect-within 60s\n");
     }
-    output::print(&commands)?;
-    Ok(LIMIT_BROKEN)
+    text
+}
+
+/// The output of --json.
+fn to_json(report: &HuntReport, verdict: &str, directory: &NewDirectory) -> Value {
+    let mut finds = Vec::new();
+    for (index, find) in report.finds.iter().enumerate() {
+        finds.push(json!({
+            "invariant": invariant_name(&find.invariant),
+            "description": find.sentence,
+            "nodes": find.scenario.cluster.nodes,
+            "other_faults": find.others,
+            "scenario": directory.path().join(file_name(index)).to_string_lossy(),
+        }));
+    }
+    let rarely_broken = report
+        .rarely_broken
+        .iter()
+        .map(|(invariant, runs)| json!({"invariant": invariant_name(invariant), "runs": runs}));
+    json!({
+        "verdict": verdict,
+        "finds": finds,
+        "kept_invariants": report.kept.iter().map(invariant_name).collect::<Value>(),
+        "rarely_broken": rarely_broken.collect::<Value>(),
+        "tested": {"runs": report.tested.runs, "faults": report.tested.faults, "kinds": report.tested.kinds},
+    })
+}
+
+/// The value of --invariants or --require that names an invariant.
+fn invariant_name(invariant: &Invariant) -> String {
+    if let Invariant::Limit(limit) = invariant {
+        return limit.to_string();
+    }
+    let usual =
+        Invariant::USUAL.into_iter().find(|(_, usual)| discriminant(usual) == discriminant(invariant));
+    usual.map_or_else(|| invariant.to_string(), |(name, _)| name.to_owned())
 }
 
 /// Simulates a find again, and keeps its result. Returns `None` after an interruption.
 fn keep(
     find: &Find,
-    answer: &NewDirectory,
+    directory: &NewDirectory,
     registry: &Registry,
     monitor: &mut Monitor,
 ) -> Result<Option<RunResult>, Error> {
@@ -154,13 +218,13 @@ fn keep(
         return Ok(None);
     }
     let experiment = rumormill_sim::simulated(find.scenario.clone(), registry)?;
-    let ran = experiment.run(registry, monitor);
+    let outcome = experiment.measure_variants(registry, monitor);
     monitor.clear();
     if interruption::is_asked() {
         return Ok(None);
     }
-    let (result, records) = ran?;
-    let home = answer.builder.within(SMALLEST)?;
+    let (result, records) = outcome?;
+    let home = directory.builder.within(SMALLEST)?;
     save::save(&home, &experiment.scenario_toml(), &result, &records)?.files?;
     Ok(Some(result))
 }
@@ -180,7 +244,7 @@ fn invariants(args: &HuntArgs) -> Result<Vec<Invariant>, Error> {
 }
 
 /// The kinds of faults that the user named, or all.
-fn chosen(names: &[String]) -> Result<Vec<FaultKind>, Error> {
+fn fault_kinds(names: &[String]) -> Result<Vec<FaultKind>, Error> {
     let all = kinds();
     if names.is_empty() {
         return Ok(all);
@@ -196,35 +260,18 @@ fn chosen(names: &[String]) -> Result<Vec<FaultKind>, Error> {
     Ok(chosen)
 }
 
-/// The conditions of the cluster, and the number of nodes that the user chose.
-fn builder(args: &HuntArgs, registry: &Registry) -> Result<(ScenarioBuilder, Option<usize>), Error> {
-    let mut builder = registry.builder();
+/// The conditions of the cluster.
+fn conditions(args: &HuntArgs, registry: &Registry) -> Result<ScenarioBuilder, Error> {
+    let advice = "hunt chooses the length of each run: limit the whole search with --budget";
+    refuse_option("--duration", args.scenario.duration, advice)?;
+    let mut builder = new_builder(registry);
     builder.set("name=smallest-fault")?;
-    if let Some(path) = &args.source.file {
-        apply_file(&mut builder, path)?;
-    }
-    if let Some(name) = &args.source.preset {
-        builder.lay_preset(name)?;
-    }
+    args.source.apply(&mut builder)?;
     builder.set("on=sim")?;
     if args.library.is_some() {
         builder.set(&format!("protocol={LIBRARY}"))?;
     }
-    if let Some(protocol) = &args.protocol {
-        set(&mut builder, &format!("--protocol {protocol}"), &format!("protocol={protocol}"))?;
-    }
-    if let Some(nodes) = args.nodes {
-        set(&mut builder, &format!("--nodes {nodes}"), &format!("cluster.nodes={nodes}"))?;
-    }
-    if let Some(seed) = &args.seed {
-        set(&mut builder, &format!("--seed {seed}"), &format!("seed={seed}"))?;
-    }
-    if let Some(path) = &args.config {
-        apply_config(&mut builder, path)?;
-    }
-    for setting in &args.set {
-        set(&mut builder, &format!("--set {setting}"), setting)?;
-    }
-    let nodes = builder.nodes();
-    Ok((builder, nodes))
+    set_if_given(&mut builder, "--protocol", "protocol", args.protocol.as_deref())?;
+    args.scenario.apply(&mut builder)?;
+    Ok(builder)
 }

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_metrics::{Metric, all_sections, metrics};
+use rumormill_metrics::{Metric, RESULT_SCHEMA, all_sections, metrics};
 use rumormill_protocol::text::paragraph;
 use rumormill_scenario::{Protocols, ScenarioKey, keys, search};
 use serde_json::{Value, json};
@@ -13,6 +13,7 @@ Examples:
   rumormill keys network
   rumormill keys loss
   rumormill keys metrics
+  rumormill keys --schema
 
 Set a key in a scenario file, or with --set KEY=VALUE. rumormill run --preset NAME --print shows a whole scenario.";
 
@@ -27,10 +28,16 @@ pub(crate) struct KeysArgs {
     /// Prints the keys as JSON, for scripts
     #[arg(long)]
     pub(crate) json: bool,
+    /// Prints the JSON Schema of result.json
+    #[arg(long, conflicts_with_all = ["word", "markdown"])]
+    pub(crate) schema: bool,
 }
 
 /// The explanation of the requested keys.
 pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Error> {
+    if args.schema {
+        return Ok(RESULT_SCHEMA.to_owned());
+    }
     if args.markdown {
         return Ok(markdown(&keys(protocols)));
     }
@@ -73,11 +80,11 @@ fn metrics_json() -> String {
 
 fn lines(key: &ScenarioKey) -> String {
     let default = key.default.as_ref().map(|default| format!(" = {default}")).unwrap_or_default();
-    let of = match key.protocols.as_slice() {
+    let protocols = match key.protocols.as_slice() {
         [] => String::new(),
         protocols => format!(" ({})", protocols.join(", ")),
     };
-    let mut text = format!("{}{default}{of}\n", key.path);
+    let mut text = format!("{}{default}{protocols}\n", key.path);
     text += &paragraph("    ", &key.meaning);
     match key.values.as_slice() {
         [] => text += &paragraph("    ", &format!("Takes {}.", key.takes)),
@@ -130,7 +137,7 @@ Groups run different settings in one cluster, as in the middle of an upgrade. Al
 /// The Markdown tables of docs/reference/SCENARIO.md.
 fn markdown(all: &[ScenarioKey]) -> String {
     let mut text = HEAD.to_owned();
-    for keys in all.chunk_by(|one, other| (table(one), &one.protocols) == (table(other), &other.protocols)) {
+    for keys in all.chunk_by(|key, next| table(key) == table(next) && key.protocols == next.protocols) {
         text += &match table(&keys[0]) {
             "" if keys[0].path == "name" => "\n## The whole run\n".to_owned(),
             "" => "\n## Epidemics\n\nThe key `spread` makes a scenario one of an epidemic.\n".to_owned(),
@@ -183,15 +190,15 @@ mod tests {
     #[test]
     fn a_word_finds_the_keys_that_mention_it() {
         let registry = crate::standard_registry();
-        let of = |word: &str| {
+        let search = |word: &str| {
             text(
-                &KeysArgs { word: Some(word.to_owned()), markdown: false, json: false },
+                &KeysArgs { word: Some(word.to_owned()), markdown: false, json: false, schema: false },
                 registry.protocols(),
             )
         };
-        let loss = of("loss").expect("there are some");
+        let loss = search("loss").expect("there are some");
         assert!(loss.contains("network.loss = 0.0\n") && loss.contains("fault.loss\n"), "{loss}");
         assert!(!loss.contains("phases."), "{loss}");
-        assert!(of("xyzzy").is_err());
+        assert!(search("xyzzy").is_err());
     }
 }

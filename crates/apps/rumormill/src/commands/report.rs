@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use anyhow::{Context, bail};
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::RunResult;
@@ -15,12 +16,12 @@ use rumormill_report::{
     Distribution, Index, IndexEntry, Kept, before_after_chart, distribution_chart, kept, matrix_chart,
     picture,
 };
-use rumormill_scenario::{Protocols, changed, import};
+use rumormill_scenario::{Scenario, import};
 use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
 use serde_json::Value;
 
-use super::diff::{cells, other_differences};
-use crate::{exit_code::DONE, options::metrics, picture::save_chart, terminal::output};
+use super::diff::other_differences;
+use crate::{exit_code::DONE, options::metrics, picture::save_chart, results, terminal::output};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -45,40 +46,38 @@ pub(crate) struct ReportArgs {
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
     /// With --picture: the result of the same scenario with other settings. The chart then compares both
-    #[arg(value_name = "AFTER", requires = "picture", conflicts_with = "figure")]
+    #[arg(value_name = "AFTER", requires = "picture", conflicts_with = "metric")]
     pub(crate) after: Option<PathBuf>,
     /// Instead of the report, writes the main results as a chart to this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
     pub(crate) picture: Option<PathBuf>,
-    /// With --picture: draws one histogram for a slide: bandwidth, convergence or detection
-    #[arg(long, value_name = "NAME", requires = "picture", conflicts_with_all = ["after", "figure"], value_parser = distribution)]
+    /// With --picture: draws one histogram for a slide
+    #[arg(long, value_name = "NAME", requires = "picture", conflicts_with_all = ["after", "metric"], value_parser = distribution)]
     pub(crate) chart: Option<Distribution>,
     /// With --picture and a matrix: the metrics, such as duplicates,convergence-99 [default: the main ones]
     #[arg(long, alias = "figure", value_name = "NAMES", value_delimiter = ',', requires = "picture")]
     pub(crate) metric: Vec<String>,
 }
 
-fn distribution(name: &str) -> Result<Distribution, &'static str> {
+fn distribution(name: &str) -> anyhow::Result<Distribution> {
     let known = Distribution::ALL.into_iter().find(|distribution| distribution.name() == name);
-    known.ok_or("the charts are bandwidth, convergence and detection")
+    known.context("the charts are bandwidth, convergence and detection")
 }
 
 /// Writes all files again for which the data exists, lists them, and returns the exit code.
 pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
-    if let (Some(after), Some(file)) = (&args.after, &args.picture) {
+    if let Some(after) = &args.after
+        && let Some(file) = &args.picture
+    {
         return compare(&args.directory, after, file, registry).map(|()| DONE);
     }
-    // The path may point to the result file itself.
-    let path = match args.directory.parent() {
-        Some(directory) if args.directory.ends_with(RESULT) => directory,
-        _ => &args.directory,
-    };
+    let path = results::directory(&args.directory, "report")?;
     let index = if path.join(RESULT).exists() { None } else { index::read(path).map_err(Error::BadInput)? };
     match (index, &args.picture) {
         (None, None) => {
-            let (names, missing) = Run::read(path, registry.protocols())?.remake(path)?;
+            let (names, missing) = StoredRun::read(path)?.remake(path)?;
             let left_out = missing.iter().map(|missing| format!("Left out: {}\n", printable(missing)));
-            output::print(&left_out.fold(made(path, &names), |said, line| said + &line))
+            output::print(&left_out.fold(made(path, &names), |text, line| text + &line))
         }
         (None, Some(_)) if !args.metric.is_empty() => {
             let problem =
@@ -86,7 +85,7 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
             return Err(Error::BadInput(problem));
         }
         (None, Some(file)) => {
-            let Run { result, kept, .. } = Run::read(path, registry.protocols())?;
+            let StoredRun { result, kept, .. } = StoredRun::read(path)?;
             match args.chart {
                 None => save(file, picture(&result, &kept.records), "the run has no metrics"),
                 Some(chart) => {
@@ -102,7 +101,7 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
             );
             return Err(Error::BadInput(problem));
         }
-        (Some(index), None) => remake_all(path, index, registry),
+        (Some(index), None) => remake_all(path, index),
         (Some(index), Some(file)) => {
             let metrics = metrics("--metric", &args.metric)?;
             if let Some(missing) = metrics.iter().find(|metric| !index.has(metric)) {
@@ -118,20 +117,8 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
 
 /// Draws one page with the results of two settings.
 fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Result<(), Error> {
-    let mut sides = Vec::new();
-    for path in [before, after] {
-        let problem = |why: String| Error::BadInput(format!("{}: {why}", path.display()));
-        let mut cells = cells(path).map_err(problem)?;
-        if cells.len() > 1 {
-            return Err(problem("it is a matrix, and the page compares two settings of one scenario".into()));
-        }
-        let runs = cells.remove(0).runs;
-        let text = runs.first().and_then(|run| run.scenario_toml.as_ref());
-        let mut builder = registry.builder();
-        builder.overlay(text.ok_or_else(|| problem("it has no scenario".into()))?)?;
-        sides.push((builder.finish()?, runs));
-    }
-    let [(old, before), (new, after)] = &sides[..] else { unreachable!("there are two paths") };
+    let (old, before) = read_side(before, registry)?;
+    let (new, after) = read_side(after, registry)?;
     let others = other_differences(&before[0], &after[0], registry.protocols());
     if !others.is_empty() {
         let problem = format!(
@@ -140,13 +127,32 @@ fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Res
         );
         return Err(Error::BadInput(problem));
     }
-    let product = import::product(old, registry.protocols())?;
+    let product = import::product(&old, registry.protocols())?;
     let change = import::change(&old.node, &new.node, product);
-    save(file, before_after_chart(before, after, &change), "the results have no runs")
+    save(file, before_after_chart(&before, &after, &change), "the results have no runs")
+}
+
+/// Reads the scenario and the runs of one of two settings.
+fn read_side(path: &Path, registry: &Registry) -> Result<(Scenario, Vec<RunResult>), Error> {
+    let name = path.display();
+    let mut cells =
+        results::read_cells(path).map_err(|problem| Error::BadInput(format!("{name}: {problem}")))?;
+    if cells.len() > 1 {
+        return Err(Error::BadInput(format!(
+            "{name}: it is a matrix, and the page compares two settings of one scenario"
+        )));
+    }
+    let runs = cells.remove(0).runs;
+    let Some(text) = runs.first().and_then(|run| run.scenario_toml.as_ref()) else {
+        return Err(Error::BadInput(format!("{name}: it has no scenario")));
+    };
+    let mut builder = registry.builder();
+    builder.overlay(text)?;
+    Ok((builder.finish()?, runs))
 }
 
 /// Writes the files of each run of a matrix, and the summary files.
-fn remake_all(path: &Path, mut index: Index, registry: &Registry) -> Result<(), Error> {
+fn remake_all(path: &Path, mut index: Index) -> Result<(), Error> {
     // Missing data, and the number of runs that lack it.
     let mut left_out = BTreeMap::<String, usize>::new();
     let mut finished = 0;
@@ -158,7 +164,7 @@ fn remake_all(path: &Path, mut index: Index, registry: &Registry) -> Result<(), 
         if !own.join(RESULT).exists() {
             continue;
         }
-        let run = Run::read(&own, registry.protocols())?;
+        let run = StoredRun::read(&own)?;
         *entry = IndexEntry::new(entry.directory.clone(), entry.cell.clone(), entry.repetition, entry.seed);
         entry.finish(&run.result);
         finished += 1;
@@ -167,11 +173,11 @@ fn remake_all(path: &Path, mut index: Index, registry: &Registry) -> Result<(), 
         }
     }
     let names = home.write_all(index.exports())?;
-    let mut said = made(path, &names) + &format!("Updated the files of {finished} runs\n");
+    let mut text = made(path, &names) + &format!("Updated the files of {finished} runs\n");
     for (missing, runs) in left_out {
-        said += &format!("Left out of {runs} runs: {}\n", printable(&missing));
+        text += &format!("Left out of {runs} runs: {}\n", printable(&missing));
     }
-    output::print(&said)
+    output::print(&text)
 }
 
 fn made(path: &Path, names: &[String]) -> String {
@@ -179,32 +185,28 @@ fn made(path: &Path, names: &[String]) -> String {
 }
 
 /// The data of a run in its directory.
-struct Run {
+struct StoredRun {
     result: RunResult,
     /// The text of `result.json`.
     json: String,
     kept: Kept,
 }
 
-impl Run {
-    fn read(path: &Path, protocols: &Protocols) -> Result<Self, Error> {
-        let (mut result, json) = Self::result(path).map_err(|why| {
+impl StoredRun {
+    fn read(path: &Path) -> Result<Self, Error> {
+        let (result, json) = Self::result(path).map_err(|why| {
             Error::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
         })?;
-        // Results of early versions do not list the changed settings.
-        if let (None, Some(scenario)) = (&result.changed_settings, &result.scenario_toml) {
-            result.changed_settings = Some(changed(scenario, protocols));
-        }
-        let kept = kept(&result, |name| read(path, name))
+        let kept = kept(&result, |name| read(path, name).map_err(|error| error.to_string()))
             .map_err(|why| Error::BadInput(format!("in {}: {why}", path.display())))?;
         Ok(Self { result, json, kept })
     }
 
-    fn result(path: &Path) -> Result<(RunResult, String), String> {
-        let text = read(path, RESULT)?.ok_or("it is not there")?;
-        let text = String::from_utf8(text).map_err(|error| error.to_string())?;
-        let json: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-        Ok((RunResult::read(&json)?, text))
+    fn result(path: &Path) -> anyhow::Result<(RunResult, String)> {
+        let text =
+            String::from_utf8(read(path, RESULT)?.context("it is not there; give the directory of a run")?)?;
+        let json: Value = serde_json::from_str(&text)?;
+        Ok((RunResult::read(&json).map_err(anyhow::Error::msg)?, text))
     }
 
     /// Writes the files. Returns their names, and a list of missing data.
@@ -227,16 +229,16 @@ fn save(file: &Path, drawn: Option<String>, why: &str) -> Result<(), Error> {
 }
 
 /// Reads a file of the run, if it exists.
-fn read(directory: &Path, name: &str) -> Result<Option<Vec<u8>>, String> {
+fn read(directory: &Path, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
     let path = directory.join(name);
     match fs::metadata(&path) {
-        Ok(found) if !found.is_file() => return Err("it is not a file".into()),
-        Ok(found) if found.len() > FILE_BYTES_MAX => return Err("it is too large".into()),
+        Ok(found) if !found.is_file() => bail!("it is not a file"),
+        Ok(found) if found.len() > FILE_BYTES_MAX => bail!("it is too large"),
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error.to_string()),
+        Err(error) => return Err(error.into()),
     }
     let mut content = Vec::new();
-    let read = File::open(&path).and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut content));
-    read.map(|_| Some(content)).map_err(|error| error.to_string())
+    File::open(&path)?.take(FILE_BYTES_MAX).read_to_end(&mut content)?;
+    Ok(Some(content))
 }

@@ -10,6 +10,7 @@ use rumormill_reproduce::{Agreement, Store, agreeing, found, league, papers};
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},
     monitor::Monitor,
+    options::JobsOption,
     terminal::output,
 };
 
@@ -30,6 +31,9 @@ pub(crate) struct ReproduceArgs {
     /// Names of results, or scenario files with a table [paper]. Without any, the command lists all results
     #[arg(value_name = "NAME|FILE.toml", conflicts_with = "all")]
     names: Vec<String>,
+    /// Lists all results
+    #[arg(long, conflicts_with_all = ["names", "all"])]
+    list: bool,
     /// Repeats all results
     #[arg(long)]
     all: bool,
@@ -37,7 +41,7 @@ pub(crate) struct ReproduceArgs {
     #[arg(long)]
     markdown: bool,
     /// Keeps the metrics of each result in DIR/NAME
-    #[arg(long, value_name = "DIR")]
+    #[arg(short, long, alias = "output", value_name = "DIR")]
     out: Option<PathBuf>,
     /// Replaces earlier metrics in --out
     #[arg(long, requires = "out")]
@@ -49,15 +53,18 @@ pub(crate) struct ReproduceArgs {
     #[arg(long)]
     quick: bool,
     /// Shows no progress
-    #[arg(long)]
+    #[arg(short, long)]
     quiet: bool,
+    #[command(flatten)]
+    parallel: JobsOption,
 }
 
 /// Repeats the results that are asked for, and returns the exit code.
 pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error> {
+    args.parallel.apply();
     let store = Store { out: args.out.clone(), overwrite: args.overwrite, kept: args.kept.clone() };
     match &args.names[..] {
-        [] if !args.all => output::print(&list()?)?,
+        [] if args.list || !args.all => output::print(&list()?)?,
         [first, questions @ ..] if first == league::NAME => show_league(questions, args, &store, registry)?,
         [first, libraries @ ..] if first == found::NAME => show_found(libraries, args, &store, registry)?,
         _ => return show_papers(args, &store, registry),
@@ -127,7 +134,7 @@ fn print_early(args: &ReproduceArgs, text: &str) -> Result<(), Error> {
 /// The published results with their findings.
 fn list() -> Result<String, Error> {
     let listed = papers::list()?;
-    let width = listed.iter().map(|one| one.name.len()).max().unwrap_or(0);
+    let width = listed.iter().map(|entry| entry.name.len()).max().unwrap_or(0);
     let mut list = String::new();
     for papers::Listed { name, paper } in listed {
         list += &paragraph(&format!("{name:width$}  "), &format!("{} ({})", paper.finding, paper.source));

@@ -1,17 +1,22 @@
 //! The command `tune`: settings that keep the limits and cost little, found in virtual time.
 
-use std::{path::PathBuf, time::Duration};
+use std::{path::Path, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Registry};
+use rumormill_report::{Per, Role};
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::SweepProgress;
-use rumormill_tune::Tune;
+use rumormill_tune::{Recommendation, Tune};
+use serde_json::{Value, json};
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},
     monitor::Monitor,
-    options::{apply_config, apply_file, set},
+    options::{
+        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, refuse_option, set,
+        set_if_given, values,
+    },
     sweep::COMMIT,
     terminal::output,
 };
@@ -37,74 +42,110 @@ Exit codes: 0 settings found, 1 no settings keep the limits, 2 bad input, 3 inte
 
 #[derive(Debug, Args)]
 pub(crate) struct TuneArgs {
-    /// Scenario file. Without it, the options describe the cluster
-    #[arg(value_name = "SCENARIO.toml")]
-    file: Option<PathBuf>,
-    /// Product, such as consul, swarm, loki or redis, or the protocol memberlist [default: consul]
+    #[command(flatten)]
+    source: Source,
+    /// Product or protocol of the nodes [default: consul]
     #[arg(long, value_name = "NAME")]
     protocol: Option<String>,
-    /// Start from the gossip settings of a file: the product's configuration, its command line, or its environment variables
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// Number of nodes of the cluster [default: 100]
-    #[arg(long, value_name = "N")]
-    nodes: Option<String>,
+    #[command(flatten)]
+    scenario: ScenarioOptions,
     /// Limit for the time until all nodes know of a dead node (p99), or until all slots of Redis are served again
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = values::time)]
     detect_within: Option<Duration>,
     /// Limit for the number of live nodes that are declared dead per hour, in the whole cluster [default: 1]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = values::amount)]
     false_deaths_per_hour: Option<f64>,
     /// The same for each run of the scenario. Replaces the limit per hour if a fault happens once [default: 0.1]
-    #[arg(long, value_name = "N", conflicts_with = "false_deaths_per_hour")]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = values::amount, conflicts_with = "false_deaths_per_hour")]
     false_deaths_per_incident: Option<f64>,
-    /// Three built-in zones a, b and c: three-zones or three-regions
-    #[arg(long, value_name = "NAME")]
-    topology: Option<String>,
     /// Conditions of the network, as keys of [network], such as loss=5%. With pause=5s, each node also stops for 5 s once an hour
     #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
     stress: Vec<String>,
-    /// Seed of the random numbers
-    #[arg(long, value_name = "S")]
-    seed: Option<String>,
-    /// Directory for the report [default: runs/TIME-tune]
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
-    /// Shows no progress
-    #[arg(long)]
-    quiet: bool,
+    #[command(flatten)]
+    parallel: JobsOption,
+    #[command(flatten)]
+    output: OutputOptions,
+    #[command(flatten)]
+    preview: PrintOption,
 }
 
 /// Searches, prints the recommendation, and returns the exit code.
 pub(crate) fn run(args: &TuneArgs, registry: &Registry) -> Result<u8, Error> {
+    let pause = pause(args)?;
+    let builder = builder(args, registry)?;
+    if args.preview.print {
+        if pause.is_some() {
+            output::complain(
+                "the pauses of --stress are no part of the scenario: give them again when you use this file",
+            );
+        }
+        return output::print(&builder.series()?.to_toml()).map(|()| DONE);
+    }
+    args.parallel.apply();
     let tune = Tune {
         registry,
-        pause: pause(args)?,
-        builder: builder(args, registry)?,
+        pause,
+        builder,
         detect_within: args.detect_within,
         false_deaths_per_hour: args.false_deaths_per_hour,
         false_deaths_per_incident: args.false_deaths_per_incident,
-        out: args.out.as_deref(),
+        out: args.output.out.as_deref(),
         commit: COMMIT,
     };
-    let mut monitor = Monitor::open(args.quiet)?;
+    let mut monitor = Monitor::open(args.output.quiet)?;
     let recommendation = tune.run(&mut monitor)?;
     monitor.clear();
     // The terminal shows the answer even if its files cannot be saved.
-    output::print(&recommendation.text)?;
-    let page = recommendation.save()?;
-    output::print(&format!("\nReport with other settings: {}\n", page.display()))?;
+    if args.output.json {
+        let page = recommendation.save();
+        output::print_json(&to_json(&recommendation, page.as_deref().ok()))?;
+        page?;
+    } else {
+        output::print(&recommendation.text)?;
+        output::print(&format!("\nReport with other settings: {}\n", recommendation.save()?.display()))?;
+    }
     Ok(if recommendation.keeps_limits { DONE } else { LIMIT_BROKEN })
+}
+
+/// The output of --json. `page` is the path of the report, if it was saved.
+fn to_json(recommendation: &Recommendation, page: Option<&Path>) -> Value {
+    let tradeoff = &recommendation.page;
+    let mut candidates = Vec::new();
+    for candidate in &tradeoff.tried {
+        candidates.push(json!({
+            "settings": candidate.settings,
+            "role": candidate.role.map(|role| match role {
+                Role::Now => "now",
+                Role::Proposed => "proposed",
+            }),
+            "detection_seconds": candidate.detection_seconds,
+            "wire_bytes_per_node_per_second": candidate.wire_bytes_per_second,
+            "false_deaths": candidate.false_deaths,
+            "is_estimate": candidate.is_estimate,
+        }));
+    }
+    json!({
+        "keeps_limits": recommendation.keeps_limits,
+        "summary": tradeoff.headline,
+        "configuration": tradeoff.lines,
+        "false_deaths_per": match tradeoff.per {
+            Per::Hour => "hour",
+            Per::Incident => "incident",
+            Per::Failover => "failover",
+        },
+        "candidates": candidates,
+        "report": page.map(Path::to_string_lossy),
+    })
 }
 
 /// The duration of the pauses in `--stress`.
 fn pause(args: &TuneArgs) -> Result<Option<Duration>, Error> {
     for condition in &args.stress {
         let Some((PAUSE, value)) = condition.split_once('=') else { continue };
-        let problem = match humantime::parse_duration(value) {
+        let problem = match values::time(value) {
             Ok(pause) if pause <= PAUSE_MAX => return Ok(Some(pause).filter(|pause| !pause.is_zero())),
             Ok(_) => format!("give at most {}s", PAUSE_MAX.as_secs()),
-            Err(error) => format!("{error}; pause takes a time such as 2s"),
+            Err(_) => "pause takes a time such as 2s".to_owned(),
         };
         return Err(Error::BadInput(format!("--stress {condition}: {problem}")));
     }
@@ -113,25 +154,16 @@ fn pause(args: &TuneArgs) -> Result<Option<Duration>, Error> {
 
 /// The scenario with the current settings.
 fn builder(args: &TuneArgs, registry: &Registry) -> Result<ScenarioBuilder, Error> {
-    let mut builder = registry.builder();
-    match &args.file {
-        Some(path) => apply_file(&mut builder, path)?,
-        None => builder.set("protocol=consul")?,
+    let advice = "tune chooses the length of each run: limit the time of a detection with --detect-within";
+    refuse_option("--duration", args.scenario.duration, advice)?;
+    let mut builder = new_builder(registry);
+    if args.source.file.is_none() {
+        builder.set("protocol=consul")?;
     }
+    args.source.apply(&mut builder)?;
     builder.set("on=sim")?;
-    for (option, key, value) in [
-        ("--protocol", "protocol", &args.protocol),
-        ("--nodes", "cluster.nodes", &args.nodes),
-        ("--topology", "topology", &args.topology),
-        ("--seed", "seed", &args.seed),
-    ] {
-        if let Some(value) = value {
-            set(&mut builder, &format!("{option} {value}"), &format!("{key}={value}"))?;
-        }
-    }
-    if let Some(path) = &args.config {
-        apply_config(&mut builder, path)?;
-    }
+    set_if_given(&mut builder, "--protocol", "protocol", args.protocol.as_deref())?;
+    args.scenario.apply(&mut builder)?;
     for condition in &args.stress {
         let option = format!("--stress {condition}");
         let Some((key, value)) = condition.split_once('=') else {
@@ -139,14 +171,8 @@ fn builder(args: &TuneArgs, registry: &Registry) -> Result<ScenarioBuilder, Erro
             return Err(Error::BadInput(problem));
         };
         if key != PAUSE {
-            set(&mut builder, &option, &format!("network.{key}={}", without_percent(value)))?;
+            set(&mut builder, &option, &format!("network.{key}={value}"))?;
         }
     }
     Ok(builder)
-}
-
-/// Turns a percentage such as `5%` into a share.
-fn without_percent(value: &str) -> String {
-    let percent = value.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok());
-    percent.map_or_else(|| value.to_owned(), |percent| (percent / 100.0).to_string())
 }

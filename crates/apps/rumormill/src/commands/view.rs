@@ -22,11 +22,11 @@ use humantime::format_duration;
 use rumormill_harness::{Error, Interrupted, Progress, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::LIBRARY;
-use rumormill_report::PAGE;
+use rumormill_report::{Index, PAGE};
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::files::{
     logs, read_text,
-    result::{self, RESULT, SCENARIO},
+    result::{RESULT, SCENARIO},
 };
 use rumormill_web::{Page, Part, outline, simulate, story};
 use serde::Deserialize;
@@ -34,8 +34,8 @@ use serde_json::{Value, json};
 
 use crate::{
     exit_code::DONE,
-    options::apply_file,
-    replay,
+    options::{ScenarioOptions, apply_file, new_builder, set_if_given, values},
+    replay, results,
     server::{Lines, Server},
     terminal::{interruption, output},
 };
@@ -43,6 +43,7 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill view
+  rumormill view --protocol consul --nodes 50
   rumormill view crash.toml
   rumormill view runs/20260101T120000Z-crash
   rumormill view runs/20260101T120000Z-crash --at 25s --node 10
@@ -58,14 +59,19 @@ pub(crate) struct ViewArgs {
     /// Built-in scenario, such as writes, crash or join
     #[arg(long, value_name = "NAME", conflicts_with = "path")]
     pub(crate) preset: Option<String>,
+    /// Protocol of the nodes, or a product that uses it [default: rumormill]
+    #[arg(long, value_name = "NAME", conflicts_with = "library")]
+    pub(crate) protocol: Option<String>,
     /// Command that starts your library as all nodes, such as "python3 gossip.py"
     #[arg(long, value_name = "COMMAND")]
     pub(crate) library: Option<String>,
+    #[command(flatten)]
+    pub(crate) scenario: ScenarioOptions,
     /// Stops the page at this time of the measured phase, such as 25s
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = values::time)]
     pub(crate) at: Option<Duration>,
     /// Selects this node
-    #[arg(long, value_name = "NUMBER")]
+    #[arg(long, value_name = "NUMBER", value_parser = values::node)]
     pub(crate) node: Option<u32>,
     /// Port of the page [default: any free port]
     #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
@@ -81,29 +87,29 @@ const WAITING_MAX: usize = 16;
 /// Serves the page until the process ends.
 pub(crate) fn run(args: &ViewArgs, registry: &Registry) -> Result<u8, Error> {
     interruption::end_on_signal()?;
-    let (ask, asked_for) = mpsc::sync_channel(WAITING_MAX);
-    let routes = routes(args, registry, ask)?;
+    let (queue, requests) = mpsc::sync_channel(WAITING_MAX);
+    let routes = routes(args, registry, queue)?;
     let server = Server::open(args.port, routes)?;
     output::print(&format!("The page is {} until you press Ctrl-C.\n", server.url))?;
     server.show();
-    let asked_for = Mutex::new(asked_for);
+    let requests = Mutex::new(requests);
     thread::scope(|scope| {
         for _ in 0..SIMULATIONS_MAX {
-            scope.spawn(|| answer_all(&asked_for, registry));
+            scope.spawn(|| answer_all(&requests, registry));
         }
     });
     Ok(DONE)
 }
 
 /// A request of a page.
-struct Asked {
-    wish: Wish,
+struct PageRequest {
+    question: Question,
     scenario: String,
     lines: Lines,
 }
 
 #[derive(Clone, Copy)]
-enum Wish {
+enum Question {
     /// The values for the controls. Nothing is simulated.
     Outline,
     Simulate,
@@ -113,29 +119,29 @@ enum Wish {
 
 /// The node of a story, as the page names it.
 #[derive(Deserialize)]
-struct Chosen {
+struct StoryRequest {
     scenario: String,
     node: u32,
 }
 
 /// Answers one request after the other. The server has the sender, so this does not end.
-fn answer_all(asked_for: &Mutex<Receiver<Asked>>, registry: &Registry) {
+fn answer_all(requests: &Mutex<Receiver<PageRequest>>, registry: &Registry) {
     loop {
-        let next = asked_for.lock().expect("no thread panics while it waits").recv();
-        let Ok(Asked { wish, scenario, mut lines }) = next else { return };
-        let answer = match wish {
-            Wish::Outline => outline(&scenario, registry).map(|outline| json!({"outline": outline})),
-            Wish::Simulate => simulate(&scenario, registry, &mut lines).map(|finished| json!(finished)),
-            Wish::Story(node) => {
+        let next = requests.lock().expect("no thread panics while it waits").recv();
+        let Ok(PageRequest { question, scenario, mut lines }) = next else { return };
+        let answer = match question {
+            Question::Outline => outline(&scenario, registry).map(|outline| json!({"outline": outline})),
+            Question::Simulate => simulate(&scenario, registry, &mut lines).map(|finished| json!(finished)),
+            Question::Story(node) => {
                 // The page shows the story before its causes are tested.
-                let mut told = story(&scenario, node, false, registry, &mut lines);
-                if let Ok(first) = &told
+                let mut outcome = story(&scenario, node, false, registry, &mut lines);
+                if let Ok(first) = &outcome
                     && !first.is_tested
                     && lines.send(&json!({"story": first})).is_ok()
                 {
-                    told = story(&scenario, node, true, registry, &mut lines);
+                    outcome = story(&scenario, node, true, registry, &mut lines);
                 }
-                told.map(|told| json!({"story": told}))
+                outcome.map(|story| json!({"story": story}))
             }
         };
         // The page can have closed.
@@ -167,14 +173,14 @@ impl Progress for Lines {
 }
 
 /// Passes the scenarios of a page on.
-fn asks(wish: Wish, ask: SyncSender<Asked>) -> MethodRouter {
-    post(async move |scenario: String| pass_on(&ask, wish, scenario))
+fn enqueuing_route(question: Question, queue: SyncSender<PageRequest>) -> MethodRouter {
+    post(async move |scenario: String| enqueue(&queue, question, scenario))
 }
 
 /// Passes a request on, unless too many wait.
-fn pass_on(ask: &SyncSender<Asked>, wish: Wish, scenario: String) -> Response {
+fn enqueue(queue: &SyncSender<PageRequest>, question: Question, scenario: String) -> Response {
     let (lines, answer) = Lines::answer();
-    match ask.try_send(Asked { wish, scenario, lines }) {
+    match queue.try_send(PageRequest { question, scenario, lines }) {
         Ok(()) => answer,
         Err(_) => {
             (StatusCode::SERVICE_UNAVAILABLE, "too many simulations wait: close other pages").into_response()
@@ -182,29 +188,8 @@ fn pass_on(ask: &SyncSender<Asked>, wish: Wish, scenario: String) -> Response {
     }
 }
 
-fn routes(args: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Result<Router, Error> {
-    let (mut start, kept) = match (&args.path, &args.preset) {
-        (None, None) if args.library.is_some() => {
-            let mut builder = registry.builder();
-            builder.set(&format!("protocol={LIBRARY}"))?;
-            (json!({"scenario": simulated(builder, registry)?}), None)
-        }
-        (None, None) => (json!({}), None),
-        (None, Some(preset)) => {
-            let mut builder = registry.builder();
-            builder.lay_preset(preset)?;
-            if args.library.is_some() {
-                builder.set(&format!("protocol={LIBRARY}"))?;
-            }
-            (json!({"scenario": simulated(builder, registry)?}), None)
-        }
-        (Some(path), _) if path.is_dir() => open_result(path, registry)?,
-        (Some(path), _) => {
-            let mut builder = registry.builder();
-            apply_file(&mut builder, path)?;
-            (json!({"scenario": simulated(builder, registry)?}), None)
-        }
-    };
+fn routes(args: &ViewArgs, registry: &Registry, queue: SyncSender<PageRequest>) -> Result<Router, Error> {
+    let (mut start, kept) = first_view(args, registry)?;
     if args.at.is_some() || args.node.is_some() {
         let shown = match &kept {
             Some(kept) => read_text(&kept.directory.join(SCENARIO)).map_err(Error::BadInput)?,
@@ -218,14 +203,16 @@ fn routes(args: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Resul
     if let Some(node) = args.node {
         start["node"] = json!(node);
     }
-    let tell = ask.clone();
+    let story_queue = queue.clone();
     let routes = Router::new()
         .route("/start.json", get(async move || Json(start)))
-        .route("/outline", asks(Wish::Outline, ask.clone()))
-        .route("/simulate", asks(Wish::Simulate, ask))
+        .route("/outline", enqueuing_route(Question::Outline, queue.clone()))
+        .route("/simulate", enqueuing_route(Question::Simulate, queue))
         .route(
             "/story",
-            post(async move |Json(Chosen { scenario, node })| pass_on(&tell, Wish::Story(node), scenario)),
+            post(async move |Json(StoryRequest { scenario, node })| {
+                enqueue(&story_queue, Question::Story(node), scenario)
+            }),
         );
     Ok(match kept {
         Some(kept) => routes.route(
@@ -236,9 +223,48 @@ fn routes(args: &ViewArgs, registry: &Registry, ask: SyncSender<Asked>) -> Resul
     })
 }
 
+/// The content of `start.json`, and the result if it has the changes of its nodes.
+fn first_view(args: &ViewArgs, registry: &Registry) -> Result<(Value, Option<KeptResult>), Error> {
+    let has_changes = args.protocol.is_some() || !args.scenario.is_empty();
+    let mut builder = new_builder(registry);
+    match (&args.path, &args.preset) {
+        (Some(path), _) if is_result(path) => {
+            let directory = results::directory(path, "view")?;
+            if has_changes {
+                let scenario = directory.join(SCENARIO);
+                let problem = format!(
+                    "options cannot change a result: give {} to simulate it again",
+                    scenario.display()
+                );
+                return Err(Error::BadInput(problem));
+            }
+            return open_result(directory, registry);
+        }
+        (Some(path), _) => apply_file(&mut builder, path)?,
+        (None, Some(preset)) => builder.lay_preset(preset)?,
+        (None, None) if has_changes || args.library.is_some() => {}
+        // The page has its own example.
+        (None, None) => return Ok((json!({}), None)),
+    }
+    if args.library.is_some() && args.path.is_none() {
+        builder.set(&format!("protocol={LIBRARY}"))?;
+    }
+    set_if_given(&mut builder, "--protocol", "protocol", args.protocol.as_deref())?;
+    args.scenario.apply(&mut builder)?;
+    Ok((json!({"scenario": simulated(builder, registry)?}), None))
+}
+
+/// Whether a path names a result or one of its files, and no scenario.
+fn is_result(path: &Path) -> bool {
+    let is_toml = path.extension().is_some_and(|extension| extension == "toml");
+    let is_beside_result = [RESULT, Index::NAME].iter().any(|name| path.with_file_name(name).exists());
+    let is_page = path.extension().is_some_and(|extension| extension == "html");
+    path.is_dir() || is_page || (path.extension().is_some() && is_beside_result && !is_toml)
+}
+
 /// Checks that a run with this scenario has the time and the node of `--at` and `--node`.
 fn check_view(args: &ViewArgs, scenario: &str, registry: &Registry) -> Result<(), Error> {
-    if args.path.is_none() && args.preset.is_none() {
+    if scenario.is_empty() {
         let problem = "--at and --node need the directory of a run, a scenario file or a preset";
         return Err(Error::BadInput(problem.to_owned()));
     }
@@ -247,7 +273,8 @@ fn check_view(args: &ViewArgs, scenario: &str, registry: &Registry) -> Result<()
     let scenario = builder.finish()?;
     let end = scenario.phases.measure + scenario.phases.cool_down;
     if let Some(at) = args.at.filter(|at| *at > end) {
-        let [at, end] = [at, end].map(format_duration);
+        let at = format_duration(at);
+        let end = format_duration(end);
         return Err(Error::BadInput(format!("--at {at}: the run ends after {end} at the latest")));
     }
     let last = scenario.nodes_ever() - 1;
@@ -267,10 +294,7 @@ fn simulated(mut builder: ScenarioBuilder, registry: &Registry) -> Result<String
 
 /// The first view of a result, and the result if it has the changes of its nodes.
 fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<KeptResult>), Error> {
-    let path = directory.join(RESULT);
-    let result = result::read(&path).map_err(|problem| {
-        Error::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
-    })?;
+    let result = results::read_run(directory)?;
     let mut runs = Vec::new();
     for variant in &result.variants {
         if logs::changes(directory, &variant.name).is_some() {
@@ -280,13 +304,13 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
     if !runs.is_empty() {
         return Ok((json!({"runs": runs}), Some(KeptResult { directory: directory.to_owned(), result })));
     }
-    let again = |problem: Error| {
+    let cannot_show = |problem: Error| {
         Error::BadInput(format!(
             "{} has no changes of its nodes, and cannot be simulated: {problem}. Measure it again with --watch",
             directory.display()
         ))
     };
-    let (scenario, against) = compared(&directory.join(SCENARIO), &result, registry).map_err(again)?;
+    let (scenario, against) = compared(&directory.join(SCENARIO), &result, registry).map_err(cannot_show)?;
     if !result.backend.has_virtual_time() {
         output::complain(
             "the page simulates this scenario; to see the real nodes, measure them again with --watch",
@@ -300,8 +324,8 @@ fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(Str
     let mut builder = registry.builder();
     builder.overlay(&read_text(path).map_err(Error::BadInput)?)?;
     let mut other = String::new();
-    if let [first, second, ..] = &result.variants[..] {
-        if let Some(own) = replay::own_setting(result, first) {
+    if let Some(second) = result.variants.get(1) {
+        if let Some(own) = replay::own_setting(result, &result.variants[0]) {
             builder.set(&own)?;
         }
         other = match replay::own_setting(result, second) {

@@ -8,8 +8,9 @@ use std::{
 use clap::Args;
 use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
+use rumormill_protocol::{LIBRARY, parse_bytes_per_second};
 use rumormill_scenario::{ScenarioBuilder, import, presets};
-use rumormill_sweep::files::read_text;
+use rumormill_sweep::files::{read_text, result::SCENARIO};
 
 use super::values::time;
 use crate::terminal::output;
@@ -32,6 +33,15 @@ impl Source {
         self.file.is_some() || self.preset.is_some()
     }
 
+    /// Shows and returns the command in the table `[library]` of the file. Other problems of the file are reported later.
+    pub(crate) fn library(&self) -> Option<String> {
+        let file = self.file.as_deref()?;
+        let table: toml::Table = read_text(file).ok()?.parse().ok()?;
+        let command = table.get(LIBRARY)?.get("command")?.as_str()?;
+        output::complain(&format!("{} names this command, which runs all nodes: {command}", file.display()));
+        Some(command.to_owned())
+    }
+
     /// Applies the file or the preset, if there is one.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         match (&self.file, &self.preset) {
@@ -43,7 +53,7 @@ impl Source {
 }
 
 /// Changes of single keys of a scenario. Numbers stay text, because the scenario validates them.
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ScenarioOptions {
     /// Number of nodes (cluster.nodes)
     #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
@@ -71,15 +81,13 @@ pub(crate) struct ScenarioOptions {
 impl ScenarioOptions {
     /// Applies first the named options, then the configuration file, then `--set` in the given order.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
-        let duration = self.duration.map(|duration| format_duration(duration).to_string());
-        for (option, key, value) in [
-            ("--nodes", "cluster.nodes", self.nodes.as_deref()),
-            ("--topology", "topology", self.topology.as_deref()),
-            ("--seed", "seed", self.seed.as_deref()),
-            ("--duration", "phases.measure", duration.as_deref()),
-            ("--rate", "workload.writes_per_second", self.writes_per_second()),
-        ] {
-            set_if_given(builder, option, key, value)?;
+        if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
+            return Err(Error::BadInput(format!(
+                "--rate {rate}: give writes per second, or limit the bandwidth with --set network.rate={rate}"
+            )));
+        }
+        for NamedOption { option, key, value } in self.named() {
+            set_if_given(builder, option, key, value.as_deref())?;
         }
         if let Some(path) = &self.config {
             // Consul has different settings for each preset.
@@ -99,10 +107,36 @@ impl ScenarioOptions {
         self.set.splice(0..0, settings.iter().map(|&setting| setting.to_owned()));
     }
 
-    /// The value of --rate without its unit.
-    fn writes_per_second(&self) -> Option<&str> {
-        self.rate.as_deref().map(|rate| rate.trim_end_matches("/s"))
+    /// Whether the user gave none of these options.
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
     }
+
+    /// All options but --config as values of `--set`, for another process.
+    pub(crate) fn settings(&self) -> Vec<String> {
+        let named =
+            self.named().into_iter().filter_map(|named| Some(format!("{}={}", named.key, named.value?)));
+        named.chain(self.set.iter().cloned()).collect()
+    }
+
+    fn named(&self) -> [NamedOption; 5] {
+        let duration = self.duration.map(|duration| format_duration(duration).to_string());
+        let rate = self.rate.as_ref().map(|rate| rate.trim_end_matches("/s").to_owned());
+        [
+            NamedOption { option: "--nodes", key: "cluster.nodes", value: self.nodes.clone() },
+            NamedOption { option: "--topology", key: "topology", value: self.topology.clone() },
+            NamedOption { option: "--seed", key: "seed", value: self.seed.clone() },
+            NamedOption { option: "--duration", key: "phases.measure", value: duration },
+            NamedOption { option: "--rate", key: "workload.writes_per_second", value: rate },
+        ]
+    }
+}
+
+/// An option that sets one key of the scenario.
+struct NamedOption {
+    option: &'static str,
+    key: &'static str,
+    value: Option<String>,
 }
 
 /// A builder whose options can name files in the current directory.
@@ -115,10 +149,11 @@ pub(crate) fn new_builder(registry: &Registry) -> ScenarioBuilder {
 /// Applies a scenario file.
 pub(crate) fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let name = path.display();
+    if let Some(advice) = advice_for_other_file(path) {
+        return Err(Error::BadInput(format!("{name} is not a scenario file, which is TOML: {advice}")));
+    }
     let text = read_text(path).map_err(|problem| {
-        let preset = presets().find(|preset| path.as_os_str() == *preset);
-        let hint = preset.map(|preset| format!("; did you mean --preset {preset}?")).unwrap_or_default();
-        Error::BadInput(format!("{name}: {problem}{hint}"))
+        Error::BadInput(format!("{name}: {problem}; {}", advice_for_unreadable_file(path, builder)))
     })?;
     builder.read_files(path.parent().unwrap_or(Path::new("")), read_text);
     let applied = builder.overlay(&text).map_err(|error| Error::BadInput(format!("{name}: {error}")));
@@ -127,8 +162,41 @@ pub(crate) fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(
     applied
 }
 
+/// The way out if the name of a file shows that it has no scenario.
+fn advice_for_other_file(path: &Path) -> Option<String> {
+    let scenario = path.with_file_name(SCENARIO);
+    match path.extension()?.to_str()? {
+        "html" | "json" | "csv" | "md" if scenario.exists() => Some(format!("give {}", scenario.display())),
+        "hcl" | "conf" | "env" | "json" | "yaml" | "yml" => Some(
+            "give the configuration of a product with --config, or start from rumormill run --print"
+                .to_owned(),
+        ),
+        "html" | "csv" | "md" => Some("rumormill run --print shows one".to_owned()),
+        _ => None,
+    }
+}
+
+/// The way out if a scenario file cannot be read. Its name is often the value of an option.
+fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
+    let word = path.to_string_lossy();
+    let option = if path.join(SCENARIO).exists() {
+        return format!("give {}", path.join(SCENARIO).display());
+    } else if presets().any(|preset| preset == word) {
+        "--preset"
+    } else if word.contains('=') {
+        "--set"
+    } else if word.parse::<u32>().is_ok() {
+        "--nodes"
+    } else if path.extension().is_none() && builder.protocols().find(&word).is_ok() {
+        "--protocol"
+    } else {
+        return "give a scenario file, or one of rumormill run --list with --preset".to_owned();
+    };
+    format!("did you mean {option} {word}?")
+}
+
 /// Applies the gossip settings of the file of --config.
-pub(crate) fn apply_config(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
+fn apply_config(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let name = path.display();
     let text = read_text(path).map_err(|error| Error::BadInput(format!("--config {name}: {error}")))?;
     let imported = import::apply(builder, &text)
@@ -142,6 +210,7 @@ pub(crate) fn apply_config(builder: &mut ScenarioBuilder, path: &Path) -> Result
 
 /// Applies a setting such as `seed=3`. An error begins with `option`, the words that the user typed.
 pub(crate) fn set(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
+    tracing::debug!(option, setting, "sets a key of the scenario");
     builder.set(setting).map_err(|error| Error::BadInput(format!("{option}: {error}")))
 }
 

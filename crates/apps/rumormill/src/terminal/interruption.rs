@@ -24,13 +24,13 @@ const ENDED_BY_SIGNAL: i32 = 130;
 const ONE_REQUEST: Duration = Duration::from_secs(1);
 
 /// Whether the user asked this process to stop.
-static IS_ASKED: AtomicBool = AtomicBool::new(false);
+static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
 
 /// Starts to handle signals. The first Ctrl-C, SIGTERM or closed terminal stops the run. Another one, at least 1 s later, ends the process
 /// immediately.
 pub(crate) fn watch(quiet: bool) -> Result<(), Error> {
     let mut first_at = None;
-    on_signal(move || heed(&mut first_at, quiet))
+    on_signal(move || handle(&mut first_at, quiet))
 }
 
 /// Starts to handle signals for a command that only a signal ends. Its libraries end too.
@@ -45,20 +45,21 @@ fn end() {
 }
 
 /// Handles a signal.
-fn heed(first_at: &mut Option<Instant>, quiet: bool) {
+fn handle(first_at: &mut Option<Instant>, quiet: bool) {
+    tracing::info!("received a signal to stop");
     let now = Instant::now();
     if ends_process(*first_at.get_or_insert(now), now) {
         end();
     }
-    let was_asked = IS_ASKED.swap(true, Ordering::Relaxed);
-    if !was_asked && !quiet {
+    let was_requested = IS_REQUESTED.swap(true, Ordering::Relaxed);
+    if !was_requested && !quiet {
         output::complain("interrupted: the command ends soon; interrupt again to end it immediately");
     }
 }
 
 /// Whether the user asked this process to stop.
 pub(crate) fn is_asked() -> bool {
-    IS_ASKED.load(Ordering::Relaxed)
+    IS_REQUESTED.load(Ordering::Relaxed)
 }
 
 /// A function that tells whether the user asked this process to stop.
@@ -76,12 +77,12 @@ fn ends_process(first_at: Instant, now: Instant) -> bool {
     now.duration_since(first_at) >= ONE_REQUEST
 }
 
-/// Starts a thread that calls `heed` for each signal that asks the process to end.
-fn on_signal(heed: impl FnMut() + Send + 'static) -> Result<(), Error> {
-    start(heed).map_err(|error| Error::Failed(format!("cannot handle signals: {error}")))
+/// Starts a thread that calls `handle` for each signal that asks the process to end.
+fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<(), Error> {
+    start(handle).map_err(|error| Error::Failed(format!("cannot handle signals: {error}")))
 }
 
-fn start(mut heed: impl FnMut() + Send + 'static) -> io::Result<()> {
+fn start(mut handle: impl FnMut() + Send + 'static) -> io::Result<()> {
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let mut signals = {
         let _within = runtime.enter();
@@ -95,7 +96,7 @@ fn start(mut heed: impl FnMut() + Send + 'static) -> io::Result<()> {
                     if came { Poll::Ready(()) } else { Poll::Pending }
                 })
                 .await;
-                heed();
+                handle();
             }
         })
     })?;

@@ -18,6 +18,11 @@ pub(crate) fn print(text: &str) -> Result<(), Error> {
     }
 }
 
+/// Prints JSON to standard output, with one line for each value.
+pub(crate) fn print_json(value: &serde_json::Value) -> Result<(), Error> {
+    print(&format!("{value:#}\n"))
+}
+
 /// Prints one sentence to standard error, on one line.
 pub(crate) fn complain(sentence: &str) {
     let line = printable(&sentence.replace('\n', " "));

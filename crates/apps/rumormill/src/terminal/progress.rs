@@ -51,7 +51,7 @@ pub(crate) enum Style {
 impl Display<io::Stderr> {
     pub(crate) fn stderr(quiet: bool) -> Self {
         let out = io::stderr();
-        let style = match (quiet, out.is_terminal()) {
+        let style = match (quiet, out.is_terminal() && super::log::active_filter().is_none()) {
             (true, _) => Style::Silent,
             (false, true) => Style::Bar,
             (false, false) => Style::Lines,

@@ -34,10 +34,10 @@ pub(super) fn variants(
 ) -> Result<Vec<Variant>, Error> {
     refuse_own_strategy(scenario)?;
     let factory = registry.named("protocol", &scenario.protocol)?;
-    let asked_interval = own(scenario).full_interval;
+    let requested_interval = node_settings(scenario).full_interval;
     let mut reductions = Vec::new();
     for &strategy in strategies {
-        let scenario = with_strategy(scenario, strategy, asked_interval, registry)?;
+        let scenario = with_strategy(scenario, strategy, requested_interval, registry)?;
         reductions.extend(backend.reduction(&Variant::new(scenario, factory, Arc::clone(backend))));
     }
     // Without a possible interval, the check of the backend refuses the cluster and says why.
@@ -46,8 +46,8 @@ pub(super) fn variants(
     let mut variants = Vec::new();
     for &strategy in strategies {
         let reduction = reduction.filter(|_| strategy.is_periodic());
-        let interval =
-            reduction.map_or(asked_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
+        let interval = reduction
+            .map_or(requested_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
         let scenario = with_strategy(scenario, strategy, interval, registry)?;
         let mut variant = Variant {
             name: strategy.name(),
@@ -77,12 +77,12 @@ fn lengthen_warm_up(variant: &mut Variant, strategy: Strategy) {
 }
 
 /// The settings of our own node.
-fn own(scenario: &Scenario) -> NodeSettings {
+fn node_settings(scenario: &Scenario) -> NodeSettings {
     scenario.node.read()
 }
 
 fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Error> {
-    let node = own(scenario);
+    let node = node_settings(scenario);
     let problem = if !scenario.node.is::<NodeSettings>() {
         "protocol cannot be set, because compare runs the variants of our own node: use --protocols to compare protocols"
     } else if node.state != StateMode::Delta || node.dissemination != DisseminationMode::Auto {
@@ -107,7 +107,7 @@ fn with_strategy(
         Strategy::Delta => ("dissemination", SettingValue::Name(DisseminationMode::Periodic.name())),
         Strategy::DeltaTree => ("dissemination", SettingValue::Name(DisseminationMode::Auto.name())),
     }];
-    if interval != own(scenario).full_interval {
+    if interval != node_settings(scenario).full_interval {
         settings.push(("full_interval", SettingValue::Duration(interval)));
     }
     Ok(scenario.with_node_settings(&settings, registry.protocols())?)
@@ -116,7 +116,7 @@ fn with_strategy(
 fn replication(strategy: Strategy, scenario: &Scenario) -> ReplicationResult {
     ReplicationResult {
         strategy,
-        interval_us: strategy.is_periodic().then(|| own(scenario).full_interval.as_micros() as u64),
+        interval_us: strategy.is_periodic().then(|| node_settings(scenario).full_interval.as_micros() as u64),
         warm_up_us: scenario.phases.warm_up.as_micros() as u64,
         state_bytes_per_node: (scenario.cluster.keys_per_node * scenario.cluster.value_bytes) as u64,
         write_bytes: scenario.workload.write_bytes as u64,
@@ -131,7 +131,7 @@ fn time_until_steady(strategy: Strategy, scenario: &Scenario) -> Duration {
     if scenario.workload.writes_per_second == 0.0 {
         return Duration::ZERO;
     }
-    let node = own(scenario);
+    let node = node_settings(scenario);
     let nodes = scenario.cluster.nodes;
     let rounds = match strategy {
         Strategy::Full => nodes.ilog2() + 1,

@@ -52,8 +52,8 @@ fn refused(arguments: &[&str], parts: &[&str]) {
 fn invalid_limits_of_tune() {
     refused(&["tune", "--detect-within", "0s"], &["--detect-within 0s", "a time above 0"]);
     let with = |deaths| ["tune", "--detect-within", "1s", "--false-deaths-per-hour", deaths];
-    refused(&with("NaN"), &["--false-deaths-per-hour NaN", "a number from 0"]);
-    refused(&with("inf"), &["--false-deaths-per-hour inf", "a number from 0"]);
+    refused(&with("NaN"), &["'NaN' for '--false-deaths-per-hour", "a number from 0"]);
+    refused(&with("inf"), &["'inf' for '--false-deaths-per-hour", "a number from 0"]);
     refused(
         &["tune", "--detect-within", "9s", "--protocol", "foca"],
         &["foca", "tune supports only products"],
@@ -111,9 +111,9 @@ fn invalid_numbers() {
     refused(&["compare", "--nodes", "abc"], &["--nodes abc", "a whole number from 2"]);
     refused(&["compare", "--nodes", ""], &["--nodes", "a whole number from 2"]);
     refused(&["compare", "--nodes"], &["--nodes", "value is required"]);
-    refused(&["compare", "--seconds", "0"], &["--seconds 0", "phases.measure"]);
-    refused(&["compare", "--seconds", "-1"], &["--seconds -1", "a number of seconds"]);
-    refused(&["compare", "--seconds", "NaN"], &["--seconds NaN", "a number of seconds"]);
+    refused(&["compare", "--duration", "0"], &["--duration 0s", "phases.measure"]);
+    refused(&["compare", "--duration", "-1"], &["'-1'", "--duration", "a time such as 30s"]);
+    refused(&["compare", "--seconds", "NaN"], &["'NaN'", "--duration", "a time such as 30s"]);
     refused(&["run", "--preset", "idle", "--seed", "1.5"], &["--seed 1.5", "a whole number from 0"]);
 }
 
@@ -127,13 +127,64 @@ fn unknown_backends() {
 fn unknown_or_missing_arguments() {
     refused(&["compare", "--nodse", "3"], &["--nodse", "--nodes"]);
     refused(&["comapre"], &["comapre", "compare"]);
-    refused(&[], &["compare or run"]);
+    refused(&["--nodes", "3"], &["a command is missing", "run or compare"]);
     refused(&["compare", "surplus.toml"], &["surplus.toml", "cannot read"]);
-    refused(&["run"], &["SCENARIO.toml", "--preset"]);
     refused(&["run", "a.toml", "--preset", "idle"], &["cannot be used with"]);
     refused(&["run", "--list", "--preset", "idle"], &["cannot be used with"]);
     refused(&["run", "--preset", "idle", "--forec"], &["--forec", "--force"]);
     refused(&["compare", "--list"], &["--list"]);
+}
+
+#[test]
+fn typical_mistakes_name_the_way_out() {
+    for (line, way_out) in [
+        ("doctor --nodes 10", "use rumormill check"),
+        ("recipe check serf", "use rumormill check RECIPE.toml"),
+        ("library check ./mine", "use rumormill check --library COMMAND"),
+        ("schema", "use rumormill keys --schema"),
+        ("crash.toml", "use rumormill run crash.toml"),
+        ("crash", "use rumormill run --preset crash"),
+        ("xyzzy", "rumormill help"),
+        ("run 100", "did you mean --nodes 100?"),
+        ("run consul", "did you mean --protocol consul?"),
+        ("run network.loss=5%", "did you mean --set network.loss=5%?"),
+        ("run agent.hcl", "--config"),
+        ("run --loss 5%", "use --set network.loss=VALUE"),
+        ("run --sim", "use --on sim"),
+        ("run --time 30s", "use --duration"),
+        ("run --protocols foca,consul", "an option of compare"),
+        ("run --xyzzy", "rumormill help run"),
+        ("run --rate 10mbit", "--set network.rate=10mbit"),
+        ("run --duration soon", "a time such as 30s"),
+        ("run --json --print", "leave one out"),
+        ("hunt --duration 30s", "--budget"),
+        ("tune --duration 30s", "--detect-within"),
+        ("gate old new --seed 3", "leave it out"),
+        ("explain nowhere", "the directory of a run"),
+        ("check serf --nodes 10", "--program serf"),
+    ] {
+        refused(&line.split(' ').collect::<Vec<_>>(), &[way_out]);
+    }
+}
+
+#[test]
+fn a_wrong_file_of_a_result_gets_the_right_one() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    fs::create_dir(home.path().join("kept")).expect("writable");
+    for name in ["result.json", "report.html", "scenario.toml"] {
+        fs::write(home.path().join("kept").join(name), "<html>").expect("writable");
+    }
+    for command in ["view", "explain", "report"] {
+        let sentence = refusal(home.path(), &[command, "kept/report.html"]);
+        assert!(
+            sentence.contains(&format!("{command} expects the directory of a run: give kept,")),
+            "{sentence}"
+        );
+    }
+    for path in ["kept", "kept/report.html"] {
+        let sentence = refusal(home.path(), &["run", path]);
+        assert!(sentence.contains("give kept/scenario.toml"), "{sentence}");
+    }
 }
 
 #[test]

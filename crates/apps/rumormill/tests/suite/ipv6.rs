@@ -139,9 +139,9 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
 }
 
 #[test]
-fn doctor_checks_for_ipv6() {
+fn check_looks_for_ipv6() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = support::output(home.path(), "doctor --nodes 2 --set network.ip=6");
+    let output = support::output(home.path(), "check --nodes 2 --set network.ip=6");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let row: Vec<&str> = text
         .lines()

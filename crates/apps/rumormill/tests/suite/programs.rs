@@ -133,8 +133,7 @@ fn a_check_ends_with_the_first_step_that_fails_and_shows_the_log() {
         events = { value = 'value (\w+)', dead = 'dead (.*)' }
     "#;
     fs::write(&recipe, text).expect("the directory is writable");
-    let output =
-        Command::new(BINARY).args(["recipe", "check"]).arg(&recipe).output().expect("the binary runs");
+    let output = Command::new(BINARY).arg("check").arg(&recipe).output().expect("the binary runs");
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(said.contains("n0 starts: waits up to 30 s for ready"), "{said}");
@@ -237,7 +236,7 @@ fn gate_finds_a_restart_that_is_ignored_and_lost_writes() {
         phases = { warm_up = "1s", measure = "5s", cool_down = "3s" }
     "#;
     fs::write(home.path().join("short.toml"), scenario).expect("a scenario");
-    let line = "gate old/gossip.toml new/gossip.toml --scenario short.toml --within 1s --out found";
+    let line = "gate old/gossip.toml new/gossip.toml --scenario short.toml --budget 1s --out found";
     let mut gate = Command::new(BINARY);
     gate.current_dir(home.path()).args(line.split(' ')).stdout(Stdio::piped());
     let gate = gate.spawn().expect("it runs");

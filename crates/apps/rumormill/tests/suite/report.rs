@@ -232,7 +232,7 @@ fn unreadable_results_are_refused() {
 
 #[test]
 fn the_schema_is_printed() {
-    let (code, schema) = rumormill(Path::new("."), &["schema"]);
+    let (code, schema) = rumormill(Path::new("."), &["keys", "--schema"]);
     let schema: Value = serde_json::from_str(&schema).expect("it is JSON");
     assert_eq!((code, &schema["type"]), (Some(0), &"object".into()));
     assert!(

@@ -107,7 +107,7 @@ pub(crate) fn run_as_changed_version() -> Option<ExitCode> {
     env::var_os(HEAVIER)?;
     let mut registry = rumormill::standard_registry();
     registry.add::<HeavierNode>();
-    Some(rumormill::run(&registry))
+    Some(rumormill::run_command_line(&registry))
 }
 
 pub(crate) fn run_tests() {

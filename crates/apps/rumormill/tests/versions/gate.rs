@@ -46,7 +46,7 @@ pub(crate) fn run_as_changed_version() -> Option<ExitCode> {
     env::var_os(PROGRAM)?;
     let mut registry = rumormill::standard_registry();
     registry.extend(rumormill_buggy::all());
-    let code = rumormill::run(&registry);
+    let code = rumormill::run_command_line(&registry);
     if env::var_os(BUSY).is_some() {
         say_that_the_machine_was_busy();
     }
@@ -63,6 +63,7 @@ pub(crate) fn run_tests() {
     a_build_during_the_runs_changes_nothing();
     the_old_version_is_built_where_relative_paths_work();
     a_busy_machine_measures_no_times();
+    the_answer_can_be_json();
 }
 
 /// Changes the result of this process: all nodes woke up 3 s late.
@@ -90,6 +91,14 @@ fn a_busy_machine_measures_no_times() {
         let (found, text) = gate(home.path(), "./old ./new --on sim --out found");
         assert!(found == code && text.replace('\n', " ").contains(answer), "{found}: {text}");
     }
+}
+
+fn the_answer_can_be_json() {
+    let (code, text) = compare("node.bug=skips-child", "--json --quiet");
+    let answer: Value = serde_json::from_str(&text).unwrap_or_else(|_| panic!("only JSON: {text}"));
+    assert!(code == 1 && answer["verdict"] == "regression", "{text}");
+    let metrics = answer["metrics"].as_array().expect("a list");
+    assert!(metrics.iter().any(|row| row["metric"] == "missing" && row["is_worse"] == true), "{text}");
 }
 
 fn nine_of_ten_planted_bugs_are_found() {

@@ -112,7 +112,7 @@ impl ProgramCluster {
                 let started = self.running().count();
                 return Err(ClusterError::Programs(format!(
                     "the memory of this machine was full after {started} nodes had started: run fewer nodes, and see \
-                     rumormill doctor --program"
+                     rumormill check --program"
                 )));
             }
             self.waiting.pop_front();

@@ -46,7 +46,7 @@ fn run(protocols: &[&'static str], broken: &[&str]) -> Result<(RunResult, Vec<Re
         let factory = registry.named("protocol", protocol)?;
         variants.push(Variant { name: protocol, ..Variant::new(scenario, factory, backend) });
     }
-    Experiment::new(scenario, variants)?.run(&registry, &mut Silent)
+    Experiment::new(scenario, variants)?.measure_variants(&registry, &mut Silent)
 }
 
 /// The last variant in the list runs first.

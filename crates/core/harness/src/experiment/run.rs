@@ -20,7 +20,7 @@ impl Experiment {
     ///
     /// # Errors
     /// If no variant finished.
-    pub fn run(
+    pub fn measure_variants(
         &self,
         registry: &Registry,
         progress: &mut dyn Progress,
@@ -35,7 +35,7 @@ impl Experiment {
             }
             progress.begin(variant.name, at + 1, self.variants.len());
             match variant.measure(progress) {
-                Ok(one) => measured.push(one),
+                Ok(variant) => measured.push(variant),
                 Err(failure) if measured.is_empty() => return Err(failure),
                 // Keep the finished variants, which may have taken hours.
                 Err(failure) => {

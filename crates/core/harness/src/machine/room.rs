@@ -1,6 +1,6 @@
 //! The share of this machine that runs may use.
 
-use std::thread;
+use std::{sync::OnceLock, thread};
 
 use super::Resources;
 
@@ -10,8 +10,19 @@ pub const SPARE_DESCRIPTORS: u64 = 64;
 /// The usable share of the available memory. The rest is a reserve, because the need is an estimate.
 pub const MEMORY_SHARE: f64 = 0.9;
 
+/// The number of simulations at the same time, if the user chose it.
+static JOBS: OnceLock<usize> = OnceLock::new();
+
+/// Sets the number of simulations at the same time for the whole process. Only the first call has an effect.
+pub fn set_jobs(jobs: usize) {
+    JOBS.get_or_init(|| jobs.max(1));
+}
+
 /// The number of simulations that can run at the same time if each needs this memory, at least 1.
 pub fn room_for(memory_bytes: f64) -> usize {
+    if let Some(&jobs) = JOBS.get() {
+        return jobs;
+    }
     let usable = Resources::here().memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_SHARE;
     cores().min((usable / memory_bytes) as usize).max(1)
 }

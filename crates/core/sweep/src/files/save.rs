@@ -27,6 +27,7 @@ pub fn save(
     result: &RunResult,
     records: &[Record],
 ) -> Result<Saved, Error> {
+    tracing::info!(directory = %home.path().display(), status = ?result.verdict.status, "saving the result");
     let json = json(result)?;
     let has_earlier = !inventory::files(home).is_empty();
     let directory = if has_earlier { home.aside()? } else { RunDirectory::existing(home.path()) };

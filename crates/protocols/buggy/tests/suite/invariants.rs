@@ -24,7 +24,7 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
     }
     let scenario = builder.finish().expect("a valid scenario");
     let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
-    let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     let mut broken: Vec<String> =
         variant.anomalies.iter().filter(|anomaly| anomaly.is_bad()).map(Anomaly::to_string).collect();

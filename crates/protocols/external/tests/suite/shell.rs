@@ -10,7 +10,7 @@ use rumormill_protocol::Unreported;
 /// Simulates three nodes of a library for 10 s, with one write.
 fn simulate(command: &str) -> Result<VariantResult, Error> {
     let registry = registry(command);
-    let (mut result, _) = experiment(&registry)?.run(&registry, &mut Silent)?;
+    let (mut result, _) = experiment(&registry)?.measure_variants(&registry, &mut Silent)?;
     Ok(result.variants.swap_remove(0))
 }
 
@@ -147,7 +147,7 @@ fn losing(later: &str) -> String {
 fn a_write_that_disappears_is_counted_and_explained() {
     let registry = registry(&losing(r#""$loss""#));
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     assert_eq!(variant.convergence.disappeared, Some(1));
     let anomaly = variant.anomalies[0].clone();
@@ -166,7 +166,7 @@ fn a_write_that_disappears_is_counted_and_explained() {
 fn what_did_not_happen_again_has_no_story() {
     let registry = registry(&losing(""));
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.run(&registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
     let subject = Subject::Anomaly(result.variants[0].anomalies[0].clone());
     let story = explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent);
     let problem = story.expect_err("the second run has no loss").to_string();

@@ -3,12 +3,13 @@
 use rumormill_harness::{ClusterError, Error};
 use rumormill_programs::{Checked, PatternFinding, Recipe};
 use rumormill_sweep::files::failed;
+use serde_json::{Value, json};
 
 use super::protocol;
 use crate::terminal::{interruption, output};
 
 /// Tests a recipe with three nodes, and prints how often each pattern matched. Stops at the first step that fails.
-pub(crate) fn check(given: &str) -> Result<(), Error> {
+pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
     let (name, recipe) = Recipe::load(&protocol(given))?;
     let questions = recipe.open_questions();
     let logs = tempfile::Builder::new()
@@ -27,7 +28,13 @@ pub(crate) fn check(given: &str) -> Result<(), Error> {
             return Err(Error::BadInput(format!("{error}\nThe logs are in {}", logs.display())));
         }
     };
-    output::print(&findings.iter().map(row).collect::<String>())?;
+    if json {
+        let passed = failure.is_none() && findings.iter().all(PatternFinding::is_good);
+        let patterns: Value = findings.iter().map(json_row).collect();
+        output::print_json(&json!({"recipe": name, "passed": passed, "patterns": patterns}))?;
+    } else {
+        output::print(&findings.iter().map(row).collect::<String>())?;
+    }
     questions.into_iter().for_each(output::complain);
     let problem = match failure {
         Some(failure) => {
@@ -49,4 +56,8 @@ fn row(PatternFinding { key, lines, about, is_known }: &PatternFinding) -> Strin
         (_, _, true) => format!("{key:15} {lines} lines matched, the last one names {about}\n"),
         (_, _, false) => format!("{key:15} {lines} lines matched, but \"{about}\" is no node and no write\n"),
     }
+}
+
+fn json_row(finding: &PatternFinding) -> Value {
+    json!({"key": finding.key, "lines": finding.lines, "passed": finding.is_good()})
 }

@@ -9,21 +9,16 @@ use serde_json::json;
 use crate::terminal::{interruption, output};
 
 /// Starts a few nodes of a program, and prints how many fit. Returns an error if `wanted` nodes do not fit.
-pub(crate) fn examine(program: &str, wanted: Option<&str>, json: bool) -> Result<(), Error> {
-    let wanted = wanted.map(|text| match text.parse::<u64>() {
-        Ok(nodes) if nodes > 0 => Ok(nodes),
-        _ => Err(Error::BadInput(format!("--nodes {text} is not a number of nodes"))),
-    });
-    let wanted = wanted.transpose()?;
+pub(crate) fn examine(program: &str, wanted: Option<u64>, json: bool) -> Result<(), Error> {
     let (name, recipe) = Recipe::load(&super::protocol(program))?;
-    let there = Resources::here();
+    let available = Resources::here();
     raise_descriptor_limit();
     let logs = tempfile::tempdir().map_err(|error| failed("cannot make a directory for the logs", &error))?;
     interruption::watch(true)?;
     let interrupted = interruption::flag();
     output::complain(&format!("starts a few nodes of {name}, and measures them for half a minute"));
     let footprint = rumormill_programs::measure(recipe, logs.path().to_owned(), interrupted)?;
-    let rooms = rooms(&footprint, &there);
+    let rooms = rooms(&footprint, &available);
     let least = rooms.iter().min_by_key(|room| room.nodes).expect("there are several resources");
     let text = if json {
         let object = json!({

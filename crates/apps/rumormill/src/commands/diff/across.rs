@@ -1,45 +1,50 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
+use anyhow::{bail, ensure};
 use rumormill_metrics::{ComparedCell, Verdict};
+
+use super::Sides;
 
 /// A pseudo-key that selects variants by name.
 const VARIANT: &str = "variant";
 
 /// The matrix cells or variants that have the old value, and those that have the new value. Cells that are
 /// compared get the same name.
-pub(crate) fn sides(cells: &[ComparedCell], settings: &str) -> Result<[Vec<ComparedCell>; 2], String> {
-    let pair =
-        settings.split_once('=').and_then(|(key, values)| Some((key, values, values.split_once(',')?)));
-    let Some((key, values, (old, new))) = pair.filter(|(_, _, (_, new))| !new.contains(',')) else {
-        return Err("give a key and two values, such as node.dissemination=push,tree".to_owned());
+pub(super) fn sides(cells: &[ComparedCell], settings: &str) -> anyhow::Result<Sides> {
+    let (key, values) = settings.split_once('=').unwrap_or_default();
+    let Some((old_value, new_value)) = values.split_once(',').filter(|(_, rest)| !rest.contains(',')) else {
+        bail!("give a key and two values, such as node.dissemination=push,tree");
     };
-    let mut sides = [Vec::new(), Vec::new()];
-    for (side, value) in sides.iter_mut().zip([old, new]) {
-        for cell in cells {
-            side.extend(match key {
-                VARIANT => variant(cell, value),
-                _ => setting(cell, key, value).map(|index| named(cell, index, values)),
-            });
-        }
-    }
-    for (side, value) in sides.iter().zip([old, new]) {
-        if side.is_empty() {
-            return Err(format!("no finished run has {key}={value}; available are {}", there(cells)));
-        }
-    }
-    let [olds, news] = &mut sides;
-    olds.retain(|cell| news.iter().any(|other| other.name == cell.name));
-    news.retain(|cell| olds.iter().any(|other| other.name == cell.name));
-    if olds.is_empty() {
-        return Err("no finished pair of runs differs only in this key".to_owned());
-    }
+    let mut old = side(cells, key, old_value, values)?;
+    let mut new = side(cells, key, new_value, values)?;
+    old.retain(|cell| new.iter().any(|other| other.name == cell.name));
+    new.retain(|cell| old.iter().any(|other| other.name == cell.name));
+    ensure!(!old.is_empty(), "no finished pair of runs differs only in this key");
     // Variants can be named after the compared setting, so give both sides the same name.
-    if let (Some(one), Some(two)) = (only_variant(olds), only_variant(news)) {
-        let name = if one == two { one } else { format!("{one},{two}") };
-        let runs = olds.iter_mut().chain(news).flat_map(|cell| &mut cell.runs);
+    if let Some((old_name, new_name)) = only_variant(&old).zip(only_variant(&new)) {
+        let name = if old_name == new_name { old_name } else { format!("{old_name},{new_name}") };
+        let runs = old.iter_mut().chain(&mut new).flat_map(|cell| &mut cell.runs);
         runs.flat_map(|run| &mut run.variants).for_each(|variant| variant.name.clone_from(&name));
     }
-    Ok(sides)
+    Ok(Sides { old, new })
+}
+
+/// The cells or variants in which `key` has `value`. Their names contain `both_values` instead.
+fn side(
+    cells: &[ComparedCell],
+    key: &str,
+    value: &str,
+    both_values: &str,
+) -> anyhow::Result<Vec<ComparedCell>> {
+    let mut side = Vec::new();
+    for cell in cells {
+        side.extend(match key {
+            VARIANT => variant(cell, value),
+            _ => setting(cell, key, value).map(|index| named(cell, index, both_values)),
+        });
+    }
+    ensure!(!side.is_empty(), "no finished run has {key}={value}; available are {}", choices(cells));
+    Ok(side)
 }
 
 /// A copy of the cell with only one of its variants.
@@ -83,12 +88,12 @@ fn named(cell: &ComparedCell, index: usize, values: &str) -> ComparedCell {
 /// The name of the only variant, if each run has exactly that one.
 fn only_variant(cells: &[ComparedCell]) -> Option<String> {
     let mut runs = cells.iter().flat_map(|cell| &cell.runs);
-    let [first] = &runs.next()?.variants[..] else { return None };
+    let first = runs.clone().next()?.variants.first()?;
     runs.all(|run| matches!(&run.variants[..], [only] if only.name == first.name)).then(|| first.name.clone())
 }
 
 /// Lists all keys and values that `--across` accepts.
-fn there(cells: &[ComparedCell]) -> String {
+fn choices(cells: &[ComparedCell]) -> String {
     let mut all = Vec::<(&str, Vec<&str>)>::new();
     let variants = cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.variants);
     let variants = variants.map(|variant| (VARIANT, variant.name.as_str()));

@@ -1,8 +1,7 @@
-//! The command `doctor`: checks whether this machine can run a number of real nodes.
+//! Checks whether this machine can run a number of real nodes.
 
 use std::cmp::Ordering;
 
-use clap::{ArgAction, Args};
 use rumormill_harness::{Backend, Error, NodeFactory, Registry, Resources};
 use rumormill_local::{Capacity, Grade, Local, Needs, ResourceCheck, check_processes};
 use rumormill_protocol::units;
@@ -10,12 +9,9 @@ use rumormill_scenario::MatrixCell;
 use serde_json::json;
 
 use crate::{
-    backends::{self, programs},
+    backends,
     exit_code::DONE,
-    options::{
-        BackendOptions, PROCESSES_MAX, RunOptions, ScenarioOptions, Source, refuse_epidemic,
-        values::count_up_to,
-    },
+    options::{RunOptions, refuse_epidemic},
     terminal::output,
 };
 
@@ -25,73 +21,29 @@ const PRESET: &str = "idle";
 /// Indentation of the table rows and of the advice below them.
 const INDENT: &str = "  ";
 
-pub(crate) const EXAMPLES: &str = "\
-Examples:
-  rumormill doctor --nodes 10000
-  rumormill doctor --nodes 10000 --preset crash --set node.protocol_period=500ms
-  rumormill doctor crash.toml --json
-
-The check is for real nodes on this machine (--on local). Exit codes: 0 they fit, 2 they do not.";
-
-#[derive(Debug, Args)]
-pub(crate) struct DoctorArgs {
-    #[command(flatten)]
-    pub(crate) source: Source,
-    /// Number of nodes (cluster.nodes)
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
-    pub(crate) nodes: Option<String>,
-    /// Protocol of the nodes [default: rumormill]
-    #[arg(long, value_name = "NAME")]
-    pub(crate) protocol: Option<String>,
-    /// Starts a few nodes of a program, and says how many fit on this machine: serf, nomad, alertmanager, redis-cluster, chitchat, libp2p-gossipsub, or your own recipe
-    #[arg(
-        long,
-        value_name = "NAME|FILE.toml",
-        conflicts_with_all = ["file", "preset", "protocol", "processes", "set"]
-    )]
-    pub(crate) program: Option<String>,
-    /// Number of processes, as for run [default: 1]
-    #[arg(long, value_name = "P", value_parser = count_up_to(PROCESSES_MAX))]
-    pub(crate) processes: Option<usize>,
-    /// Sets a key of the scenario; may be repeated
-    #[arg(long, value_name = "KEY=VALUE", action = ArgAction::Append)]
-    pub(crate) set: Vec<String>,
-    /// Prints the answer as JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
 /// Checks this machine, prints the result, and returns an error if the nodes do not fit.
-pub(crate) fn run(args: DoctorArgs, registry: &Registry) -> Result<u8, Error> {
-    let DoctorArgs { mut source, nodes, protocol, program, processes, set, json } = args;
-    if let Some(program) = program {
-        return match programs::enter_sandbox()? {
-            Some(code) => Ok(code),
-            None => programs::examine(&program, nodes.as_deref(), json).map(|()| DONE),
-        };
+pub(super) fn check(
+    mut options: RunOptions,
+    protocols: &[String],
+    json: bool,
+    registry: &Registry,
+) -> Result<u8, Error> {
+    if !options.source.is_given() {
+        options.source.preset = Some(PRESET.to_owned());
     }
-    if !source.is_given() {
-        source.preset = Some(PRESET.to_owned());
-    }
-    let options = RunOptions {
-        source,
-        scenario: ScenarioOptions { nodes, set, ..ScenarioOptions::default() },
-        backend: BackendOptions { processes, ..BackendOptions::default() },
-        ..RunOptions::default()
-    };
     let capacity = backends::capacity(&options.backend);
-    let there = Resources::here();
-    let series = options.matrix(protocol.as_slice(), registry)?;
+    let available = Resources::here();
+    let matrix = options.matrix(protocols, registry)?;
     let mut findings = Vec::new();
-    for cell in &series.cells {
-        refuse_epidemic(&cell.scenario, "doctor")?;
+    for cell in &matrix.cells {
+        refuse_epidemic(&cell.scenario, "check")?;
         let factory = registry.named("protocol", &cell.scenario.protocol)?;
         check_processes(capacity.processes, cell.scenario.cluster.nodes)?;
         factory.check(&cell.scenario, Local { force: false }.name())?;
-        findings.push(Finding::new(cell, factory, &capacity, &there));
+        findings.push(Finding::new(cell, factory, &capacity, &available));
     }
-    let hardest = findings.into_iter().max_by(Finding::is_harder);
-    let finding = hardest.expect("a series has a cell at least");
+    let hardest = findings.into_iter().max_by(Finding::compare_needs);
+    let finding = hardest.expect("a matrix has at least one cell");
     output::print(&if json { finding.json() } else { finding.table() })?;
     let lacking = finding.lacking();
     if lacking.is_empty() {
@@ -112,16 +64,16 @@ struct Finding {
 }
 
 impl Finding {
-    fn new(cell: &MatrixCell, factory: &NodeFactory, capacity: &Capacity, there: &Resources) -> Self {
+    fn new(cell: &MatrixCell, factory: &NodeFactory, capacity: &Capacity, available: &Resources) -> Self {
         let scenario = &cell.scenario;
         let footprint = factory.footprint(scenario);
-        let apart = if cell.values.is_empty() { String::new() } else { format!(", {}", cell.name()) };
+        let cell_name = if cell.values.is_empty() { String::new() } else { format!(", {}", cell.name()) };
         Self {
             nodes: scenario.cluster.nodes,
-            scenario: scenario.name.clone() + &apart,
-            cores: there.cores,
+            scenario: scenario.name.clone() + &cell_name,
+            cores: available.cores,
             needs: Needs::new(scenario, &footprint, capacity.processes),
-            rows: capacity.examine(scenario, &footprint, there),
+            rows: capacity.examine(scenario, &footprint, available),
         }
     }
 
@@ -131,8 +83,8 @@ impl Finding {
     }
 
     /// Orders by the worst resource, then by memory.
-    fn is_harder(&self, than: &Self) -> Ordering {
-        self.worst().cmp(&than.worst()).then(self.needs.memory_bytes.total_cmp(&than.needs.memory_bytes))
+    fn compare_needs(&self, other: &Self) -> Ordering {
+        self.worst().cmp(&other.worst()).then(self.needs.memory_bytes.total_cmp(&other.needs.memory_bytes))
     }
 
     fn lacking(&self) -> Vec<&'static str> {
@@ -144,12 +96,16 @@ impl Finding {
         for row in &self.rows {
             lines.push([row.resource, &row.needed, &row.there, row.verdict.name()]);
         }
-        let [first, second, third] =
-            [0, 1, 2].map(|column| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0));
+        let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
+        let resource_width = width(0);
+        let needed_width = width(1);
+        let available_width = width(2);
         let nodes = units::count(self.nodes as u64);
         let mut text = format!("{nodes} real nodes on this machine, scenario {}\n\n", self.scenario);
-        for [resource, needed, there, verdict] in &lines {
-            text += &format!("{INDENT}{resource:first$}  {needed:>second$}  {there:>third$}  {verdict}\n");
+        for [resource, needed, available, verdict] in &lines {
+            text += &format!(
+                "{INDENT}{resource:resource_width$}  {needed:>needed_width$}  {available:>available_width$}  {verdict}\n"
+            );
         }
         let fixes: Vec<_> =
             self.rows.iter().filter_map(|row| Some((row.resource, row.fix.as_ref()?))).collect();
@@ -157,7 +113,7 @@ impl Finding {
             text += "\nWhat helps\n";
         }
         for (resource, fix) in fixes {
-            text += &format!("{INDENT}{resource:first$}  {fix}\n");
+            text += &format!("{INDENT}{resource:resource_width$}  {fix}\n");
         }
         let verdict = if self.lacking().is_empty() { "They fit" } else { "They do not fit" };
         text + &format!("\n{verdict}. By an estimate: {}.\n", self.needs.estimate(self.cores))
@@ -187,16 +143,17 @@ mod tests {
     use rumormill_scenario::RUMORMILL;
 
     use super::*;
-    use crate::testing::builder;
+    use crate::options::BackendOptions;
 
     fn finding(descriptors: u64) -> Finding {
-        let mut builder = builder(PRESET);
-        builder.set("cluster.nodes=10000").expect("a valid size");
-        let series = builder.series().expect("a valid scenario");
-        let there = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
         let registry = crate::standard_registry();
+        let mut builder = registry.builder();
+        builder.lay_preset(PRESET).expect("a preset");
+        builder.set("cluster.nodes=10000").expect("a valid size");
+        let matrix = builder.series().expect("a valid scenario");
+        let available = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
-        Finding::new(&series.cells[0], factory, &backends::capacity(&BackendOptions::default()), &there)
+        Finding::new(&matrix.cells[0], factory, &backends::capacity(&BackendOptions::default()), &available)
     }
 
     #[test]

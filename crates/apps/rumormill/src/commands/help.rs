@@ -1,0 +1,64 @@
+//! Lists the values of options in the help. They come from the registry and from the lists of the other crates, so none is forgotten.
+
+use clap::{Arg, Command};
+use rumormill_harness::Registry;
+use rumormill_hunt::Invariant;
+use rumormill_metrics::Strategy;
+use rumormill_models::{MemberlistSettings, ValkeySettings};
+use rumormill_report::Distribution;
+use rumormill_scenario::{DeclaredProtocol, presets, topologies};
+
+use crate::backends::programs;
+
+/// Adds the possible values to the help of each option that takes names.
+pub(super) fn with_choices(parser: Command, registry: &Registry) -> Command {
+    // `mut_subcommand` and `mut_arg` would change the order of commands and arguments.
+    parser.mut_subcommands(|command| {
+        let name = command.get_name().to_owned();
+        command.mut_args(|option| list_choices(option, &name, registry))
+    })
+}
+
+fn list_choices(option: Arg, command: &str, registry: &Registry) -> Arg {
+    let protocols = registry.protocols();
+    let choices: Vec<&str> = match option.get_id().as_str() {
+        "protocol" if command == "tune" => names(protocols.iter().filter(|protocol| is_tunable(protocol))),
+        "protocol" | "protocols" => names(protocols.iter()),
+        "program" | "programs" if option.get_long().is_some() => programs::built_in().collect(),
+        "preset" => presets().collect(),
+        "topology" => topologies().collect(),
+        "variants" => Strategy::ALL.map(Strategy::name).to_vec(),
+        "faults" => rumormill_hunt::kinds().iter().map(|kind| kind.name()).collect(),
+        "invariants" => Invariant::USUAL.map(|(name, _)| name).to_vec(),
+        "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
+        "config" => protocols.products().map(|product| product.name).collect(),
+        _ => return option,
+    };
+    let label = if option.get_id() == "config" { "products" } else { "possible values" };
+    let help = option.get_help().map(ToString::to_string).unwrap_or_default();
+    let list = format!("[{label}: {}]", choices.join(", "));
+    match option.get_id().as_str() {
+        _ if choices.is_empty() => option,
+        // Only --help has these lists, because -h has one line for each option.
+        "preset" | "config" | "topology" => option.long_help(format!("{help}\n\n{list}")),
+        _ => option.help(format!("{help} {list}")),
+    }
+}
+
+/// The names of these protocols, and then those of their products.
+fn names<'a>(protocols: impl Iterator<Item = &'a DeclaredProtocol>) -> Vec<&'static str> {
+    let mut names = Vec::new();
+    let mut products = Vec::new();
+    for protocol in protocols {
+        names.push(protocol.name);
+        products.extend(protocol.products.iter().map(|product| product.name));
+    }
+    products.retain(|product| !names.contains(product));
+    [names, products].concat()
+}
+
+/// Whether the command `tune` has a search for this protocol.
+fn is_tunable(protocol: &DeclaredProtocol) -> bool {
+    let settings = protocol.settings(&toml::Table::new());
+    settings.is_ok_and(|settings| settings.is::<MemberlistSettings>() || settings.is::<ValkeySettings>())
+}

@@ -1,0 +1,165 @@
+//! Turns an error of the argument parser into one sentence that names the way out.
+
+use std::{ffi::OsString, path::Path};
+
+use clap::{
+    Command,
+    error::{ContextKind, ErrorKind},
+};
+use rumormill_harness::Registry;
+use rumormill_protocol::text::list;
+use rumormill_scenario::{keys, presets};
+
+/// Words that users try as commands, and the arguments that do what they mean.
+const COMMAND_SYNONYMS: [(&str, &str); 10] = [
+    ("doctor", "check"),
+    ("recipe", "check RECIPE.toml"),
+    ("library", "check --library COMMAND"),
+    ("schema", "keys --schema"),
+    ("list", "run --list"),
+    ("presets", "run --list"),
+    ("init", "run --print > scenario.toml"),
+    ("bench", "run"),
+    ("simulate", "run --on sim"),
+    ("version", "--version"),
+];
+
+/// Options of other tools, and ours with the same meaning.
+const OPTION_SYNONYMS: [(&str, &str); 10] = [
+    ("size", "nodes"),
+    ("peers", "nodes"),
+    ("time", "duration"),
+    ("timeout", "budget"),
+    ("writes", "rate"),
+    ("threads", "jobs"),
+    ("format", "json"),
+    ("dry-run", "print"),
+    ("threshold", "require"),
+    ("iterations", "repetitions"),
+];
+
+/// The sentence for an error in `line`, the arguments of the program.
+pub(super) fn explain(
+    error: &clap::Error,
+    line: &[OsString],
+    parser: &Command,
+    registry: &Registry,
+) -> String {
+    let Message { problem, mut tips } = Message::parse(&error.render().to_string());
+    let command = line.iter().skip(1).find_map(|word| parser.find_subcommand(word));
+    let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    match (error.kind(), command) {
+        (ErrorKind::InvalidSubcommand, _) => {
+            let word = context(ContextKind::InvalidSubcommand);
+            if let Some(arguments) = meant_command(&word) {
+                return format!("{word} is not a command: use rumormill {arguments}");
+            }
+        }
+        (ErrorKind::UnknownArgument, None) => {
+            let option = context(ContextKind::InvalidArg);
+            return format!(
+                "a command is missing before {option}, such as run or compare; rumormill help lists all"
+            );
+        }
+        (ErrorKind::UnknownArgument, Some(command)) => {
+            let word = context(ContextKind::InvalidArg);
+            tips.splice(0..0, meant_option(&word, command, parser, registry));
+        }
+        (ErrorKind::ArgumentConflict, _) => tips.push("leave one out".to_owned()),
+        // The problem says which values the option takes.
+        (ErrorKind::ValueValidation, _) => return problem,
+        _ => {}
+    }
+    if tips.is_empty() {
+        tips.push(match command.map(Command::get_name).filter(|name| *name != "help") {
+            Some(name) => format!("rumormill help {name} shows all options, with examples"),
+            None => "rumormill help lists the commands".to_owned(),
+        });
+    }
+    format!("{problem}; {}", tips.join("; "))
+}
+
+/// The arguments that do what an unknown command means.
+fn meant_command(word: &str) -> Option<String> {
+    if let Some((_, arguments)) = COMMAND_SYNONYMS.iter().find(|(synonym, _)| *synonym == word) {
+        Some((*arguments).to_owned())
+    } else if Path::new(word).extension().is_some_and(|extension| extension == "toml") {
+        Some(format!("run {word}"))
+    } else {
+        presets().find(|preset| *preset == word).map(|preset| format!("run --preset {preset}"))
+    }
+}
+
+/// Advice for an argument that a command does not have.
+fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Registry) -> Option<String> {
+    let Some(name) = word.strip_prefix("--") else {
+        return (word.contains('=') && has_option(command, "set")).then(|| format!("use --set {word}"));
+    };
+    let synonym = OPTION_SYNONYMS.iter().find(|(synonym, own)| *synonym == name && has_option(command, own));
+    if let Some((_, own)) = synonym {
+        return Some(format!("use --{own}"));
+    }
+    if ["scenario", "file"].contains(&name) && has_option(command, "preset") {
+        return Some("give a scenario file without an option, or use --preset NAME".to_owned());
+    }
+    if ["sim", "local", "fleet"].contains(&name) && has_option(command, "on") {
+        return Some(format!("use --on {name}"));
+    }
+    let owners = parser.get_subcommands().filter(|other| !other.is_hide_set() && has_option(other, name));
+    let owners: Vec<_> = owners.map(|owner| owner.get_name().to_owned()).collect();
+    if !owners.is_empty() {
+        return Some(format!("it is an option of {}, but not of {}", list(&owners), command.get_name()));
+    }
+    let name = name.replace('-', "_");
+    let mut paths = keys(registry.protocols()).into_iter().map(|key| key.path);
+    let path = paths.find(|path| *path == name || path.ends_with(&format!(".{name}")))?;
+    has_option(command, "set").then(|| format!("use --set {path}=VALUE"))
+}
+
+/// Whether a command shows an option that has this name or alias.
+pub(super) fn has_option(command: &Command, name: &str) -> bool {
+    command.get_arguments().filter(|option| !option.is_hide_set()).any(|option| {
+        option.get_long() == Some(name) || option.get_all_aliases().unwrap_or_default().contains(&name)
+    })
+}
+
+/// The parser's message without label, usage and the hint about --help.
+#[derive(Debug, PartialEq, Eq)]
+struct Message {
+    problem: String,
+    tips: Vec<String>,
+}
+
+impl Message {
+    fn parse(text: &str) -> Self {
+        let mut problem = Vec::new();
+        let mut tips = Vec::new();
+        for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
+            if line.starts_with("Usage:") || line.starts_with("For more information") {
+                break;
+            }
+            match line.strip_prefix("tip: ") {
+                // An unknown option is hardly ever the name of a file.
+                Some(tip) if tip.starts_with("to pass") => {}
+                Some(tip) => tips.push(tip.to_owned()),
+                None => problem.push(line.strip_prefix("error: ").unwrap_or(line)),
+            }
+        }
+        Self { problem: problem.join(" "), tips }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parser_messages_lose_their_label_and_usage() {
+        let text = "error: unexpected argument '--nodse' found\n\n  tip: a similar argument exists: '--nodes'\n  \
+                    tip: to pass '--nodse' as a value, use '-- --nodse'\n\n\
+                    Usage: rumormill compare --nodes <N>\n\nFor more information, try '--help'.\n";
+        let message = Message::parse(text);
+        assert_eq!(message.problem, "unexpected argument '--nodse' found");
+        assert_eq!(message.tips, ["a similar argument exists: '--nodes'"]);
+    }
+}

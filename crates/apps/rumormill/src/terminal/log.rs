@@ -1,0 +1,63 @@
+//! The log of `-v` and `RUST_LOG`. It goes to standard error. Progress is then shown as lines, because a bar would overwrite the log.
+
+use std::{
+    env,
+    io::{self, Write},
+    sync::OnceLock,
+};
+
+use rumormill_harness::Error;
+use rumormill_protocol::printable;
+use tracing_subscriber::{filter::Targets, fmt, layer::SubscriberExt};
+
+/// The filter with which the log was started.
+static FILTER: OnceLock<String> = OnceLock::new();
+
+/// The filter for a number of `-v`. Without any, it is that of `RUST_LOG`, or empty.
+pub(crate) fn filter(verbosity: u8) -> String {
+    // A target matches each module path that begins with it, so `rumormill` includes all our crates.
+    match verbosity {
+        0 => env::var("RUST_LOG").unwrap_or_default(),
+        1 => "rumormill=info".to_owned(),
+        2 => "rumormill=debug".to_owned(),
+        _ => "rumormill=trace".to_owned(),
+    }
+}
+
+/// Starts the log with a filter such as `info,rumormill_fleet=debug`. An empty filter logs nothing.
+pub(crate) fn start(filter: &str) -> Result<(), Error> {
+    if filter.is_empty() {
+        return Ok(());
+    }
+    let targets: Targets = filter.parse().map_err(|error| {
+        Error::BadInput(format!(
+            "RUST_LOG={filter}: {error}; give a filter such as debug or rumormill_fleet=debug"
+        ))
+    })?;
+    FILTER.get_or_init(|| filter.to_owned());
+    let lines = fmt::layer().with_timer(fmt::time::uptime()).with_writer(|| EscapedLines);
+    // A program with its own protocol can have started its own log.
+    let _ = tracing::subscriber::set_global_default(tracing_subscriber::registry().with(targets).with(lines));
+    Ok(())
+}
+
+/// The filter of this process, which its agents get too. `None` if nothing is logged.
+pub(crate) fn active_filter() -> Option<String> {
+    FILTER.get().cloned()
+}
+
+/// Writes each event as one line to standard error. Its fields can come from programs and other hosts, so control characters are escaped.
+struct EscapedLines;
+
+impl Write for EscapedLines {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        let line = printable(String::from_utf8_lossy(event).trim_end()) + "\n";
+        // A closed standard error does not end a run.
+        let _ = io::stderr().write_all(line.as_bytes());
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

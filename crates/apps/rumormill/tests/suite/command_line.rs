@@ -1,0 +1,119 @@
+//! The command line does what a new user guesses.
+
+use std::process::Output;
+
+use serde_json::Value;
+
+use crate::support;
+
+/// Runs a command line in an empty directory.
+fn rumormill(line: &str, log_filter: &str) -> Output {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    support::command(home.path(), line).env("RUST_LOG", log_filter).output().expect("the binary runs")
+}
+
+/// The standard output of a command line that ends with this exit code.
+fn printed(line: &str, code: i32) -> String {
+    let output = rumormill(line, "");
+    assert_eq!(output.status.code(), Some(code), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("text")
+}
+
+fn json(line: &str, code: i32) -> Value {
+    serde_json::from_str(&printed(line, code)).expect("only JSON")
+}
+
+#[test]
+fn the_program_alone_and_the_command_help_print_the_help() {
+    assert_eq!(printed("", 0), printed("-h", 0));
+    assert_eq!(printed("help compare", 0), printed("compare --help", 0));
+}
+
+#[test]
+fn the_help_lists_each_protocol_product_and_preset() {
+    let registry = rumormill::standard_registry();
+    let products = registry.protocols().products().map(|product| product.name);
+    let names: Vec<_> = registry.names().chain(products).chain(rumormill_scenario::presets()).collect();
+    for command in ["run", "compare", "hunt", "check", "view"] {
+        let help = printed(&format!("{command} --help"), 0);
+        for name in &names {
+            assert!(help.contains(name), "the help of {command} lacks {name}");
+        }
+    }
+}
+
+#[test]
+fn run_without_a_scenario_has_writes_and_a_crash() {
+    let variant = &json("run -n 10 --on sim --json", 0)["variants"][0];
+    for count in [&variant["convergence"]["writes"], &variant["detection"]["all_dead_us"]["count"]] {
+        assert!(count.as_u64() > Some(0), "{variant:#}");
+    }
+}
+
+#[test]
+fn shared_options_set_the_same_keys_in_each_command() {
+    for command in ["run", "compare", "tune", "hunt"] {
+        let line = format!(
+            "{command} -n 1,200 --rate 100 --topology three-zones --seed 7 --set network.loss=5% --print"
+        );
+        let scenario: toml::Table = printed(&line, 0).parse().expect("a scenario");
+        assert_eq!(scenario["cluster"]["nodes"].as_integer(), Some(1_200), "{command}");
+        assert_eq!(scenario["seed"].as_integer(), Some(7), "{command}");
+        assert_eq!(scenario["network"]["loss"].as_float(), Some(0.05), "{command}");
+        assert!(scenario["workload"]["writes_per_second"].to_string().starts_with("100"), "{command}");
+        assert!(scenario.contains_key("zones") || scenario.contains_key("topology"), "{command}");
+    }
+}
+
+#[test]
+fn a_duration_can_have_a_unit() {
+    let scenario = printed("run --duration 90s --print", 0);
+    assert!(scenario.contains("measure = \"1m 30s\""), "{scenario}");
+    for options in ["-d 1.5m", "--duration 90", "--seconds 90"] {
+        assert_eq!(printed(&format!("run {options} --print"), 0), scenario, "{options}");
+    }
+}
+
+#[test]
+fn hunt_prints_its_find_as_json() {
+    let report = json(
+        "hunt -n 5 --faults crash --invariants messages --require bandwidth<=1B/s --jobs 1 --json -o found",
+        1,
+    );
+    assert_eq!(report["verdict"], "found");
+    assert_eq!(report["finds"][0]["scenario"], "found/smallest.toml");
+    assert_eq!(report["finds"][0]["nodes"], 5);
+}
+
+#[test]
+fn tune_prints_its_settings_as_json() {
+    let answer = json("tune -n 5 --detect-within 20s --jobs 1 --json -o tuned", 0);
+    assert_eq!(answer["keeps_limits"], true);
+    assert_eq!(answer["report"], "tuned/report.html");
+    let candidates = answer["candidates"].as_array().expect("a list");
+    let proposed = candidates.iter().find(|candidate| candidate["role"] == "proposed").expect("a proposal");
+    assert!(proposed["detection_seconds"].as_f64().is_some_and(|seconds| seconds <= 20.0), "{answer:#}");
+}
+
+#[test]
+fn the_log_is_off_unless_the_user_asks_for_it() {
+    let log = |options: &str, filter: &str| {
+        let output = rumormill(&format!("run -n 3 -d 2s --on sim --quiet {options}"), filter);
+        String::from_utf8(output.stderr).expect("text")
+    };
+    assert_eq!(log("", ""), "");
+    let short = log("-v", "");
+    assert!(short.contains("INFO") && !short.contains("DEBUG"), "{short}");
+    assert!(log("-vv", "").contains("DEBUG"));
+    let filtered = log("", "rumormill_sweep=debug");
+    assert!(
+        filtered.contains("DEBUG") && filtered.lines().all(|line| line.contains("rumormill_sweep")),
+        "{filtered}"
+    );
+}
+
+#[test]
+fn the_log_escapes_control_characters() {
+    let log = rumormill("-v run -n 3 -d 2s --on sim --quiet --out a\u{1b}[2J\u{8}", "").stderr;
+    assert!(!log.is_empty() && !log.iter().any(|byte| byte.is_ascii_control() && *byte != b'\n'), "{log:?}");
+}
