@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use rumormill_node::{Body, Check, Compression, Digest, MemberState, Message, Names, Update};
+use rumormill_node::{Body, Compression, Digest, MemberState, Message, Names, StateChecksum, Update};
 use rumormill_protocol::{Dot, Entry, NodeId, Tag, Wire, mix};
 
 /// The size of a value. Its bytes are pseudorandom, so they do not compress.
@@ -8,7 +8,12 @@ const VALUE_BYTES: u64 = 128;
 
 /// A probe without updates.
 pub fn ping() -> Body {
-    Body::Ping { seq: 4_711, again: false, check: Check { members: 1, state: 2 }, updates: Vec::new() }
+    Body::Ping {
+        seq: 4_711,
+        again: false,
+        check: StateChecksum { members: 1, state: 2 },
+        updates: Vec::new(),
+    }
 }
 
 /// Updates about this number of members.

@@ -10,14 +10,14 @@ use crate::{
     faults,
     proof::{Causes, ProvenCause},
     story::{Proof, Steps},
-    trace::{Put, Seen},
+    trace::{Put, RecordedRun},
 };
 
 /// Nodes that a step names.
 const NAMED_MAX: usize = 3;
 
 /// Adds the proven causes of an anomaly. Without a proven fault, adds those that hit nodes of the story.
-pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, anomaly: &Anomaly) {
+pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomaly: &Anomaly) {
     let otherwise = otherwise(anomaly);
     for cause in &causes.all {
         let mut proof = Proof::default();
@@ -64,7 +64,7 @@ pub(crate) fn add(steps: &mut Steps, seen: &Seen, causes: &Causes, anomaly: &Ano
         proof.text = format!("{change}, {otherwise}");
         step.proof = Some(proof);
     }
-    faults::add(steps, seen, (&causes.all, &otherwise));
+    faults::add(steps, seen, &causes.all, &otherwise);
 }
 
 /// The results of the tests about all causes, as sentences.

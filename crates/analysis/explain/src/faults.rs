@@ -6,11 +6,11 @@ use rumormill_scenario::{FaultKind, FaultWords, PlannedFault};
 use crate::{
     proof::ProvenCause,
     story::{Proof, Steps},
-    trace::Seen,
+    trace::RecordedRun,
 };
 
 /// Adds the faults that are causes. If there are none, adds those that hit nodes of the story before its end.
-pub(crate) fn add(steps: &mut Steps, seen: &Seen, (causes, otherwise): (&[ProvenCause], &str)) {
+pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &[ProvenCause], otherwise: &str) {
     let nodes = steps.nodes();
     let last_us = steps.all.iter().map(|step| step.at_us).max().unwrap_or_default();
     let proven = |wanted: usize| {

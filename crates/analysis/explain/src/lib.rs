@@ -75,8 +75,7 @@ pub fn explain(
             Causes { differs: true, ..Causes::default() }
         }
         Subject::Anomaly(anomaly) if !tests.is_zero() => {
-            let limit = (Instant::now() + tests, progress.interruption());
-            proof::causes((&seen, &metrics), (variant, anomaly), limit)?
+            proof::causes(&seen, &metrics, variant, anomaly, Instant::now() + tests, progress.interruption())?
         }
         _ => Causes::default(),
     };
@@ -84,11 +83,11 @@ pub fn explain(
     match subject {
         Subject::Node(node) => {
             members::life(&mut steps, &seen, *node);
-            faults::add(&mut steps, &seen, (&[], ""));
+            faults::add(&mut steps, &seen, &[], "");
         }
         Subject::Write(number) => {
             writes::slowest(&mut steps, &seen, *number);
-            faults::add(&mut steps, &seen, (&[], ""));
+            faults::add(&mut steps, &seen, &[], "");
         }
         Subject::Anomaly(anomaly) => {
             match anomaly.kind {

@@ -8,7 +8,7 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
     story::{Steps, opinion},
-    trace::{NodeStart, Seen, StartKind, about, is_bad},
+    trace::{NodeStart, RecordedRun, StartKind, about, is_bad},
 };
 
 /// Maximum number of messages over which a story follows a death.
@@ -21,7 +21,7 @@ const LAST_MESSAGES: usize = 6;
 const DEAF_MAX: usize = 3;
 
 /// A live member is declared dead.
-pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+pub(crate) fn false_death(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let Some(death) = seen.false_deaths(member).find(|event| event.node == first) else { return };
@@ -50,7 +50,7 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
 }
 
 /// Live nodes miss a restarted or a new member, until the end or for long.
-pub(crate) fn restart(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+pub(crate) fn restart(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let is_joined = |start: &&NodeStart| start.node == member && matches!(start.kind, StartKind::Joins(_));
     let Some(started) = seen.starts.iter().rfind(is_joined) else { return };
@@ -69,7 +69,7 @@ pub(crate) fn restart(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
 }
 
 /// Live nodes do not notice that a member has crashed.
-pub(crate) fn crash(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+pub(crate) fn crash(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let unaware = NodeId(anomaly.first);
     let Some(crashed) = seen.starts.iter().rfind(|start| start.node == member) else { return };
@@ -91,7 +91,7 @@ pub(crate) fn crash(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
 }
 
 /// No node sends anything any more. Tells what the nodes believed before, and their last messages.
-pub(crate) fn silence(steps: &mut Steps, seen: &Seen) {
+pub(crate) fn silence(steps: &mut Steps, seen: &RecordedRun) {
     let Some(last) = seen.transfers.last() else { return };
     let from = Time(last.sent.0.saturating_sub(BEFORE_SILENCE.as_nanos() as u64));
     for event in seen.events.iter().filter(|event| event.at >= from && about(event.event).is_some()) {
@@ -122,7 +122,7 @@ pub(crate) fn silence(steps: &mut Steps, seen: &Seen) {
 }
 
 /// The starts and stops of a node, and what others believed about it.
-pub(crate) fn life(steps: &mut Steps, seen: &Seen, node: NodeId) {
+pub(crate) fn life(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
     for start in seen.starts.iter().filter(|start| start.node == node) {
         tell_start(steps, seen, start);
     }
@@ -132,7 +132,7 @@ pub(crate) fn life(steps: &mut Steps, seen: &Seen, node: NodeId) {
 }
 
 /// The nodes over which a false death or a missing write came about.
-pub(crate) fn involved(seen: &Seen, anomaly: &Anomaly) -> BTreeSet<NodeId> {
+pub(crate) fn involved(seen: &RecordedRun, anomaly: &Anomaly) -> BTreeSet<NodeId> {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let death =
@@ -143,7 +143,7 @@ pub(crate) fn involved(seen: &Seen, anomaly: &Anomaly) -> BTreeSet<NodeId> {
 
 /// The events that led to a bad opinion, the first cause first. A message has its sender's opinion as cause, and a death has the suspicion
 /// before it.
-pub(crate) fn causes<'a>(seen: &'a Seen, member: NodeId, last: &'a TimedEvent) -> Vec<&'a TimedEvent> {
+pub(crate) fn causes<'a>(seen: &'a RecordedRun, member: NodeId, last: &'a TimedEvent) -> Vec<&'a TimedEvent> {
     let mut causes = vec![last];
     let mut current = last;
     while causes.len() < 2 * HOPS_MAX {
@@ -168,7 +168,7 @@ pub(crate) fn causes<'a>(seen: &'a Seen, member: NodeId, last: &'a TimedEvent) -
 }
 
 /// Tells that a node starts or stops.
-pub(crate) fn tell_start(steps: &mut Steps, seen: &Seen, start: &NodeStart) {
+pub(crate) fn tell_start(steps: &mut Steps, seen: &RecordedRun, start: &NodeStart) {
     let node = start.node;
     let text = match &start.kind {
         StartKind::Crashes => format!("{node} crashes"),
@@ -184,7 +184,7 @@ pub(crate) fn tell_start(steps: &mut Steps, seen: &Seen, start: &NodeStart) {
 }
 
 /// Tells if a node had stopped sending before a time.
-fn tell_gap(steps: &mut Steps, seen: &Seen, node: NodeId, until: Time) {
+fn tell_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time) {
     let all: Vec<Time> = seen
         .transfers
         .iter()
@@ -205,7 +205,7 @@ fn tell_gap(steps: &mut Steps, seen: &Seen, node: NodeId, until: Time) {
 }
 
 /// Tells if a node sends less than half as much after a fault as before it.
-fn tell_slowdown(steps: &mut Steps, seen: &Seen, node: NodeId) {
+fn tell_slowdown(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
     let mut faults = seen.faults.iter().filter(|fault| fault.nodes.contains(&node));
     let Some((begins, ends)) =
         faults.rfind(|fault| fault.lasts.is_some()).and_then(|fault| Some((fault.at, fault.end()?)))
@@ -234,7 +234,7 @@ fn tell_slowdown(steps: &mut Steps, seen: &Seen, node: NodeId) {
 }
 
 /// Tells which of the other nodes then had the same opinion last.
-fn tell_followers(steps: &mut Steps, seen: &Seen, member: NodeId, first: &TimedEvent) {
+fn tell_followers(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: &TimedEvent) {
     let mut nodes = BTreeSet::from([first.node]);
     let later = seen.opinions(member).filter(|event| event.at >= first.at && event.event == first.event);
     let Some(last) = later.filter(|event| nodes.insert(event.node)).last() else { return };
@@ -244,7 +244,7 @@ fn tell_followers(steps: &mut Steps, seen: &Seen, member: NodeId, first: &TimedE
 }
 
 /// Tells if the member has declared a node of the other side dead as well.
-fn tell_other_side(steps: &mut Steps, seen: &Seen, member: NodeId, first: NodeId) {
+fn tell_other_side(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: NodeId) {
     if let Some(death) = seen.false_deaths(first).find(|event| event.node == member) {
         let text =
             format!("{member} declares {first} dead. Both sides of the partition consider each other dead");
@@ -253,7 +253,7 @@ fn tell_other_side(steps: &mut Steps, seen: &Seen, member: NodeId, first: NodeId
 }
 
 /// Tells why a node considers a live member dead until the end: it gets no messages of the member, or ignores them.
-fn tell_lasting(steps: &mut Steps, seen: &Seen, member: NodeId, death: &TimedEvent) {
+fn tell_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death: &TimedEvent) {
     let first = death.node;
     if !seen.opinion(first, member, seen.end).is_some_and(|event| is_bad(event.event)) {
         return;
@@ -275,7 +275,7 @@ fn tell_lasting(steps: &mut Steps, seen: &Seen, member: NodeId, death: &TimedEve
 }
 
 /// Tells which nodes received messages of a restarted or new member, and did not consider it alive.
-fn tell_deaf(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly, since: Time) {
+fn tell_deaf(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly, since: Time) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let mut deaf = BTreeSet::new();
@@ -311,7 +311,7 @@ fn tell_deaf(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly, since: Time) {
 }
 
 /// Tells when nodes consider the member alive again.
-fn tell_return(steps: &mut Steps, seen: &Seen, member: NodeId, since: Time) {
+fn tell_return(steps: &mut Steps, seen: &RecordedRun, member: NodeId, since: Time) {
     // A node that restarts itself learns of all others.
     let is_back = |event: &&TimedEvent| {
         let before = seen.opinion(event.node, member, Time(event.at.0.saturating_sub(1)));

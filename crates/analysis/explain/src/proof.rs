@@ -9,7 +9,7 @@ use web_time::Instant;
 
 use crate::{
     members,
-    trace::{Put, Seen, about},
+    trace::{Put, RecordedRun, about},
     trials::Trials,
     trouble::Trouble,
 };
@@ -70,9 +70,12 @@ pub(crate) struct Causes {
 /// # Errors
 /// If a changed run fails.
 pub(crate) fn causes(
-    (seen, metrics): (&Seen, &VariantResult),
-    (variant, anomaly): (&Variant, &Anomaly),
-    limit: (Instant, Interrupted),
+    seen: &RecordedRun,
+    metrics: &VariantResult,
+    variant: &Variant,
+    anomaly: &Anomaly,
+    until: Instant,
+    interrupted: Interrupted,
 ) -> Result<Causes, Error> {
     let trouble = Trouble::new(anomaly, seen);
     let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && trouble.took() < SLOW;
@@ -84,7 +87,7 @@ pub(crate) fn causes(
     let began = seen.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
     let begin = first.filter(|first| *first < began).unwrap_or(seen.measured);
     let span = begin..death.map_or(seen.end, |death| death.at);
-    let trials = Trials::new(with_writers(variant, seen), (anomaly, trouble), limit);
+    let trials = Trials::new(with_writers(variant, seen), anomaly, trouble, until, interrupted);
     let mut search = CauseSearch { seen, anomaly, span, trials };
     let others = search.others();
     let all = others.len();
@@ -101,7 +104,7 @@ pub(crate) fn causes(
 }
 
 /// The variant with the nodes that made its writes. In a run without a fault, a random writer could be another node.
-fn with_writers(variant: &Variant, seen: &Seen) -> Variant {
+fn with_writers(variant: &Variant, seen: &RecordedRun) -> Variant {
     let mut variant = variant.clone();
     let puts = puts(&variant, seen);
     for (write, puts) in variant.scenario.writes.iter_mut().zip(puts) {
@@ -111,7 +114,7 @@ fn with_writers(variant: &Variant, seen: &Seen) -> Variant {
 }
 
 /// The writes that a run made for each `[[write]]` of the scenario. Those of the same time are in the order of the scenario.
-fn puts(variant: &Variant, seen: &Seen) -> Vec<Vec<Put>> {
+fn puts(variant: &Variant, seen: &RecordedRun) -> Vec<Vec<Put>> {
     let mut all = Vec::new();
     let mut made = BTreeMap::<Duration, usize>::new();
     for write in &variant.scenario.writes {
@@ -125,7 +128,7 @@ fn puts(variant: &Variant, seen: &Seen) -> Vec<Vec<Put>> {
 
 /// Changes one thing after the other.
 struct CauseSearch<'a> {
-    seen: &'a Seen,
+    seen: &'a RecordedRun,
     anomaly: &'a Anomaly,
     /// From the first fault to the anomaly.
     span: Range<Time>,

@@ -6,7 +6,7 @@ use rumormill_harness::{TimedEvent, Transfer};
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::Serialize;
 
-use crate::trace::{Seen, about, is_bad};
+use crate::trace::{RecordedRun, about, is_bad};
 
 /// Maximum number of steps. A longer story loses steps of its middle.
 const STEPS_MAX: usize = 18;
@@ -164,7 +164,7 @@ impl Steps {
     }
 
     /// Adds an event, with the message that caused it. `what` completes the sentence.
-    pub(crate) fn add_event(&mut self, seen: &Seen, event: &TimedEvent, what: &str) -> &mut Step {
+    pub(crate) fn add_event(&mut self, seen: &RecordedRun, event: &TimedEvent, what: &str) -> &mut Step {
         let node = event.node;
         let Some(delivery) = &event.delivery else {
             return self.add(event.at, node, format!("{node} {what}"));
@@ -175,7 +175,7 @@ impl Steps {
     }
 
     /// Adds a new opinion of a member.
-    pub(crate) fn add_opinion(&mut self, seen: &Seen, event: &TimedEvent) -> &mut Step {
+    pub(crate) fn add_opinion(&mut self, seen: &RecordedRun, event: &TimedEvent) -> &mut Step {
         self.add_event(seen, event, &opinion(seen, event))
     }
 
@@ -205,7 +205,7 @@ impl Steps {
 }
 
 /// A node's new opinion of a member, as the end of a sentence.
-pub(crate) fn opinion(seen: &Seen, event: &TimedEvent) -> String {
+pub(crate) fn opinion(seen: &RecordedRun, event: &TimedEvent) -> String {
     let member = about(event.event).unwrap_or(event.node);
     let too = if seen.has_precedent(event) { " too" } else { "" };
     let before = Time(event.at.0.saturating_sub(1));

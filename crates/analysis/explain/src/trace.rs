@@ -122,12 +122,12 @@ impl Trace {
     }
 
     /// Everything that was recorded, in the order of time.
-    pub(crate) fn seen(&self, scenario: &Scenario) -> Seen {
+    pub(crate) fn seen(&self, scenario: &Scenario) -> RecordedRun {
         let mut recorded = std::mem::take(&mut *self.lock());
         // A stable sort keeps the order of each node.
         recorded.events.sort_by_key(|event| event.at);
         recorded.transfers.sort_by_key(|transfer| (transfer.sent, transfer.to));
-        Seen {
+        RecordedRun {
             measured: recorded.measured.unwrap_or(recorded.now),
             end: recorded.now,
             events: recorded.events,
@@ -202,7 +202,7 @@ impl Observer for Trace {
 }
 
 /// The recorded part of a run.
-pub(crate) struct Seen {
+pub(crate) struct RecordedRun {
     /// The start of the measured phase.
     pub(crate) measured: Time,
     pub(crate) end: Time,
@@ -216,7 +216,7 @@ pub(crate) struct Seen {
     pub(crate) head_start: Duration,
 }
 
-impl Seen {
+impl RecordedRun {
     /// The last opinion that a node had of a member at this time.
     pub(crate) fn opinion(&self, node: NodeId, member: NodeId, until: Time) -> Option<&TimedEvent> {
         self.opinions(member).filter(|event| event.node == node && event.at <= until).last()

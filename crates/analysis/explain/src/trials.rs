@@ -36,8 +36,10 @@ pub(crate) struct Trials<'a> {
 impl<'a> Trials<'a> {
     pub(crate) fn new(
         variant: Variant,
-        (anomaly, trouble): (&'a Anomaly, Trouble<'a>),
-        (until, interrupted): (Instant, Interrupted),
+        anomaly: &'a Anomaly,
+        trouble: Trouble<'a>,
+        until: Instant,
+        interrupted: Interrupted,
     ) -> Self {
         let limit = TrialLimit { until, interrupted, death: None };
         let similar = Vec::new();

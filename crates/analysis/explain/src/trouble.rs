@@ -6,18 +6,25 @@ use rumormill_harness::{Change, TimedEvent};
 use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 
-use crate::trace::{Seen, StartKind, is_bad};
+use crate::trace::{RecordedRun, StartKind, is_bad};
 
 /// An anomaly, and the recorded run that has it.
 #[derive(Clone, Copy)]
 pub(crate) struct Trouble<'a> {
     anomaly: &'a Anomaly,
-    seen: &'a Seen,
+    seen: &'a RecordedRun,
     /// When the anomaly begins, in microseconds since the start of the measured phase.
     at_us: i64,
     /// How many earlier writes the writer makes at the same time.
     place: usize,
     reached: Reach,
+}
+
+/// The write of an anomaly in one run.
+struct RepeatedWrite<'a> {
+    made: Time,
+    dot: Dot,
+    arrivals: Vec<&'a TimedEvent>,
 }
 
 /// How far a write has spread.
@@ -30,7 +37,7 @@ struct Reach {
 }
 
 impl<'a> Trouble<'a> {
-    pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a Seen) -> Self {
+    pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a RecordedRun) -> Self {
         let number = anomaly.write.unwrap_or_default();
         let earlier = seen.puts_at(anomaly.node, anomaly.at_us).filter(|put| put.number < number);
         let place = earlier.count();
@@ -54,7 +61,7 @@ impl<'a> Trouble<'a> {
     }
 
     /// Whether a run shows the opposite of the anomaly. That its result does not name the anomaly is not enough.
-    pub(crate) fn is_prevented(&self, seen: &Seen, metrics: &VariantResult) -> bool {
+    pub(crate) fn is_prevented(&self, seen: &RecordedRun, metrics: &VariantResult) -> bool {
         let Anomaly { kind, node, first, nodes, .. } = *self.anomaly;
         let node = NodeId(node);
         let first = NodeId(first);
@@ -85,13 +92,13 @@ impl<'a> Trouble<'a> {
                 seen.is_up(node, seen.end) && seen.false_deaths(node).next().is_none()
             }
             AnomalyKind::MissingWrite => {
-                let arrivals = self.write(seen).map_or(Vec::new(), |(_, _, arrivals)| arrivals);
+                let arrivals = self.write(seen).map_or(Vec::new(), |write| write.arrivals);
                 let has_arrived = arrivals.iter().any(|event| event.node == first);
                 has_arrived && arrivals.len() >= self.reached.nodes + nodes as usize
             }
             AnomalyKind::LostWrite => {
-                let write = self.write(seen).filter(|(_, _, arrivals)| arrivals.len() >= self.reached.nodes);
-                write.is_some_and(|(_, write, _)| seen.losses(write).next().is_none())
+                let write = self.write(seen).filter(|write| write.arrivals.len() >= self.reached.nodes);
+                write.is_some_and(|write| seen.losses(write.dot).next().is_none())
             }
             AnomalyKind::SlowestWrite => {
                 let Reach { nodes, took } = self.reach(seen);
@@ -102,7 +109,7 @@ impl<'a> Trouble<'a> {
     }
 
     /// Whether a run with another seed has a similar anomaly. If there are several faults, the same ones must hit its nodes.
-    pub(crate) fn is_similar(&self, seen: &Seen, metrics: &VariantResult) -> bool {
+    pub(crate) fn is_similar(&self, seen: &RecordedRun, metrics: &VariantResult) -> bool {
         let &Anomaly { kind, node, first, write, .. } = self.anomaly;
         if matches!(kind, AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing) {
             return !self.is_prevented(seen, metrics);
@@ -124,15 +131,15 @@ impl<'a> Trouble<'a> {
     }
 
     /// The number of nodes that get the write, and how long the last one waits for it.
-    fn reach(&self, seen: &Seen) -> Reach {
-        let Some((made, _, arrivals)) = self.write(seen) else { return Reach::default() };
+    fn reach(&self, seen: &RecordedRun) -> Reach {
+        let Some(RepeatedWrite { made, arrivals, .. }) = self.write(seen) else { return Reach::default() };
         Reach { nodes: arrivals.len(), took: arrivals.last().map(|last| last.at.since(made)) }
     }
 
-    /// When a run made the write, its ID, and its arrivals. The number of the write can differ.
-    fn write<'b>(&self, seen: &'b Seen) -> Option<(Time, Dot, Vec<&'b TimedEvent>)> {
+    /// The write of the anomaly in a run. Its number can differ.
+    fn write<'b>(&self, seen: &'b RecordedRun) -> Option<RepeatedWrite<'b>> {
         let put = seen.puts_at(self.anomaly.node, self.at_us).nth(self.place)?;
-        seen.made(put.number).map(|(made, write)| (made, write, seen.arrivals(write)))
+        seen.made(put.number).map(|(made, dot)| RepeatedWrite { made, dot, arrivals: seen.arrivals(dot) })
     }
 }
 
@@ -142,7 +149,7 @@ fn halves(now: Option<Duration>, usual: Option<Duration>) -> bool {
 }
 
 /// The time from the last start of a node until the last other node considers it alive.
-fn absence(seen: &Seen, node: NodeId) -> Option<Duration> {
+fn absence(seen: &RecordedRun, node: NodeId) -> Option<Duration> {
     let started = seen.starts.iter().rfind(|start| start.node == node && seen.is_up(node, start.at))?;
     let back = seen.opinions(node).filter(|event| matches!(event.event, Event::Alive(_))).last()?;
     Some(back.at.since(started.at))

@@ -9,14 +9,14 @@ use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 use crate::{
     members,
     story::Steps,
-    trace::{Seen, is_bad},
+    trace::{RecordedRun, is_bad},
 };
 
 /// Nodes that dropped the write, and that the story names.
 const DROPPED_MAX: usize = 3;
 
 /// A write does not reach a node.
-pub(crate) fn missing(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+pub(crate) fn missing(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.made(number) else { return };
     let writer = write.writer;
@@ -38,15 +38,15 @@ pub(crate) fn missing(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
     if let Some(stop) = seen.starts.iter().find(|start| start.node == writer && start.at >= made) {
         members::tell_start(steps, seen, stop);
     }
-    tell_ignorance(steps, seen, made, [writer, lacking]);
-    tell_contact(steps, seen, (made, write), lacking);
+    tell_ignorance(steps, seen, made, writer, lacking);
+    tell_contact(steps, seen, made, write, lacking);
     if has_fixed_paths(seen, write, &arrivals) {
         tell_branches(steps, writer, &arrivals, number);
     }
 }
 
 /// A node loses a write again.
-pub(crate) fn lost(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
+pub(crate) fn lost(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.made(number) else { return };
     let writer = write.writer;
@@ -79,7 +79,7 @@ pub(crate) fn lost(steps: &mut Steps, seen: &Seen, anomaly: &Anomaly) {
 }
 
 /// Tells if the writer considered the other node dead, or did not know it yet.
-fn tell_ignorance(steps: &mut Steps, seen: &Seen, made: Time, [writer, lacking]: [NodeId; 2]) {
+fn tell_ignorance(steps: &mut Steps, seen: &RecordedRun, made: Time, writer: NodeId, lacking: NodeId) {
     let has_joined = seen.starts.iter().any(|start| start.node == lacking && start.at <= made);
     let text = match seen.opinion(writer, lacking, made) {
         Some(last) if is_bad(last.event) => {
@@ -97,7 +97,7 @@ fn tell_ignorance(steps: &mut Steps, seen: &Seen, made: Time, [writer, lacking]:
 }
 
 /// Tells what came to the node that lacks the write, from nodes that have it.
-fn tell_contact(steps: &mut Steps, seen: &Seen, (made, write): (Time, Dot), lacking: NodeId) {
+fn tell_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot, lacking: NodeId) {
     let dropped = seen.events.iter().filter(|event| event.event == Event::Dropped(write));
     for event in dropped.take(DROPPED_MAX) {
         steps.add(
@@ -129,7 +129,7 @@ fn tell_contact(steps: &mut Steps, seen: &Seen, (made, write): (Time, Dot), lack
 }
 
 /// Whether other writes of the same writer took the same way, as in a tree.
-fn has_fixed_paths(seen: &Seen, write: Dot, arrivals: &[&TimedEvent]) -> bool {
+fn has_fixed_paths(seen: &RecordedRun, write: Dot, arrivals: &[&TimedEvent]) -> bool {
     let way = |event: &TimedEvent| Some((event.node, event.delivery?.from));
     let ways: BTreeSet<_> = arrivals.iter().filter_map(|event| way(event)).collect();
     let others = seen.events.iter().filter(|event| {
@@ -172,7 +172,7 @@ fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], nu
 }
 
 /// The way of a write to the last node.
-pub(crate) fn slowest(steps: &mut Steps, seen: &Seen, number: u64) {
+pub(crate) fn slowest(steps: &mut Steps, seen: &RecordedRun, number: u64) {
     let Some((made, write)) = seen.made(number) else { return };
     let arrivals = seen.arrivals(write);
     steps.add(made, write.writer, format!("{} makes write {number}", write.writer));
@@ -186,7 +186,7 @@ pub(crate) fn slowest(steps: &mut Steps, seen: &Seen, number: u64) {
 }
 
 /// Tells how a write came to a node, and how long it waited on its way.
-fn tell_arrival(steps: &mut Steps, seen: &Seen, arrival: &TimedEvent, number: u64) {
+fn tell_arrival(steps: &mut Steps, seen: &RecordedRun, arrival: &TimedEvent, number: u64) {
     let node = arrival.node;
     let Some(delivery) = arrival.delivery else {
         steps.add(arrival.at, node, format!("{node} has write {number}"));

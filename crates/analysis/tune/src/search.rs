@@ -44,6 +44,17 @@ pub(crate) struct BestChoice {
     pub(crate) safer: Option<Choice>,
 }
 
+/// The rank of settings. Scores are compared field by field, and the lowest one is the best.
+#[derive(PartialEq, PartialOrd)]
+struct Score {
+    /// The excess over the limits.
+    excess: f64,
+    /// Whether the settings are weaker than the current ones.
+    is_weaker: bool,
+    /// Bytes per node and second, with a surcharge for each change.
+    cost: f64,
+}
+
 impl SteadySearch<'_> {
     /// Finds the best settings.
     pub(crate) fn run(&mut self) -> Result<BestChoice, Error> {
@@ -142,10 +153,13 @@ impl SteadySearch<'_> {
         !self.is_safe(choice) && self.formula.false_deaths(choice, 2.0) > accepted
     }
 
-    /// The excess over the limits, then whether the settings are weaker than the current ones, then the cost. The lowest score is the best.
-    fn score(&self, choice: Choice) -> (f64, bool, f64) {
+    fn score(&self, choice: Choice) -> Score {
         let cost = 1.0 + COST_OF_CHANGE * choice.changes(self.current).len() as f64;
-        (self.excess(choice), self.is_weaker(choice), self.formula.expect(choice).wire * cost)
+        Score {
+            excess: self.excess(choice),
+            is_weaker: self.is_weaker(choice),
+            cost: self.formula.expect(choice).wire * cost,
+        }
     }
 
     /// The logarithm of the factor by which these settings exceed the limits. 0 if they keep them.

@@ -13,7 +13,7 @@ use tracing::{debug, info};
 
 use crate::{
     SILENCE_MAX, frame,
-    heard::Heard,
+    last_input::LastInput,
     message::{AgentRequest, Reply, Setup},
 };
 
@@ -87,10 +87,10 @@ pub fn serve(
     output: impl Write + Send + 'static,
 ) -> Result<(), AgentError> {
     let clock = AgentClock { base: Instant::now(), began: wall_clock() + options.clock_ahead };
-    let heard = Heard::now();
+    let last_input = LastInput::now();
     let (requests, inbox) = mpsc::channel();
     let (replies, outbox) = mpsc::channel();
-    let input = heard.listen(input);
+    let input = last_input.listen(input);
     let pongs = replies.clone();
     let version = options.version.clone();
     thread::spawn(move || receive(input, clock, &requests, &pongs));
@@ -108,9 +108,9 @@ pub fn serve(
                     replies.send(reply).map_err(|_| AgentError)?;
                 }
             }
-            Err(RecvTimeoutError::Timeout) if heard.silence() < SILENCE_MAX => agent.act_when_due(),
+            Err(RecvTimeoutError::Timeout) if last_input.silence() < SILENCE_MAX => agent.act_when_due(),
             Err(error) => {
-                debug!(%error, silence = ?heard.silence(), "no request arrives");
+                debug!(%error, silence = ?last_input.silence(), "no request arrives");
                 return Err(AgentError);
             }
         }

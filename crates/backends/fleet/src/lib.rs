@@ -17,7 +17,7 @@ mod clock;
 mod cluster;
 mod form;
 mod frame;
-mod heard;
+mod last_input;
 mod launcher;
 mod location;
 mod message;

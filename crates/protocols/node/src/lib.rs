@@ -35,7 +35,7 @@ pub use replication::{
     store::{StatePage, VersionList},
 };
 pub use settings::{DisseminationMode, Election, LifeguardMode, NodeSettings, PeersMode, StateMode};
-pub use wire::{Body, Check, Digest, Hello, Message, Names, Update};
+pub use wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update};
 
 /// Lists the protocols of this crate: only [`Node`].
 pub fn all() -> Vec<Arc<dyn AnySpec>> {

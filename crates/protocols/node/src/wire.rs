@@ -6,6 +6,6 @@ mod names;
 
 pub(crate) use self::names::{FULL_NAME_BYTES, key_field, name_bytes};
 pub use self::{
-    message::{Body, Check, Digest, Hello, Message, Update},
+    message::{Body, Digest, Hello, Message, StateChecksum, Update},
     names::Names,
 };

@@ -17,7 +17,7 @@ use crate::{
     AgentPipe,
     clock::OffsetEstimator,
     frame,
-    heard::Heard,
+    last_input::LastInput,
     message::{AgentRequest, Reply},
     pipe::AgentProcess,
 };
@@ -56,7 +56,7 @@ pub(super) struct Connection {
     requests: Sender<AgentRequest>,
     /// The answers, or the reason why the agent is lost.
     replies: Receiver<Result<Reply, ConnectionError>>,
-    heard: Heard,
+    last_input: LastInput,
     shared: Arc<Shared>,
     process: Option<AgentProcess>,
 }
@@ -73,7 +73,7 @@ impl Connection {
     /// Starts both threads. `epoch` is set when the run begins.
     pub(super) fn open(pipe: AgentPipe, spec: &FleetSpec, epoch: &Arc<OnceLock<Instant>>) -> Self {
         let AgentPipe { name, input, output, process } = pipe;
-        let heard = Heard::now();
+        let last_input = LastInput::now();
         let shared = Arc::new(Shared::default());
         let (requests, outbox) = mpsc::channel();
         let (inbox, replies) = mpsc::channel();
@@ -87,14 +87,14 @@ impl Connection {
             epoch: epoch.clone(),
             shared: shared.clone(),
         };
-        let output = heard.listen(output);
+        let output = last_input.listen(output);
         thread::spawn(move || {
             if let Err(why) = reader.receive(output, &inbox) {
                 // A cluster that has ended needs no reason.
                 let _ = inbox.send(Err(why));
             }
         });
-        Self { requests, replies, heard, shared, process }
+        Self { requests, replies, last_input, shared, process }
     }
 
     /// Sends a request. If the agent is lost, waiting for the answer reports it.
@@ -131,7 +131,7 @@ impl Connection {
         match self.replies.recv_timeout(wait) {
             Ok(reply) => reply.map(Some),
             Err(RecvTimeoutError::Timeout) if self.is_silent(patience) => {
-                Err(ConnectionError::Silent(self.heard.silence()))
+                Err(ConnectionError::Silent(self.last_input.silence()))
             }
             Err(RecvTimeoutError::Timeout) => Ok(None),
             Err(RecvTimeoutError::Disconnected) => Err(ConnectionError::Ended),
@@ -140,7 +140,7 @@ impl Connection {
 
     /// Whether the agent has answered once, and then not for too long.
     pub(super) fn is_silent(&self, patience: &Patience) -> bool {
-        self.is_open() && self.heard.silence() > patience.silence_max()
+        self.is_open() && self.last_input.silence() > patience.silence_max()
     }
 
     /// Tells the agent to end, and closes its standard input.

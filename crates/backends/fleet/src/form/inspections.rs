@@ -11,20 +11,27 @@ pub(crate) struct InspectionsForm(Vec<InspectionForm>);
 #[derive(Debug, Serialize, Deserialize)]
 struct InspectionForm {
     node: NodeId,
-    /// The number of consecutive members with this status and generation.
-    views: Vec<(u32, Status, u32)>,
+    views: Vec<EqualMembers>,
     versions: Vec<u64>,
+}
+
+/// Consecutive members with the same status and generation.
+#[derive(Debug, Serialize, Deserialize)]
+struct EqualMembers {
+    count: u32,
+    status: Status,
+    life: u32,
 }
 
 impl InspectionsForm {
     pub(crate) fn from_inspections(inspections: &[Inspection]) -> Self {
         let mut all = Vec::new();
         for inspection in inspections {
-            let mut views = Vec::<(u32, Status, u32)>::new();
+            let mut views = Vec::<EqualMembers>::new();
             for (&status, &life) in inspection.statuses.iter().zip(&inspection.lives) {
-                match views.last_mut().filter(|view| (view.1, view.2) == (status, life)) {
-                    Some(view) => view.0 += 1,
-                    None => views.push((1, status, life)),
+                match views.last_mut().filter(|view| view.status == status && view.life == life) {
+                    Some(view) => view.count += 1,
+                    None => views.push(EqualMembers { count: 1, status, life }),
                 }
             }
             all.push(InspectionForm { node: inspection.node, views, versions: inspection.versions.clone() });
@@ -40,13 +47,13 @@ impl InspectionsForm {
         }
         let mut inspections = Vec::new();
         for InspectionForm { node, views, versions } in self.0 {
-            let all: u64 = views.iter().map(|view| u64::from(view.0)).sum();
+            let all: u64 = views.iter().map(|view| u64::from(view.count)).sum();
             if all != members as u64 || versions.len() != writers {
                 return None;
             }
             let mut statuses = Vec::new();
             let mut lives = Vec::new();
-            for (count, status, life) in views {
+            for EqualMembers { count, status, life } in views {
                 statuses.extend(iter::repeat_n(status, count as usize));
                 lives.extend(iter::repeat_n(life, count as usize));
             }

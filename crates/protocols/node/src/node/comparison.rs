@@ -10,7 +10,7 @@ use rumormill_protocol::{NodeId, Status};
 use crate::{
     config::Peers,
     node::{Context, Node},
-    wire::Check,
+    wire::StateChecksum,
 };
 
 /// Gossip intervals without a change after which a difference means lost updates.
@@ -30,7 +30,7 @@ const DOUBLINGS_MAX: u32 = 4;
 
 impl Node {
     /// Compares a peer's check with this node's own. If gossip does not repair the difference, both exchange Hellos again.
-    pub(super) fn compare(&mut self, from: NodeId, salt: u16, theirs: Check) {
+    pub(super) fn compare(&mut self, from: NodeId, salt: u16, theirs: StateChecksum) {
         let cx = &mut self.cx;
         let mine = cx.check(salt);
         let members_differ = mine.members != theirs.members;

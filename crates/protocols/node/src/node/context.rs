@@ -18,7 +18,7 @@ use crate::{
     },
     node::{Divergence, PeerLinks, StallDetector},
     util::mix2,
-    wire::{Body, Check, Hello, Message, Names, Update},
+    wire::{Body, Hello, Message, Names, StateChecksum, Update},
 };
 
 /// Capacity that an empty queue of outputs keeps. A burst must not occupy memory forever.
@@ -195,10 +195,10 @@ impl Context {
     }
 
     /// A short hash of what this node knows. Nodes that know different things can have the same hash by chance, but not with each salt.
-    pub(crate) fn check(&self, salt: u16) -> Check {
+    pub(crate) fn check(&self, salt: u16) -> StateChecksum {
         let state = self.summary.state.wrapping_add(self.summary.settled);
         let salt = u64::from(salt);
-        Check { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }
+        StateChecksum { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }
     }
 
     /// The state of a member as a message names it: with the member's address if the receiver may not know it.

@@ -6,7 +6,7 @@ use rumormill_protocol::{Cause, Channel, NodeId};
 use crate::{
     config::{Dissemination, Peers},
     node::{Node, NodePart, Stage},
-    wire::{Body, Check},
+    wire::{Body, StateChecksum},
 };
 
 impl Node {
@@ -99,7 +99,7 @@ impl Node {
     }
 
     /// Answers a peer that asks for updates. Equal checks need no answer.
-    pub(super) fn answer_pull(&mut self, from: NodeId, salt: u16, theirs: Check) {
+    pub(super) fn answer_pull(&mut self, from: NodeId, salt: u16, theirs: StateChecksum) {
         if self.cx.check(salt) == theirs {
             return;
         }

@@ -131,10 +131,10 @@ mod tests {
     use crate::{
         membership::MemberState,
         replication::Wave,
-        wire::{Check, Digest, Hello, Update},
+        wire::{Digest, Hello, StateChecksum, Update},
     };
 
-    const CHECK: Check = Check { members: 0x1234, state: 0xff00 };
+    const CHECK: StateChecksum = StateChecksum { members: 0x1234, state: 0xff00 };
 
     fn encoded(message: &Message) -> Vec<u8> {
         let mut out = Vec::new();

@@ -35,7 +35,7 @@ pub enum Body {
         /// Whether this ping repeats one without an ack. Both it and its ack then use the stream, which is reliable.
         again: bool,
         /// A hash of what the sender holds, with `seq` as salt.
-        check: Check,
+        check: StateChecksum,
         /// Membership updates for the receiver.
         updates: Vec<Update>,
     },
@@ -60,7 +60,7 @@ pub enum Body {
         /// The salt of the check.
         salt: u16,
         /// A hash of what the sender holds.
-        check: Check,
+        check: StateChecksum,
     },
     /// Reports to the sender of a ping request that no ack arrived (Lifeguard).
     Nack {
@@ -151,7 +151,7 @@ impl Update {
 
 /// A short hash of what a node holds. Its salt changes, so that two different tables do not have equal hashes twice in a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Check {
+pub struct StateChecksum {
     /// Of the member table.
     pub members: u16,
     /// Of the versions of all writers.

@@ -3,13 +3,15 @@
 use std::{sync::Arc, time::Duration};
 
 use crate::world::{World, contact};
-use rumormill_node::{Body, Check, Config, Lifeguard, MemberState, Message, Names, Node, Peers, Update};
+use rumormill_node::{
+    Body, Config, Lifeguard, MemberState, Message, Names, Node, Peers, StateChecksum, Update,
+};
 use rumormill_protocol::{
     Cause, Command, Event, LinkEvent, NodeId, Output, Protocol, Start, Status, Time, WarmBoot,
 };
 
 const ME: NodeId = NodeId(0);
-const CHECK: Check = Check { members: 0, state: 0 };
+const CHECK: StateChecksum = StateChecksum { members: 0, state: 0 };
 
 fn ms(millis: u64) -> Time {
     Time::ZERO + Duration::from_millis(millis)

@@ -9,7 +9,7 @@ use crate::{
     membership::MemberState,
     quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
     replication::Wave,
-    wire::{Body, Check, Digest, Hello, Message, Names, Update},
+    wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update},
 };
 
 const PAGE: &str = include_str!("../../../../../../docs/design/WIRE.md");
@@ -61,7 +61,7 @@ fn bytes(hexadecimal: &str) -> Vec<u8> {
 
 #[test]
 fn the_examples_are_what_is_written() {
-    let check = Check { members: 0x1234, state: 0xff00 };
+    let check = StateChecksum { members: 0x1234, state: 0xff00 };
     let entry = |counter| Entry {
         dot: Dot { writer: NodeId(1), counter },
         key: Arc::from("key"),

@@ -10,7 +10,7 @@ use crate::{
     replication::{Wave, store::MAX_CONTEXT},
     util::limits::{DIGEST_WRITERS, MEMBERS_PER_MESSAGE},
     wire::{
-        Body, Check, Digest, Hello, Update,
+        Body, Digest, Hello, StateChecksum, Update,
         names::{DELETES, HAS_CONTEXT, KEY_LENGTH_BITS},
     },
 };
@@ -83,10 +83,10 @@ fn seq(reader: &mut Reader<'_>) -> Result<u16, DecodeError> {
     u16::try_from(reader.varint()?).map_err(|_| DecodeError::Range)
 }
 
-fn check(reader: &mut Reader<'_>) -> Result<Check, DecodeError> {
+fn check(reader: &mut Reader<'_>) -> Result<StateChecksum, DecodeError> {
     let members = reader.array()?;
     let state = reader.array()?;
-    Ok(Check { members: u16::from_le_bytes(members), state: u16::from_le_bytes(state) })
+    Ok(StateChecksum { members: u16::from_le_bytes(members), state: u16::from_le_bytes(state) })
 }
 
 pub(super) fn name(reader: &mut Reader<'_>) -> Result<NodeId, DecodeError> {

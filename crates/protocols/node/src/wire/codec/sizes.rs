@@ -131,7 +131,7 @@ mod tests {
     use crate::{
         membership::MemberState,
         replication::store::{BootState, NodeStore, Snapshot},
-        wire::{Check, Hello, Update},
+        wire::{Hello, StateChecksum, Update},
     };
 
     fn updates() -> impl Strategy<Value = Vec<Update>> {
@@ -173,7 +173,7 @@ mod tests {
     }
 
     fn bodies() -> impl Strategy<Value = Body> {
-        let check = any::<(u16, u16)>().prop_map(|(members, state)| Check { members, state });
+        let check = any::<(u16, u16)>().prop_map(|(members, state)| StateChecksum { members, state });
         let settled = any::<u64>();
         let meet = (any::<[u64; 3]>(), any::<[bool; 2]>(), any::<u32>(), settled).prop_map(
             |([roster, members, state], [answer, joining], generation, settled)| Hello {

@@ -1,6 +1,6 @@
 use rumormill_protocol::{Dot, Entry, NodeId, Sink, put_address, put_bytes, put_varint};
 
-use crate::wire::{Body, Check, Digest, Names, Update, names::key_field};
+use crate::wire::{Body, Digest, Names, StateChecksum, Update, names::key_field};
 
 pub(super) struct Writer<'a, S> {
     pub(super) out: &'a mut S,
@@ -81,7 +81,7 @@ impl<S: Sink> Writer<'_, S> {
         }
     }
 
-    fn check(&mut self, check: Check) {
+    fn check(&mut self, check: StateChecksum) {
         self.out.put(&check.members.to_le_bytes());
         self.out.put(&check.state.to_le_bytes());
     }

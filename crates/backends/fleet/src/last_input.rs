@@ -8,9 +8,9 @@ use crate::cluster::lock;
 
 /// The time at which the other end of a connection last sent something.
 #[derive(Clone, Debug)]
-pub(crate) struct Heard(Arc<Mutex<Instant>>);
+pub(crate) struct LastInput(Arc<Mutex<Instant>>);
 
-impl Heard {
+impl LastInput {
     pub(crate) fn now() -> Self {
         Self(Arc::new(Mutex::new(Instant::now())))
     }
@@ -21,21 +21,21 @@ impl Heard {
     }
 
     /// Notes all data of a stream. Parts of a long message count too.
-    pub(crate) fn listen<R: Read>(&self, stream: R) -> Listened<R> {
-        Listened { stream, heard: self.clone() }
+    pub(crate) fn listen<R: Read>(&self, stream: R) -> WatchedStream<R> {
+        WatchedStream { stream, last_input: self.clone() }
     }
 }
 
 /// A stream whose data is noted.
-pub(crate) struct Listened<R> {
+pub(crate) struct WatchedStream<R> {
     stream: R,
-    heard: Heard,
+    last_input: LastInput,
 }
 
-impl<R: Read> Read for Listened<R> {
+impl<R: Read> Read for WatchedStream<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.stream.read(buffer)?;
-        *lock(&self.heard.0) = Instant::now();
+        *lock(&self.last_input.0) = Instant::now();
         Ok(length)
     }
 }
