@@ -195,6 +195,19 @@ fn agents_work_over_ipv6() {
     assert!(agents.iter().all(|agent| agent["address"] == "::1" && agent["nodes"] == 3));
 }
 
+#[test]
+fn the_coordinator_forwards_the_log_of_each_agent() {
+    let _machine = share_machine();
+    let mut coordinator = Coordinator::begin("127.0.0.1", &["--duration", "1s", "-v"]);
+    let (_, log) = coordinator.end();
+    for host in ["rumormill: a: ", "rumormill: b: "] {
+        assert!(
+            log.lines().any(|line| line.starts_with(host) && line.contains("started the nodes")),
+            "{log}"
+        );
+    }
+}
+
 /// The tests run in parallel, because each waits for a timeout.
 #[test]
 fn lost_processes_are_detected() {
