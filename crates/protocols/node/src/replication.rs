@@ -23,7 +23,7 @@ use self::{
     cursor::Cursor,
     local_writes::LocalWrites,
     missing::Missing,
-    recent::Recent,
+    recent::RumorWindow,
     store::{BootState, NodeStore, StatePage},
     tree::Tree,
 };
@@ -45,7 +45,7 @@ pub(crate) struct Replication {
     local: LocalWrites,
     log: AppliedLog,
     /// The writes that the node passes on to everyone.
-    recent: Recent,
+    recent: RumorWindow,
     /// The number of gossip rounds in which the node will still pass on its latest write to random peers.
     rounds: usize,
     /// The position of each connected peer in the log.

@@ -8,12 +8,12 @@ const PARTS: u32 = 32;
 /// The writes that a node passes on to everyone: those that it applied recently (rumor mongering; Demers and others, PODC 1987, section
 /// 1.4, blind and counting).
 #[derive(Debug, Default)]
-pub(crate) struct Recent {
+pub(crate) struct RumorWindow {
     /// Ascending times and the length of the log then. At most one for each part of the window, and one more.
     marks: VecDeque<(Time, u64)>,
 }
 
-impl Recent {
+impl RumorWindow {
     /// The next writes come at `position` of the log. Forgets marks from before `since`.
     pub(crate) fn mark(&mut self, now: Time, since: Time, position: u64) {
         while self.marks.front().is_some_and(|(at, _)| *at < since) {
@@ -42,7 +42,7 @@ mod tests {
     /// Writes at many times, with long gaps now and then.
     #[test]
     fn the_recent_writes_are_those_of_the_window_except_for_one_part_of_it() {
-        let mut recent = Recent::default();
+        let mut recent = RumorWindow::default();
         let mut applied = Vec::new();
         let mut now = 10_000;
         for step in 0..5_000u64 {
