@@ -28,11 +28,12 @@ main() {
     printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
     run run "$home/many.toml" --on sim --out "$home/many"
-    # An old result without histograms and time series.
-    cp -r bench-results/2026-11-24-compare-100 "$home/old"
-    "$rumormill" report "$home/old" >/dev/null
+    # A result without histograms and time series.
+    mkdir "$home/bare"
+    cp bench-results/2026-12-25-compare-10000-sim/result.json "$home/bare"
+    "$rumormill" report "$home/bare" >/dev/null
 
-    local runs=("$home/compare" "$home/faults" "$home/epidemic" "$home/old") python=$home/python/bin/python
+    local runs=("$home/compare" "$home/faults" "$home/epidemic" "$home/bare") python=$home/python/bin/python
     "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" <<'PYTHON'
 import json, sys
 import jsonschema
@@ -68,7 +69,7 @@ PYTHON
         "$home/compare" "$home/faults"
     "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts answer,rounds "$home/epidemic"
     "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts matrix "$home/many"
-    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts totals,causes "$home/old"
+    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts totals,causes "$home/bare"
 
     local charts=()
     for run in compare faults epidemic many; do

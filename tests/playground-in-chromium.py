@@ -167,8 +167,8 @@ def click_a_node(browser: Browser, url: str, width: int, screenshots: pathlib.Pa
         return [f"the menu of a clicked node says: {text(browser, '#state')}"]
     click(browser, "#stop")
     browser.evaluate(FASTEST)
-    if not wait_for(browser, "/^node \\d+ by all$/.test(document.querySelector('[data-figure=dead]').textContent)", 60):
-        return [f"after a crash, the others do not declare the node dead: {text(browser, '[data-figure=dead]')}"]
+    if not wait_for(browser, "/^node \\d+ by all$/.test(document.querySelector('[data-metric=dead]').textContent)", 60):
+        return [f"after a crash, the others do not declare the node dead: {text(browser, '[data-metric=dead]')}"]
     click(browser, "canvas")
     click(browser, "#tell")
     if not wait_for(browser, "document.getElementById('diagram').naturalWidth > 0", 60):
@@ -226,7 +226,7 @@ def view_cut(browser: Browser, program: str) -> list[str]:
         browser.open(url, 1280, "light")
         marks = "['cut', 'death'].every(kind => document.querySelector(`#marks .${kind}`))"
         has_marks = wait_for(browser, marks, 60)
-        news, address = text(browser, "[data-figure=news]"), browser.evaluate("decodeURIComponent(location.hash)")
+        news, address = text(browser, "[data-metric=news]"), browser.evaluate("decodeURIComponent(location.hash)")
         process.terminate()
         process.wait()
     if not has_marks or "3 nodes and all others cannot reach each other until 30 s" not in news or "partition" not in address:
@@ -240,7 +240,7 @@ def watch(browser: Browser, program: str) -> list[str]:
         process, url = serve(program, "run", "--preset", "writes", "--nodes", "10", "--seconds", "5", "--quiet", "--watch",
                              "--out", f"{home}/run")
         browser.open(url, 1280, "light")
-        shown = wait_for(browser, "/10 of 10 nodes know it/.test(document.querySelector('[data-figure=news]')?.textContent)", 60)
+        shown = wait_for(browser, "/10 of 10 nodes know it/.test(document.querySelector('[data-metric=news]')?.textContent)", 60)
         process.stdout.read()
         process.wait()
     if not shown:

@@ -89,7 +89,11 @@ def without_machine(name, text):
         if len(kept) < len(head):
             return [",".join(cell for index, cell in enumerate(line.split(",")) if index in kept) for line in lines]
     if name.endswith("index.html"):
-        lines = FIGURE.sub(lambda figure: "" if MACHINE_METRICS.search(figure[0]) else figure[0], text).splitlines()
+        text = FIGURE.sub(lambda figure: "" if MACHINE_METRICS.search(figure[0]) else figure[0], text)
+    if name.endswith(".html"):
+        # One line for each block, whatever line breaks the page has between its tags.
+        text = re.sub(r">\n+", ">", text.replace("&#39;", "'").replace("<!doctype", "<!DOCTYPE"))
+        lines = re.sub(r"</(tr|div|p|li|h\d|svg|style|pre)>", "\\g<0>\n", text).splitlines()
     # Wide numbers change the width of their column.
     return [re.sub(r" +", " ", line) for line in lines if not MACHINE_METRICS.search(line) and ", commit " not in line]
 

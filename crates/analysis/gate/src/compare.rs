@@ -206,7 +206,7 @@ fn finish(
     let versions = Versions { growths, broken, runs: old.runs.len(), command: &command, obstacle };
     // The comment is read where the results are an archive of their own.
     home.builder.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
-    home.builder.write(CHART, versions.picture().as_bytes())?;
+    home.builder.write(CHART, versions.svg().as_bytes())?;
     home.finish()?;
     let verdict = match obstacle {
         _ if versions.is_worse() => GateVerdict::Worse,

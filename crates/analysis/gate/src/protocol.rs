@@ -31,7 +31,7 @@ impl Gate {
             return Ok(Some(chosen));
         }
         if let Some(file) = &self.scenario {
-            let text = read_text(file).map_err(Error::BadInput)?;
+            let text = read_text(file).map_err(|error| Error::BadInput(error.to_string()))?;
             let table = text.parse::<toml::Table>().ok();
             if let Some(toml::Value::String(chosen)) = table.and_then(|mut table| table.remove("protocol")) {
                 return Ok(Some(chosen));

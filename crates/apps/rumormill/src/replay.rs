@@ -41,7 +41,9 @@ pub(crate) fn scenario(
         return Err(Error::BadInput(problem));
     }
     let mut builder = registry.builder();
-    builder.overlay(&read_text(&directory.join(SCENARIO)).map_err(Error::BadInput)?)?;
+    builder.overlay(
+        &read_text(&directory.join(SCENARIO)).map_err(|error| Error::BadInput(error.to_string()))?,
+    )?;
     if let Some(own) = own_setting(result, variant) {
         builder.set(&own)?;
     }

@@ -57,7 +57,7 @@ pub(crate) fn read_cells(path: &Path) -> anyhow::Result<Vec<ComparedCell>> {
             Err(problem) => bail!("{problem}; give the directory of a run, or its {RESULT}"),
         }
     }
-    let Some(index) = index::read(path).map_err(anyhow::Error::msg)? else {
+    let Some(index) = index::read(path)? else {
         bail!("holds no {RESULT}, nor the {} of a matrix: give the directory of a run", Index::NAME);
     };
     let mut cells: Vec<ComparedCell> = Vec::new();
@@ -67,7 +67,7 @@ pub(crate) fn read_cells(path: &Path) -> anyhow::Result<Vec<ComparedCell>> {
         if !file.exists() {
             continue;
         }
-        let result = result::read(&file).map_err(anyhow::Error::msg)?;
+        let result = result::read(&file)?;
         match cells.iter_mut().find(|cell| cell.name == run.cell) {
             Some(cell) => cell.runs.push(result),
             None => cells.push(ComparedCell { name: run.cell, runs: vec![result] }),

@@ -247,7 +247,7 @@ function frame(time) {
     }
     panels.forEach((panel) => panel.show(clock.now));
     menu.show();
-    if (first !== undefined && panels[0].picture.placeBelow(first)) {
+    if (first !== undefined && panels[0].chart.placeBelow(first)) {
       menu.open(panels[0], first);
       first = undefined;
     }

@@ -1,5 +1,5 @@
 // The menu of a node. A click on a dot opens it, and so does the field with the number of the node.
-import * as figures from "./metrics.js";
+import * as metrics from "./metrics.js";
 
 const [menu, state, stop, field] = ["menu", "state", "stop", "node"].map((id) => document.getElementById(id));
 
@@ -10,7 +10,7 @@ export const selected = { panel: undefined, node: undefined };
 export function open(panel, node) {
   Object.assign(selected, { panel, node });
   field.value = node ?? "";
-  const place = panel.picture.placeBelow(node);
+  const place = panel.chart.placeBelow(node);
   menu.togglePopover(place !== undefined);
   if (!place) return;
   show();
@@ -22,7 +22,7 @@ export function open(panel, node) {
 export function show() {
   if (selected.node === undefined) return;
   const { replay } = selected.panel.cluster;
-  const text = figures.node(replay, selected.node);
+  const text = metrics.node(replay, selected.node);
   if (state.textContent !== text) state.textContent = text;
   stop.disabled = !replay.nodes[selected.node]?.runs;
 }

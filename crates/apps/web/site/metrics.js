@@ -1,4 +1,4 @@
-// The figures beside a picture. `now` are those of the current time, and `whole` those of the whole run.
+// The metrics beside a chart. `now` are those of the current time, and `whole` those of the whole run.
 import { count, digits, duration, rate } from "./units.js";
 
 /** With more members that are believed dead, only their number is shown. */

@@ -1,7 +1,7 @@
 // The story of a node, as text and as a message diagram. The run is simulated again for it.
 import * as simulator from "./simulator.js";
 
-const [section, text, picture] = ["story", "steps", "diagram"].map((id) => document.getElementById(id));
+const [section, text, diagram] = ["story", "steps", "diagram"].map((id) => document.getElementById(id));
 
 /** Ends the simulation for the last story. */
 let end = () => {};
@@ -19,8 +19,8 @@ export function tell(scenario, node) {
     isTold = true;
     text.textContent = story?.text ?? problem ?? "rumormill has ended. Start it again, and reload this page.";
     if (story && !story.is_tested) text.textContent += "\nThe causes are tested now …";
-    picture.hidden = !story;
-    if (story) picture.src = `data:image/svg+xml,${encodeURIComponent(story.picture)}`;
+    diagram.hidden = !story;
+    if (story) diagram.src = `data:image/svg+xml,${encodeURIComponent(story.diagram)}`;
     if (isFirst) section.scrollIntoView();
   });
 }
@@ -28,5 +28,5 @@ export function tell(scenario, node) {
 /** A changed run has other stories. */
 export function hide() {
   end();
-  section.hidden = picture.hidden = true;
+  section.hidden = diagram.hidden = true;
 }

@@ -20,7 +20,7 @@ pub use crate::{
     changes::{PageUpdate, UpdateKind},
     outline::{PageControls, outline},
     simulate::{Finished, Page, simulate},
-    story::{Told, story},
+    story::{NodeStory, story},
     watch::{Part, Watch},
 };
 

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use humantime::format_duration;
-use rumormill_harness::Registry;
+use rumormill_harness::{Error, Registry};
 use rumormill_scenario::{FaultKind, Scenario, topologies};
 use rumormill_sim::Sim;
 use serde::Serialize;
@@ -39,26 +39,28 @@ struct Cut {
 }
 
 /// Reads a scenario.
-pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, String> {
+pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Error> {
     let mut builder = registry.builder();
-    builder.overlay(text).map_err(|error| error.to_string())?;
-    let series = builder.clone().series().map_err(|error| error.to_string())?;
+    builder.overlay(text)?;
+    let series = builder.clone().series()?;
     if series.cells.len() > 1 || series.repetitions > 1 {
-        return Err(
-            "a page simulates one run: leave out [matrix] and repetitions, or use rumormill run".to_owned()
-        );
+        return Err(Error::BadInput(
+            "a page simulates one run: leave out [matrix] and repetitions, or use rumormill run".to_owned(),
+        ));
     }
-    let scenario = builder.finish().map_err(|error| error.to_string())?;
+    let scenario = builder.finish()?;
     if scenario.epidemic.is_some() {
-        return Err("spread makes this an epidemic, which needs threads: use rumormill run".to_owned());
+        return Err(Error::BadInput(
+            "spread makes this an epidemic, which needs threads: use rumormill run".to_owned(),
+        ));
     }
     if !scenario.run.on.has_virtual_time() {
-        return Err("a page can only simulate: add the line on = \"sim\"".to_owned());
+        return Err(Error::BadInput("a page can only simulate: add the line on = \"sim\"".to_owned()));
     }
-    let factory = registry.named("protocol", &scenario.protocol).map_err(|failure| failure.to_string())?;
+    let factory = registry.named("protocol", &scenario.protocol)?;
     Sim::from_settings(&scenario.run)
         .check_memory(&scenario, factory, MEMORY_BYTES_MAX)
-        .map_err(|why| format!("{why}; use rumormill run for larger clusters"))?;
+        .map_err(|why| Error::BadInput(format!("{why}; use rumormill run for larger clusters")))?;
     Ok(scenario)
 }
 
@@ -66,7 +68,7 @@ pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Stri
 ///
 /// # Errors
 /// If the text is not a scenario that a page can simulate.
-pub fn outline(text: &str, registry: &Registry) -> Result<PageControls, String> {
+pub fn outline(text: &str, registry: &Registry) -> Result<PageControls, Error> {
     scenario(text, registry).map(|scenario| PageControls::from_scenario(&scenario, registry))
 }
 

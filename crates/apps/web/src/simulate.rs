@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_harness::{LiveStatus, Phase, Progress, Registry};
+use rumormill_harness::{Error, LiveStatus, Phase, Progress, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_report::{PAGE, exports};
 use serde::Serialize;
@@ -31,20 +31,18 @@ pub trait Page {
 ///
 /// # Errors
 /// If the scenario is not valid or cannot run in a page, or if the page has closed.
-pub fn simulate(text: &str, registry: &Registry, page: &mut dyn Page) -> Result<Finished, String> {
+pub fn simulate(text: &str, registry: &Registry, page: &mut dyn Page) -> Result<Finished, Error> {
     let scenario = outline::scenario(text, registry)?;
-    let mut experiment =
-        rumormill_sim::simulated(scenario, registry).map_err(|failure| failure.to_string())?;
+    let mut experiment = rumormill_sim::simulated(scenario, registry)?;
     let watch = Watch::new(registry);
     experiment.variants.iter_mut().for_each(|variant| watch.follow(variant));
     let mut viewer = Viewer { watch, page };
-    let ran = experiment.measure_variants(registry, &mut viewer);
-    let (result, records) = ran.map_err(|failure| failure.to_string())?;
+    let (result, records) = experiment.measure_variants(registry, &mut viewer)?;
     if viewer.interrupted() {
-        return Err("the page has closed".to_owned());
+        return Err(Error::Failed("the page has closed".to_owned()));
     }
     viewer.page.show(viewer.watch.rest());
-    let json = serde_json::to_string_pretty(&result).map_err(|error| error.to_string())?;
+    let json = serde_json::to_string_pretty(&result).map_err(|error| Error::Failed(error.to_string()))?;
     let page = exports(&result, &json, &records).into_iter().find(|file| file.name == PAGE);
     let report = page.map(|file| String::from_utf8_lossy(&file.content).into_owned()).unwrap_or_default();
     Ok(Finished { result, report })
@@ -61,8 +59,8 @@ impl Progress for Viewer<'_> {
         self.watch.phase(phase);
     }
 
-    fn tick(&mut self, snapshot: &LiveStatus) {
-        self.page.show(self.watch.tick(snapshot));
+    fn tick(&mut self, status: &LiveStatus) {
+        self.page.show(self.watch.tick(status));
     }
 
     fn interrupted(&self) -> bool {
@@ -111,7 +109,7 @@ mod tests {
         seen.changes
     }
 
-    fn of(changes: &[PageUpdate], kind: UpdateKind) -> Vec<PageUpdate> {
+    fn of_kind(changes: &[PageUpdate], kind: UpdateKind) -> Vec<PageUpdate> {
         changes.iter().copied().filter(|change| change.kind == kind).collect()
     }
 
@@ -121,13 +119,13 @@ mod tests {
         assert!(seen.is_sorted_by_key(|change| change.at));
         let began =
             seen.iter().find(|change| change.kind == UpdateKind::Measured).expect("it is measured").at;
-        assert_eq!(of(&seen, UpdateKind::Started).len(), 20);
-        let writes = of(&seen, UpdateKind::Wrote);
+        assert_eq!(of_kind(&seen, UpdateKind::Started).len(), 20);
+        let writes = of_kind(&seen, UpdateKind::Wrote);
         assert_eq!((writes.len(), writes[0].at - began), (1, 1_000));
-        assert_eq!(of(&seen, UpdateKind::Received).len(), 19);
-        let crashes = of(&seen, UpdateKind::Stopped);
+        assert_eq!(of_kind(&seen, UpdateKind::Received).len(), 19);
+        let crashes = of_kind(&seen, UpdateKind::Stopped);
         assert_eq!((crashes.len(), crashes[0].at - began, crashes[0].node), (1, 2_000, 7));
-        let dead = of(&seen, UpdateKind::Dead);
+        let dead = of_kind(&seen, UpdateKind::Dead);
         assert_eq!(dead.last().map(|change| (change.node, change.value)), Some((7, 19)));
     }
 
@@ -137,14 +135,17 @@ mod tests {
             let mut seen = Seen { changes: Vec::new(), parts_left };
             let ended = simulate(SCENARIO, &crate::registry(), &mut seen);
             assert!(ended.is_err() && seen.parts_left == 0);
-            assert_eq!(of(&seen.changes, UpdateKind::Started).len(), if parts_left == 0 { 0 } else { 20 });
+            assert_eq!(
+                of_kind(&seen.changes, UpdateKind::Started).len(),
+                if parts_left == 0 { 0 } else { 20 }
+            );
         }
     }
 
     #[test]
     fn a_page_gets_no_simulation_that_needs_too_much_memory() {
         let large = SCENARIO.replace("nodes = 20", "nodes = 300_000").replace("memberlist", "rumormill");
-        let problem = outline(&large, &crate::registry()).expect_err("it is too large");
+        let problem = outline(&large, &crate::registry()).expect_err("it is too large").to_string();
         assert!(problem.contains("nodes fit; use rumormill run"), "{problem}");
         let menu = SCENARIO.replace("nodes = 20", "nodes = 10_000");
         assert!(outline(&menu, &crate::registry()).is_ok(), "the page offers this number");
@@ -170,7 +171,7 @@ mod tests {
             let without = with.lines().filter(|line| !line.contains("fault")).collect::<Vec<_>>().join("\n");
             let [with, without] = [with, without].map(|text| {
                 let mut seen = changes(&text);
-                let crash = of(&seen, UpdateKind::Measured)[0].at + 2_000;
+                let crash = of_kind(&seen, UpdateKind::Measured)[0].at + 2_000;
                 seen.retain(|change| change.at < crash);
                 seen
             });

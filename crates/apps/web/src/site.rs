@@ -8,7 +8,7 @@ pub static SITE: [(&str, &str); 15] = [
     ("main.js", include_str!("../site/main.js")),
     ("menu.js", include_str!("../site/menu.js")),
     ("panel.js", include_str!("../site/panel.js")),
-    ("picture.js", include_str!("../site/picture.js")),
+    ("chart.js", include_str!("../site/chart.js")),
     ("replay.js", include_str!("../site/replay.js")),
     ("scenario.js", include_str!("../site/scenario.js")),
     ("simulator.js", include_str!("../program/simulator.js")),

@@ -22,20 +22,19 @@ pub struct Files {
 /// If the scenario is not valid.
 #[wasm_bindgen]
 pub fn outline(scenario: &str) -> Result<String, JsError> {
-    let outline = crate::outline(scenario, &crate::registry()).map_err(|problem| JsError::new(&problem))?;
+    let outline = crate::outline(scenario, &crate::registry())?;
     Ok(serde_json::to_string(&outline)?)
 }
 
 /// Runs a scenario. About once per second of virtual time, it calls `watch` with this time in milliseconds and the
-/// changes since the last call. These are four numbers for each [`Change`](crate::Change), as a `Uint32Array`.
+/// changes since the last call. These are four numbers for each [`PageUpdate`](crate::PageUpdate), as a `Uint32Array`.
 ///
 /// # Errors
 /// If the scenario is not valid, or cannot run in a page.
 #[wasm_bindgen]
 pub fn run(scenario: &str, watch: &Function) -> Result<Files, JsError> {
     throw_panics();
-    let finished = simulate(scenario, &crate::registry(), &mut Watcher(watch));
-    let finished = finished.map_err(|problem| JsError::new(&problem))?;
+    let finished = simulate(scenario, &crate::registry(), &mut Watcher(watch))?;
     Ok(Files { result: serde_json::to_string(&finished.result)?, report: finished.report })
 }
 
@@ -46,8 +45,8 @@ pub fn run(scenario: &str, watch: &Function) -> Result<Files, JsError> {
 #[wasm_bindgen]
 pub fn story(scenario: &str, node: u32, tests: bool) -> Result<String, JsError> {
     throw_panics();
-    let told = crate::story(scenario, node, tests, &crate::registry(), &mut Silent);
-    Ok(serde_json::to_string(&told.map_err(|problem| JsError::new(&problem))?)?)
+    let story = crate::story(scenario, node, tests, &crate::registry(), &mut Silent)?;
+    Ok(serde_json::to_string(&story)?)
 }
 
 /// The page gets the message of a panic as an error.

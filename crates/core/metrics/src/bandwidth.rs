@@ -38,7 +38,6 @@ pub struct Bandwidth {
     pub wire_bytes_per_node_per_second: SpreadResult,
     /// The histogram of bandwidth. One sample is the number of bytes on the wire that one node sent in one second of the phase. A node
     /// has a sample for each second in which it was up. If the phase ends within a second, the last samples cover less time.
-    #[serde(default)]
     pub sent_bytes_per_second: Summary,
     /// Bytes on the wire of the whole cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -75,7 +74,6 @@ pub struct Bandwidth {
     pub reported_wire_bytes: u64,
     /// The part of `reported_wire_bytes` that reached the kernel, to compare with the kernel's count. It
     /// excludes packets that the modelled network lost, and includes its duplicates.
-    #[serde(default)]
     pub handed_over_wire_bytes: u64,
     /// The reported bytes by zone of the sender, then by zone of the receiver. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -91,7 +89,6 @@ pub struct Bandwidth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub across_zones_cost: Option<f64>,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.
-    #[serde(default)]
     pub writes_applied: u64,
     /// Copies of a write that were sent, per node that applied it. At least 1. Missing if a message can carry
     /// several writes.
@@ -119,9 +116,9 @@ pub struct Bandwidth {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Layers {
-    /// Messages as they left their nodes, after compression. Results of earlier versions have the size before compression.
+    /// Messages as they left their nodes, after compression.
     pub payload: f64,
-    /// The same as `payload`, also in results of earlier versions.
+    /// The same as `payload`.
     pub compressed: f64,
     /// With the headers of QUIC or TCP, as payloads of UDP or IP packets.
     pub quic: f64,

@@ -40,7 +40,6 @@ pub struct BootResult {
     /// Bytes on the wire that the whole cluster sent in the boot, divided by the number of nodes.
     pub wire_bytes_per_node: f64,
     /// The bytes of the whole cluster by cause. Causes without bytes are left out.
-    #[serde(default)]
     pub by_cause_bytes: BTreeMap<String, u64>,
     /// Time until traffic was steady.
     pub settle_seconds: f64,

@@ -38,7 +38,6 @@ pub struct Convergence {
     pub writes: u64,
     /// Pairs of a write and a node that should apply it. Equals the count of `pairs_us` if every write
     /// reached every node. A node that restarted or joined counts from when it has caught up.
-    #[serde(default)]
     pub awaited_pairs: u64,
     /// For each pair of a write and a live node that applied it, the time until the node applied it.
     pub pairs_us: Summary,
@@ -47,7 +46,6 @@ pub struct Convergence {
     /// For each write, the time until 90 % of the live nodes had it.
     pub t90_us: Summary,
     /// For each write, the time until 95 % of the live nodes had it.
-    #[serde(default)]
     pub t95_us: Summary,
     /// For each write, the time until 99 % of the live nodes had it.
     pub t99_us: Summary,
@@ -81,11 +79,9 @@ pub struct Convergence {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disappeared_of_healthy: Option<u64>,
     /// Writes and deletes that were scheduled in the measured phase, but refused by their nodes.
-    #[serde(default)]
     pub refused_writes: u64,
     /// Writes that were scheduled in the measured phase but never made, because their nodes were down or
     /// paused.
-    #[serde(default)]
     pub unmade_writes: u64,
     /// Times until nodes applied a write, by the zone of these nodes. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

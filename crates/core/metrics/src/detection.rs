@@ -36,10 +36,8 @@ pub struct Detection {
     /// For each failure, the time until the first live node declared it dead.
     pub first_dead_us: Summary,
     /// For each failure, the time until half of the live nodes had declared it dead.
-    #[serde(default)]
     pub half_dead_us: Summary,
     /// For each failure, the time until 99 % of the live nodes had declared it dead.
-    #[serde(default)]
     pub most_dead_us: Summary,
     /// For each failure, the time until all live nodes had declared it dead.
     pub all_dead_us: Summary,
@@ -54,24 +52,20 @@ pub struct Detection {
     /// run. Also counts live nodes that such a node considered dead or gone at the end.
     pub false_positives: u64,
     /// Part of `false_positives`: at least two nodes considered the node dead at the same time.
-    #[serde(default)]
     pub false_positives_by_several: u64,
     /// Part of `false_positives_by_several`: more than a tenth of the live nodes considered the node dead at the
     /// same time.
-    #[serde(default)]
     pub false_positives_by_tenth: u64,
     /// Part of `false_positives_by_tenth`: more than half of the live nodes considered the node dead at the same
     /// time.
-    #[serde(default)]
     pub false_positives_by_majority: u64,
     /// The largest number of nodes that considered the same live node dead at the same time.
-    #[serde(default)]
     pub false_positive_observers_max: u64,
     /// When and where live nodes were declared dead, for each pair of zones. Without zones there is at most
     /// one entry. Nodes that a partition separated do not count.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub false_death_spans: Vec<FalseDeathSpan>,
-    /// When and for how long the nodes of `false_positives` were considered dead. Missing in results of earlier versions.
+    /// When and for how long the nodes of `false_positives` were considered dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deaths_in_reach: Option<DeathsInReach>,
     /// Pairs of a live observer and a live node that it declared dead, also across a partition.
@@ -80,11 +74,9 @@ pub struct Detection {
     pub false_dead_pairs_at_healthy: u64,
     /// How often a node without a fault was declared dead, counted for each observer (Lifeguard's false
     /// positives). A fault with `between` hits the nodes of one group only in the view of the other group.
-    #[serde(default)]
     pub false_deaths_of_healthy: u64,
     /// Part of `false_deaths_of_healthy`: declarations by observers without a fault (Lifeguard's false
     /// positives at healthy members).
-    #[serde(default)]
     pub false_deaths_of_healthy_at_healthy: u64,
     /// The mean number of nodes without a fault that nodes in reach declared dead after an outage. An outage is a fault that nodes survive,
     /// such as a partition or a pause. Missing if there were fewer than two.
@@ -158,7 +150,6 @@ pub struct DeathsInReach {
     pub healthy: u64,
     /// Part of `nodes`: nobody in reach declared them dead while they were up, but a node in reach considered them dead or gone at the
     /// end. A partition or a restart that the cluster has not overcome leaves such nodes.
-    #[serde(default)]
     pub lasting: u64,
     /// When the first of these nodes was declared dead, counted from the beginning of the measured phase.
     pub from_us: u64,

@@ -52,7 +52,6 @@ pub struct EpidemicResult {
     pub rounds_to_learn: Rounds,
     /// The share of nodes that knew the rumor after 0, 1, 2, … rounds, averaged over the repetitions. Covers
     /// the first 1,000 rounds.
-    #[serde(default)]
     pub known_by_round: Vec<f64>,
     /// Copies of the rumor sent until the last node learnt it, divided by the number of nodes.
     pub copies_per_node: f64,
@@ -60,7 +59,7 @@ pub struct EpidemicResult {
     pub residue: f64,
     /// Copies of the rumor sent in total, divided by the number of nodes.
     pub traffic: f64,
-    /// The share of repetitions in which all nodes learnt the rumor. Missing in results of earlier versions.
+    /// The share of repetitions in which all nodes learnt the rumor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete: Option<f64>,
     /// Standard errors of `copies_per_node`, `residue`, `traffic` and `complete`.
@@ -97,7 +96,6 @@ pub struct StandardErrors {
     /// Standard error of the traffic.
     pub traffic: f64,
     /// Standard error of the share of complete repetitions.
-    #[serde(default)]
     pub complete: f64,
 }
 

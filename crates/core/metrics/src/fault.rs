@@ -36,7 +36,6 @@ pub struct FaultReport {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasts_us: Option<u64>,
     /// For a partition: the number of its nodes that others declared dead before its end.
-    #[serde(default)]
     pub declared_dead: u64,
     /// For a partition: time from its start until half of the separated pairs of nodes considered each other
     /// dead. Missing if that was not reached, or if the partition separates only two groups of several.
@@ -68,7 +67,6 @@ pub struct FaultReport {
     pub healed_us: Option<u64>,
     /// Time from the end of the fault until all nodes had the writes that they should have received before
     /// its end. Missing if that was not reached, or if the fault does not end.
-    #[serde(default)]
     pub agreed_us: Option<u64>,
 }
 

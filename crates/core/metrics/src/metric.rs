@@ -143,11 +143,7 @@ impl Metric {
     /// Reads the metric. `None` if the variant does not have it.
     pub fn get(&self, of: &VariantResult) -> Option<MetricValue> {
         let fits = (self.family == Family::Epidemic) == of.epidemic.is_some();
-        if !fits || self.is_unreported(of) || of.missing.contains(&self.path) {
-            None
-        } else {
-            (self.read)(of)
-        }
+        if !fits || self.is_unreported(of) { None } else { (self.read)(of) }
     }
 
     /// The number, if the variant has the metric.

@@ -1,9 +1,9 @@
-//! Reads `result.json`, which may come from another version or may have been edited.
+//! Reads `result.json`, which may have been edited.
 
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{RunResult, SCHEMA_VERSION, VariantResult, bandwidth::WIRE, metrics};
+use crate::{RunResult, SCHEMA_VERSION, VariantResult, bandwidth::WIRE};
 
 impl RunResult {
     /// Reads the content of `result.json`.
@@ -11,7 +11,7 @@ impl RunResult {
     /// # Errors
     /// If the input is no result, has a later schema version, or contains an impossible metric.
     pub fn read(json: &Value) -> Result<Self, String> {
-        let mut result = Self::deserialize(json).map_err(|error| error.to_string())?;
+        let result = Self::deserialize(json).map_err(|error| error.to_string())?;
         if result.schema_version > SCHEMA_VERSION {
             return Err(format!(
                 "schema_version is {}, but this program reads only versions up to {SCHEMA_VERSION}. Use a newer rumormill",
@@ -29,12 +29,7 @@ impl RunResult {
         let written = serde_json::to_value(&result).map_err(|error| error.to_string())?;
         match huge_number(&written, "") {
             Some((path, metric)) => Err(format!("{path} is {metric:e}, which no run can measure")),
-            None => {
-                for (index, variant) in result.variants.iter_mut().enumerate() {
-                    variant.missing = missing(variant, &json["variants"][index]);
-                }
-                Ok(result)
-            }
+            None => Ok(result),
         }
     }
 }
@@ -55,17 +50,4 @@ fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
         Value::Object(all) => all.iter().find_map(|(key, one)| huge_number(one, &format!("{path}.{key}"))),
         _ => None,
     }
-}
-
-/// The metrics that a variant has only because the type has defaults for missing keys.
-fn missing(variant: &VariantResult, json: &Value) -> Vec<String> {
-    let mut missing = Vec::new();
-    for metric in metrics() {
-        let is_there = metric.path.split('.').try_fold(json, |block, key| block.get(key)).is_some();
-        // The time of a fault that never healed is only in `at_least`.
-        if !is_there && metric.get(variant).is_some_and(|measured| !measured.is_of_all) {
-            missing.push(metric.path.clone());
-        }
-    }
-    missing
 }

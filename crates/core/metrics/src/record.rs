@@ -3,7 +3,7 @@ use crate::{Histograms, NodeTraffic, Opinions, Span};
 /// The recorded data of one variant that exporters need. It comes from a run or from its files.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
-    /// The distributions behind the summaries. Empty for old results.
+    /// The distributions behind the summaries. Empty if their files are missing.
     pub histograms: Histograms,
     /// The time series.
     pub spans: Vec<Span>,

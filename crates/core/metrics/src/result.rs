@@ -201,9 +201,6 @@ pub struct VariantResult {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(test, schemars(with = "Vec<String>"))]
     pub unsupported: Vec<Gap>,
-    /// Paths of metrics that the file lacks, because an early version wrote it. Their values are 0 and have no meaning.
-    #[serde(skip)]
-    pub missing: Vec<String>,
     /// The metrics of an epidemic. The metrics of a cluster are then missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epidemic: Option<EpidemicResult>,
@@ -229,7 +226,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::{Layers, Metric, RecoveryAtLeast};
+    use crate::{Layers, RecoveryAtLeast};
 
     fn result() -> RunResult {
         let variant = VariantResult {
@@ -286,15 +283,6 @@ mod tests {
     fn a_written_result_reads_back_unchanged() {
         let text = serde_json::to_string(&result()).expect("a result is plain data");
         assert_eq!(serde_json::from_str::<RunResult>(&text).expect("written above"), result());
-    }
-
-    #[test]
-    fn a_metric_that_an_old_file_lacks_is_not_zero() {
-        let mut json = json();
-        json["variants"][0].as_object_mut().expect("a variant").remove("checks_per_period");
-        let [new, old] = [result(), RunResult::read(&json).expect("a result")]
-            .map(|result| Metric::find("checks").expect("a metric").value(&result.variants[0]));
-        assert_eq!((new, old), (Some(0.98), None));
     }
 
     #[test]

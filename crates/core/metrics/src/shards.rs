@@ -36,15 +36,12 @@ pub struct Shards {
     /// The time from the first suspicion of a stopped primary until all shards were served.
     pub recovery_us: Summary,
     /// For how long no primary answered queries, all times together.
-    #[serde(default)]
     pub refused_us: Summary,
     /// For each cut-off primary that was replaced, how long it still accepted writes. They are lost.
-    #[serde(default)]
     pub lost_writes_us: Summary,
     /// Shards that lacked a primary at the end.
     pub unserved_at_end: u64,
     /// Those of them whose nodes were all down. They never get a primary again.
-    #[serde(default)]
     pub without_nodes: u64,
     /// The number of shards without a primary after each change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

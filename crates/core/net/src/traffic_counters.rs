@@ -89,7 +89,7 @@ pub struct TrafficCounters {
     pub wire_bytes_to_zones: Vec<u64>,
 }
 
-/// The counts of a traffic counters: arrays by cause, single counts, those of the protocol, and those by zone.
+/// The fields of [`TrafficCounters`]: arrays by cause, single counts, those of the protocol, and those by zone.
 macro_rules! parts {
     ($traffic_counters:expr) => {
         parts!(
@@ -189,7 +189,8 @@ impl TrafficCounters {
         let missing = u128::from(self.missing_header_bytes) * u128::from(bytes.0);
         departed.missing_header_bytes = missing.div_ceil(bytes.1.into()) as u64;
         departed.tcp_packets = share(self.tcp_packets, (self.packets, self.offered_packets)) as u64;
-        (departed.offered_packets, departed.offered_quic_bytes) = (self.packets, self.quic_bytes);
+        departed.offered_packets = self.packets;
+        departed.offered_quic_bytes = self.quic_bytes;
         departed
     }
 
@@ -225,7 +226,7 @@ impl TrafficCounters {
         }
     }
 
-    /// The counts since `earlier`, which is a copy of this traffic counters.
+    /// The counts since `earlier`, which is a copy of these counters.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut gone = self.clone();
@@ -233,9 +234,9 @@ impl TrafficCounters {
         gone
     }
 
-    /// Adds the counts of another traffic counters.
+    /// Adds other counters to these.
     pub fn add(&mut self, other: &Self) {
-        self.combine(other, |one, two| one + two);
+        self.combine(other, |a, b| a + b);
     }
 
     /// All counts in a fixed order. This is the form in which traffic counters are sent between processes.
@@ -250,9 +251,9 @@ impl TrafficCounters {
         let zones = self.wire_bytes_to_zones.len();
         self.know_zones(ZONES_MAX);
         let mut used = 0;
-        let (by_cause, single, counters, of_zones) = parts!(self);
+        let (by_cause, single, counters, by_zone) = parts!(self);
         let mut counts: Vec<&mut u64> =
-            by_cause.into_iter().flatten().chain(single).chain(counters).chain(of_zones).collect();
+            by_cause.into_iter().flatten().chain(single).chain(counters).chain(by_zone).collect();
         let first_zone = counts.len() - ZONES_MAX;
         for (index, more) in more {
             if let Some(count) = counts.get_mut(index) {

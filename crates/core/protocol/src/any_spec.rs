@@ -50,7 +50,7 @@ pub trait AnySpec: Send + Sync {
     fn footprint(&self, setup: &NodeSetup) -> Footprint;
 
     /// Whether both setups give a node the same configuration.
-    fn is_same(&self, one: &NodeSetup, other: &NodeSetup) -> bool;
+    fn is_same(&self, setup: &NodeSetup, other: &NodeSetup) -> bool;
 
     /// Returns the function that creates the nodes of one cluster.
     fn nodes(&self, setups: &Configs<NodeSetup>) -> MakeNode;
@@ -92,8 +92,8 @@ impl<P: ProtocolSpec> AnySpec for Typed<P> {
         P::footprint(&P::Settings::from_values(&setup.values), &setup.cluster)
     }
 
-    fn is_same(&self, one: &NodeSetup, other: &NodeSetup) -> bool {
-        config::<P>(one) == config::<P>(other)
+    fn is_same(&self, setup: &NodeSetup, other: &NodeSetup) -> bool {
+        config::<P>(setup) == config::<P>(other)
     }
 
     fn nodes(&self, setups: &Configs<NodeSetup>) -> MakeNode {

@@ -1,4 +1,4 @@
-/// The purpose of a message. The traffic counters counts bytes by cause.
+/// The purpose of a message. The traffic counters count bytes by cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Cause {

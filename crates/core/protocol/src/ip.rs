@@ -53,14 +53,19 @@ impl IpVersion {
     }
 }
 
-impl TryFrom<u8> for IpVersion {
-    type Error = String;
+/// A number that is no version of IP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the IP version must be 4 or 6, not {0}")]
+pub struct UnknownIpVersion(u8);
 
-    fn try_from(number: u8) -> Result<Self, String> {
+impl TryFrom<u8> for IpVersion {
+    type Error = UnknownIpVersion;
+
+    fn try_from(number: u8) -> Result<Self, UnknownIpVersion> {
         match number {
             4 => Ok(Self::V4),
             6 => Ok(Self::V6),
-            other => Err(format!("the IP version must be 4 or 6, not {other}")),
+            other => Err(UnknownIpVersion(other)),
         }
     }
 }

@@ -46,7 +46,7 @@ pub use configs::Configs;
 pub use event::{Dot, Event, Refusal};
 pub use footprint::{Footprint, PacketRates, StateExchange};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
-pub use ip::IpVersion;
+pub use ip::{IpVersion, UnknownIpVersion};
 pub use later::Later;
 pub use link_config::{BACKLOG_BYTES, LinkConfig, connections_kept};
 pub use node_kind::{NodeKind, RECIPE_SUFFIX};

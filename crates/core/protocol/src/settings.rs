@@ -257,8 +257,8 @@ fn resolve<S: Settings>(
     preset: &[(&str, SettingValue)],
 ) -> Result<Resolved, Contradiction> {
     let mut settings = S::read(|setting| {
-        let of_preset = preset.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
-        set(setting).or(of_preset).unwrap_or_else(setting.default)
+        let from_preset = preset.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
+        set(setting).or(from_preset).unwrap_or_else(setting.default)
     });
     settings.fit(|name| S::SETTINGS.iter().any(|setting| setting.name == name && set(setting).is_some()));
     settings.check()?;

@@ -47,9 +47,9 @@ const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Answer {
     pub(crate) question: &'static str,
-    /// The main metric. If variants differ, it is a range.
-    pub(crate) metric: String,
-    /// Continues the metric in words.
+    /// The main value as text. If variants differ, it is a range.
+    pub(crate) value: String,
+    /// Continues the value in words.
     pub(crate) meaning: String,
     /// The answer without a chart, as a sentence without a full stop. `None` if it is not worth one.
     pub(crate) sentence: Option<String>,
@@ -59,7 +59,7 @@ pub(crate) struct Answer {
 /// The chart of an answer.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Shown {
-    /// A chart would contain only the main metric.
+    /// A chart would contain only the main value.
     Nothing,
     Bars(Vec<Bar>),
     /// The traffic of the only variant over time.
@@ -67,11 +67,11 @@ pub(crate) enum Shown {
 }
 
 impl Answer {
-    /// The metric in large letters. `None` if bars compare variants, because a range over competitors answers nothing.
+    /// The value in large letters. `None` if bars compare variants, because a range over competitors answers nothing.
     pub(crate) fn headline(&self) -> Option<&str> {
         match &self.shown {
             Shown::Bars(bars) if bars.iter().any(|bar| bar.variant.is_some()) => None,
-            _ => Some(&self.metric),
+            _ => Some(&self.value),
         }
     }
 
@@ -222,7 +222,8 @@ fn runs_with(row: &VariantRuns<'_>, count: MetricSpec) -> Option<String> {
 fn outage(row: &VariantRuns<'_>) -> Option<String> {
     let usual = row.estimate(&UNSERVED.path()).filter(|usual| !usual.is_bound)?;
     let worst = row.worst(&UNSERVED.metric()).filter(|worst| !worst.is_bound)?;
-    let [usual, worst] = [usual.interval.mean, worst.range[1]].map(|us| units::duration_us(us as u64));
+    let usual = units::duration_us(usual.interval.mean as u64);
+    let worst = units::duration_us(worst.max as u64);
     Some(format!(
         "A shard without a primary is served again after {usual}, and after {worst} in the worst case."
     ))
@@ -230,13 +231,18 @@ fn outage(row: &VariantRuns<'_>) -> Option<String> {
 
 /// The cheapest and the most expensive of several settings or protocols.
 fn costs(rows: &[VariantRuns<'_>]) -> String {
-    let mean = |row: &&VariantRuns<'_>| row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean);
-    let order = |one: &&VariantRuns<'_>, two: &&VariantRuns<'_>| mean(one).total_cmp(&mean(two));
-    let (Some(cheap), Some(dear)) = (rows.iter().min_by(order), rows.iter().max_by(order)) else {
+    let Some(cheapest) = rows.iter().min_by(|a, b| mean_bandwidth(a).total_cmp(&mean_bandwidth(b))) else {
         return String::new();
     };
-    let [least, most] = [cheap, dear].map(|row| units::bytes_per_second(mean(&row)));
-    format!("Each node sends {least} ({}) to {most} ({}).", cheap.name(), dear.name())
+    let dearest =
+        rows.iter().max_by(|a, b| mean_bandwidth(a).total_cmp(&mean_bandwidth(b))).unwrap_or(cheapest);
+    let least = units::bytes_per_second(mean_bandwidth(cheapest));
+    let most = units::bytes_per_second(mean_bandwidth(dearest));
+    format!("Each node sends {least} ({}) to {most} ({}).", cheapest.name(), dearest.name())
+}
+
+fn mean_bandwidth(row: &VariantRuns<'_>) -> f64 {
+    row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean)
 }
 
 /// The answers that this result has. Without records, the cost has no chart over time.
@@ -277,8 +283,9 @@ fn colour_by_variant(answer: &mut Answer, variants: &[VariantResult]) {
 
 /// How long all queries were refused. `None` if clients did not notice it, because they repeat a query for some time.
 fn refused(variants: &[VariantResult]) -> Option<Answer> {
-    let is_noticed =
-        |one: &VariantResult| measured(one, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_US);
+    let is_noticed = |variant: &VariantResult| {
+        measured(variant, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_US)
+    };
     times(&REFUSED, variants).filter(|_| variants.iter().any(is_noticed))
 }
 
@@ -323,7 +330,7 @@ fn writes(variants: &[VariantResult]) -> Option<Answer> {
     {
         answer.sentence = Some(format!(
             "Half of the writes reach all nodes within {}, and 99 % within {}",
-            answer.metric,
+            answer.value,
             text(most)
         ));
     }
@@ -343,7 +350,7 @@ fn measured(variant: &VariantResult, row: MetricSpec) -> Option<(Unit, MetricVal
 }
 
 /// A bar for a metric. Times have one unit, so that bars can be compared.
-fn bar_of(name: &str, (unit, measured): (Unit, MetricValue)) -> Bar {
+fn metric_bar(name: &str, (unit, measured): (Unit, MetricValue)) -> Bar {
     let value = if unit == Unit::Seconds { measured.value * 1e6 } else { measured.value };
     bar(name, value, text((unit, measured)))
 }
@@ -360,20 +367,20 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     let mut unfinished = Vec::new();
     for variant in variants {
         let found = measured(variant, main);
-        bars.extend(found.map(|found| bar_of(&variant.name, found)));
+        bars.extend(found.map(|found| metric_bar(&variant.name, found)));
         if let Some(sentence) = question.unfinished(variant) {
             let is_named = variants.len() == 1 || sentence.starts_with(&variant.name);
             unfinished.push(if is_named { sentence } else { format!("{}: {sentence}", variant.name) });
         } else if let Some(found) = found.filter(|(_, found)| !found.is_bound) {
-            happened.push(bar_of(&variant.name, found));
+            happened.push(metric_bar(&variant.name, found));
         }
     }
     let mut sentences = Vec::new();
-    if let Some(metric) = range(&happened) {
+    if let Some(value) = range(&happened) {
         let names: Vec<_> = happened.iter().map(|bar| bar.name.clone()).collect();
         let with =
             if names.len() < variants.len() { format!(" with {}", list(&names)) } else { String::new() };
-        sentences.push(question.sentence.replace("{}", &metric) + &with);
+        sentences.push(question.sentence.replace("{}", &value) + &with);
     }
     sentences.extend(unfinished.iter().cloned());
     if sentences.is_empty() {
@@ -381,20 +388,20 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     }
     let sentence = Some(sentences.join(". "));
     let unfinished = unfinished.join(". ");
-    let Some(metric) = range(&bars) else {
+    let Some(value) = range(&bars) else {
         let question = question.question;
-        let metric = "never".to_owned();
-        return Some(Answer { question, metric, meaning: unfinished, sentence, shown: Shown::Nothing });
+        let value = "never".to_owned();
+        return Some(Answer { question, value, meaning: unfinished, sentence, shown: Shown::Nothing });
     };
     let mut meaning = question.meaning.to_owned();
     if let [only] = variants {
         bars.clear();
         for &(name, row) in question.steps {
-            bars.extend(measured(only, row).map(|found| bar_of(name, found)));
+            bars.extend(measured(only, row).map(|found| metric_bar(name, found)));
         }
         if let Some((sentence, row)) = question.also
             && let Some(also) = measured(only, row).filter(|(_, also)| !also.is_bound)
-            && text(also) != metric
+            && text(also) != value
         {
             meaning += &format!(". {}", sentence.replace("{}", &text(also)));
         }
@@ -404,18 +411,18 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
         let have = if names.len() == 1 { "has" } else { "have" };
         meaning += &format!(". Only {} {have} this metric", list(&names));
     }
-    if happened.is_empty() && metric.starts_with(LONGER) {
+    if happened.is_empty() && value.starts_with(LONGER) {
         meaning = unfinished;
     } else if !unfinished.is_empty() {
         meaning += &format!(". {unfinished}");
     }
-    Some(Answer { question: question.question, metric, meaning, sentence, shown: informative(bars) })
+    Some(Answer { question: question.question, value, meaning, sentence, shown: informative(bars) })
 }
 
 /// The least and the largest value as text. `None` without bars.
 fn range(bars: &[Bar]) -> Option<String> {
-    let least = bars.iter().min_by(|one, two| one.value.total_cmp(&two.value))?;
-    let most = bars.iter().max_by(|one, two| one.value.total_cmp(&two.value))?;
+    let least = bars.iter().min_by(|a, b| a.value.total_cmp(&b.value))?;
+    let most = bars.iter().max_by(|a, b| a.value.total_cmp(&b.value))?;
     Some(if least.text == most.text {
         least.text.clone()
     } else {
@@ -427,7 +434,7 @@ fn range(bars: &[Bar]) -> Option<String> {
 pub(crate) fn strong_colour(answers: &[Answer]) -> &'static str {
     let is_strong =
         |answer: &Answer| matches!(&answer.shown, Shown::Bars(bars) if bars.iter().any(|bar| bar.is_main));
-    if answers.iter().any(is_strong) { "Dark bars: the metrics on the left." } else { "" }
+    if answers.iter().any(is_strong) { "Dark bars: the numbers on the left." } else { "" }
 }
 
 /// Leaves out a chart whose bars are all the same.
@@ -445,18 +452,18 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
         .iter()
         .map(|variant| bar(&variant.name, variant.wire_rate(), units::bytes_per_second(variant.wire_rate())))
         .collect();
-    let mut metric = range(&bars)?;
+    let mut value = range(&bars)?;
     let mut meaning = "sent per node".to_owned();
     let named: Vec<_> = bars.iter().map(|bar| format!("{} with {}", bar.text, bar.name)).collect();
     let mut sent = list(&named);
     let mut shown = informative(bars);
     if let [only] = variants {
-        metric += &plus_minus(only.seed_differences.get(&WIRE.path()).copied());
-        sent.clone_from(&metric);
+        value += &plus_minus(only.seed_differences.get(&WIRE.path()).copied());
+        sent.clone_from(&value);
         if let Some(rate) = only.bandwidth.undisturbed_wire_bytes_per_node_per_second {
-            meaning += &format!(" without faults, and {metric} with them");
-            metric = units::bytes_per_second(rate);
-            sent = format!("{metric} without faults, and {sent} with them");
+            meaning += &format!(" without faults, and {value} with them");
+            value = units::bytes_per_second(rate);
+            sent = format!("{value} without faults, and {sent} with them");
         }
         if let Some(cost) = only.bandwidth.across_zones_cost_per_month {
             let cost = units::precise(cost);
@@ -488,5 +495,5 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
         meaning += &set_up;
         sentence += &set_up;
     }
-    Some(Answer { question: BANDWIDTH, metric, meaning, sentence: Some(sentence), shown })
+    Some(Answer { question: BANDWIDTH, value, meaning, sentence: Some(sentence), shown })
 }

@@ -1,4 +1,4 @@
-use rumormill_metrics::{Basis, VariantResult};
+use rumormill_metrics::{Basis, VariantResult, VerdictStatus};
 use rumormill_protocol::{text::width, units};
 
 /// Length of a full bar, in columns.
@@ -20,7 +20,8 @@ pub(crate) fn bars(variants: &[VariantResult]) -> String {
             units::bytes_per_second(variant.wire_rate())
         );
         if !variant.verdict.trusts(Basis::Bytes) {
-            line += &format!(", not valid: {}", variant.verdict.status);
+            let is_saturated = variant.verdict.status == VerdictStatus::Saturated;
+            line += if is_saturated { ", not valid: saturated" } else { ", not valid: incomplete" };
         }
         lines += &(line + "\n");
     }

@@ -8,7 +8,8 @@ use crate::{IncidentOutcome, answers::false_deaths, story::faults};
 
 /// Tells what happened in the incident, and what the changed settings do.
 pub fn before_after(before: &[RunResult], after: &[RunResult], change: &SettingsChange) -> String {
-    let [now, then] = [before, after].map(IncidentOutcome::from_results);
+    let now = IncidentOutcome::from_results(before);
+    let then = IncidentOutcome::from_results(after);
     // The first run in which something went wrong stands for all of them.
     let worst = before
         .iter()
@@ -26,7 +27,8 @@ pub fn before_after(before: &[RunResult], after: &[RunResult], change: &Settings
         sentences
             .push(format!("With {settings} {old}, it happens in {} of {}", then.runs_with_deaths, then.runs));
         if now.has_detected_all() && then.has_detected_all() {
-            let [now, then] = [now.detection, then.detection].map(units::seconds);
+            let now = units::seconds(now.detection);
+            let then = units::seconds(then.detection);
             let price = "The price is a slower detection: all nodes know of a crashed one after";
             sentences.push(format!("{price} {then} instead of {now}"));
         }

@@ -37,7 +37,7 @@ pub(crate) use matrix::{BOUND, Lines};
 pub(crate) use percentiles::percentiles;
 pub(crate) use rounds::rounds;
 pub(crate) use scale::Scale;
-pub use standalone::{distribution_chart, matrix_chart, picture};
+pub use standalone::{answers_chart, distribution_chart, matrix_chart};
 pub(crate) use svg::{Svg, escape};
 pub(crate) use timeline::{causes_over_time, timelines};
 pub(crate) use tradeoff::tradeoff;
@@ -62,7 +62,7 @@ pub(crate) struct Chart {
     pub(crate) caption: String,
     /// CSS class of a colour, and its meaning.
     pub(crate) legend: Vec<(String, String)>,
-    pub(crate) picture: Svg,
+    pub(crate) svg: Svg,
 }
 
 /// A variant in a chart: its position, the variant, and the data to draw.

@@ -68,8 +68,9 @@ fn table(result: &RunResult, detail: Detail) -> String {
     match detail {
         Detail::Main => {
             let is_zero = |metric: &Metric| {
-                let is_zero_in =
-                    |variant| metric.get(variant).is_some_and(|one| one.value == 0.0 && !one.is_bound);
+                let is_zero_in = |variant| {
+                    metric.get(variant).is_some_and(|measured| measured.value == 0.0 && !measured.is_bound)
+                };
                 variants.iter().all(is_zero_in)
             };
             let (zeros, others): (Vec<_>, Vec<_>) = key_metrics(variants).into_iter().partition(is_zero);

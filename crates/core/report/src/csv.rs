@@ -2,6 +2,8 @@
 
 use rumormill_protocol::printable_lines;
 
+use crate::error::FileProblem;
+
 /// The largest number that a table may contain, in seconds or bytes per second. No cluster sends a petabyte per second.
 pub(crate) const LARGEST: f64 = 1e15;
 
@@ -19,14 +21,14 @@ pub(crate) fn field(text: &str) -> String {
 ///
 /// # Errors
 /// If the text is no table or is truncated.
-pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, String> {
+pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, FileProblem> {
     let lines = csv::ReaderBuilder::new().has_headers(false).from_reader(text.as_bytes()).into_deserialize();
     let rows: Result<Vec<_>, csv::Error> = lines.collect();
     // The reader skips empty lines.
     if !text.ends_with('\n') || rows.as_ref().is_ok_and(Vec::is_empty) {
-        return Err("the file is empty or truncated".to_owned());
+        return Err(FileProblem::Truncated);
     }
-    rows.map_err(|error| error.to_string())
+    rows.map_err(FileProblem::NoTable)
 }
 
 /// Formats a number with at most 3 decimals and no trailing zeros.

@@ -59,7 +59,7 @@ fn compared(diff: &Diff) -> String {
     let mut text = String::new();
     if !diff.is_same() {
         text += &paragraph("", &method(diff));
-        for rows in diff.rows.chunk_by(|one, two| (&one.cell, &one.variant) == (&two.cell, &two.variant)) {
+        for rows in diff.rows.chunk_by(|a, b| (&a.cell, &a.variant) == (&b.cell, &b.variant)) {
             text += &(String::from("\n") + &metrics(rows));
         }
         text += &(notes(diff) + "\n");
@@ -76,7 +76,8 @@ fn limits(broken: &[String]) -> String {
 }
 
 fn method(diff: &Diff) -> String {
-    let [old, new] = diff.repetitions;
+    let old = diff.repetitions[0];
+    let new = diff.repetitions[1];
     let effect = units::percent(diff.min_effect);
     match diff.method {
         Method::Exact if diff.min_effect > 0.0 => {

@@ -10,21 +10,27 @@ pub(crate) fn differences(result: &RunResult) -> String {
     let names: Vec<_> = names.filter(|name| **name != first.reference).cloned().collect();
     let mut table = Table::new([&["allowed".to_owned()], &names[..]].concat());
     for metric in sections(&result.variants).iter().flat_map(|section| &section.metrics) {
-        let of_metric: Vec<_> = result.differences.iter().filter(|one| one.metric == metric.path).collect();
-        let all: Vec<_> =
-            names.iter().map(|name| of_metric.iter().find(|one| one.variant == *name)).collect();
+        let differences: Vec<_> =
+            result.differences.iter().filter(|difference| difference.metric == metric.path).collect();
+        let all: Vec<_> = names
+            .iter()
+            .map(|name| differences.iter().find(|difference| difference.variant == *name))
+            .collect();
         if all.iter().all(Option::is_none) {
             continue;
         }
-        let allowed = all.iter().find_map(|one| one.as_ref()?.allowed_share());
+        let allowed = all.iter().find_map(|difference| difference.as_ref()?.allowed_share());
         let mut cells =
             vec![allowed.map_or_else(String::new, |share| format!("± {}", units::percent(share)))];
-        cells.extend(
-            all.iter().map(|one| one.map_or_else(|| "–".to_owned(), |one| cell(result, metric, one))),
-        );
+        cells.extend(all.iter().map(|difference| {
+            difference.map_or_else(|| "–".to_owned(), |difference| cell(result, metric, difference))
+        }));
         table.row(format!("  {}", metric.label), cells);
     }
-    let has_few = result.differences.iter().any(|one| one.allowed.is_some() && one.within.is_none());
+    let has_few = result
+        .differences
+        .iter()
+        .any(|difference| difference.allowed.is_some() && difference.within.is_none());
     let few = format!(
         "Medians are not judged if there are fewer than {FEW_FAILURES} failures or writes, or if the run ended before the events."
     );

@@ -96,7 +96,7 @@ pub(crate) fn range<'a>(histograms: impl IntoIterator<Item = &'a Histogram>) -> 
     values
         .filter(|&value| value > 0.0)
         .map(|value| value..value)
-        .reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))
+        .reduce(|all, range| all.start.min(range.start)..all.end.max(range.end))
 }
 
 /// A logarithmic scale for a wide range of values. `None` for a narrow one.

@@ -72,13 +72,13 @@ fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
         ("  a node knew, mean over nodes", &epidemic.rounds_to_learn, None),
     ] {
         // A mean needs at least 1 repetition, and a deviation needs 2.
-        let one = rounds.reached > 0;
-        let two = rounds.reached > 1;
+        let has_mean = rounds.reached > 0;
+        let has_spread = rounds.reached > 1;
         let cells = vec![
-            shown(one.then_some(rounds.mean), mark),
-            shown(two.then_some(rounds.standard_error), mark),
-            shown(two.then_some(rounds.sd), mark),
-            shown(one.then_some(rounds.p99), mark),
+            shown(has_mean.then_some(rounds.mean), mark),
+            shown(has_spread.then_some(rounds.standard_error), mark),
+            shown(has_spread.then_some(rounds.sd), mark),
+            shown(has_mean.then_some(rounds.p99), mark),
             units::count(rounds.reached),
             shown(theory, ""),
         ];
@@ -88,12 +88,12 @@ fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
         ("Copies per node", "  until the last knew", copies_per_node, standard_errors.copies_per_node, None),
         ("", "  in total (traffic)", traffic, standard_errors.traffic, None),
         ("Share that never knew", "  residue", residue, standard_errors.residue, theory.residue),
-        ("", OF_TRAFFIC, residue, standard_errors.residue, theory.residue_of_traffic),
+        ("", RESIDUE_BY_TRAFFIC, residue, standard_errors.residue, theory.residue_of_traffic),
     ] {
         if !heading.is_empty() {
             table.heading(heading);
         }
-        if label != OF_TRAFFIC || theory.is_some() {
+        if label != RESIDUE_BY_TRAFFIC || theory.is_some() {
             let mut cells = vec![String::new(); 6];
             cells[0] = shown(Some(*value), mark);
             cells[1] = shown((*repetitions > 1).then_some(error), mark);
@@ -105,7 +105,7 @@ fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
 }
 
 /// A row that only epidemics with a formula for it have.
-const OF_TRAFFIC: &str = "  residue, compared with e^-traffic";
+const RESIDUE_BY_TRAFFIC: &str = "  residue, compared with e^-traffic";
 
 fn shown(value: Option<f64>, mark: &str) -> String {
     value.map_or_else(|| NOTHING.to_owned(), |value| precise(value) + mark)

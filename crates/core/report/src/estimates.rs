@@ -31,8 +31,10 @@ pub struct Estimate {
     pub interval: Interval,
     /// Whether there are several values. The interval of a single one says nothing.
     pub(crate) is_repeated: bool,
-    /// The smallest and the largest value.
-    pub(crate) range: [f64; 2],
+    /// The smallest value.
+    pub(crate) min: f64,
+    /// The largest value.
+    pub(crate) max: f64,
     pub(crate) median: f64,
     /// Whether the mean is a lower bound, because a run ended before the events.
     pub is_bound: bool,
@@ -52,7 +54,7 @@ impl Estimate {
 
     /// The mean of the estimates of several cells. `None` without any.
     pub fn mean(estimates: &[Self]) -> Option<Self> {
-        let [first, others @ ..] = estimates else { return None };
+        let (first, others) = estimates.split_first()?;
         let mut sum = *first;
         let mut squares = (first.interval.high - first.interval.mean).powi(2);
         for other in others {
@@ -83,7 +85,8 @@ impl Estimate {
             runs: self.runs.min(base.runs),
             interval: Interval { mean, low: (mean - error).max(0.0), high: mean + error },
             is_repeated: self.is_repeated && base.is_repeated,
-            range: [mean; 2],
+            min: mean,
+            max: mean,
             median: mean,
             is_bound: self.is_bound || base.is_bound,
         })
@@ -165,8 +168,6 @@ impl VariantRuns<'_> {
         // The run of an epidemic contains many repetitions.
         let error = runs.clone().find_map(|outline| outline.errors.get(path)?.as_f64());
         let values: Vec<f64> = runs.filter_map(|outline| outline.at(path)).collect();
-        let range =
-            [values.iter().copied().fold(f64::MAX, f64::min), values.iter().copied().fold(0.0, f64::max)];
         let interval = match (&values[..], error) {
             (&[mean], Some(error)) => Interval::with_error(mean, error),
             _ => Interval::from_values(&values)?,
@@ -175,7 +176,8 @@ impl VariantRuns<'_> {
             runs: values.len(),
             interval,
             is_repeated: values.len() > 1 || error.is_some(),
-            range,
+            min: values.iter().copied().fold(f64::MAX, f64::min),
+            max: values.iter().copied().fold(0.0, f64::max),
             median: median(&values)?,
             is_bound,
         })
@@ -191,8 +193,7 @@ impl VariantRuns<'_> {
         } else {
             return has_value;
         };
-        // Indexes of earlier versions lack the number of cases.
-        has_value && self.estimate(&cases.path()).is_none_or(|cases| cases.range[1] > 0.0)
+        has_value && self.estimate(&cases.path()).is_some_and(|cases| cases.max > 0.0)
     }
 
     /// The mean of a metric with its confidence interval.
@@ -208,7 +209,7 @@ impl VariantRuns<'_> {
     pub(crate) fn worst_shown(&self, metric: &Metric) -> String {
         self.worst(metric).map_or_else(String::new, |worst| {
             let bound = if worst.is_bound { LONGER } else { "" };
-            format!(", worst {bound}{}", metric.unit.show(worst.range[1]))
+            format!(", worst {bound}{}", metric.unit.show(worst.max))
         })
     }
 

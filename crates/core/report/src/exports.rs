@@ -3,8 +3,11 @@ use rumormill_metrics::{
 };
 
 use crate::{
-    Index, curve, epidemic, events, files::stems, hgrm, hlog, html, intervals, markdown, matrix, nodes,
-    over_time, prometheus, runs, series,
+    Index, curve, epidemic,
+    error::{FileProblem, KeptFileError},
+    events,
+    files::stems,
+    hgrm, hlog, html, intervals, markdown, matrix, nodes, over_time, prometheus, runs, series,
 };
 
 /// A file beside `result.json`.
@@ -50,7 +53,7 @@ const PLOTTED: [(Percentiles, &str); 5] = [
 pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export> {
     assert_eq!(result.variants.len(), records.len(), "each variant has a record");
     let mut exports = Vec::new();
-    for ((variant, record), stem) in result.variants.iter().zip(records).zip(stems_of(result)) {
+    for ((variant, record), stem) in result.variants.iter().zip(records).zip(variant_stems(result)) {
         if let Some(content) = hlog::write(variant, &record.histograms) {
             exports.push(Export { name: format!("{stem}.hlog"), content });
         }
@@ -93,7 +96,7 @@ pub fn export_names(result: &RunResult) -> Vec<String> {
     if result.variants.iter().all(|variant| variant.convergence.over_time.is_empty()) {
         names.retain(|name| name != WRITES);
     }
-    for (variant, stem) in result.variants.iter().zip(stems_of(result)) {
+    for (variant, stem) in result.variants.iter().zip(variant_stems(result)) {
         let mut timed = Histograms::rows().filter(|metric| metric.summary(variant).count > 0).peekable();
         if timed.peek().is_some() {
             names.push(format!("{stem}.hlog"));
@@ -127,7 +130,7 @@ pub fn is_export(name: &str, content: &[u8]) -> bool {
         "hgrm" => text.starts_with("       Value     Percentile "),
         "md" => text.starts_with("### rumormill "),
         "prom" => text.starts_with("# HELP rumormill_"),
-        "html" => text.starts_with(html::HEAD),
+        "html" => text.starts_with(html::BEGINNING),
         "csv" => text.lines().next().is_some_and(|head| head.split(',').any(|column| column == "variant")),
         _ => true,
     }
@@ -139,7 +142,7 @@ fn names_of_all(is_epidemic: bool) -> Vec<String> {
     [data, &[TABLES, GAUGES, PAGE]].concat().into_iter().map(str::to_owned).collect()
 }
 
-fn stems_of(result: &RunResult) -> Vec<String> {
+fn variant_stems(result: &RunResult) -> Vec<String> {
     stems(result.variants.iter().map(|variant| variant.name.as_str()))
 }
 
@@ -159,11 +162,12 @@ pub struct Kept {
 /// If a file is corrupt. The text names the file and the reason.
 pub fn kept(
     result: &RunResult,
-    file: impl Fn(&str) -> Result<Option<Vec<u8>>, String>,
-) -> Result<Kept, String> {
-    let file = |name: &str| file(name).map_err(|why| format!("{name}: {why}"));
+    file: impl Fn(&str) -> std::io::Result<Option<Vec<u8>>>,
+) -> Result<Kept, KeptFileError> {
+    let file = |name: &str| file(name).map_err(|error| FileProblem::Unreadable(error).in_file(name));
     let mut kept = Kept { records: vec![Record::default(); result.variants.len()], missing: Vec::new() };
-    for ((variant, record), stem) in result.variants.iter().zip(&mut kept.records).zip(stems_of(result)) {
+    for ((variant, record), stem) in result.variants.iter().zip(&mut kept.records).zip(variant_stems(result))
+    {
         if variant.epidemic.is_some() {
             continue;
         }
@@ -173,7 +177,7 @@ pub fn kept(
                 .push(format!("{name} is missing, so there are no percentile plots of {}", variant.name));
             continue;
         };
-        let read = hlog::read(&log).map_err(|why| format!("{name}: {why}"))?;
+        let read = hlog::read(&log).map_err(|problem| problem.in_file(&name))?;
         let differs = Histograms::rows().find(|&metric| {
             // Histograms do not contain events that had not happened when the run ended.
             let came = Summary { at_least: None, ..metric.summary(variant) };
@@ -192,7 +196,7 @@ pub fn kept(
         match file(SERIES)? {
             Some(table) => {
                 let text = String::from_utf8_lossy(&table);
-                series::read(&text, result, &mut kept.records).map_err(|why| format!("{SERIES}: {why}"))?;
+                series::read(&text, result, &mut kept.records).map_err(|problem| problem.in_file(SERIES))?;
             }
             None => kept.missing.push(format!("{SERIES} is missing, so there are no time series")),
         }
@@ -203,13 +207,12 @@ pub fn kept(
 impl Index {
     /// The index and all files that are created from it.
     pub fn exports(&self) -> Vec<Export> {
-        let [summary, metrics, intervals, page] = Self::MADE;
         [
             (Self::NAME, self.json()),
-            (summary, matrix(self)),
-            (metrics, runs::write(self)),
-            (intervals, intervals::write(self)),
-            (page, html::matrix(self)),
+            (Self::SUMMARY, matrix(self)),
+            (Self::RUNS, runs::write(self)),
+            (Self::INTERVALS, intervals::write(self)),
+            (Self::PAGE, html::matrix(self)),
         ]
         .map(|(name, text)| Export { name: name.to_owned(), content: text.into_bytes() })
         .into()

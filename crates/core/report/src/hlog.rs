@@ -14,6 +14,8 @@ use hdrhistogram::serialization::{
 use rumormill_metrics::{Histogram, Histograms, VariantResult};
 use rumormill_protocol::is_hidden;
 
+use crate::error::FileProblem;
+
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
 const ENCODED_MAX: usize = 1 << 20;
 
@@ -43,19 +45,17 @@ pub(crate) fn write(variant: &VariantResult, histograms: &Histograms) -> Option<
 }
 
 /// Reads a log. Unknown metrics are ignored.
-pub(crate) fn read(log: &[u8]) -> Result<Histograms, String> {
+pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
     let mut histograms = Histograms::default();
     let mut deserializer = Deserializer::new();
     for entry in IntervalLogIterator::new(log) {
-        let LogEntry::Interval(interval) =
-            entry.map_err(|_| "a line does not have HdrHistogram's log format")?
-        else {
+        let LogEntry::Interval(interval) = entry.map_err(|_| FileProblem::NoHistogramLog)? else {
             continue;
         };
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
         let Some(metric) = Histograms::rows().find(|metric| metric.path() == tag) else { continue };
         let histogram = decoded(&mut deserializer, interval.encoded_histogram());
-        histograms.keep(metric, histogram.ok_or_else(|| format!("the histogram {tag} cannot be decoded"))?);
+        histograms.keep(metric, histogram.ok_or(FileProblem::NoHistogram(tag))?);
     }
     Ok(histograms)
 }
@@ -79,8 +79,8 @@ mod tests {
             let mut histograms = Histograms::default();
             histograms.keep(detection::ALL_DEAD, histogram.clone());
             let log = write(&VariantResult::default(), &histograms).expect("there is a distribution");
-            let read = read(&log).map(|all| all.get(detection::ALL_DEAD).map(Histogram::summary));
-            assert_eq!(read, Ok(Some(histogram.summary())), "{all_us:?}");
+            let read = read(&log).expect("written above").get(detection::ALL_DEAD).map(Histogram::summary);
+            assert_eq!(read, Some(histogram.summary()), "{all_us:?}");
         }
     }
 }

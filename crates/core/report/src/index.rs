@@ -32,7 +32,6 @@ pub struct IndexEntry {
     /// matrix.
     pub cell: String,
     /// The settings of `cell` as keys and values.
-    #[serde(default)]
     pub values: BTreeMap<String, Value>,
     /// Number of the repetition, from 1.
     pub repetition: u64,
@@ -41,7 +40,6 @@ pub struct IndexEntry {
     /// Verdict of the run. `None` until it has finished.
     pub verdict: Option<VerdictStatus>,
     /// The variants of the run. Empty until it has finished.
-    #[serde(default)]
     pub variants: Vec<VariantOutline>,
 }
 
@@ -72,8 +70,14 @@ impl Index {
     pub const NAME: &str = "index.json";
     /// File name of the report of all runs.
     pub const PAGE: &str = "index.html";
-    /// The files that are made from the index: a table for the terminal, two for programs, and the report.
-    pub const MADE: [&str; 4] = ["summary.txt", "figures.csv", "intervals.csv", Self::PAGE];
+    /// File name of the table for the terminal.
+    pub(crate) const SUMMARY: &str = "summary.txt";
+    /// File name of the table with the metrics of each run.
+    pub(crate) const RUNS: &str = "figures.csv";
+    /// File name of the table with confidence intervals.
+    pub(crate) const INTERVALS: &str = "intervals.csv";
+    /// The files that are made from the index.
+    pub const MADE: [&str; 4] = [Self::SUMMARY, Self::RUNS, Self::INTERVALS, Self::PAGE];
 
     /// The index as JSON.
     ///

@@ -7,7 +7,7 @@ use crate::{
     comparison::{facts, machine, settings},
     markup::escape,
     metrics::{key_metrics, sections, shown},
-    notes::said_once,
+    notes::{consequence, merged_sentences},
     strategies::explanations,
     table::Table,
 };
@@ -21,16 +21,17 @@ pub(crate) fn write(result: &RunResult) -> String {
     text += &if status.is_valid() {
         "Verdict: **valid**.\n\n".to_owned()
     } else {
-        format!("Verdict: **not valid: {status}**. Metrics marked ! say nothing about the protocol.\n\n")
+        format!("Verdict: **{status}**. {}\n\n", consequence(status))
     };
     if let Some(settings) = settings(result) {
         text += &format!("{}\n\n", escape(&settings));
     }
-    let said = [&result.verdict.reasons, &result.verdict.warnings].map(|all| said_once(all, variants));
-    for sentence in said.iter().flatten() {
+    let notes =
+        [&result.verdict.reasons, &result.verdict.warnings].map(|all| merged_sentences(all, variants));
+    for sentence in notes.iter().flatten() {
         text += &format!("- {}\n", escape(sentence));
     }
-    if said.iter().any(|all| !all.is_empty()) {
+    if notes.iter().any(|all| !all.is_empty()) {
         text.push('\n');
     }
     text += &table("", &key_metrics(variants), variants);

@@ -90,9 +90,13 @@ pub(crate) fn ranges(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
     let mut ranges = String::new();
     for row in rows {
         for metric in index.metrics(Level::Matrix).filter(|metric| metric.is_compared()) {
-            let Some(Estimate { range, median, is_bound, .. }) = row.estimate(&metric.path) else { continue };
-            if range[1] > WIDE * range[0] {
-                let [low, high, median] = [range[0], range[1], median].map(|value| metric.unit.show(value));
+            let Some(Estimate { min, max, median, is_bound, .. }) = row.estimate(&metric.path) else {
+                continue;
+            };
+            if max > WIDE * min {
+                let low = metric.unit.show(min);
+                let high = metric.unit.show(max);
+                let median = metric.unit.show(median);
                 let bound = if is_bound { LONGER } else { "" };
                 let name = &metric.name;
                 let variant = row.variant;

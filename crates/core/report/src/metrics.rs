@@ -23,14 +23,14 @@ const SLOWEST_SHARES: [MetricSpec; 2] = [detection::HALF_DEAD.at(Max), detection
 const OUTAGE: MetricSpec = convergence::LOWEST_RELIABILITY;
 
 /// Parts of all false deaths, which have their own row.
-const OF_FALSE_DEATHS: [MetricSpec; 3] = [
+const FALSE_DEATH_PARTS: [MetricSpec; 3] = [
     detection::FALSE_DEATHS_OF_HEALTHY,
     detection::FALSE_POSITIVES_BY_MAJORITY,
     detection::FALSE_POSITIVE_OBSERVERS_MAX,
 ];
 
 /// Further main metrics in a comparison of full state with deltas.
-const OF_STRATEGIES: [MetricSpec; 4] =
+const STRATEGY_METRICS: [MetricSpec; 4] =
     [bandwidth::PER_SECOND.at(P99), bandwidth::CLUSTER, bandwidth::ZSTD_SAVED, SLOW_WRITES];
 
 /// A metric shows how much it can differ with another seed, if this is more than this share.
@@ -85,7 +85,7 @@ pub(crate) fn shown(variant: &VariantResult, metric: &Metric) -> String {
 /// All metrics by section. Results with few failures show the times of each failure instead of percentiles.
 pub(crate) fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let mut sections = rumormill_metrics::sections(variants);
-    let are_few = sections.iter().flat_map(|section| &section.metrics).any(is_of_one_failure);
+    let are_few = sections.iter().flat_map(|section| &section.metrics).any(describes_one_failure);
     for section in &mut sections {
         section.metrics.retain(|metric| {
             let is_percentile = matches!(metric.statistic, Some(P50 | P90 | P99 | P999));
@@ -95,7 +95,7 @@ pub(crate) fn sections(variants: &[VariantResult]) -> Vec<Section> {
     sections
 }
 
-fn is_of_one_failure(metric: &Metric) -> bool {
+fn describes_one_failure(metric: &Metric) -> bool {
     metric.item == Some(Item::Failure)
 }
 
@@ -106,9 +106,9 @@ fn is_among(metric: &Metric, rows: &[MetricSpec]) -> bool {
 /// The main metrics. Metrics about writes, failures and false deaths are left out if there were none.
 pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
     let mut metrics: Vec<_> = sections(variants).into_iter().flat_map(|section| section.metrics).collect();
-    let are_few = metrics.iter().any(is_of_one_failure);
+    let are_few = metrics.iter().any(describes_one_failure);
     if variants.len() > 1 {
-        metrics.retain(|metric| !is_of_one_failure(metric));
+        metrics.retain(|metric| !describes_one_failure(metric));
     }
     for metric in &mut metrics {
         if are_few && (is_among(metric, &SLOWEST_SHARES) || metric.is(SLOWEST)) {
@@ -125,13 +125,15 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
         } else if metric.is(bandwidth::BUSIEST_NODE) {
             matches!(variants, [only] if busiest(only).is_some())
         } else {
-            is_among(metric, &OF_STRATEGIES) && variants.iter().any(|variant| variant.replication.is_some())
+            is_among(metric, &STRATEGY_METRICS)
+                && variants.iter().any(|variant| variant.replication.is_some())
         };
         if is_quoted {
             metric.level = Level::Main;
         }
     }
-    if let ([only], Some(slow)) = (variants, metrics.iter_mut().find(|metric| metric.is(SLOW_WRITES)))
+    if let [only] = variants
+        && let Some(slow) = metrics.iter_mut().find(|metric| metric.is(SLOW_WRITES))
         && has_slow_writes(only)
     {
         slow.level = Level::Main;
@@ -143,7 +145,7 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
     metrics.retain(|metric| {
         let is_main = metric.level >= Level::Main || metric.level == Level::Subject;
         let has_cases = variants.iter().any(|variant| metric.cases(variant).is_none_or(|cases| cases > 0.0));
-        is_main && has_cases && !(no_false_deaths && is_among(metric, &OF_FALSE_DEATHS))
+        is_main && has_cases && !(no_false_deaths && is_among(metric, &FALSE_DEATH_PARTS))
     });
     metrics
 }

@@ -1,37 +1,52 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use rumormill_metrics::{LastTimes, MembershipResult, RunResult, VariantResult};
+use rumormill_metrics::{LastTimes, MembershipResult, RunResult, VariantResult, VerdictStatus};
 use rumormill_protocol::{
     text::{list, paragraph},
     units,
 };
 use rumormill_scenario::FaultKind;
 
+/// What a status means for the metrics, as a sentence.
+pub(crate) const fn consequence(status: VerdictStatus) -> &'static str {
+    match status {
+        VerdictStatus::Valid => "The metrics describe the protocol.",
+        VerdictStatus::Saturated => "The machine was overloaded, so metrics marked ! are not valid.",
+        VerdictStatus::Invalid => "The run is incomplete, so metrics marked ! are not valid.",
+    }
+}
+
 /// The verdict with its reasons and warnings, and errors in the member lists at the end. The full text also
 /// compares the bytes with the kernel's counters.
 pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
     let verdict = &result.verdict;
     let mut notes = match verdict.status {
-        status if status.is_valid() => "Verdict: valid\n".to_owned(),
+        VerdictStatus::Valid => "Verdict: valid\n".to_owned(),
         status if verdict.only_times => {
             format!(
                 "Verdict: {status}. The bytes are valid. Metrics marked ! depend on times, and are not.\n"
             )
         }
-        status => format!("Verdict: not valid: {status}. Metrics marked ! say nothing about the protocol.\n"),
+        status => format!("Verdict: {status}. {}\n", consequence(status)),
     };
     let variants = &result.variants;
     // The intervals of a comparison of full state with deltas already explain its times.
     let explains_writes =
         detail == Detail::Full || variants.iter().all(|variant| variant.replication.is_none());
     for (label, sentences) in [
-        ("  reason   ", said_once(&verdict.reasons, variants)),
-        ("  warning  ", said_once(&verdict.warnings, variants)),
-        ("  writes   ", if explains_writes { said_of(variants, last_delivery) } else { Vec::new() }),
-        ("  deaths   ", said_of(variants, false_deaths)),
-        ("  members  ", said_of(variants, |variant| wrong_beliefs(&variant.membership))),
-        ("  check    ", if detail == Detail::Full { said_of(variants, kernel) } else { Vec::new() }),
-        ("  agents   ", said_of(variants, agents)),
+        ("  reason   ", merged_sentences(&verdict.reasons, variants)),
+        ("  warning  ", merged_sentences(&verdict.warnings, variants)),
+        (
+            "  writes   ",
+            if explains_writes { sentences_by_variant(variants, last_delivery) } else { Vec::new() },
+        ),
+        ("  deaths   ", sentences_by_variant(variants, false_deaths)),
+        ("  members  ", sentences_by_variant(variants, |variant| wrong_beliefs(&variant.membership))),
+        (
+            "  check    ",
+            if detail == Detail::Full { sentences_by_variant(variants, kernel) } else { Vec::new() },
+        ),
+        ("  agents   ", sentences_by_variant(variants, agents)),
     ] {
         for sentence in sentences {
             notes += &paragraph(label, &sentence);
@@ -41,8 +56,11 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
 }
 
 /// Sentences about each variant. Equal ones appear once.
-fn said_of(variants: &[VariantResult], say: fn(&VariantResult) -> Option<String>) -> Vec<String> {
-    gathered(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), say(variant)?))))
+fn sentences_by_variant(
+    variants: &[VariantResult],
+    describe: fn(&VariantResult) -> Option<String>,
+) -> Vec<String> {
+    gathered(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), describe(variant)?))))
 }
 
 /// What limits the time until all nodes have a write. `None` if the backend does not know it.
@@ -106,9 +124,10 @@ fn wrong_beliefs(membership: &MembershipResult) -> Option<String> {
     ];
     let wrong = wrong.into_iter().filter(|&(pairs, _)| pairs > 0);
     let wrong: Vec<_> = wrong.map(|(pairs, what)| format!("{} {what}", units::count(pairs))).collect();
-    let asked = units::count(membership.observers * membership.members);
-    let said = format!("Of {asked} pairs of a live node and a member at the end, {}.", wrong.join(", "));
-    (!wrong.is_empty()).then_some(said)
+    let checked_pairs = units::count(membership.observers * membership.members);
+    let sentence =
+        format!("Of {checked_pairs} pairs of a live node and a member at the end, {}.", wrong.join(", "));
+    (!wrong.is_empty()).then_some(sentence)
 }
 
 /// Compares the kernel's byte count with the nodes' count, or explains why there is none.
@@ -131,36 +150,36 @@ fn kernel(variant: &VariantResult) -> Option<String> {
 
 /// The sentences of a run's verdict. A problem of several variants appears once, with their names. Numbers that differ stand in the order
 /// of the names, as in `a, b: Nodes woke up 120 ms / 1.50 s late.`
-pub(crate) fn said_once(sentences: &[String], variants: &[VariantResult]) -> Vec<String> {
-    let mut problems: Vec<Vec<Said<'_>>> = Vec::new();
+pub(crate) fn merged_sentences(sentences: &[String], variants: &[VariantResult]) -> Vec<String> {
+    let mut problems: Vec<Vec<Note<'_>>> = Vec::new();
     for sentence in sentences {
         let (name, text) = split_name(sentence, variants);
-        let said = Said { name, words: words(&text) };
-        match problems.iter_mut().find(|problem| problem.iter().all(|other| other.is_like(&said))) {
-            Some(problem) => problem.push(said),
-            None => problems.push(vec![said]),
+        let note = Note { name, words: words(&text) };
+        match problems.iter_mut().find(|problem| problem.iter().all(|other| other.is_like(&note))) {
+            Some(problem) => problem.push(note),
+            None => problems.push(vec![note]),
         }
     }
     gathered(problems.iter().flat_map(|problem| {
         let text = joined(problem);
-        problem.iter().map(move |said| (said.name, text.clone()))
+        problem.iter().map(move |note| (note.name, text.clone()))
     }))
 }
 
 /// A sentence about one variant, or about the whole run.
-struct Said<'a> {
+struct Note<'a> {
     name: Option<&'a str>,
     words: Vec<String>,
 }
 
-impl Said<'_> {
+impl Note<'_> {
     /// Whether the sentence about another variant differs at most in its numbers.
     fn is_like(&self, other: &Self) -> bool {
         let mut pairs = self.words.iter().zip(&other.words);
-        let is_of_another = self.name.is_some() && other.name.is_some() && self.name != other.name;
-        is_of_another
+        let is_about_another = self.name.is_some() && other.name.is_some() && self.name != other.name;
+        is_about_another
             && self.words.len() == other.words.len()
-            && pairs.all(|(one, two)| one == two || is_number(one) && is_number(two))
+            && pairs.all(|(a, b)| a == b || is_number(a) && is_number(b))
     }
 }
 
@@ -186,7 +205,7 @@ fn without_punctuation(word: &str) -> &str {
 }
 
 /// One text for sentences that differ only in their numbers.
-fn joined(problem: &[Said<'_>]) -> String {
+fn joined(problem: &[Note<'_>]) -> String {
     let Some((last, others)) = problem.split_last() else { return String::new() };
     let mut words = Vec::new();
     for (position, word) in last.words.iter().enumerate() {
@@ -273,6 +292,6 @@ mod tests {
             "a, b: Nodes woke up 120 ms / 1.50 s late (p99). Other programs used 97.0 % / 95.0 %.",
             "a: The kernel dropped 5 packets.",
         ];
-        assert_eq!(said_once(&reasons.map(str::to_owned), &variants), expected);
+        assert_eq!(merged_sentences(&reasons.map(str::to_owned), &variants), expected);
     }
 }

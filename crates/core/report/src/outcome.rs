@@ -48,7 +48,8 @@ impl IncidentOutcome {
             }
         }
         outcome.detection = median(&detections).unwrap_or_default();
-        (outcome.deaths, outcome.quiet) = (Interval::from_values(&deaths), Interval::from_values(&quiet));
+        outcome.deaths = Interval::from_values(&deaths);
+        outcome.quiet = Interval::from_values(&quiet);
         outcome
     }
 

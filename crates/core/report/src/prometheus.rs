@@ -85,7 +85,7 @@ pub(crate) fn write(result: &RunResult) -> String {
     exposition.text()
 }
 
-/// Splits the path of a metric into the name of its metric and a label. Causes and quantiles are labels.
+/// Splits the path of a metric into the name of its gauge and a label. Causes and quantiles are labels.
 fn family<'a>(metric: &'a Metric, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
     match (metric.cause(), quantile) {
         (Some(cause), _) => (metric.field, Some(("cause", cause))),

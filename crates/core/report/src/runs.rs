@@ -12,10 +12,10 @@ use crate::{Index, csv::field, matrix::keys_in_full};
 pub(crate) fn write(index: &Index) -> String {
     let keys = keys_in_full(index).map(field);
     let metrics: Vec<_> = index.metrics(Level::Listed).map(|metric| &metric.path).collect();
-    let of_run = ["variant", "repetition", "seed", "verdict"].map(str::to_owned);
+    let run_columns = ["variant", "repetition", "seed", "verdict"].map(str::to_owned);
     let last = ["bounds", "directory"].map(str::to_owned);
     let head: Vec<_> =
-        keys.chain(of_run).chain(metrics.iter().map(ToString::to_string)).chain(last).collect();
+        keys.chain(run_columns).chain(metrics.iter().map(ToString::to_string)).chain(last).collect();
     let mut table = head.join(",") + "\n";
     for run in &index.runs {
         for variant in &run.variants {

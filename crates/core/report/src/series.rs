@@ -10,7 +10,10 @@ use std::{collections::BTreeSet, str::FromStr};
 
 use rumormill_metrics::{FaultReport, Record, RunResult, Span};
 
-use crate::csv::{LARGEST, field, number, rows};
+use crate::{
+    csv::{LARGEST, field, number, rows},
+    error::FileProblem,
+};
 
 const HEAD: &str =
     "variant,time_s,run_s,wall_s,phase,live_nodes,known_pairs,links,lag_p99_us,faults,wire_bytes_per_s";
@@ -18,7 +21,7 @@ const WIRE: &str = "wire_bytes_per_s";
 /// Maximum number of active faults that a line names. If there are more, it contains only their number.
 const FAULTS_NAMED_MAX: usize = 8;
 /// Prefix of the columns for causes.
-const OF_CAUSE: &str = "bytes_per_s:";
+const CAUSE_PREFIX: &str = "bytes_per_s:";
 
 pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
     let causes: BTreeSet<&str> = records
@@ -27,7 +30,7 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
         .flat_map(|span| span.by_cause_bytes_per_second.iter().map(|(cause, _)| cause.as_str()))
         .collect();
     records.iter().any(|record| !record.spans.is_empty()).then_some(())?;
-    let heads = causes.iter().map(|cause| format!(",{}", field(&format!("{OF_CAUSE}{cause}"))));
+    let heads = causes.iter().map(|cause| format!(",{}", field(&format!("{CAUSE_PREFIX}{cause}"))));
     let mut table = HEAD.to_owned() + &heads.collect::<String>() + "\n";
     for (variant, record) in result.variants.iter().zip(records) {
         for span in &record.spans {
@@ -75,36 +78,36 @@ struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    fn text(&self, name: &str) -> Result<&'a String, String> {
+    fn text(&self, name: &str) -> Result<&'a String, FileProblem> {
         let at = self.head.iter().position(|other| other == name);
-        at.map(|at| &self.fields[at]).ok_or_else(|| format!("the column {name} is missing"))
+        at.map(|at| &self.fields[at]).ok_or_else(|| FileProblem::MissingColumn(name.to_owned()))
     }
 
-    fn real(&self, name: &str) -> Result<f64, String> {
+    fn real(&self, name: &str) -> Result<f64, FileProblem> {
         let text = self.text(name)?;
-        let number: f64 = text.parse().map_err(|_| format!("{text:.20} is not a number"))?;
+        let number: f64 = text.parse().map_err(|_| FileProblem::NoNumber(text.clone()))?;
         if number.abs() <= LARGEST {
             Ok(number)
         } else {
-            Err(format!("{text:.20} is not a possible value of {name}"))
+            Err(FileProblem::Impossible { text: text.clone(), column: name.to_owned() })
         }
     }
 
-    fn whole<N: FromStr>(&self, name: &str) -> Result<N, String> {
+    fn whole<N: FromStr>(&self, name: &str) -> Result<N, FileProblem> {
         let text = self.text(name)?;
-        text.parse().map_err(|_| format!("{text:.20} is not a whole number"))
+        text.parse().map_err(|_| FileProblem::NoWholeNumber(text.clone()))
     }
 }
 
 /// Reads a written table. Lines of unknown variants are ignored.
-pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Result<(), String> {
+pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Result<(), FileProblem> {
     let rows = rows(text)?;
     let head = &rows[0];
     for row in &rows[1..] {
         let row = Line { head, fields: row };
         let mut by_cause = Vec::new();
         for name in head {
-            if let Some(cause) = name.strip_prefix(OF_CAUSE) {
+            if let Some(cause) = name.strip_prefix(CAUSE_PREFIX) {
                 by_cause.push((cause.to_owned(), row.real(name)?));
             }
         }
@@ -121,7 +124,7 @@ pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Re
             known_pairs: row.whole("known_pairs")?,
             lag_p99_us: row.whole("lag_p99_us")?,
         };
-        if let Some(record) = record_of(row.text("variant")?, result, records) {
+        if let Some(record) = find_record(row.text("variant")?, result, records) {
             record.spans.push(span);
         }
     }
@@ -129,7 +132,7 @@ pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Re
 }
 
 /// The record of the variant with this name. The name can also have the apostrophe that [`field`] adds.
-fn record_of<'a>(name: &str, result: &RunResult, records: &'a mut [Record]) -> Option<&'a mut Record> {
+fn find_record<'a>(name: &str, result: &RunResult, records: &'a mut [Record]) -> Option<&'a mut Record> {
     let mut names = result.variants.iter().map(|variant| &variant.name);
     records.get_mut(names.position(|other| other == name || field(other) == field(name))?)
 }

@@ -90,20 +90,22 @@ pub(crate) fn warm_ups(result: &RunResult) -> Option<String> {
 }
 
 /// The ratio of two bandwidths with the conditions that it depends on, then convergence and the other variants. `None` if the result
-/// compares something else, or if its bytes are not valid.
+/// compares something else, if its bytes are not valid, or if a variant measured nothing.
 pub(crate) fn answer(result: &RunResult) -> Option<String> {
     let mut others = columns(result);
     if others.len() < 2
         || !result.verdict.trusts(Basis::Bytes)
-        || others.iter().any(|one| one.variant.wire_rate() <= 0.0)
+        || others.iter().any(|column| column.variant.wire_rate() <= 0.0)
     {
         return None;
     }
     // The main question is full state against deltas.
     others.sort_by_key(|column| !matches!(column.replication.strategy, Strategy::Full | Strategy::Delta));
-    let mut pair = [others.remove(0), others.remove(0)];
-    pair.sort_by(|one, two| two.variant.wire_rate().total_cmp(&one.variant.wire_rate()));
-    let [more, less] = pair;
+    let mut more = others.remove(0);
+    let mut less = others.remove(0);
+    if more.variant.wire_rate() < less.variant.wire_rate() {
+        std::mem::swap(&mut more, &mut less);
+    }
     let mut sentences = vec![ratio(more, less), conditions(more)];
     sentences.push(format!(
         "The whole cluster sends {} against {}.",
@@ -162,28 +164,28 @@ fn longer_interval(result: &RunResult) -> Option<String> {
     ))
 }
 
-fn convergence(one: Column<'_>, two: Column<'_>) -> Option<String> {
-    if !one.has_converged() || !two.has_converged() {
+fn convergence(left: Column<'_>, right: Column<'_>) -> Option<String> {
+    if !left.has_converged() || !right.has_converged() {
         return None;
     }
-    let first = one.shown(CONVERGENCE);
-    let second = two.shown(CONVERGENCE);
-    let times = if is_same(CONVERGENCE, CONVERGENCE_NOISE_SHARE, one, two) {
+    let first = left.shown(CONVERGENCE);
+    let second = right.shown(CONVERGENCE);
+    let times = if is_same(CONVERGENCE, CONVERGENCE_NOISE_SHARE, left, right) {
         format!("is about the same: {first} and {second}")
     } else {
-        format!("is {first} with {} and {second} with {}", one.noun(), two.noun())
+        format!("is {first} with {} and {second} with {}", left.noun(), right.noun())
     };
     Some(format!("Convergence, the time until all nodes have a write, {times}."))
 }
 
 /// Whether chance can explain the difference between two variants.
-fn is_same(metric: MetricSpec, least_noise: f64, one: Column<'_>, two: Column<'_>) -> bool {
+fn is_same(metric: MetricSpec, least_noise: f64, left: Column<'_>, right: Column<'_>) -> bool {
     let metric = metric.metric();
-    let noise = [one, two]
+    let noise = [left, right]
         .iter()
         .filter_map(|column| metric.seed_difference(column.variant))
         .fold(least_noise, f64::max);
-    match (metric.value(one.variant), metric.value(two.variant)) {
+    match (metric.value(left.variant), metric.value(right.variant)) {
         (Some(first), Some(second)) => (first - second).abs() <= noise * first.min(second),
         _ => false,
     }

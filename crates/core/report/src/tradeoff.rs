@@ -1,9 +1,5 @@
 //! The content of the page of the command `tune`.
 
-use rumormill_protocol::units;
-
-use crate::{chart::escape, outcome::deaths};
-
 /// The answer of `tune` as a page.
 #[derive(Clone, Debug)]
 pub struct Tradeoff {
@@ -65,20 +61,5 @@ impl Role {
             Self::Now => "now",
             Self::Proposed => "proposed",
         }
-    }
-}
-
-impl Candidate {
-    /// The row of the table. `~` marks an estimate.
-    pub(crate) fn row(&self) -> String {
-        let about = if self.is_estimate { "~" } else { "" };
-        let role = self.role.map_or_else(String::new, |role| format!("<strong>{}</strong>: ", role.name()));
-        format!(
-            "<tr><th scope=\"row\">{role}{}</th><td>{about}{}</td><td>{about}{}</td><td>{about}{}</td></tr>\n",
-            escape(&self.settings),
-            units::seconds(self.detection_seconds),
-            units::bytes_per_second(self.wire_bytes_per_second),
-            deaths(self.false_deaths),
-        )
     }
 }

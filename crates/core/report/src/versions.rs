@@ -62,7 +62,7 @@ impl Versions<'_> {
     }
 
     /// The chart as an SVG file.
-    pub fn picture(&self) -> String {
+    pub fn svg(&self) -> String {
         let title = match (self.is_worse(), self.obstacle) {
             (true, _) => "The new version is worse",
             (false, Some(_)) => "Not measured",
@@ -124,18 +124,16 @@ fn change(growth: &Growth) -> String {
     match growth.growth.filter(|_| !is_bound && !is_count) {
         Some(change) => units::change(change),
         None => {
-            let [old, new] = shown(growth);
-            format!("{old} → {new}")
+            format!("{} → {}", shown(growth, growth.values[0]), shown(growth, growth.values[1]))
         }
     }
 }
 
 fn cells(growth: &Growth) -> [String; COLUMNS.len()] {
-    let [old, new] = shown(growth);
     let is_count = growth.metric.unit == Unit::Count;
     [
-        old,
-        new,
+        shown(growth, growth.values[0]),
+        shown(growth, growth.values[1]),
         growth.growth.map_or_else(String::new, units::change),
         growth.noise.map_or_else(String::new, units::percent),
         if is_count { String::new() } else { limit(growth.limit) },
@@ -155,14 +153,14 @@ fn limit(share: f64) -> String {
     format!("{:+} %", (share * 1e4).round() / 100.0)
 }
 
-/// The values of both versions.
-fn shown(growth: &Growth) -> [String; 2] {
-    growth.values.map(|value| match value {
+/// The value of one version as text.
+fn shown(growth: &Growth, value: Option<MetricValue>) -> String {
+    match value {
         Some(MetricValue { value, is_bound, .. }) => {
             format!("{}{}", if is_bound { LONGER } else { "" }, growth.metric.unit.show(value))
         }
         None => "?".to_owned(),
-    })
+    }
 }
 
 /// Half the width of the chart, in columns.
@@ -173,7 +171,9 @@ fn chart(growths: &[Growth]) -> String {
     let mut drawn = Vec::new();
     let mut largest: f64 = 0.1;
     for growth in growths {
-        if let (Some(change), Some(noise)) = (growth.growth, growth.noise) {
+        if let Some(change) = growth.growth
+            && let Some(noise) = growth.noise
+        {
             drawn.push((&growth.metric.name, change, noise));
             largest = largest.max(change.abs() + noise);
         }
@@ -185,7 +185,9 @@ fn chart(growths: &[Growth]) -> String {
     let largest = largest.min(2.0);
     let mut text = format!("{:12}{:<24}0{:>24}\n", "", units::change(-largest), units::change(largest));
     for (name, change, noise) in drawn {
-        let [low, middle, high] = [change - noise, change, change + noise].map(|at| column(at / largest));
+        let low = column((change - noise) / largest);
+        let middle = column(change / largest);
+        let high = column((change + noise) / largest);
         let mut line = String::new();
         for at in 0..=column(1.0) {
             line.push(match at {

@@ -3,19 +3,27 @@
 
 use std::collections::BTreeSet;
 
+use maud::{Markup, html};
 use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_protocol::Unit;
 
-use crate::{chart::escape, table::Table};
+use crate::table::Table;
 
 /// One metric for each pair of zones.
 struct ZoneTable {
     title: &'static str,
-    /// The words in front of the zone's name, for rows and for columns.
-    roles: [&'static str; 2],
+    prefixes: Prefixes,
     zones: Vec<String>,
     rows: Vec<Vec<Option<Cell>>>,
 }
+
+/// The words in front of a zone's name.
+struct Prefixes {
+    row: &'static str,
+    column: &'static str,
+}
+
+const FROM_TO: Prefixes = Prefixes { row: "from", column: "to" };
 
 struct Cell {
     text: String,
@@ -31,7 +39,7 @@ const PAIRS_SHOWN: usize = 4;
 pub(crate) fn text(result: &RunResult) -> String {
     let mut tables: Vec<_> = arrivals(result).map(|table| table.render()).into_iter().collect();
     for variant in &result.variants {
-        for ZoneTable { title, roles: [row, column], zones, rows } in matrices(variant) {
+        for ZoneTable { title, prefixes: Prefixes { row, column }, zones, rows } in matrices(variant) {
             if zones.len() > PAIRS_SHOWN {
                 continue;
             }
@@ -67,53 +75,60 @@ fn arrivals(result: &RunResult) -> Option<Table> {
 }
 
 /// The tables as heat maps for the HTML report. Empty without zones.
-pub(crate) fn html(result: &RunResult) -> String {
-    let mut html = String::new();
-    for (index, variant) in result.variants.iter().enumerate() {
-        for matrix in matrices(variant) {
-            let name = if result.variants.len() > 1 { format!("{}: ", variant.name) } else { String::new() };
-            html +=
-                &format!("<h3>{}{}</h3>\n{}", escape(&name), escape(matrix.title), heat_map(index, &matrix));
+pub(crate) fn heat_maps(result: &RunResult) -> Markup {
+    html! {
+        @for (index, variant) in result.variants.iter().enumerate() {
+            @for matrix in matrices(variant) {
+                h3 {
+                    @if result.variants.len() > 1 { (variant.name) ": " }
+                    (matrix.title)
+                }
+                (heat_map(index, &matrix))
+            }
         }
     }
-    html
 }
 
-fn heat_map(index: usize, matrix: &ZoneTable) -> String {
-    let [row, column] = matrix.roles;
-    let names = matrix.zones.iter().map(|zone| format!("<th scope=\"col\">{column} {}</th>", escape(zone)));
-    // The largest value is the darkest.
-    let most = matrix.rows.iter().flatten().flatten().map(|cell| cell.value).max().unwrap_or_default();
-    let mut rows = String::new();
-    for (zone, cells) in matrix.zones.iter().zip(&matrix.rows) {
-        rows += &format!("<tr><th scope=\"row\">{row} {}</th>", escape(zone));
-        for cell in cells {
-            rows += &match cell {
-                Some(Cell { text, path, value }) => format!(
-                    "<td style=\"--heat: {:.0}%\" data-variant=\"{index}\" data-path=\"{}\" data-value=\"{value}\">{}</td>",
-                    100.0 * *value as f64 / most.max(1) as f64,
-                    escape(path),
-                    escape(text)
-                ),
-                None => "<td>–</td>".to_owned(),
-            };
+fn heat_map(variant_index: usize, matrix: &ZoneTable) -> Markup {
+    let darkest = matrix.rows.iter().flatten().flatten().map(|cell| cell.value).max().unwrap_or_default();
+    html! {
+        div class="scroll" {
+            table class="heat" {
+                thead {
+                    tr {
+                        td {}
+                        @for zone in &matrix.zones { th scope="col" { (matrix.prefixes.column) " " (zone) } }
+                    }
+                }
+                tbody {
+                    @for (zone, cells) in matrix.zones.iter().zip(&matrix.rows) {
+                        tr {
+                            th scope="row" { (matrix.prefixes.row) " " (zone) }
+                            @for cell in cells { (heat_cell(variant_index, cell.as_ref(), darkest)) }
+                        }
+                    }
+                }
+            }
         }
-        rows += "</tr>\n";
     }
-    format!(
-        "<div class=\"scroll\"><table class=\"heat\">\n<thead><tr><td></td>{}</tr></thead>\n<tbody>\n{rows}</tbody></table></div>\n",
-        names.collect::<String>()
-    )
+}
+
+fn heat_cell(variant_index: usize, cell: Option<&Cell>, darkest: u64) -> Markup {
+    let Some(Cell { text, path, value }) = cell else { return html! { td { "–" } } };
+    let style = format!("--heat: {:.0}%", 100.0 * *value as f64 / darkest.max(1) as f64);
+    html! {
+        td style=(style) data-variant=(variant_index) data-path=(path) data-value=(value) { (text) }
+    }
 }
 
 fn matrices(variant: &VariantResult) -> Vec<ZoneTable> {
     let mut all = vec![
-        matrix(variant, "Traffic between zones", ["from", "to"], bytes),
-        matrix(variant, "Time until a write reaches a node, p50", ["from", "to"], delay),
+        matrix(variant, "Traffic between zones", FROM_TO, bytes),
+        matrix(variant, "Time until a write reaches a node, p50", FROM_TO, delay),
         matrix(
             variant,
             "False deaths of live nodes, share of all pairs",
-            ["nodes of", "declare"],
+            Prefixes { row: "nodes of", column: "declare" },
             false_deaths,
         ),
     ];
@@ -121,19 +136,19 @@ fn matrices(variant: &VariantResult) -> Vec<ZoneTable> {
     all
 }
 
-/// A table with the metric `of` of each pair of zones.
+/// A table with a `cell` for each pair of zones.
 fn matrix(
     variant: &VariantResult,
     title: &'static str,
-    roles: [&'static str; 2],
-    of: fn(&VariantResult, &str, &str) -> Option<Cell>,
+    prefixes: Prefixes,
+    cell: fn(&VariantResult, &str, &str) -> Option<Cell>,
 ) -> ZoneTable {
     let zones: Vec<String> = variant.bandwidth.between_zones.keys().cloned().collect();
     let mut rows = Vec::new();
-    for one in &zones {
-        rows.push(zones.iter().map(|other| of(variant, one, other)).collect());
+    for row in &zones {
+        rows.push(zones.iter().map(|column| cell(variant, row, column)).collect());
     }
-    ZoneTable { title, roles, zones, rows }
+    ZoneTable { title, prefixes, zones, rows }
 }
 
 fn bytes(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {

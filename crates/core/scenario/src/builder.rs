@@ -8,8 +8,7 @@ use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, NodeKind, Product};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, former_detector, keys,
-    lists, location,
+    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, keys, lists, location,
     matrix::{self, Axis},
     preset,
     protocols::PRESET,
@@ -29,7 +28,7 @@ pub struct ScenarioBuilder {
     /// The protocols to compare. Empty if there is only one.
     pub(crate) compared: Vec<String>,
     /// The keys that the layers set.
-    pub(crate) asked: Table,
+    pub(crate) explicit: Table,
     /// The keys of the matrix.
     pub(crate) axes: Vec<Axis>,
     /// Whether `workload.write_bytes` comes from a preset, and not from the user.
@@ -38,8 +37,19 @@ pub struct ScenarioBuilder {
     files: Option<(PathBuf, ReadText)>,
 }
 
-/// Reads a text file. The error is a sentence for users.
-pub type ReadText = fn(&Path) -> Result<String, String>;
+/// Reads a text file.
+pub type ReadText = fn(&Path) -> Result<String, ReadTextError>;
+
+/// The reason why a text file cannot be read. The caller adds the name of the file.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadTextError {
+    /// The file is missing or unreadable, or has no text.
+    #[error("cannot read the file: {0}")]
+    Unreadable(std::io::Error),
+    /// The file is longer than this number of bytes.
+    #[error("the file is longer than {0} bytes")]
+    TooLong(u64),
+}
 
 impl ScenarioBuilder {
     /// A builder with the defaults and these protocols.
@@ -47,7 +57,7 @@ impl ScenarioBuilder {
         Self {
             protocols,
             compared: Vec::new(),
-            asked: Table::new(),
+            explicit: Table::new(),
             axes: Vec::new(),
             has_usual_writes: false,
             files: None,
@@ -74,7 +84,7 @@ impl ScenarioBuilder {
         };
         match read(&directory.join(text)) {
             Ok(read) => Ok((text.to_owned(), read)),
-            Err(problem) => Err(ScenarioError::conflict(key, format!("is {text:?}"), &problem)),
+            Err(error) => Err(ScenarioError::conflict(key, format!("is {text:?}"), &error.to_string())),
         }
     }
 
@@ -90,7 +100,7 @@ impl ScenarioBuilder {
 
     /// The length of writes, if a layer sets it.
     fn write_bytes(&self) -> Option<usize> {
-        let bytes = self.asked.get("workload")?.get("write_bytes")?.as_integer()?;
+        let bytes = self.explicit.get("workload")?.get("write_bytes")?.as_integer()?;
         usize::try_from(bytes).ok()
     }
 
@@ -98,7 +108,7 @@ impl ScenarioBuilder {
     pub(crate) fn shorten_usual_writes(&mut self) {
         let Some(bytes) = self.write_bytes().filter(|_| self.has_usual_writes) else { return };
         let Some((_, most, _)) = self.shortest_limit().filter(|(_, most, _)| *most < bytes) else { return };
-        if let Some(Value::Table(workload)) = self.asked.get_mut("workload") {
+        if let Some(Value::Table(workload)) = self.explicit.get_mut("workload") {
             workload.insert("write_bytes".to_owned(), Value::Integer(most as i64));
         }
     }
@@ -107,11 +117,11 @@ impl ScenarioBuilder {
     /// have errors of their own.
     fn shortest_limit(&self) -> Option<(String, usize, &'static str)> {
         let mut names = self.protocol_names();
-        if !self.asked.contains_key("protocol") {
+        if !self.explicit.contains_key("protocol") {
             names.push(crate::RUMORMILL.to_owned());
         }
         let empty = Table::new();
-        let node = self.asked.get("node").and_then(Value::as_table).unwrap_or(&empty);
+        let node = self.explicit.get("node").and_then(Value::as_table).unwrap_or(&empty);
         let mut shortest: Option<(String, usize, &str)> = None;
         for name in names {
             let settings = self.protocols.find(&name).and_then(|protocol| protocol.settings(node));
@@ -166,7 +176,6 @@ impl ScenarioBuilder {
         // The commands that take a file read this table, so a kept result starts no program.
         layer.remove(LIBRARY);
         layer.remove("question");
-        former_detector::remove(&mut layer, &self.protocols)?;
         let matrix = layer.remove("matrix");
         let mut topology = layer.get("topology").map(topology::keys).transpose()?;
         if let Some(matrix) = taken(&mut layer, regions::KEY) {
@@ -176,7 +185,7 @@ impl ScenarioBuilder {
         if let Some(trace) = taken(&mut layer, trace::KEY) {
             let (name, text) = self.file(trace::KEY, &trace)?;
             let trace = trace::written(&trace::read(TextFile { name: &name, text: &text })?);
-            merge("", &mut self.asked, nested(trace::KEY, trace), &self.protocols)?;
+            merge("", &mut self.explicit, nested(trace::KEY, trace), &self.protocols)?;
         }
         if layer.get("workload").is_some_and(|workload| workload.get("write_bytes").is_some()) {
             self.has_usual_writes = false;
@@ -188,21 +197,23 @@ impl ScenarioBuilder {
         }
         if let Some(mut topology) = topology {
             layer.remove("topology");
-            if let (Some(topology), Some(own)) = (&mut topology, layer.get("zones")) {
+            if let Some(topology) = &mut topology
+                && let Some(own) = layer.get("zones")
+            {
                 zones::keep(topology, own)?;
             }
-            self.lay_topology(topology)?;
+            self.set_topology(topology)?;
         }
-        merge("", &mut self.asked, layer, &self.protocols)
+        merge("", &mut self.explicit, layer, &self.protocols)
     }
 
     /// Replaces all zones and the network between them.
-    fn lay_topology(&mut self, topology: Option<Table>) -> Result<(), ScenarioError> {
-        self.asked.remove("zones");
-        if let Some(Value::Table(network)) = self.asked.get_mut("network") {
+    fn set_topology(&mut self, topology: Option<Table>) -> Result<(), ScenarioError> {
+        self.explicit.remove("zones");
+        if let Some(Value::Table(network)) = self.explicit.get_mut("network") {
             network.remove("between");
         }
-        topology.map_or(Ok(()), |topology| merge("", &mut self.asked, topology, &self.protocols))
+        topology.map_or(Ok(()), |topology| merge("", &mut self.explicit, topology, &self.protocols))
     }
 
     /// Applies one setting such as `node.fanout=4`. The value is read as TOML. If that fails, it is a string,
@@ -223,11 +234,11 @@ impl ScenarioBuilder {
             return Err(keys::unknown(path.to_owned(), nearest));
         }
         let value = text.parse().unwrap_or_else(|_| Value::String(text.to_owned()));
-        self.lay_value(path, value)
+        self.set_value(path, value)
     }
 
     /// Sets the value at a dotted path.
-    pub(crate) fn lay_value(&mut self, path: &str, value: Value) -> Result<(), ScenarioError> {
+    pub(crate) fn set_value(&mut self, path: &str, value: Value) -> Result<(), ScenarioError> {
         if let Some((list, number, name)) = keys::in_list(path) {
             return self.change_table(path, (list, number, name), value);
         }
@@ -240,12 +251,12 @@ impl ScenarioBuilder {
     /// If a fault lacks a key, or has one that its kind does not have.
     pub fn set_faults(&mut self, faults: &[Fault]) -> Result<(), ScenarioError> {
         let tables = faults.iter().map(|fault| Value::Table(fault.to_table())).collect();
-        self.lay_value("fault", Value::Array(tables))
+        self.set_value("fault", Value::Array(tables))
     }
 
     /// Adds a write of a random node, at this time of the measured phase.
     pub fn add_write(&mut self, at: Duration) {
-        let writes = self.asked.entry("write").or_insert_with(|| Value::Array(Vec::new()));
+        let writes = self.explicit.entry("write").or_insert_with(|| Value::Array(Vec::new()));
         let at = Value::String(format_duration(at).to_string());
         writes
             .as_array_mut()
@@ -255,7 +266,7 @@ impl ScenarioBuilder {
 
     /// The keys that the layers set, as a scenario file. Defaults are missing.
     pub fn to_toml(&self) -> String {
-        self.asked.to_string()
+        self.explicit.to_string()
     }
 
     /// Changes a key of a fault or write. The path has the number of the table, unless there is exactly one.
@@ -265,7 +276,7 @@ impl ScenarioBuilder {
         (list, number, name): (&str, Option<usize>, &str),
         value: Value,
     ) -> Result<(), ScenarioError> {
-        let mut tables = self.asked.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
+        let mut tables = self.explicit.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
         let count = tables.len();
         let chosen = match number {
             Some(number) => number.checked_sub(1).and_then(|index| tables.get_mut(index)),
@@ -287,7 +298,7 @@ impl ScenarioBuilder {
         table.insert(name.to_owned(), value);
         self.axes.retain(|axis| !axis.has_key(path));
         let tables = Table::from_iter([(list.to_owned(), Value::Array(tables))]);
-        merge("", &mut self.asked, tables, &self.protocols)
+        merge("", &mut self.explicit, tables, &self.protocols)
     }
 
     /// Sets the protocols to compare. `[node]` may then contain settings of each of them.
@@ -304,7 +315,7 @@ impl ScenarioBuilder {
             let protocol = self.protocols.find(name)?;
             for (key, value) in protocol.defaults() {
                 self.refuse_shared_default(name, protocol, key)?;
-                let node = self.asked.entry("node").or_insert_with(|| Value::Table(Table::new()));
+                let node = self.explicit.entry("node").or_insert_with(|| Value::Table(Table::new()));
                 let node = node.as_table_mut().expect("`node` is always a table");
                 node.entry(*key).or_insert_with(|| values::written(*value));
             }
@@ -353,12 +364,12 @@ impl ScenarioBuilder {
 
     /// The value of `node.preset`, if a layer sets it.
     pub fn preset(&self) -> Option<&str> {
-        self.asked.get("node")?.get(PRESET)?.as_str()
+        self.explicit.get("node")?.get(PRESET)?.as_str()
     }
 
     /// The number of nodes, if a layer sets it.
     pub fn nodes(&self) -> Option<usize> {
-        let nodes = self.asked.get("cluster")?.get("nodes")?.as_integer()?;
+        let nodes = self.explicit.get("cluster")?.get("nodes")?.as_integer()?;
         usize::try_from(nodes).ok()
     }
 
@@ -366,7 +377,7 @@ impl ScenarioBuilder {
     fn protocol_names(&self) -> Vec<String> {
         let mut names = self.axes.iter().find_map(Axis::protocols).unwrap_or_default();
         names.extend(self.compared.iter().cloned());
-        names.extend(self.asked.get("protocol").and_then(Value::as_str).map(str::to_owned));
+        names.extend(self.explicit.get("protocol").and_then(Value::as_str).map(str::to_owned));
         names
     }
 
@@ -378,10 +389,11 @@ impl ScenarioBuilder {
         if protocols.iter().any(|protocol| protocol.kind == NodeKind::Library) {
             return Ok(());
         }
-        let common = scenario.node.asked.keys().map(|name| ("node", name));
-        let of_groups = scenario.groups.iter().flat_map(|group| group.set.keys());
-        let mut asked = common.chain(of_groups.map(|name| ("group.node", name)));
-        let foreign = asked.find(|(_, name)| protocols.iter().all(|protocol| protocol.takes(name).is_none()));
+        let common = scenario.node.explicit.keys().map(|name| ("node", name));
+        let in_groups = scenario.groups.iter().flat_map(|group| group.set.keys());
+        let mut names_set = common.chain(in_groups.map(|name| ("group.node", name)));
+        let foreign =
+            names_set.find(|(_, name)| protocols.iter().all(|protocol| protocol.takes(name).is_none()));
         let Some((table, name)) = foreign else { return Ok(()) };
         let settings: Vec<_> = protocols[0].settings.iter().map(|setting| setting.name).collect();
         let problem = format!("is not a setting of the protocol {}", names.join(" or "));
@@ -403,9 +415,9 @@ impl ScenarioBuilder {
     /// If two settings contradict each other.
     pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
         self.take_repetitions();
-        epidemic::refuse_foreign(&self.asked)?;
+        epidemic::refuse_foreign(&self.explicit)?;
         self.shorten_usual_writes();
-        let mut scenario = Scenario::read(&self.asked, &self.protocols)?;
+        let mut scenario = Scenario::read(&self.explicit, &self.protocols)?;
         if scenario.epidemic.is_none() {
             self.refuse_foreign(&scenario)?;
             self.refuse_long_writes(&scenario)?;
@@ -418,10 +430,10 @@ impl ScenarioBuilder {
     /// Removes the number of repetitions from the builder and returns it. An epidemic keeps its own
     /// repetitions, and this returns 1.
     pub(crate) fn take_repetitions(&mut self) -> u64 {
-        if self.asked.contains_key(epidemic::MARK) || self.axes.iter().any(Axis::makes_epidemics) {
+        if self.explicit.contains_key(epidemic::MARK) || self.axes.iter().any(Axis::makes_epidemics) {
             return 1;
         }
-        let repetitions = self.asked.remove("repetitions").and_then(|value| value.as_integer());
+        let repetitions = self.explicit.remove("repetitions").and_then(|value| value.as_integer());
         repetitions.map_or(1, i64::unsigned_abs)
     }
 }

@@ -54,7 +54,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     let faults = ALL_FAULTS.replace("nodes = 10}", "between = [\"zone:a\", \"zone:b\"]}");
     builder.overlay(&faults).expect("valid faults");
     builder.overlay("write = [{at = \"1s\", node = 3, count = 2, bytes = 9}]").expect("a valid write");
-    builder.lay_value(trace::KEY, "1,a,joins\n".into()).expect("a valid trace");
+    builder.set_value(trace::KEY, "1,a,joins\n".into()).expect("a valid trace");
     builder.set("on=sim").expect("a backend");
     let scenario = builder.finish().expect("a valid scenario");
     let mut printed: Table = toml::from_str(&scenario.to_toml()).expect("TOML");
@@ -78,8 +78,8 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     paths.sort();
     paths.dedup();
     let mut known = keys::paths(&testing::protocols());
-    let is_of_own_node = |key: &String| !key.starts_with("node.") || paths.contains(key);
-    known.retain(is_of_own_node);
+    let is_own_node_key = |key: &String| !key.starts_with("node.") || paths.contains(key);
+    known.retain(is_own_node_key);
     // A topology or a table of regions is printed as its zones. The keys of pairs are those of [network]. One run has no matrix.
     let is_left_out = |key: &String| {
         ["topology", "matrix", regions::KEY].contains(&key.as_str())
@@ -372,8 +372,8 @@ fn contradicting_settings_are_rejected() {
         ),
         (&["cluster.nodes=100000", "cluster.value_bytes=4096"], "cluster.keys_per_node is 8, so "),
         (
-            &["workload.writes_per_second=100000"],
-            "workload.writes_per_second is 100000, which gives 3000000 writes",
+            &["workload.writes_per_second=100000", "workload.hot_keys=1"],
+            "workload.hot_keys is 1, and the run has ",
         ),
         (
             &["fault=[{at=\"30s\",kind=\"crash\",nodes=1}]"],
@@ -464,32 +464,6 @@ fn syntax_errors_are_reported_with_their_line() {
             .expect_err("a typo")
             .to_string()
             .contains("the nearest is `idle`")
-    );
-}
-
-#[test]
-fn former_settings_for_heartbeats_lead_to_chitchat() {
-    for setting in [
-        "node.preset=heartbeat-to-1",
-        "node.preset=heartbeat-to-3",
-        "node.detector=heartbeat",
-        "matrix={\"node.preset\"=[\"lan\",\"heartbeat-to-1\"]}",
-    ] {
-        let sentence = testing::builder().set(setting).expect_err("a refusal").to_string();
-        assert!(sentence.ends_with("use --protocol chitchat, whose nodes send heartbeats"), "{sentence}");
-    }
-}
-
-/// The scenario of a result lists all settings, also those without effect.
-#[test]
-fn a_scenario_of_an_earlier_version_needs_no_heartbeats() {
-    let mut builder = testing::builder();
-    let earlier =
-        "[node]\nfanout = 4\ndetector = \"swim\"\nphi = \"off\"\nphi_threshold = 8.0\nfail_after = \"20s\"\n";
-    builder.overlay(earlier).expect("known settings");
-    assert_eq!(
-        node(&builder.finish().expect("a valid scenario")),
-        NodeSettings { fanout: 4, ..NodeSettings::default() }
     );
 }
 

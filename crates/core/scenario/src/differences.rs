@@ -9,9 +9,6 @@ use crate::{Protocols, ScenarioBuilder, epidemic::MARK, error::shortened, keys, 
 /// Keys that every report shows in its title.
 const SHOWN: [&str; 6] = ["name", "seed", "on", "fidelity", "protocol", "cluster.nodes"];
 
-/// Keys that files of earlier versions lack. Their values at that time are unknown.
-const ADDED: [&str; 4] = ["on", "fidelity", "crypto", "protocol"];
-
 /// The list of changed keys names single pairs of zones up to this number. A matrix has many.
 const PAIRS_NAMED: usize = 6;
 
@@ -34,10 +31,10 @@ impl KeyDifference {
     /// Whether the values are different defaults of two versions of the program. `changed` has the
     /// [`changed`] settings of both scenarios. Faults, zones and other lists have no defaults.
     pub fn is_of_defaults(&self, changed: [&[String]; 2]) -> bool {
-        let is_of_list = self.path.contains(' ');
+        let is_in_list = self.path.contains(' ');
         let set = format!("{}=", self.path);
         let is_set = changed.into_iter().flatten().any(|setting| setting.starts_with(&set));
-        !is_of_list && !is_set && !SHOWN.contains(&self.path.as_str())
+        !is_in_list && !is_set && !SHOWN.contains(&self.path.as_str())
     }
 }
 
@@ -81,8 +78,8 @@ fn defaults(table: &Table, protocols: &Protocols) -> Table {
     // In a comparison of protocols, the node preset can belong to any of them.
     builder.compared = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
     for (key, value) in own.chain(node) {
-        // The scenario may come from another version of the program. A protocol or preset that this one lacks has no defaults.
-        let _ = builder.lay_value(key, value.clone());
+        // The scenario can name a protocol that this program lacks, such as a library. It has no defaults.
+        let _ = builder.set_value(key, value.clone());
     }
     let scenario = builder.finish().map(|scenario| scenario.to_toml()).unwrap_or_default();
     let mut defaults: Table = toml::from_str(&scenario).expect("printed by to_toml");
@@ -104,29 +101,36 @@ pub fn differences(
     places: [&str; 2],
     protocols: &Protocols,
 ) -> Vec<KeyDifference> {
-    let [old, new]: [BTreeMap<_, _>; 2] =
-        [old, new].map(|text| pairs(&toml::from_str(text).unwrap_or_default()).into_iter().collect());
+    let old = values_by_path(old);
+    let new = values_by_path(new);
     let paths: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let defaults = keys(protocols);
     let mut differences = Vec::new();
     for path in paths {
-        let set = [old.get(path), new.get(path)];
-        let is_unknown = ADDED.contains(&path.as_str()) && set.contains(&None);
-        if path == "name" || path == "seed" && !with_seed || is_unknown {
+        if path == "name" || path == "seed" && !with_seed {
             continue;
         }
         // If a file lacks a key, it used the default.
         let default = defaults.iter().find(|key| key.path == *path).and_then(|key| key.default.as_ref());
-        let [one, two] = set.map(|value| value.or(default).map_or("not set", String::as_str));
-        // Protocols can read the same number as 4 and as 4.0.
-        let numbers = [one, two].map(|value| value.parse::<f64>().ok());
-        if one != two && (numbers[0].is_none() || numbers[0] != numbers[1]) {
-            let [one, two] = [one, two].map(shortened);
-            let text = format!("{path} is {one} {} and {two} {}", places[0], places[1]);
+        let old_value = old.get(path).or(default).map_or("not set", String::as_str);
+        let new_value = new.get(path).or(default).map_or("not set", String::as_str);
+        if !is_same_value(old_value, new_value) {
+            let old_value = shortened(old_value);
+            let new_value = shortened(new_value);
+            let text = format!("{path} is {old_value} {} and {new_value} {}", places[0], places[1]);
             differences.push(KeyDifference { path: path.clone(), text });
         }
     }
     differences
+}
+
+fn values_by_path(text: &str) -> BTreeMap<String, String> {
+    pairs(&toml::from_str(text).unwrap_or_default()).into_iter().collect()
+}
+
+/// Protocols can read the same number as 4 and as 4.0.
+fn is_same_value(old: &str, new: &str) -> bool {
+    old == new || old.parse::<f64>().is_ok_and(|number| new.parse() == Ok(number))
 }
 
 /// All values with their paths. Faults are numbered from 1.
@@ -179,7 +183,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    fn changed_of(preset: &str, settings: &[&str]) -> Vec<String> {
+    fn changed_keys(preset: &str, settings: &[&str]) -> Vec<String> {
         let mut builder = testing::preset(preset);
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
         changed(&builder.finish().expect("a valid scenario").to_toml(), &testing::protocols())
@@ -187,14 +191,14 @@ mod tests {
 
     #[test]
     fn only_changed_keys_are_listed() {
-        assert_eq!(changed_of("idle", &["seed=7", "cluster.nodes=20", "on=sim"]), [""; 0]);
+        assert_eq!(changed_keys("idle", &["seed=7", "cluster.nodes=20", "on=sim"]), [""; 0]);
         assert_eq!(
-            changed_of("crash", &["network.latency=300ms", "phases.measure=90s"]),
+            changed_keys("crash", &["network.latency=300ms", "phases.measure=90s"]),
             ["network.latency=300ms", "phases.cool_down=2m", "phases.measure=1m30s", "crash at=5s nodes=1%"]
         );
-        assert_eq!(changed_of("epidemic", &["spread=pull"]), ["spread=pull"]);
+        assert_eq!(changed_keys("epidemic", &["spread=pull"]), ["spread=pull"]);
         assert_eq!(
-            changed_of("idle", &["protocol=foca", "node.gossip_members=5"]),
+            changed_keys("idle", &["protocol=foca", "node.gossip_members=5"]),
             ["node.gossip_members=5"]
         );
         assert_eq!(changed("no scenario", &testing::protocols()), [""; 0]);
@@ -213,7 +217,7 @@ mod tests {
     #[test]
     fn a_node_preset_stands_for_its_values() {
         let settings = ["node.preset=memberlist-wan", "node.fanout=5"];
-        assert_eq!(changed_of("idle", &settings), ["node.fanout=5", "node.preset=memberlist-wan"]);
+        assert_eq!(changed_keys("idle", &settings), ["node.fanout=5", "node.preset=memberlist-wan"]);
         let compared = "protocol = \"foca\"\nseed = 1\nprice_per_gb = 0.0\n[node]\npreset = \"wan\"";
         assert_eq!(changed(compared, &testing::protocols()), ["node.preset=wan"]);
     }
@@ -261,9 +265,9 @@ mod tests {
                 "node.peers is \"auto\" there and \"uniform\" here",
             ]
         );
-        let of_ip = |ip: u8| format!("{old}\n[network]\nip = {ip}");
-        assert_eq!(differences(old, &of_ip(4), true), [""; 0]);
-        assert_eq!(differences(old, &of_ip(6), true), ["network.ip is 4 there and 6 here"]);
+        let with_ip = |ip: u8| format!("{old}\n[network]\nip = {ip}");
+        assert_eq!(differences(old, &with_ip(4), true), [""; 0]);
+        assert_eq!(differences(old, &with_ip(6), true), ["network.ip is 4 there and 6 here"]);
         assert_eq!(differences(old, new, true).len(), 4);
     }
 }

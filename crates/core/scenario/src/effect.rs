@@ -18,13 +18,14 @@ pub fn without_effect(
     let mut idle = changed_in_vain("", &scenario.run, scenario);
     idle.extend(changed_in_vain("cluster", &scenario.cluster, scenario));
     let protocol = protocols.find(&scenario.protocol).expect("the scenario is valid");
-    let asked = &scenario.node.asked;
-    if replaces_preset(protocol, asked) {
+    let explicit = &scenario.node.explicit;
+    if replaces_preset(protocol, explicit) {
         idle.push(format!("node.{PRESET}"));
     }
     for setting in protocol.settings {
         let default = (setting.default)();
-        if asked.get(setting.name).is_none_or(|value| values::read(&setting.range, value) == Some(default)) {
+        if explicit.get(setting.name).is_none_or(|value| values::read(&setting.range, value) == Some(default))
+        {
             continue;
         }
         // Tries all names, because two of them may have the same meaning.
@@ -35,7 +36,7 @@ pub fn without_effect(
         // The node settings with another value for this setting.
         let mut others = Vec::new();
         for value in values {
-            let mut other = asked.clone();
+            let mut other = explicit.clone();
             other.insert(setting.name.to_owned(), value);
             others.extend(protocol.settings(&other));
         }
@@ -61,8 +62,8 @@ pub fn without_effect(
 
 /// Whether `[node]` replaces all values of its preset. A printed scenario has all settings, so another preset does not
 /// change it.
-fn replaces_preset(protocol: &DeclaredProtocol, asked: &Table) -> bool {
-    let name = asked.get(PRESET).and_then(Value::as_str);
+fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
+    let name = explicit.get(PRESET).and_then(Value::as_str);
     let Some(preset) = protocol.presets.iter().find(|preset| Some(preset.name) == name) else { return false };
     let mut replaces = false;
     for setting in protocol.settings {
@@ -71,7 +72,7 @@ fn replaces_preset(protocol: &DeclaredProtocol, asked: &Table) -> bool {
         if *value == (setting.default)() {
             continue;
         }
-        let own = asked.get(setting.name).and_then(|own| values::read(&setting.range, own));
+        let own = explicit.get(setting.name).and_then(|own| values::read(&setting.range, own));
         if own.is_none_or(|own| own == *value) {
             return false;
         }
@@ -81,7 +82,8 @@ fn replaces_preset(protocol: &DeclaredProtocol, asked: &Table) -> bool {
 }
 
 fn changed_in_vain<S: Declared>(table: &str, settings: &S, scenario: &Scenario) -> Vec<String> {
-    let changed = S::SETTINGS.iter().zip(settings.values()).filter(|(one, value)| (one.default)() != *value);
+    let changed =
+        S::SETTINGS.iter().zip(settings.values()).filter(|(setting, value)| (setting.default)() != *value);
     let idle = changed.filter(|(setting, _)| !has_use(scenario, table, setting.name));
     idle.map(|(setting, _)| join(table, setting.name)).collect()
 }
@@ -130,7 +132,7 @@ fn has_joins(scenario: &Scenario) -> bool {
     let joins = |fault: &Fault| fault.restarts() || fault.kind == FaultKind::JoinStorm;
     scenario.cluster.boot == Boot::Join
         || scenario.workload.joins_per_second > 0.0
-        || scenario.trace.iter().any(|one| one.joins)
+        || scenario.trace.iter().any(|step| step.joins)
         || scenario.faults.iter().any(joins)
 }
 
@@ -169,13 +171,13 @@ mod tests {
 
     #[test]
     fn another_preset_does_not_change_a_printed_scenario() {
-        let warns = |printed: &str, asked: &str| {
+        let warns = |printed: &str, explicit: &str| {
             let mut builder = testing::builder();
             builder.set(&format!("node.preset={printed}")).expect("a preset");
             let text = builder.finish().expect("a valid scenario").to_toml();
             let mut builder = testing::builder();
             builder.overlay(&text).expect("printed by to_toml");
-            builder.set(&format!("node.preset={asked}")).expect("a preset");
+            builder.set(&format!("node.preset={explicit}")).expect("a preset");
             idle_in(builder).iter().any(|key| key == "node.preset")
         };
         assert_eq!([warns("lan", "wan"), warns("wan", "wan")], [true, false]);

@@ -95,10 +95,10 @@ impl Stop {
 }
 
 /// Rejects keys that belong to the other kind of scenario.
-pub(crate) fn refuse_foreign(asked: &Table) -> Result<(), ScenarioError> {
+pub(crate) fn refuse_foreign(explicit: &Table) -> Result<(), ScenarioError> {
     let mut own = EpidemicSettings::SETTINGS.iter().map(|setting| setting.name);
-    if !asked.contains_key(MARK) {
-        return match own.find(|key| asked.contains_key(*key)) {
+    if !explicit.contains_key(MARK) {
+        return match own.find(|key| explicit.contains_key(*key)) {
             Some(key) => Err(ScenarioError::conflict(
                 key,
                 "belongs to an epidemic, but this scenario is a cluster".to_owned(),
@@ -107,7 +107,7 @@ pub(crate) fn refuse_foreign(asked: &Table) -> Result<(), ScenarioError> {
             None => Ok(()),
         };
     }
-    match first_of_clusters("", asked) {
+    match first_of_clusters("", explicit) {
         Some(key) => Err(ScenarioError::conflict(
             &key,
             "does not apply to an epidemic, and spread makes this scenario one".to_owned(),

@@ -55,7 +55,7 @@ impl Fault {
         let table = value.as_table().expect("a fault is a table");
         let kind = kind_of(table);
         let (nodes, apart_from) = match table.get("between").and_then(sides) {
-            Some([one, other]) => (one, Some(other)),
+            Some([first, second]) => (first, Some(second)),
             None => (Victims::try_from(table["nodes"].clone()).expect("the key was checked"), None),
         };
         let default = keys_of(kind).into_iter().find_map(|(name, need)| match need {

@@ -35,6 +35,10 @@ pub struct Group {
     pub subscribers: Option<f64>,
 }
 
+fn read_rate(group: &Value, key: &str) -> Option<Rate> {
+    group.get(key)?.as_str()?.parse().ok()
+}
+
 impl Group {
     /// Reads groups whose keys are valid. Settings that a group does not change come from `[node]`.
     pub(crate) fn read(
@@ -46,14 +50,13 @@ impl Group {
         for value in list.and_then(Value::as_array).into_iter().flatten() {
             let nodes = Victims::try_from(value["nodes"].clone()).expect("the keys of a group are valid");
             let set = value["node"].as_table().cloned().unwrap_or_default();
-            let [up, down] = ["up", "down"].map(|name| value.get(name)?.as_str()?.parse().ok());
             let connections = value.get("connections").and_then(Value::as_integer);
             let group = Self {
                 nodes,
                 set,
                 node: ProtocolSettings::default(),
-                up,
-                down,
+                up: read_rate(value, "up"),
+                down: read_rate(value, "down"),
                 connections: connections.and_then(|count| usize::try_from(count).ok()),
                 subscribers: value.get("subscribers").and_then(Value::as_float),
             };
@@ -103,7 +106,10 @@ fn refuse_divided(
     group: &ProtocolSettings,
 ) -> Result<(), ScenarioError> {
     for setting in protocol.settings.iter().filter(|setting| setting.scope == Scope::Cluster) {
-        let (Some(usual), Some(own)) = (common.value(setting.name), group.value(setting.name)) else {
+        let Some(usual) = common.value(setting.name) else {
+            continue;
+        };
+        let Some(own) = group.value(setting.name) else {
             continue;
         };
         if usual != own {

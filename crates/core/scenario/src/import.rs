@@ -29,12 +29,26 @@ pub struct Imported {
 
 /// The reason why a configuration file cannot be applied. The text names the line and the key, if there is one.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("{0}")]
-pub struct ImportError(String);
+pub enum ImportError {
+    /// A line of the file is wrong.
+    #[error("line {line}: {problem}")]
+    AtLine {
+        /// Line number, from 1.
+        line: usize,
+        /// The problem and its fix.
+        problem: String,
+    },
+    /// The product with this title has no settings that a file could change.
+    #[error("{0} has no gossip settings: leave this option out")]
+    NoSettings(&'static str),
+    /// The scenario names no product with such a file.
+    #[error(transparent)]
+    Scenario(#[from] ScenarioError),
+}
 
-impl From<ScenarioError> for ImportError {
-    fn from(error: ScenarioError) -> Self {
-        Self(error.to_string())
+impl ImportError {
+    fn at(line: usize, problem: impl Into<String>) -> Self {
+        Self::AtLine { line, problem: problem.into() }
     }
 }
 
@@ -44,23 +58,23 @@ impl From<ScenarioError> for ImportError {
 /// If the protocol of the builder has no such file, if the text is damaged, or if a gossip setting is unknown or out of range.
 pub fn apply(builder: &mut ScenarioBuilder, text: &str) -> Result<Imported, ImportError> {
     if builder.product()?.is_none() {
-        let is_of_redis = text.lines().any(|line| line.trim_start().starts_with("cluster-"));
-        let usual = if is_of_redis { "valkey" } else { USUAL };
+        let is_redis_file = text.lines().any(|line| line.trim_start().starts_with("cluster-"));
+        let usual = if is_redis_file { "valkey" } else { USUAL };
         builder.set(&format!("protocol={usual}"))?;
     }
     let product = builder.product()?.expect("the builder has a product");
     if product.keys.is_empty() {
-        return Err(ImportError(format!("{} has no gossip settings: leave this option out", product.title)));
+        return Err(ImportError::NoSettings(product.title));
     }
     let has_options = product.keys.iter().any(ProductKey::is_option);
     let entries = match product.format {
         // The file can also have the options, as a manifest for Kubernetes.
         FileFormat::Json if has_options && !text.trim_start().starts_with('{') => Vec::new(),
-        FileFormat::Hcl | FileFormat::Json => hcl::parse(text).map_err(ImportError)?,
+        FileFormat::Hcl | FileFormat::Json => hcl::parse(text)?,
         FileFormat::Lines => lines::parse(text),
         FileFormat::Yaml => Vec::new(),
     };
-    refuse_unknown(product, &entries).map_err(ImportError)?;
+    refuse_unknown(product, &entries)?;
     let mut has_settings = false;
     for key in product.keys {
         let found = match product.format {
@@ -69,12 +83,12 @@ pub fn apply(builder: &mut ScenarioBuilder, text: &str) -> Result<Imported, Impo
             _ => find(&entries, key.path).cloned(),
         };
         let Some(entry) = found.filter(|_| key.applies(product.preset(builder.preset()))) else { continue };
-        let Some(value) = scenario_value(key, &entry, &entries).map_err(ImportError)? else { continue };
+        let Some(value) = scenario_value(key, &entry, &entries)? else { continue };
         builder.set(&format!("node.{}={value}", key.setting)).map_err(|error| match error {
             ScenarioError::Unfit { found, wanted, .. } => {
-                ImportError(format!("line {}: {} is {found}, but must be {wanted}", entry.line, key.path))
+                ImportError::at(entry.line, format!("{} is {found}, but must be {wanted}", key.path))
             }
-            other => ImportError(format!("line {}: {other}", entry.line)),
+            other => ImportError::at(entry.line, other.to_string()),
         })?;
         has_settings = true;
     }
@@ -96,7 +110,7 @@ fn find<'a>(entries: &'a [HclEntry], path: &str) -> Option<&'a HclEntry> {
 }
 
 /// Refuses keys that the product lacks in tables for gossip, such as `gossip_lan`. They are probably misspelled.
-fn refuse_unknown(product: &Product, entries: &[HclEntry]) -> Result<(), String> {
+fn refuse_unknown(product: &Product, entries: &[HclEntry]) -> Result<(), ImportError> {
     for entry in entries.iter().filter(|entry| entry.name.starts_with("gossip")) {
         let HclValue::Table(inner) = &entry.value else { continue };
         let table = format!("{}.", entry.name);
@@ -109,7 +123,7 @@ fn refuse_unknown(product: &Product, entries: &[HclEntry]) -> Result<(), String>
             [] => "name the product of this file with --protocol".to_owned(),
             known => format!("remove it, or use one of {}", known.join(", ")),
         };
-        return Err(format!("line {line}: {} has no setting {table}{name}: {fix}", product.title));
+        return Err(ImportError::at(*line, format!("{} has no setting {table}{name}: {fix}", product.title)));
     }
     Ok(())
 }
@@ -119,9 +133,12 @@ fn scenario_value(
     key: &ProductKey,
     entry: &HclEntry,
     entries: &[HclEntry],
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, ImportError> {
     let HclValue::Text(text) = &entry.value else {
-        return Err(format!("line {}: {} is a table or list, but must be one value", entry.line, key.path));
+        return Err(ImportError::at(
+            entry.line,
+            format!("{} is a table or list, but must be one value", key.path),
+        ));
     };
     Ok(Some(match (key.notation, text.as_str()) {
         (Notation::Same, _) => text.clone(),
@@ -134,13 +151,19 @@ fn scenario_value(
         (Notation::YesNo, "yes") => "true".to_owned(),
         (Notation::YesNo, "no") => "false".to_owned(),
         (Notation::YesNo, other) => {
-            return Err(format!("line {}: {} is {other:?}, but must be yes or no", entry.line, key.path));
+            return Err(ImportError::at(
+                entry.line,
+                format!("{} is {other:?}, but must be yes or no", key.path),
+            ));
         }
         (Notation::Flag(..), other) => {
-            return Err(format!("line {}: {} is {other:?}, but must be true or false", entry.line, key.path));
+            return Err(ImportError::at(
+                entry.line,
+                format!("{} is {other:?}, but must be true or false", key.path),
+            ));
         }
         (Notation::Name { region, suffix }, name) => {
-            let mut pattern = pattern_of(name);
+            let mut pattern = name_pattern(name);
             if let Some((path, default)) = region {
                 let region = match find(entries, path) {
                     Some(HclEntry { value: HclValue::Text(region), .. }) => region,
@@ -156,7 +179,7 @@ fn scenario_value(
 
 /// A pattern for the names of all nodes, from the name of one. Each digit becomes `?`, so the names have the same length. If these are too
 /// few to tell the nodes apart, the last number becomes `{}`, or `{}` comes at the end.
-fn pattern_of(name: &str) -> String {
+fn name_pattern(name: &str) -> String {
     let pattern = name.replace(|letter: char| letter.is_ascii_digit(), "?");
     if pattern.matches('?').count() >= 4 {
         return pattern;
@@ -229,13 +252,13 @@ mod tests {
     fn the_gossip_settings_of_a_consul_file_apply_and_later_settings_win() {
         let text = "datacenter = \"dc1\"\nencrypt = \"pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=\"\ndisable_coordinates = true\n\
                     gossip_lan {\n  probe_interval = \"1.5s\"\n  gossip_nodes = 4\n}\ngossip_wan {\n  gossip_nodes = 9\n}\n";
-        let of = |settings: &[&str]| {
+        let read = |settings: &[&str]| {
             scenario("", text, settings).expect("a valid scenario").node.read::<MemberlistSettings>()
         };
-        let settings = of(&[]);
+        let settings = read(&[]);
         assert_eq!((settings.gossip_nodes, settings.probe_interval), (4, Duration::from_millis(1_500)));
         assert!(settings.encrypt && settings.coordinates == Coordinates::Off);
-        assert_eq!(of(&["node.gossip_nodes=2"]).gossip_nodes, 2);
+        assert_eq!(read(&["node.gossip_nodes=2"]).gossip_nodes, 2);
         let mut builder = ScenarioBuilder::new(protocols());
         builder.set("node.preset=consul-wan").expect("a preset");
         apply(&mut builder, text).expect("a valid file");
@@ -408,14 +431,14 @@ mod tests {
 
     #[test]
     fn each_product_reads_its_own_settings_and_prints_them_again() {
-        let of = "\nLines for ";
+        let heading = "\nLines for ";
         for (product, text, more, expected) in [
             (
                 "alertmanager",
                 "ExecStart=alertmanager --cluster.probe-interval=2s",
                 "node.gossip_nodes=5",
                 format!(
-                    "{of}Alertmanager's command line:\n--cluster.probe-interval=2s\n\nAlertmanager has no setting for gossip_nodes.\n"
+                    "{heading}Alertmanager's command line:\n--cluster.probe-interval=2s\n\nAlertmanager has no setting for gossip_nodes.\n"
                 ),
             ),
             (
@@ -423,7 +446,7 @@ mod tests {
                 "memberlist:\n  retransmit_factor: 6\n  zone_aware_routing:\n    enabled: true\n",
                 "node.gossip_interval=1s",
                 format!(
-                    "{of}Loki's configuration file:\nmemberlist:\n  gossip_interval: 1s\n  retransmit_factor: 6\n  zone_aware_routing:\n    enabled: true\n"
+                    "{heading}Loki's configuration file:\nmemberlist:\n  gossip_interval: 1s\n  retransmit_factor: 6\n  zone_aware_routing:\n    enabled: true\n"
                 ),
             ),
             (
@@ -431,20 +454,20 @@ mod tests {
                 "args:\n - -memberlist.pullpush-interval=1m\n",
                 "node.suspicion_mult=8",
                 format!(
-                    "{of}Mimir's configuration file:\nmemberlist:\n  pull_push_interval: 60s\n\nMimir has no setting for suspicion_mult.\n"
+                    "{heading}Mimir's configuration file:\nmemberlist:\n  pull_push_interval: 60s\n\nMimir has no setting for suspicion_mult.\n"
                 ),
             ),
             (
                 "weaviate",
                 "CLUSTER_ADVERTISE_ADDR=10.0.0.1\nMEMBERLIST_FAST_FAILURE_DETECTION=false\n",
                 "node.retransmit_mult=4",
-                format!("{of}Weaviate's environment:\nCLUSTER_ADVERTISE_ADDR=ADDRESS\n"),
+                format!("{heading}Weaviate's environment:\nCLUSTER_ADVERTISE_ADDR=ADDRESS\n"),
             ),
             (
                 "metallb",
                 "args:\n - --ml-wan-config\n",
                 "node.retransmit_mult=4",
-                format!("{of}MetalLB's command line:\n--ml-wan-config=true\n"),
+                format!("{heading}MetalLB's command line:\n--ml-wan-config=true\n"),
             ),
         ] {
             assert_eq!(printed(product, text, &[more]), expected, "{product}");

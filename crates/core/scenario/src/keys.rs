@@ -8,7 +8,6 @@ use crate::{
     ClusterSettings, EpidemicSettings, NetworkSettings, Phases, Protocols, ScenarioError, WorkloadSettings,
     epidemic,
     fault::{self, Takes},
-    former_detector,
     protocols::PRESET,
     regions, seeds,
     settings::RunSettings,
@@ -30,11 +29,11 @@ const LISTED: [&str; 2] = ["fault", "write"];
 pub(crate) const FILE: &str =
     "the name of a file, relative to that of the scenario, or a text with the table itself";
 
-const OF_MATRIX: &str = "Table with a latency for each pair of regions, such as latencies.csv. It replaces all zones and the network between them. \
+const REGIONS_MEANING: &str = "Table with a latency for each pair of regions, such as latencies.csv. It replaces all zones and the network between them. \
     The first row and column have the names of the regions, and the first cell has the unit: `ms`, or `ms round trip` for both ways together. \
     A column `nodes` can have the sizes of the regions. More tables below can have `ms jitter`, `% loss` and `mbit/s`.";
 
-const OF_TRACE: &str = "Table of nodes that join and leave, with the columns time, node, and `joins` or `leaves`. Times count from the start of the \
+const TRACE_MEANING: &str = "Table of nodes that join and leave, with the columns time, node, and `joins` or `leaves`. Times count from the start of the \
     measured phase, in seconds. A node that leaves first was there from the boot. A node that joins again counts as a new node.";
 
 /// Names at the top level of a scenario that [`nearest_at_top`] suggests besides the keys.
@@ -87,8 +86,8 @@ fn tables() -> [(&'static str, &'static [Setting]); 5] {
 /// The setting at a path outside `[node]` and faults.
 fn setting(path: &str) -> Option<&'static Setting> {
     let (table, name) = path.rsplit_once('.').unwrap_or(("", path));
-    let of_epidemics = [("", EpidemicSettings::SETTINGS)];
-    let own = tables().into_iter().chain(of_epidemics).filter(|(other, _)| *other == table);
+    let epidemic_settings = [("", EpidemicSettings::SETTINGS)];
+    let own = tables().into_iter().chain(epidemic_settings).filter(|(other, _)| *other == table);
     own.flat_map(|(_, settings)| settings).find(|setting| setting.name == name)
 }
 
@@ -143,10 +142,7 @@ pub(crate) fn accept(
             (listed.or_else(|| values::read(range, &value).map(values::written)), takes(path, range))
         }
     };
-    accepted.ok_or_else(|| {
-        let refused = former_detector::refused_preset(path, &value);
-        refused.unwrap_or_else(|| ScenarioError::unfit(shown, &value, wanted))
-    })
+    accepted.ok_or_else(|| ScenarioError::unfit(shown, &value, wanted))
 }
 
 /// Splits the path of a key in a list of tables into the list, the number of the table if there is one, and the name: `fault.2.nodes`
@@ -172,15 +168,9 @@ pub(crate) fn paths(protocols: &Protocols) -> Vec<String> {
     paths
 }
 
-/// Keys of earlier versions, and their replacements.
-const REPLACED: [(&str, &str); 2] = [("detector", "protocol"), ("digest", "node.compression")];
-
 /// The existing key that is most similar to `path`. A correct name in a wrong table counts as very similar.
 /// Keys of faults are only compared with keys of faults.
 pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
-    if let Some((_, replacement)) = REPLACED.iter().find(|(key, _)| last(path) == *key) {
-        return (*replacement).to_owned();
-    }
     let mut nearest = (f64::MIN, String::new());
     for key in paths(protocols) {
         let mut likeness = likeness(last(path), last(&key));
@@ -197,8 +187,8 @@ pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
 }
 
 /// How similar two names are, from 0 to 1.
-fn likeness(one: &str, other: &str) -> f64 {
-    strsim::normalized_damerau_levenshtein(one, other)
+fn likeness(name: &str, other: &str) -> f64 {
+    strsim::normalized_damerau_levenshtein(name, other)
 }
 
 /// Like [`nearest`], but also considers the names of lists.
@@ -292,11 +282,11 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
             all.extend(group_keys());
         }
         if table == "network" {
-            all.push(ScenarioKey::new(regions::KEY, OF_MATRIX, FILE));
+            all.push(ScenarioKey::new(regions::KEY, REGIONS_MEANING, FILE));
             all.extend(zone_pair_keys());
         }
         if table == "workload" {
-            all.push(ScenarioKey::new(trace::KEY, OF_TRACE, FILE));
+            all.push(ScenarioKey::new(trace::KEY, TRACE_MEANING, FILE));
             all.extend(write_keys());
         }
     }
@@ -360,18 +350,18 @@ fn group_keys() -> [ScenarioKey; 6] {
         ScenarioKey::new(
             "group.connections",
             "Number of random members that a node of the group dials. Without it, `cluster.connections` holds.",
-            &wanted_of("cluster.connections"),
+            &allowed_values("cluster.connections"),
         ),
         ScenarioKey::new(
             "group.subscribers",
             "Share of all topics to which a node of the group subscribes. Without it, `workload.subscribers` holds.",
-            &wanted_of("workload.subscribers"),
+            &allowed_values("workload.subscribers"),
         ),
     ]
 }
 
 /// The allowed values of a setting outside `[node]`.
-fn wanted_of(path: &str) -> String {
+fn allowed_values(path: &str) -> String {
     values::wanted(&setting(path).expect("the key exists").range)
 }
 
@@ -382,7 +372,7 @@ fn zone_pair_keys() -> Vec<ScenarioKey> {
         "The two zones. Name one zone twice for the network inside it.",
         "a list of two names",
     );
-    let own = NetworkSettings::SETTINGS.iter().filter(|setting| zones::OF_PAIR.contains(&setting.name));
+    let own = NetworkSettings::SETTINGS.iter().filter(|setting| zones::PAIR_KEYS.contains(&setting.name));
     let own = own.map(|setting| ScenarioKey { default: None, ..explained("network.between", setting) });
     std::iter::once(zones).chain(own).collect()
 }
@@ -421,7 +411,7 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
             values: protocol
                 .presets
                 .iter()
-                .map(|one| (one.name.to_owned(), one.meaning.to_owned()))
+                .map(|preset| (preset.name.to_owned(), preset.meaning.to_owned()))
                 .collect(),
             ..ScenarioKey::default()
         });

@@ -11,7 +11,6 @@ mod effect;
 mod epidemic;
 mod error;
 mod fault;
-mod former_detector;
 mod group;
 pub mod import;
 mod keys;
@@ -43,7 +42,7 @@ mod writes;
 mod zones;
 
 pub use backend::BackendKind;
-pub use builder::{ReadText, ScenarioBuilder};
+pub use builder::{ReadText, ReadTextError, ScenarioBuilder};
 pub use differences::{KeyDifference, changed, differences};
 pub use effect::without_effect;
 pub use epidemic::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
@@ -58,7 +57,7 @@ pub use preset::{PRESETS, presets};
 pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL};
 pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
-pub use search::{MatchingKey, search};
+pub use search::{MatchingKey, NoMatchingKey, search};
 pub use settings::{
     Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Phases,
     RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WorkloadSettings,

@@ -6,7 +6,7 @@ use crate::{
     Between, Protocols, ScenarioError, Victims,
     group::{GROUPS_MAX, KEYS},
     keys,
-    zones::OF_PAIR,
+    zones::PAIR_KEYS,
 };
 
 /// Checks the value of `network.between` in a scenario file or option.
@@ -24,7 +24,7 @@ pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, Scenar
         for (name, value) in set {
             let path = format!("network.{name}");
             let shown = format!("network.between.{name}");
-            if !OF_PAIR.contains(&name.as_str()) {
+            if !PAIR_KEYS.contains(&name.as_str()) {
                 let nearest = keys::nearest(&shown, protocols);
                 return Err(keys::unknown(shown, nearest));
             }
@@ -60,9 +60,10 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
         }
         let has_changes = node.is_some() || !group.is_empty();
         let node = node.unwrap_or_else(|| Value::Table(Table::new()));
-        let (Some(nodes), Value::Table(node), true, true) = (nodes, node, has_changes, own.is_empty()) else {
+        let Some(nodes) = nodes.filter(|_| has_changes && own.is_empty()) else {
             return Err(ScenarioError::unfit("group", &value, WANTED));
         };
+        let Value::Table(node) = node else { return Err(ScenarioError::unfit("group", &value, WANTED)) };
         if !matches!(Victims::try_from(nodes.clone()), Ok(victims) if victims != Victims::Leader) {
             let wanted = "a count, a percentage or a list of node numbers";
             return Err(ScenarioError::unfit("group.nodes", &nodes, wanted.to_owned()));

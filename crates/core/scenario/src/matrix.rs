@@ -133,7 +133,7 @@ impl Matrix {
         {
             // A product, such as Consul, has settings that the other protocols of the matrix lack.
             for cell in &self.cells {
-                node.retain(|name, value| cell.scenario.node.asked.get(name) == Some(value));
+                node.retain(|name, value| cell.scenario.node.explicit.get(name) == Some(value));
             }
         }
         if self.repetitions > 1 {
@@ -153,18 +153,18 @@ pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Value, protocols: &Protocols) 
     let Value::Table(table) = matrix else {
         return Err(ScenarioError::unfit("matrix", &matrix, WANTED.to_owned()));
     };
-    let mut laid = Vec::new();
-    lay_table(&mut laid, "", table, protocols)?;
-    axes.retain(|axis| !laid.iter().any(|other| other.has_key(&axis.key)));
-    axes.append(&mut laid);
-    axes.sort_by(|one, other| one.key.cmp(&other.key));
+    let mut added = Vec::new();
+    add_axes(&mut added, "", table, protocols)?;
+    axes.retain(|axis| !added.iter().any(|other| other.has_key(&axis.key)));
+    axes.append(&mut added);
+    axes.sort_by(|a, b| a.key.cmp(&b.key));
     Ok(())
 }
 
 const WANTED: &str = "a table of lists such as {\"node.fanout\" = [2, 3]}";
 
-fn lay_table(
-    laid: &mut Vec<Axis>,
+fn add_axes(
+    added: &mut Vec<Axis>,
     prefix: &str,
     table: Table,
     protocols: &Protocols,
@@ -172,16 +172,16 @@ fn lay_table(
     for (name, value) in table {
         let path = if prefix.is_empty() { name } else { format!("{prefix}.{name}") };
         if let Value::Table(inner) = value {
-            lay_table(laid, &path, inner, protocols)?;
+            add_axes(added, &path, inner, protocols)?;
             continue;
         }
         let axis = axis(&path, value, protocols)?;
-        if laid.iter().any(|other| other.has_key(&axis.key)) {
+        if added.iter().any(|other| other.has_key(&axis.key)) {
             let key = join("matrix", &path);
             let problem = format!("repeats {}", axis.key);
             return Err(ScenarioError::InMatrix { key, problem, fix: "name it once".into() });
         }
-        laid.push(axis);
+        added.push(axis);
     }
     Ok(())
 }
@@ -252,9 +252,9 @@ fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
     match fitting.as_slice() {
         [] => Err(keys::unknown(shown, keys::nearest(path, protocols))),
         [only] => Ok(only.clone()),
-        [one, two, ..] => Err(ScenarioError::InMatrix {
+        [first, second, ..] => Err(ScenarioError::InMatrix {
             key: shown,
-            problem: format!("may mean {one} or {two}"),
+            problem: format!("may mean {first} or {second}"),
             fix: "give the whole path in quotes".into(),
         }),
     }
@@ -301,7 +301,7 @@ impl ScenarioBuilder {
         for axis in axes.iter().rev() {
             let value = &axis.values[number % axis.values.len()];
             number /= axis.values.len();
-            builder.lay_value(&axis.key, value.clone())?;
+            builder.set_value(&axis.key, value.clone())?;
             let shown = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             values.push((axis.key.clone(), shown));
         }

@@ -36,7 +36,10 @@ impl PlannedFault {
     ) -> Vec<Self> {
         let recurrence = fault.recurs().then(|| Recurrence::draw(&fault.settings, nodes.len(), random));
         let mut planned = Vec::new();
-        if let (true, Some(recurrence), Some(lasts)) = (fault.kind.ends_life(), &recurrence, fault.lasts) {
+        if fault.kind.ends_life()
+            && let Some(recurrence) = &recurrence
+            && let Some(lasts) = fault.lasts
+        {
             // Each recurrence is a separate restart.
             for (index, node) in nodes.into_iter().enumerate() {
                 for period in recurrence.periods(index, lasts) {
@@ -128,17 +131,17 @@ impl PlannedFault {
     }
 
     /// Whether the fault is a partition that separates two nodes.
-    pub fn separates(&self, one: NodeId, other: NodeId) -> bool {
-        self.kind.cuts_off() && self.is_across(one, other)
+    pub fn separates(&self, node: NodeId, other: NodeId) -> bool {
+        self.kind.cuts_off() && self.is_across(node, other)
     }
 
     /// Whether a fault of the network affects packets between two nodes.
-    fn is_across(&self, one: NodeId, other: NodeId) -> bool {
+    fn is_across(&self, node: NodeId, other: NodeId) -> bool {
         let side = self.apart.as_ref().unwrap_or(&self.nodes);
-        let is_apart = side.binary_search(&one).is_ok() != side.binary_search(&other).is_ok();
+        let is_apart = side.binary_search(&node).is_ok() != side.binary_search(&other).is_ok();
         is_apart
             && (self.apart.is_none()
-                || [one, other].iter().all(|node| self.nodes.binary_search(node).is_ok()))
+                || [node, other].iter().all(|node| self.nodes.binary_search(node).is_ok()))
     }
 
     /// Whether the fault disturbs a node at the time `since` after its start. A disturbance that ended less

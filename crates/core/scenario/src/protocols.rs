@@ -99,7 +99,8 @@ impl Protocols {
     /// The name of the protocol or product that is nearest to this software.
     pub(crate) fn nearest_to(&self, software: &str) -> Option<&'static str> {
         self.iter().find_map(|protocol| {
-            let similar = protocol.declaration.similar.iter().find(|one| one.software.contains(&software))?;
+            let similar =
+                protocol.declaration.similar.iter().find(|similar| similar.software.contains(&software))?;
             Some(similar.product.unwrap_or(protocol.name))
         })
     }
@@ -267,11 +268,11 @@ impl DeclaredProtocol {
     /// # Errors
     /// If two settings contradict each other, or a value is allowed only for another protocol.
     pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, ScenarioError> {
-        let mut asked = node.clone();
+        let mut explicit = node.clone();
         for (name, value) in self.defaults() {
-            asked.entry(*name).or_insert_with(|| values::written(*value));
+            explicit.entry(*name).or_insert_with(|| values::written(*value));
         }
-        for (name, value) in &asked {
+        for (name, value) in &explicit {
             if let Some(taken) = self.takes(name)
                 && taken.accept(value).is_none()
             {
@@ -280,9 +281,9 @@ impl DeclaredProtocol {
                 return Err(ScenarioError::Unfit { key, found, wanted: taken.wanted() });
             }
         }
-        let preset = asked.get(PRESET).and_then(Value::as_str);
+        let preset = explicit.get(PRESET).and_then(Value::as_str);
         let preset = self.presets.iter().find(|own| Some(own.name) == preset).or(self.presets.first());
-        let set = |setting: &Setting| values::read(&setting.range, asked.get(setting.name)?);
+        let set = |setting: &Setting| values::read(&setting.range, explicit.get(setting.name)?);
         let resolved = self.declaration.resolve(&set, preset.map_or(&[], |preset| preset.values));
         let Resolved { values, traits } = resolved.map_err(|Contradiction { setting, problem, fix }| {
             ScenarioError::Conflict { key: format!("node.{setting}"), problem, fix: fix.to_owned() }
@@ -292,7 +293,7 @@ impl DeclaredProtocol {
             product: self.product,
             preset: preset.map(|preset| preset.name),
             values: names.zip(values).collect(),
-            asked,
+            explicit,
             kind: self.kind,
             traits,
         })
@@ -308,7 +309,7 @@ pub struct ProtocolSettings {
     pub preset: Option<&'static str>,
     values: Vec<(&'static str, SettingValue)>,
     /// The values in `[node]` of the scenario, for all protocols, and those of the product.
-    pub(crate) asked: Table,
+    pub(crate) explicit: Table,
     /// The code that the nodes run.
     pub kind: NodeKind,
     /// Properties that the measurement needs.
@@ -319,7 +320,7 @@ impl ProtocolSettings {
     /// All keys of `[node]`, as text without quotation marks.
     pub fn texts(&self) -> Vec<(String, String)> {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        self.asked.iter().map(|(name, value)| (name.clone(), text(value))).collect()
+        self.explicit.iter().map(|(name, value)| (name.clone(), text(value))).collect()
     }
 }
 

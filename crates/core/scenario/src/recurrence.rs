@@ -64,7 +64,9 @@ mod tests {
 
     #[test]
     fn periods_begin_at_the_phase_of_the_node_and_end_with_the_fault() {
-        let [every, during, lasts] = [30, 180, 20].map(Duration::from_secs);
+        let every = Duration::from_secs(30);
+        let during = Duration::from_secs(180);
+        let lasts = Duration::from_secs(20);
         let recurrence = Recurrence::draw(&recurring(every, during, Timing::Apart), 50, &mut generator(3));
         let firsts: Vec<_> = (0..50).filter_map(|index| recurrence.periods(index, lasts).next()).collect();
         let early = firsts.iter().filter(|period| period.start < Duration::from_secs(10)).count();
@@ -76,7 +78,7 @@ mod tests {
             let periods: Vec<_> = recurrence.periods(index, lasts).collect();
             assert_eq!(periods.len(), 6);
             assert!(periods.iter().all(|period| period.end <= during && period.end - period.start <= lasts));
-            assert!(periods.windows(2).all(|two| two[1].start == two[0].start + every));
+            assert!(periods.windows(2).all(|pair| pair[1].start == pair[0].start + every));
             // The arithmetic search finds the same period as the list.
             for second in 0..200 {
                 let at = Duration::from_secs(second);
@@ -87,7 +89,8 @@ mod tests {
     }
     #[test]
     fn timing_together_hits_all_nodes_at_the_same_time() {
-        let [every, during] = [3, 9].map(Duration::from_secs);
+        let every = Duration::from_secs(3);
+        let during = Duration::from_secs(9);
         let recurrence = Recurrence::draw(&recurring(every, during, Timing::Together), 5, &mut generator(3));
         let begins = |index| -> Vec<u64> {
             recurrence.periods(index, Duration::from_secs(1)).map(|period| period.start.as_secs()).collect()

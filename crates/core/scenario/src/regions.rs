@@ -124,7 +124,7 @@ impl Quantity {
     }
 
     /// The value of a cell in the format of a scenario.
-    fn value(&self, cell: &CsvCell) -> Result<Value, String> {
+    fn value(&self, file: TextFile<'_>, cell: &CsvCell) -> Result<Value, ScenarioError> {
         let setting = NetworkSettings::SETTINGS.iter().find(|setting| setting.name == self.key);
         let range = &setting.expect("it is a key of [network]").range;
         let value = cell.number(&self.unit).map(|number| match self.key {
@@ -136,20 +136,21 @@ impl Quantity {
         accepted.map(values::written).ok_or_else(|| {
             let wanted = if self.key == "rate" { Rate::WANTED.to_owned() } else { values::wanted(range) };
             let unit = if self.unit.is_empty() { String::new() } else { format!(" in {}", self.unit) };
-            format!("{:?} is no {}{unit}, which must be {wanted}", cell.text, self.key)
+            file.error(cell, format!("{:?} is no {}{unit}, which must be {wanted}", cell.text, self.key))
         })
     }
 }
 
 impl RegionShare {
     /// The cell for the value between two regions, or the first cell if there is none.
-    fn place(&self, one: usize, other: usize) -> CsvCell {
+    fn place(&self, region: usize, other: usize) -> CsvCell {
         let cell = |from, to| {
             let (_, line) = self.rows.iter().find(|(row, _)| *row == Line::Region(from))?;
             let column = self.columns.iter().position(|column| *column == Line::Region(to))?;
             Some((*line, column + 2))
         };
-        let (line, column) = cell(one, other).or_else(|| cell(other, one)).unwrap_or((self.rows[0].1, 1));
+        let (line, column) =
+            cell(region, other).or_else(|| cell(other, region)).unwrap_or((self.rows[0].1, 1));
         CsvCell { text: String::new(), line, column }
     }
 }
@@ -194,7 +195,7 @@ impl Regions {
     ) -> Result<(), ScenarioError> {
         let is_new = match lines {
             [Line::Region(from), Line::Region(to)] => {
-                let value = quantity.value(cell).map_err(|problem| file.error(cell, problem))?;
+                let value = quantity.value(file, cell)?;
                 self.paths.entry((from, to)).or_default().insert(quantity.key.to_owned(), value).is_none()
             }
             [Line::Region(region), Line::Sizes] | [Line::Sizes, Line::Region(region)] => {
@@ -222,13 +223,14 @@ impl Regions {
         for part in parts {
             let key = part.quantity.key;
             let has = |from, to| self.paths.get(&(from, to)).is_some_and(|path| path.contains_key(key));
-            for (index, &one) in regions.iter().enumerate() {
+            for (index, &region) in regions.iter().enumerate() {
                 if let Some(&other) =
-                    regions[..index].iter().find(|other| !has(one, **other) && !has(**other, one))
+                    regions[..index].iter().find(|other| !has(region, **other) && !has(**other, region))
                 {
-                    let [first, second] = [other, one].map(|region| &self.names[region]);
+                    let first = &self.names[other];
+                    let second = &self.names[region];
                     let problem = format!("the {key} between {first} and {second} is missing");
-                    return Err(file.error(&part.place(other, one), problem));
+                    return Err(file.error(&part.place(other, region), problem));
                 }
             }
         }
@@ -238,26 +240,26 @@ impl Regions {
     /// The keys of a scenario. A value for one direction holds for both, unless the other one has its own.
     fn into_keys(self) -> Table {
         let path = |from, to| {
-            let [there, back] =
-                [(from, to), (to, from)].map(|path| self.paths.get(&path).into_iter().flatten());
+            let there = self.paths.get(&(from, to)).into_iter().flatten();
+            let back = self.paths.get(&(to, from)).into_iter().flatten();
             back.chain(there).map(|(key, value)| (key.clone(), value.clone())).collect::<Table>()
         };
         let mut zones = Vec::new();
         let mut between = Vec::new();
         let all: f64 = self.sizes.values().sum();
-        for (&one, size) in &self.sizes {
+        for (&region, size) in &self.sizes {
             let percent = (1e6 * size / all).round() / 1e4;
             zones.push(table([
-                ("name", self.names[one].as_str().into()),
+                ("name", self.names[region].as_str().into()),
                 ("nodes", format!("{percent}%").into()),
             ]));
-            for &other in self.sizes.keys().filter(|other| **other >= one) {
-                let there = path(one, other);
-                let back = path(other, one);
+            for &other in self.sizes.keys().filter(|other| **other >= region) {
+                let there = path(region, other);
+                let back = path(other, region);
                 let differs = there != back;
-                let back = differs.then_some(([other, one], back));
+                let back = differs.then_some(([other, region], back));
                 for (ends, path) in
-                    [([one, other], there)].into_iter().chain(back).filter(|(_, path)| !path.is_empty())
+                    [([region, other], there)].into_iter().chain(back).filter(|(_, path)| !path.is_empty())
                 {
                     let names = ends.map(|region| self.names[region].clone()).to_vec();
                     between.push(Value::Table(
@@ -290,7 +292,7 @@ mod tests {
 
     fn scenario(text: &str) -> Result<Scenario, ScenarioError> {
         let mut builder = testing::builder();
-        builder.lay_value(KEY, text.into())?;
+        builder.set_value(KEY, text.into())?;
         builder.finish()
     }
 

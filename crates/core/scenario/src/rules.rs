@@ -184,7 +184,8 @@ fn fixed_writes(scenario: &Scenario) -> Result<(), ScenarioError> {
     let measure = scenario.phases.measure;
     for write in &scenario.writes {
         if write.at >= measure {
-            let [at, measure] = [write.at, measure].map(format_duration);
+            let at = format_duration(write.at);
+            let measure = format_duration(measure);
             let problem = format!("is {at}, but phases.measure is {measure}");
             return conflict("write.at", problem, "make the write earlier, or the phase longer");
         }

@@ -115,12 +115,24 @@ pub struct MatchingKey {
     pub note: Option<String>,
 }
 
+/// A word that no key is about.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("no key is about \"{word}\"; there are keys for {}", topic_names())]
+pub struct NoMatchingKey {
+    word: String,
+}
+
+fn topic_names() -> String {
+    let names: Vec<_> = TOPICS.iter().map(|topic| topic.words[0]).collect();
+    names.join(", ")
+}
+
 /// Finds the keys for a word. Keys with the word in their name come first, then those of a subject with this name, and then those
 /// whose text has the word.
 ///
 /// # Errors
 /// If there are none. The text lists the subjects.
-pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, String> {
+pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, NoMatchingKey> {
     let all = keys(protocols);
     let word = plain(word.trim());
     if word.is_empty() {
@@ -145,8 +157,7 @@ pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, String> 
         found.add_topic(topic, &all);
         found.note = Some(format!("No key mentions \"{shown}\". These keys are about \"{known}\":"));
     } else {
-        let names: Vec<_> = TOPICS.iter().map(|topic| topic.words[0]).collect();
-        return Err(format!("no key is about \"{shown}\"; there are keys for {}", names.join(", ")));
+        return Err(NoMatchingKey { word: shown.to_string() });
     }
     Ok(found)
 }
@@ -271,7 +282,7 @@ mod tests {
 
     #[test]
     fn an_unknown_word_gets_the_list_of_subjects() {
-        let none = search("xyzzy", &testing::protocols()).expect_err("no key");
+        let none = search("xyzzy", &testing::protocols()).expect_err("no key").to_string();
         assert!(none.contains("\"xyzzy\"") && none.contains("bandwidth"), "{none}");
     }
 }

@@ -115,7 +115,7 @@ mod tests {
         let late =
             builder(&["cluster.boot=join", "cluster.seeds=[3, 4]"]).finish().expect_err("not the first");
         assert!(late.to_string().contains("cluster.seeds is [3, 4], but the first nodes start"), "{late}");
-        for value in ["[]", "[-1]", "[\"a\"]", "0", "65", "\"3\""] {
+        for value in ["[]", "[-1]", "[\"a\"]", "0", "65", "three"] {
             let error = testing::builder().set(&format!("cluster.seeds={value}")).expect_err(value);
             assert!(error.to_string().contains("or a list of up to 64 node numbers"), "{error}");
         }

@@ -106,11 +106,11 @@ impl<'a> Selection<'a> {
         &mut self,
         stops: &[(usize, &Fault)],
     ) -> Result<BTreeMap<usize, NodeId>, ScenarioError> {
-        let mut of_leaders = stops.to_vec();
-        of_leaders.retain(|(_, fault)| fault.nodes == Victims::Leader);
-        of_leaders.sort_by_key(|(_, fault)| fault.at);
+        let mut leader_stops = stops.to_vec();
+        leader_stops.retain(|(_, fault)| fault.nodes == Victims::Leader);
+        leader_stops.sort_by_key(|(_, fault)| fault.at);
         let mut leaders = BTreeMap::new();
-        for (index, fault) in of_leaders {
+        for (index, fault) in leader_stops {
             let leader = leader(&self.mortal).ok_or_else(|| shortage(fault, 1, 0))?;
             self.mortal.remove(&leader);
             leaders.insert(index, leader);
@@ -188,15 +188,15 @@ fn draw(
     random: &mut Random,
 ) -> Result<Vec<NodeId>, ScenarioError> {
     let needs_seeds = scenario.cluster.boot == Boot::Join || fault.restarts();
-    let asked = fault.nodes.count(scenario.cluster.nodes);
+    let explicit = fault.nodes.count(scenario.cluster.nodes);
     let left = free.len();
-    if asked > left {
-        return Err(shortage(fault, asked, left));
+    if explicit > left {
+        return Err(shortage(fault, explicit, left));
     }
     let (mut first, mut rest): (Vec<_>, Vec<_>) =
         free.iter().partition(|id| preferred.contains(id) && !(needs_seeds && scenario.is_seed(**id)));
-    let more = asked.saturating_sub(first.len());
-    let mut nodes: Vec<NodeId> = first.partial_shuffle(random, asked - more).0.to_vec();
+    let more = explicit.saturating_sub(first.len());
+    let mut nodes: Vec<NodeId> = first.partial_shuffle(random, explicit - more).0.to_vec();
     nodes.extend_from_slice(rest.partial_shuffle(random, more).0);
     let primaries = scenario.primaries();
     if nodes.iter().all(|node| node.index() >= primaries) {
@@ -240,10 +240,10 @@ fn leader(nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
 }
 
 /// The error for a fault that needs more nodes than are available.
-fn shortage(fault: &Fault, asked: usize, left: usize) -> ScenarioError {
+fn shortage(fault: &Fault, explicit: usize, left: usize) -> ScenarioError {
     let kind = fault.kind.name();
     let at = format_duration(fault.at);
-    let problem = format!("needs {asked} nodes for a {kind} at {at}, but other faults leave only {left}");
+    let problem = format!("needs {explicit} nodes for a {kind} at {at}, but other faults leave only {left}");
     let fix = format!("use at most {left} nodes, or change the time or the nodes of the other faults");
     ScenarioError::conflict("fault.nodes", problem, &fix)
 }

@@ -242,46 +242,47 @@ pub(crate) fn read_table<S: Declared>(table: Option<&Value>) -> S {
 
 impl Scenario {
     /// Creates a scenario from a table with valid keys.
-    pub(crate) fn read(asked: &Table, protocols: &Protocols) -> Result<Self, ScenarioError> {
-        let run: RunSettings = values::declared(Some(asked));
-        let mut network: NetworkSettings = read_table(asked.get("network"));
-        let sets_latency = asked.get("network").is_some_and(|network| network.get("latency").is_some());
+    pub(crate) fn read(explicit: &Table, protocols: &Protocols) -> Result<Self, ScenarioError> {
+        let run: RunSettings = values::declared(Some(explicit));
+        let mut network: NetworkSettings = read_table(explicit.get("network"));
+        let sets_latency = explicit.get("network").is_some_and(|network| network.get("latency").is_some());
         if run.on.has_virtual_time() && !sets_latency {
             network.latency = SIMULATED_LATENCY;
         }
-        let name = asked.get("name").and_then(Value::as_str).unwrap_or("custom").to_owned();
-        let asked_protocol =
-            asked.get("protocol").and_then(Value::as_str).unwrap_or(crate::RUMORMILL).to_owned();
+        let name = explicit.get("name").and_then(Value::as_str).unwrap_or("custom").to_owned();
+        let protocol_name =
+            explicit.get("protocol").and_then(Value::as_str).unwrap_or(crate::RUMORMILL).to_owned();
         let empty = Table::new();
-        let node = asked.get("node").and_then(Value::as_table).unwrap_or(&empty);
-        let declared = protocols.find(&asked_protocol)?;
+        let node = explicit.get("node").and_then(Value::as_table).unwrap_or(&empty);
+        let declared = protocols.find(&protocol_name)?;
         // For a recipe, the scenario keeps the file name. For a product, it has the name of the protocol.
         let protocol =
-            if declared.kind == NodeKind::Program { asked_protocol } else { declared.name.to_owned() };
-        let faults = asked.get("fault").and_then(Value::as_array).into_iter().flatten();
-        let between = asked.get("network").and_then(|network| network.get("between"));
+            if declared.kind == NodeKind::Program { protocol_name } else { declared.name.to_owned() };
+        let faults = explicit.get("fault").and_then(Value::as_array).into_iter().flatten();
+        let between = explicit.get("network").and_then(|network| network.get("between"));
         let mut scenario = Self {
             name,
-            epidemic: asked.contains_key(crate::epidemic::MARK).then(|| values::declared(Some(asked))),
-            cluster: read_table(asked.get("cluster")),
+            epidemic: explicit.contains_key(crate::epidemic::MARK).then(|| values::declared(Some(explicit))),
+            cluster: read_table(explicit.get("cluster")),
             seeds: Vec::new(),
             node: declared.settings(node)?,
-            groups: Group::read(asked.get("group"), node, declared)?,
-            workload: read_table(asked.get("workload")),
-            trace: trace::read_key(asked.get("workload").and_then(|workload| workload.get("trace"))),
-            writes: writes::read(asked.get("write")),
-            phases: read_table(asked.get("phases")),
+            groups: Group::read(explicit.get("group"), node, declared)?,
+            workload: read_table(explicit.get("workload")),
+            trace: trace::read_key(explicit.get("workload").and_then(|workload| workload.get("trace"))),
+            writes: writes::read(explicit.get("write")),
+            phases: read_table(explicit.get("phases")),
             faults: faults.map(Fault::read).collect(),
-            zones: Zone::read_all(asked.get("zones")),
+            zones: Zone::read_all(explicit.get("zones")),
             between: Between::read_all(between),
             run,
             protocol,
             network,
             plan: FaultPlan::default(),
         };
-        let seeds = asked.get("cluster").and_then(|cluster| cluster.get("seeds"));
+        let seeds = explicit.get("cluster").and_then(|cluster| cluster.get("seeds"));
         if let Some(listed) = seeds.and_then(seeds::listed) {
-            (scenario.cluster.seeds, scenario.seeds) = (listed.len(), listed);
+            scenario.cluster.seeds = listed.len();
+            scenario.seeds = listed;
         }
         scenario.resolve_zones()?;
         Ok(scenario)
@@ -295,8 +296,8 @@ impl Scenario {
         let protocol = protocols.find(name)?;
         // A product runs as its protocol. A program keeps the name of its recipe.
         let own = if protocol.kind == NodeKind::Program { name } else { protocol.name };
-        let groups = self.groups.iter().map(|group| group.resolved(&self.node.asked, protocol));
-        let node = protocol.settings(&self.node.asked)?;
+        let groups = self.groups.iter().map(|group| group.resolved(&self.node.explicit, protocol));
+        let node = protocol.settings(&self.node.explicit)?;
         let groups = groups.collect::<Result<_, _>>()?;
         Ok(Self { protocol: own.to_owned(), node, groups, ..self.clone() })
     }
@@ -312,7 +313,7 @@ impl Scenario {
     ) -> Result<Self, ScenarioError> {
         let mut changed = self.clone();
         for (name, value) in settings {
-            changed.node.asked.insert((*name).to_owned(), values::written(*value));
+            changed.node.explicit.insert((*name).to_owned(), values::written(*value));
         }
         changed.with_protocol(&self.protocol, protocols)
     }
@@ -380,7 +381,7 @@ impl Scenario {
     /// Like [`to_toml`](Self::to_toml), but `[node]` contains only the settings that the scenario sets. This
     /// is needed if variants or cells of a matrix have different protocols or presets.
     pub fn to_common_toml(&self) -> String {
-        self.write(self.node.asked.clone())
+        self.write(self.node.explicit.clone())
     }
 
     fn write(&self, node: impl IntoIterator<Item = (String, Value)>) -> String {

@@ -61,7 +61,7 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<Move>, ScenarioError> {
         })?;
         moves.push(Move { at, node: node.text.clone(), joins });
     }
-    moves.sort_by_key(|one| one.at);
+    moves.sort_by_key(|step| step.at);
     Ok(moves)
 }
 
@@ -155,7 +155,7 @@ mod tests {
 
     fn scenario(trace: &str, settings: &[&str]) -> Result<Scenario, ScenarioError> {
         let mut builder = testing::builder();
-        builder.lay_value(KEY, trace.into())?;
+        builder.set_value(KEY, trace.into())?;
         settings.iter().try_for_each(|setting| builder.set(setting))?;
         builder.finish()
     }

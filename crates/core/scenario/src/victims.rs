@@ -53,13 +53,13 @@ impl Victims {
         }
     }
 
-    /// Replaces zones and ranges by their nodes. The error is the name of an unknown zone.
-    pub(crate) fn resolve(&mut self, of_zones: &BTreeMap<&str, Vec<NodeId>>) -> Result<(), String> {
+    /// Replaces zones and ranges by their nodes.
+    pub(crate) fn resolve(&mut self, nodes_by_zone: &BTreeMap<&str, Vec<NodeId>>) -> Result<(), UnknownZone> {
         let Self::Places { names, nodes } = self else { return Ok(()) };
         let mut found = Vec::new();
         for name in names {
             if let Some(zone) = name.as_str().and_then(|name| name.strip_prefix(ZONE)) {
-                found.extend(of_zones.get(zone).ok_or_else(|| zone.to_owned())?);
+                found.extend(nodes_by_zone.get(zone).ok_or_else(|| UnknownZone(zone.to_owned()))?);
             } else if let Some(range) = range(name) {
                 found.extend(range.map(NodeId));
             } else {
@@ -71,6 +71,10 @@ impl Victims {
         Ok(())
     }
 }
+
+/// The name of a zone that the scenario does not have.
+#[derive(Debug)]
+pub(crate) struct UnknownZone(pub(crate) String);
 
 /// A value that is not [`Victims`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

@@ -6,13 +6,13 @@ use humantime::parse_duration;
 use rumormill_protocol::{Declared, NodeId, ZONES_MAX};
 use toml::{Table, Value};
 
-use crate::{NetworkSettings, Scenario, ScenarioError, Victims, values};
+use crate::{NetworkSettings, Scenario, ScenarioError, Victims, values, victims::UnknownZone};
 
 /// The sum of all percentages can differ from 100 % by this much, because a third has no exact percentage.
 const ROUNDING: f64 = 0.05;
 
 /// The keys of `[network]` that can be set for a pair of zones.
-pub(crate) const OF_PAIR: [&str; 4] = ["latency", "jitter", "loss", "rate"];
+pub(crate) const PAIR_KEYS: [&str; 4] = ["latency", "jitter", "loss", "rate"];
 
 /// A group of nodes in the same place, for example in a zone, a region or a rack.
 #[derive(Clone, Debug, PartialEq)]
@@ -99,7 +99,7 @@ impl Between {
         format!("\n[[network.between]]\nzones = {names}\n{}", set.collect::<String>())
     }
 
-    /// Reads the pairs of a list that [`accept_between`] has checked.
+    /// Reads the pairs of a list that [`pairs`](crate::lists::pairs) has checked.
     pub(crate) fn read_all(list: Option<&Value>) -> Vec<Self> {
         list.and_then(Value::as_array).into_iter().flatten().filter_map(Self::read).collect()
     }
@@ -117,19 +117,20 @@ impl Between {
         }
     }
 
-    fn is_of(&self, one: &str, other: &str) -> bool {
-        let [first, second] = &self.zones;
-        (first == one && second == other) || (first == other && second == one)
+    /// Whether this is the pair of these zones, in any order.
+    fn connects(&self, from: &str, to: &str) -> bool {
+        self.zones == [from, to] || self.zones == [to, from]
     }
 }
 
 impl Scenario {
     /// The network settings between two zones, or inside one. The arguments are positions in
     /// [`zones`](Self::zones). The rate is only set if the pair has its own rate.
-    pub fn network_between(&self, one: usize, other: usize) -> NetworkSettings {
-        let [one, other] = [one, other].map(|index| &*self.zones[index].name);
-        let of_direction = self.between.iter().find(|pair| pair.zones == [one, other]);
-        let pair = of_direction.or_else(|| self.between.iter().find(|pair| pair.zones == [other, one]));
+    pub fn network_between(&self, from: usize, to: usize) -> NetworkSettings {
+        let from = self.zones[from].name.as_str();
+        let to = self.zones[to].name.as_str();
+        let same_direction = self.between.iter().find(|pair| pair.zones == [from, to]);
+        let pair = same_direction.or_else(|| self.between.iter().find(|pair| pair.zones == [to, from]));
         let common = NetworkSettings::SETTINGS.iter().zip(self.network.values());
         let mut common =
             common.map(|(setting, value)| if setting.name == "rate" { (setting.default)() } else { value });
@@ -142,12 +143,13 @@ impl Scenario {
 
     /// Whether each pair of zones has its own latency, so that `network.latency` has no effect.
     pub(crate) fn has_all_latencies(&self) -> bool {
-        let has = |one: &Zone, other: &Zone| {
+        let has = |zone: &Zone, other: &Zone| {
             self.between
                 .iter()
-                .any(|pair| pair.is_of(&one.name, &other.name) && pair.set.contains_key("latency"))
+                .any(|pair| pair.connects(&zone.name, &other.name) && pair.set.contains_key("latency"))
         };
-        !self.zones.is_empty() && self.zones.iter().all(|one| self.zones.iter().all(|other| has(one, other)))
+        !self.zones.is_empty()
+            && self.zones.iter().all(|zone| self.zones.iter().all(|other| has(zone, other)))
     }
 
     /// The longest latency between any two nodes, without jitter.
@@ -156,9 +158,9 @@ impl Scenario {
             return self.network.latency;
         }
         let mut latency_max = Duration::ZERO;
-        for one in 0..self.zones.len() {
+        for zone in 0..self.zones.len() {
             for other in 0..self.zones.len() {
-                latency_max = latency_max.max(self.network_between(one, other).latency);
+                latency_max = latency_max.max(self.network_between(zone, other).latency);
             }
         }
         latency_max
@@ -200,7 +202,9 @@ impl Scenario {
                 return Err(ScenarioError::conflict("zones", problem, "give each zone its own name"));
             }
         }
-        if let (false, Err(share)) = (self.zones.is_empty(), sizes(&self.zones, self.cluster.nodes)) {
+        if !self.zones.is_empty()
+            && let Err(share) = sizes(&self.zones, self.cluster.nodes)
+        {
             let problem = format!("adds up to {share} % of {} nodes", self.cluster.nodes);
             return Err(ScenarioError::conflict(
                 "zones.nodes",
@@ -209,12 +213,11 @@ impl Scenario {
             ));
         }
         for (index, pair) in self.between.iter().enumerate() {
-            let [one, other] = &pair.zones;
             if let Some(name) = pair.zones.iter().find(|name| self.zone(name).is_none()) {
                 return Err(unknown("network.between.zones", name, &self.zones));
             }
             if self.between[..index].iter().any(|earlier| earlier.zones == pair.zones) {
-                let problem = format!("has the zones {one} and {other} twice");
+                let problem = format!("has the zones {} twice", pair.zones.join(" and "));
                 return Err(ScenarioError::conflict("network.between", problem, "name each pair once"));
             }
         }
@@ -223,25 +226,25 @@ impl Scenario {
 
     /// Replaces the names of zones in faults, groups and writes by their nodes.
     pub(crate) fn resolve_zones(&mut self) -> Result<(), ScenarioError> {
-        let of_nodes = self.zone_of_first(self.cluster.nodes);
-        let mut nodes_of_zones: BTreeMap<&str, Vec<NodeId>> =
+        let zone_by_node = self.zone_of_first(self.cluster.nodes);
+        let mut nodes_by_zone: BTreeMap<&str, Vec<NodeId>> =
             self.zones.iter().map(|zone| (zone.name.as_str(), Vec::new())).collect();
-        for (&zone, number) in of_nodes.iter().zip(0..) {
-            nodes_of_zones.entry(&self.zones[usize::from(zone)].name).or_default().push(NodeId(number));
+        for (&zone, number) in zone_by_node.iter().zip(0..) {
+            nodes_by_zone.entry(&self.zones[usize::from(zone)].name).or_default().push(NodeId(number));
         }
         for fault in &mut self.faults {
             for victims in [Some(&mut fault.nodes), fault.apart_from.as_mut()].into_iter().flatten() {
-                let resolved = victims.resolve(&nodes_of_zones);
-                resolved.map_err(|name| unknown("fault.nodes", &name, &self.zones))?;
+                let resolved = victims.resolve(&nodes_by_zone);
+                resolved.map_err(|UnknownZone(name)| unknown("fault.nodes", &name, &self.zones))?;
             }
         }
         for group in &mut self.groups {
-            let resolved = group.nodes.resolve(&nodes_of_zones);
-            resolved.map_err(|name| unknown("group.nodes", &name, &self.zones))?;
+            let resolved = group.nodes.resolve(&nodes_by_zone);
+            resolved.map_err(|UnknownZone(name)| unknown("group.nodes", &name, &self.zones))?;
         }
         for write in &mut self.writes {
             if let Some(zone) = &write.zone {
-                let first = nodes_of_zones.get(zone.as_str()).and_then(|nodes| nodes.first());
+                let first = nodes_by_zone.get(zone.as_str()).and_then(|nodes| nodes.first());
                 write.node = Some(*first.ok_or_else(|| unknown("write.node", zone, &self.zones))?);
             }
         }
@@ -279,7 +282,7 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     // Rounding can leave some nodes without a zone. They go to the zones with the largest remainders.
     let mut rest: Vec<usize> =
         (0..zones.len()).filter(|zone| matches!(zones[*zone].nodes, Victims::Percent(_))).collect();
-    rest.sort_by(|one, other| exact[*other].fract().total_cmp(&exact[*one].fract()));
+    rest.sort_by(|a, b| exact[*b].fract().total_cmp(&exact[*a].fract()));
     let missing = nodes.checked_sub(sizes.iter().sum()).filter(|_| (sum - 100.0).abs() <= ROUNDING);
     let fits = missing.is_some_and(|missing| missing == 0 || !rest.is_empty());
     if !fits {
@@ -305,17 +308,17 @@ mod tests {
         let zones =
             r#"zones=[{name="eu", nodes="50%"}, {name="us", nodes="30%"}, {name="asia", nodes="20%"}]"#;
         for nodes in [10, 11, 997] {
-            let of = scenario(&[&format!("cluster.nodes={nodes}"), zones])
+            let assigned = scenario(&[&format!("cluster.nodes={nodes}"), zones])
                 .expect("a valid scenario")
                 .zone_of_nodes();
             for (zone, share) in [(0, 0.5), (1, 0.3), (2, 0.2)] {
-                let count = of.iter().filter(|of| **of == zone).count() as f64;
+                let count = assigned.iter().filter(|own| **own == zone).count() as f64;
                 assert!(
                     (count - share * f64::from(nodes)).abs() < 1.0,
                     "{count} of {nodes} nodes in zone {zone}"
                 );
             }
-            assert_eq!(of[..3].iter().sum::<u8>(), 3, "one in each zone");
+            assert_eq!(assigned[..3].iter().sum::<u8>(), 3, "one in each zone");
         }
     }
 

@@ -24,15 +24,15 @@ pub(crate) fn finished(
     if !file.exists() {
         return Ok(None);
     }
-    let result = result::read(&file).map_err(|problem| cannot_resume(&file, &problem))?;
+    let result = result::read(&file).map_err(|error| cannot_resume(&file, &error.to_string()))?;
     let version = env!("CARGO_PKG_VERSION");
     let commit = plan.commit;
-    let of = &result.environment;
-    if (of.version.as_str(), of.commit.as_str()) != (version, commit) {
+    let environment = &result.environment;
+    if (environment.version.as_str(), environment.commit.as_str()) != (version, commit) {
         let problem = format!(
             "was measured by rumormill {} (commit {}), but this is {version} (commit {commit}): use --overwrite, or \
                  another --out",
-            of.version, of.commit
+            environment.version, environment.commit
         );
         return Err(cannot_resume(&file, &problem));
     }

@@ -197,7 +197,8 @@ fn print_beliefs(
             return Err(Error::BadInput(problem.to_owned()));
         }
     };
-    let events = read_text(&directory.join("events.csv")).map_err(Error::BadInput)?;
+    let events =
+        read_text(&directory.join("events.csv")).map_err(|error| Error::BadInput(error.to_string()))?;
     let beliefs: Vec<_> =
         events.lines().skip(1).filter_map(|row| Belief::parse(row, &variant.name, about)).collect();
     if json {

@@ -44,7 +44,8 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
     if args.word.as_deref() == Some("metrics") {
         return Ok(if args.json { metrics_json() } else { metric_list() });
     }
-    let found = search(args.word.as_deref().unwrap_or_default(), protocols).map_err(Error::BadInput)?;
+    let found = search(args.word.as_deref().unwrap_or_default(), protocols)
+        .map_err(|error| Error::BadInput(error.to_string()))?;
     if args.json {
         return Ok(serde_json::to_string_pretty(&found.keys).expect("keys are plain data") + "\n");
     }

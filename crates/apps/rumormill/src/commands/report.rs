@@ -13,8 +13,8 @@ use rumormill_harness::{Error, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::printable;
 use rumormill_report::{
-    Distribution, Index, IndexEntry, Kept, before_after_chart, distribution_chart, kept, matrix_chart,
-    picture,
+    Distribution, Index, IndexEntry, Kept, answers_chart, before_after_chart, distribution_chart, kept,
+    matrix_chart,
 };
 use rumormill_scenario::{Scenario, import};
 use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
@@ -72,7 +72,11 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
         return compare(&args.directory, after, file, registry).map(|()| DONE);
     }
     let path = results::directory(&args.directory, "report")?;
-    let index = if path.join(RESULT).exists() { None } else { index::read(path).map_err(Error::BadInput)? };
+    let index = if path.join(RESULT).exists() {
+        None
+    } else {
+        index::read(path).map_err(|error| Error::BadInput(error.to_string()))?
+    };
     match (index, &args.picture) {
         (None, None) => {
             let (names, missing) = StoredRun::read(path)?.remake(path)?;
@@ -87,7 +91,7 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
         (None, Some(file)) => {
             let StoredRun { result, kept, .. } = StoredRun::read(path)?;
             match args.chart {
-                None => save(file, picture(&result, &kept.records), "the run has no metrics"),
+                None => save(file, answers_chart(&result, &kept.records), "the run has no metrics"),
                 Some(chart) => {
                     let why = kept.missing.first().map_or(chart.without_samples(), String::as_str);
                     save(file, distribution_chart(chart, &result, &kept.records), why)
@@ -197,7 +201,7 @@ impl StoredRun {
         let (result, json) = Self::result(path).map_err(|why| {
             Error::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
         })?;
-        let kept = kept(&result, |name| read(path, name).map_err(|error| error.to_string()))
+        let kept = kept(&result, |name| read(path, name).map_err(std::io::Error::other))
             .map_err(|why| Error::BadInput(format!("in {}: {why}", path.display())))?;
         Ok(Self { result, json, kept })
     }

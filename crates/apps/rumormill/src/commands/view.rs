@@ -145,7 +145,7 @@ fn answer_all(requests: &Mutex<Receiver<PageRequest>>, registry: &Registry) {
             }
         };
         // The page can have closed.
-        let _ = lines.send(&answer.unwrap_or_else(|problem| json!({"problem": problem})));
+        let _ = lines.send(&answer.unwrap_or_else(|error| json!({"problem": error.to_string()})));
     }
 }
 
@@ -192,7 +192,8 @@ fn routes(args: &ViewArgs, registry: &Registry, queue: SyncSender<PageRequest>) 
     let (mut start, kept) = first_view(args, registry)?;
     if args.at.is_some() || args.node.is_some() {
         let shown = match &kept {
-            Some(kept) => read_text(&kept.directory.join(SCENARIO)).map_err(Error::BadInput)?,
+            Some(kept) => read_text(&kept.directory.join(SCENARIO))
+                .map_err(|error| Error::BadInput(error.to_string()))?,
             None => start["scenario"].as_str().unwrap_or_default().to_owned(),
         };
         check_view(args, &shown, registry)?;
@@ -288,7 +289,7 @@ fn check_view(args: &ViewArgs, scenario: &str, registry: &Registry) -> Result<()
 fn simulated(mut builder: ScenarioBuilder, registry: &Registry) -> Result<String, Error> {
     builder.set("on=sim")?;
     let text = builder.series()?.to_toml();
-    outline(&text, registry).map_err(Error::BadInput)?;
+    outline(&text, registry)?;
     Ok(text)
 }
 
@@ -322,7 +323,7 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
 /// The scenario of the first variant, and how the second one differs.
 fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(String, String), Error> {
     let mut builder = registry.builder();
-    builder.overlay(&read_text(path).map_err(Error::BadInput)?)?;
+    builder.overlay(&read_text(path).map_err(|error| Error::BadInput(error.to_string()))?)?;
     let mut other = String::new();
     if let Some(second) = result.variants.get(1) {
         if let Some(own) = replay::own_setting(result, &result.variants[0]) {

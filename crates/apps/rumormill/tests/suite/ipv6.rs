@@ -75,18 +75,12 @@ fn addresses_in_messages_are_longer() {
 }
 
 #[test]
-fn a_result_without_an_ip_version_counts_as_ipv4() {
+fn results_with_different_ip_versions_are_not_compared() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let old = home.path().join("old");
-    simulated(home.path(), "old", "--preset writes --nodes 5 --seconds 5");
+    simulated(home.path(), "four", "--preset writes --nodes 5 --seconds 5");
     simulated(home.path(), "six", "--preset writes --nodes 5 --seconds 5 --set network.ip=6");
-    let text = fs::read_to_string(old.join("result.json")).expect("it is saved");
-    let without = text.replacen("[network]\\nip = 4\\n", "[network]\\n", 1).replacen("\"ip\": 4,", "", 1);
-    assert!(without.len() < text.len() - 14, "both were there");
-    fs::create_dir(home.path().join("older")).expect("there is room");
-    fs::write(home.path().join("older/result.json"), without).expect("there is room");
-    assert!(support::output(home.path(), "diff older old").status.success());
-    assert_eq!(support::output(home.path(), "diff older six").status.code(), Some(4));
+    assert!(support::output(home.path(), "diff four four").status.success());
+    assert_eq!(support::output(home.path(), "diff four six").status.code(), Some(4));
 }
 
 /// The kernel's counters in a network namespace that only this program uses. `None` if no namespace can be

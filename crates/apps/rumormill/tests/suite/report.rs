@@ -199,11 +199,13 @@ fn report_regenerates_the_files_of_a_run() {
 }
 
 #[test]
-fn report_writes_what_an_old_result_allows() {
+fn report_writes_what_a_result_without_its_other_files_allows() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let old =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results/2026-11-24-compare-100/result.json");
-    fs::copy(old, home.path().join("result.json")).expect("a result of before there was a report");
+    let kept = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../../bench-results/2026-12-25-compare-10000-sim/result.json"
+    );
+    fs::copy(kept, home.path().join("result.json")).expect("a kept result");
     let (code, said) = rumormill(home.path(), &["report", "."]);
     assert_eq!(code, Some(0), "{said}");
     assert!(

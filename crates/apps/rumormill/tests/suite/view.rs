@@ -109,7 +109,7 @@ fn the_page_opens_at_a_time_with_a_node_and_tells_its_story() {
     let answer = story(7);
     let text = answer[0]["story"]["text"].as_str().expect("a story");
     assert!(text.contains("2.000 s  n7 "), "{text}");
-    assert!(answer[0]["story"]["picture"].as_str().is_some_and(|picture| picture.starts_with("<svg")));
+    assert!(answer[0]["story"]["diagram"].as_str().is_some_and(|diagram| diagram.starts_with("<svg")));
     assert_eq!(story(20)[0]["problem"], "the run has no node 20, only 20 nodes");
 }
 

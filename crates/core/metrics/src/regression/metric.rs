@@ -114,7 +114,7 @@ fn value(metric: &Metric, of: &VariantResult, usual_writes: f64) -> Option<Sampl
             of_writes += of.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);
         }
     }
-    // Bytes that are never sent have the error 0. Results of earlier versions have no errors at all.
+    // Bytes that are never sent have the error 0. A run that is too short has no errors at all.
     let never = measured == 0.0 && metric.family == Family::Bandwidth && !of.standard_errors.is_empty();
     Some(SampleValue {
         measured,

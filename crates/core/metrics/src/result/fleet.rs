@@ -11,7 +11,6 @@ pub struct FleetResult {
     pub time_uncertainty_us: u64,
     /// Pairs of a write and a node that seemed to have it before it was made, because of clock differences.
     /// Their latency counts as 0.
-    #[serde(default)]
     pub negative_latencies: u64,
     /// Largest delay between the scheduled and the actual time of a write or fault.
     pub actions_late_us_max: u64,
@@ -32,10 +31,8 @@ pub struct AgentResult {
     /// Whether the coordinator lost it before the end. Its nodes then count as lost.
     pub lost: bool,
     /// Bytes that its nodes sent in the measured phase.
-    #[serde(default)]
     pub wire_bytes: u64,
     /// The part of `wire_bytes` that reached the kernel, including duplicates of the modelled network.
-    #[serde(default)]
     pub handed_over_wire_bytes: u64,
     /// Offset of its clock to the coordinator's clock: before the boot, in the measured phase and at the end.
     pub clock: Vec<ClockOffset>,

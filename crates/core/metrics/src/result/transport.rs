@@ -12,17 +12,14 @@ pub struct TransportCounts {
     /// Connections closed because the peer did not keep up with its stream.
     pub overflows: u64,
     /// Messages that were never sent, because too many waited for a connection or the connection failed.
-    #[serde(default)]
     pub messages_dropped: u64,
     /// Packets sent.
     pub packets_sent: u64,
     /// Packets received.
     pub packets_received: u64,
     /// Packets dropped because the sender's queue for `network.rate` was full.
-    #[serde(default)]
     pub crowded_out: u64,
     /// Packets dropped because the receiver's queue for `network.down` was full.
-    #[serde(default)]
     pub downlink_drops: u64,
     /// Packets that the operating system refused to send.
     pub send_refused: u64,

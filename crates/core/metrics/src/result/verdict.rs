@@ -14,7 +14,6 @@ pub struct Verdict {
     /// The reasons if the status is not valid. Empty otherwise.
     pub reasons: Vec<String>,
     /// Problems that the reader of the metrics should know, but that do not make them invalid.
-    #[serde(default)]
     pub warnings: Vec<String>,
     /// Whether the run ended before everything was measured. Missing if it finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -11,7 +11,6 @@ pub struct ZoneConvergence {
     /// The times over all pairs of a write and a live node of this zone.
     pub pairs_us: Summary,
     /// For each write, the time until all live nodes of this zone had it.
-    #[serde(default)]
     pub t100_us: Summary,
     /// The times of `pairs_us`, by the zone in which the write was made.
     pub from: BTreeMap<String, Summary>,

@@ -56,7 +56,7 @@ fn nodes_that_were_refused_together_retry_at_different_times() {
     waits.sort();
     let middle = waits[500].as_secs_f64();
     assert!((0.95..1.05).contains(&middle), "{middle}");
-    let gap = waits.windows(2).map(|two| two[1] - two[0]).max().expect("there are several times");
+    let gap = waits.windows(2).map(|pair| pair[1] - pair[0]).max().expect("there are several times");
     assert!(gap < Duration::from_millis(20), "{gap:?}");
 }
 

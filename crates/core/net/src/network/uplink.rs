@@ -49,7 +49,7 @@ struct Route {
     wire_bytes: u64,
 }
 
-/// Counters for [`TrafficCounters`]. They take much less memory than a complete traffic counters.
+/// Counters for [`TrafficCounters`]. They take much less memory than that whole struct.
 #[derive(Debug, Default)]
 struct LossCounters {
     lost_packets: u64,
@@ -324,7 +324,7 @@ impl Uplink {
         }
     }
 
-    /// Corrects the traffic counters of this sender, which has all packets that the sender offered. Packets that never left the sender or still wait
+    /// Corrects the traffic counters of this sender, which include all packets that the sender offered. Packets that never left the sender or still wait
     /// for its rate limit do not count as sent.
     pub fn count_in(&self, now: Time, traffic_counters: &mut TrafficCounters) {
         (traffic_counters.offered_packets, traffic_counters.offered_quic_bytes) =
@@ -395,9 +395,15 @@ impl Uplink {
 
     /// Whether an impairment decides that a packet arrives, or that it is lost.
     fn decided(&self, now: Time, to: Option<NodeId>) -> Option<bool> {
-        let mut decisions = self.impairments.values().filter(|one| one.decides.is_some() && one.meets(to));
-        decisions
-            .find_map(|one| one.decides.as_ref().filter(|(sent, _)| sent.contains(&now)).map(|one| one.1))
+        for impairment in self.impairments.values() {
+            if let Some((sent, arrives)) = &impairment.decides
+                && impairment.meets(to)
+                && sent.contains(&now)
+            {
+                return Some(*arrives);
+            }
+        }
+        None
     }
 
     fn arrival(&mut self, now: Time, departure: Time, to: Option<NodeId>, path: Path) -> Time {

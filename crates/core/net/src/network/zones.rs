@@ -6,7 +6,7 @@ use rumormill_protocol::NodeId;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Zones {
     /// The zone of each node, by node number.
-    of: Vec<u8>,
+    zone_by_node: Vec<u8>,
     count: usize,
     /// The paths between all zones: first those from zone 0 to each zone, then those from zone 1, and so on.
     paths: Vec<Path>,
@@ -27,13 +27,16 @@ pub struct Path {
 }
 
 impl Zones {
-    /// Creates zones. `of` is the zone of each node, by node number. `paths[a][b]` is the path from zone a to
+    /// Creates zones. `zone_by_node` is the zone of each node, by node number. `paths[a][b]` is the path from zone a to
     /// zone b.
-    pub fn new(of: Vec<u8>, paths: Vec<Vec<Path>>) -> Self {
+    pub fn new(zone_by_node: Vec<u8>, paths: Vec<Vec<Path>>) -> Self {
         let count = paths.len();
         assert!(paths.iter().all(|row| row.len() == count), "there is a path from each zone to each");
-        assert!(of.iter().all(|zone| usize::from(*zone) < count), "each node is in one of the zones");
-        Self { of, count, paths: paths.concat() }
+        assert!(
+            zone_by_node.iter().all(|zone| usize::from(*zone) < count),
+            "each node is in one of the zones"
+        );
+        Self { zone_by_node, count, paths: paths.concat() }
     }
 
     /// The number of zones.
@@ -44,7 +47,7 @@ impl Zones {
     /// The zone of a node. Unknown nodes count as nodes of the first zone.
     #[inline]
     pub fn zone(&self, node: NodeId) -> usize {
-        self.of.get(node.index()).copied().unwrap_or(0).into()
+        self.zone_by_node.get(node.index()).copied().unwrap_or(0).into()
     }
 
     /// The path from one zone to another.

@@ -25,8 +25,8 @@ pub fn better(results: &[RunResult]) -> Option<String> {
     if growths.iter().all(|growth| growth.answer == VersionAnswer::NotMeasured) {
         return None;
     }
-    let [better, worse] =
-        [VersionAnswer::Better, VersionAnswer::Worse].map(|answer| labels(&growths, answer));
+    let better = labels(&growths, VersionAnswer::Better);
+    let worse = labels(&growths, VersionAnswer::Worse);
     let old = &first.variants[0].name;
     let new = &first.variants[1].name;
     // A large improvement that chance could explain.

@@ -19,7 +19,7 @@ pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
     if is_free && faults.is_empty() {
         return None;
     }
-    let metric = match &detecting[..] {
+    let value = match &detecting[..] {
         [only] => units::count(described_nodes(only)),
         _ => range(&bars)?,
     };
@@ -32,15 +32,15 @@ pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
     let is_lasting = |variant: &&VariantResult| {
         variant.detection.deaths_in_reach.is_some_and(|deaths| deaths.nodes == deaths.lasting)
     };
-    let is_told = variants.len() == 1 && detecting.iter().all(is_lasting);
-    let sentence = (!is_free && !is_told).then(|| format!("{metric} {meaning}"));
-    Some(Answer { question: "False deaths", metric, meaning, sentence, shown })
+    let is_in_recovery_answer = variants.len() == 1 && detecting.iter().all(is_lasting);
+    let sentence = (!is_free && !is_in_recovery_answer).then(|| format!("{value} {meaning}"));
+    Some(Answer { question: "False deaths", value, meaning, sentence, shown })
 }
 
-/// The number of live nodes that nodes in reach declared dead. Results of earlier versions only have all false deaths.
+/// The number of live nodes that nodes in reach declared dead.
 fn count(variant: &VariantResult) -> u64 {
-    let of = &variant.detection;
-    of.deaths_in_reach.map_or(of.false_positives, |deaths| deaths.nodes)
+    let detection = &variant.detection;
+    detection.deaths_in_reach.map_or(detection.false_positives, |deaths| deaths.nodes)
 }
 
 /// The number of nodes that the sentence begins with: the healthy ones, if there are any.
@@ -107,7 +107,8 @@ fn described(variant: &VariantResult) -> String {
 
 /// Two times as a range, such as `56.1 to 60.3 s`.
 fn times(from_us: u64, to_us: u64) -> String {
-    let [from, to] = [from_us, to_us].map(units::duration_us);
+    let from = units::duration_us(from_us);
+    let to = units::duration_us(to_us);
     if from_us == 0 && to_us > 0 {
         return format!("up to {to}");
     }
@@ -120,11 +121,11 @@ fn times(from_us: u64, to_us: u64) -> String {
 
 /// False deaths by the number of nodes that believed them at the same time.
 fn by_believers(variant: &VariantResult) -> Vec<Bar> {
-    let of = &variant.detection;
-    let several = of.false_positives_by_several;
-    let tenth = of.false_positives_by_tenth;
-    let majority = of.false_positives_by_majority;
-    // Results of earlier versions have only the last number, or also count nodes behind a partition.
+    let detection = &variant.detection;
+    let several = detection.false_positives_by_several;
+    let tenth = detection.false_positives_by_tenth;
+    let majority = detection.false_positives_by_majority;
+    // In an edited result, these numbers can contradict each other.
     if several < majority || several > count(variant) {
         return Vec::new();
     }

@@ -8,7 +8,8 @@ use rumormill_scenario::FaultKind;
 pub(super) fn writes(variant: &VariantResult) -> Option<String> {
     let missing = variant.convergence.unconverged_writes;
     let made = variant.convergence.writes;
-    let [shown, made] = [missing, made].map(units::count);
+    let shown = units::count(missing);
+    let made = units::count(made);
     (missing > 0).then(|| format!("Some node lacked {shown} of {made} writes at the end"))
 }
 
@@ -19,14 +20,15 @@ pub(super) fn deaths(variant: &VariantResult) -> Option<String> {
     if variant.lacks(Unreported::Deaths) {
         return (failures > 0).then(|| format!("{} does not detect dead nodes", variant.name));
     }
-    let [shown, failures] = [missed, failures].map(units::count);
+    let shown = units::count(missed);
+    let failures = units::count(failures);
     (missed > 0).then(|| format!("Some node missed {shown} of {failures} dead nodes"))
 }
 
 /// Live nodes that others considered dead at the end, after a fault. `None` if a partition then still separated them.
 pub(super) fn recovery(variant: &VariantResult) -> Option<String> {
-    let of = &variant.detection;
-    let waited = of.at_least.filter(|_| of.no_false_death_us.is_none())?.recovery_us;
+    let detection = &variant.detection;
+    let waited = detection.at_least.filter(|_| detection.no_false_death_us.is_none())?.recovery_us;
     let is_cut =
         variant.faults.iter().any(|fault| fault.kind == FaultKind::Partition && fault.until_us.is_none());
     (variant.membership.wrongly_gone_pairs > 0 && !is_cut).then(|| {
@@ -45,7 +47,8 @@ pub(super) fn failovers(variant: &VariantResult) -> Option<String> {
         (0, 1) => "No replica replaced the dead primary".to_owned(),
         (0, _) => "No replica replaced the dead primaries".to_owned(),
         (replaced, _) => {
-            let [missing, all] = [missing, replaced + missing].map(units::count);
+            let all = units::count(replaced + missing);
+            let missing = units::count(missing);
             format!("No replica replaced {missing} of {all} dead primaries")
         }
     })
@@ -54,7 +57,8 @@ pub(super) fn failovers(variant: &VariantResult) -> Option<String> {
 /// Queries that were refused until the end.
 pub(super) fn refused(variant: &VariantResult) -> Option<String> {
     let shards = variant.shards.as_ref().filter(|shards| shards.refused_us.at_least.is_some())?;
-    let [lacking, all] = [shards.unserved_at_end, shards.shards].map(units::count);
+    let lacking = units::count(shards.unserved_at_end);
+    let all = units::count(shards.shards);
     let reason = match shards.unserved_at_end {
         // After a partition into equal halves, no node reaches most primaries.
         0 => String::new(),
@@ -71,12 +75,14 @@ pub(super) fn agreement(variant: &VariantResult) -> Option<String> {
     if open.iter().any(|open| open.reason == OpenReason::VotesLost) && 2 * up <= members {
         let has_crashed = variant.faults.iter().any(|fault| fault.kind == FaultKind::Crash);
         let fault = if has_crashed { "crash" } else { "fault" };
-        let [up, members] = [up, members].map(units::count);
+        let up = units::count(up);
+        let members = units::count(members);
         return Some(format!(
             "No value was agreed on after the {fault}: {up} of {members} nodes are no majority"
         ));
     }
-    let [missing, made] = [proposals - settled, *proposals].map(units::count);
+    let missing = units::count(proposals - settled);
+    let made = units::count(*proposals);
     (settled < proposals)
         .then(|| format!("Some node had not acted on {missing} of {made} proposed values at the end"))
 }

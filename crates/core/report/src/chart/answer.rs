@@ -24,7 +24,7 @@ const BAR: f64 = 14.0;
 /// Names leave at least this width for the bars.
 const BARS: f64 = 80.0;
 
-/// The chart of an answer. `None` if it would contain only the main metric.
+/// The chart of an answer. `None` if it would contain only the main value.
 pub(crate) fn answer(answer: &Answer, result: &RunResult, records: &[Record]) -> Option<Svg> {
     match (&answer.shown, &result.variants[..], records) {
         (Shown::Bars(all), ..) => Some(bars(WIDTH, all)),
@@ -70,14 +70,14 @@ fn traffic(spans: &[Span], variant: &VariantResult) -> Svg {
     let spans = thinned(spans, POINTS);
     let rate = |span: &Span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64;
     let end = spans.last().map_or(1.0, |span| span.time_seconds);
-    let highest = spans.iter().max_by(|one, two| rate(one).total_cmp(&rate(two)));
+    let highest = spans.iter().max_by(|a, b| rate(a).total_cmp(&rate(b)));
     let x = Scale::Linear(0.0, end);
     let y = Scale::up_to(highest.map_or(0.0, rate));
     let base = ABOVE + PLOT;
     let mut svg = Svg::new(WIDTH, base + BELOW);
     for fault in faults.iter().take(FAULTS_MAX) {
-        let [from, to] = [Some(fault.at_us), fault.until_us]
-            .map(|us| us.map_or(0.0, |us| x.position(us.max(0) as f64 / 1e6) * WIDTH));
+        let from = x.position(seconds(fault.at_us)) * WIDTH;
+        let to = fault.until_us.map_or(0.0, |until_us| x.position(seconds(until_us)) * WIDTH);
         svg.rect("fault-time", (from, ABOVE), ((to - from).max(1.5), PLOT), fault.kind.name());
     }
     let points: Vec<_> = spans
@@ -94,8 +94,8 @@ fn traffic(spans: &[Span], variant: &VariantResult) -> Svg {
         svg.text("value", Anchor::Middle, (at, ABOVE - 5.0), &peak);
     }
     let mut free = 0.0;
-    if let [fault, ..] = &faults[..] {
-        let at = x.position(fault.at_us.max(0) as f64 / 1e6) * WIDTH;
+    if let Some(fault) = faults.first() {
+        let at = x.position(seconds(fault.at_us)) * WIDTH;
         let kind = fault.kind.name().replace('_', " ");
         svg.text("step", Anchor::Start, (at, base + 14.0), &kind);
         free = at + text_width(&kind) + GAP;
@@ -145,4 +145,9 @@ pub(super) fn thinned(spans: &[Span], most: usize) -> Vec<Span> {
             Some(thin)
         })
         .collect()
+}
+
+/// A time of a fault in seconds. Times before the measured phase become 0.
+fn seconds(time_us: i64) -> f64 {
+    time_us.max(0) as f64 / 1e6
 }

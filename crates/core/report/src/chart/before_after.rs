@@ -26,7 +26,8 @@ pub fn before_after_chart(
     change: &SettingsChange,
 ) -> Option<String> {
     let words = before_after(before, after, change);
-    let [now, then] = [before, after].map(IncidentOutcome::from_results);
+    let now = IncidentOutcome::from_results(before);
+    let then = IncidentOutcome::from_results(after);
     let mut sections = Vec::new();
     let false_deaths = [&now, &then].map(IncidentOutcome::deaths_per_run);
     let meaning = change.in_words("live nodes declared dead per case");
@@ -36,7 +37,8 @@ pub fn before_after_chart(
         sections.push(compared("Price", &meaning, [now.detection, then.detection], units::seconds));
     }
     // A smaller difference can be chance.
-    if let (Some(now), Some(then)) = (now.quiet, then.quiet)
+    if let Some(now) = now.quiet
+        && let Some(then) = then.quiet
         && (now.low > then.high || then.low > now.high)
     {
         let error = (now.high / now.mean).max(then.high / then.mean) - 1.0;
@@ -46,9 +48,9 @@ pub fn before_after_chart(
     if !change.values.is_empty() {
         sections.push(ChartSection {
             question: "Change",
-            metric: Some(change.settings()),
+            value: Some(change.settings()),
             meaning: change.replaced(),
-            picture: Some(code(change)),
+            svg: Some(code(change)),
         });
     }
     Some(page(after.first()?, &words, None, &sections, "", &words))
@@ -65,9 +67,9 @@ fn compared(
     both[1].is_main = true;
     ChartSection {
         question,
-        metric: Some(format!("{} → {}", show(now), show(then))),
+        value: Some(format!("{} → {}", show(now), show(then))),
         meaning: meaning.to_owned(),
-        picture: Some(bars(WIDTH, &both)),
+        svg: Some(bars(WIDTH, &both)),
     }
 }
 

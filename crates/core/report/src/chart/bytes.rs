@@ -22,15 +22,23 @@ pub(crate) fn totals(variants: &[VariantResult]) -> Option<Chart> {
     for (index, variant) in variants.iter().take(VARIANTS_MAX).enumerate() {
         let value = variant.wire_rate();
         let text = units::bytes_per_second(value);
-        drawn.push(Row { index, name: variant.name.clone(), text, value, ends: [value; 2], is_bound: false });
+        drawn.push(Row {
+            index,
+            name: variant.name.clone(),
+            text,
+            value,
+            low: value,
+            high: value,
+            is_bound: false,
+        });
     }
-    let (picture, by) = rows(&drawn, frame::bytes)?;
+    let (svg, by) = rows(&drawn, frame::bytes)?;
     Some(Chart {
         kind: "totals",
         title: format!("Bandwidth: bytes per node and second{by}"),
         caption: "Mean over nodes, each byte counted once, at its sender, in the measured phase.".into(),
         legend: Vec::new(),
-        picture,
+        svg,
     })
 }
 
@@ -43,17 +51,17 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
     let mut all = Vec::new();
     for (index, variant) in drawn.iter().enumerate() {
         let layers = &variant.bandwidth.layers_bytes_per_node_per_second;
-        let of_layer =
+        let layer_bar =
             |(name, bytes)| Bar { variant: Some(index), ..bar(name, bytes, units::bytes_per_second(bytes)) };
-        let of_layers = [("messages", layers.compressed), ("transport", layers.quic), ("wire", layers.wire)]
-            .map(of_layer);
-        all.push((variant, bars(WIDTH, &of_layers)));
+        let layer_bars = [("messages", layers.compressed), ("transport", layers.quic), ("wire", layers.wire)]
+            .map(layer_bar);
+        all.push((variant, bars(WIDTH, &layer_bars)));
     }
-    let mut picture = Svg::new(WIDTH, all.iter().map(|(_, bars)| NAME + bars.height()).sum());
+    let mut svg = Svg::new(WIDTH, all.iter().map(|(_, bars)| NAME + bars.height()).sum());
     let mut top = 0.0;
     for (variant, bars) in all {
-        picture.text("label", Anchor::Start, (0.0, top + 14.0), &variant.name);
-        picture.nest((0.0, top + NAME), &bars);
+        svg.text("label", Anchor::Start, (0.0, top + 14.0), &variant.name);
+        svg.nest((0.0, top + NAME), &bars);
         top += NAME + bars.height();
     }
     Some(Chart {
@@ -62,7 +70,7 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
         caption: "Messages, with the headers of QUIC or TCP, and with UDP and IP headers. Each variant has its own scale."
             .into(),
         legend: Vec::new(),
-        picture,
+        svg,
     })
 }
 
@@ -73,11 +81,11 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
     if causes.is_empty() {
         return None;
     }
-    let mut picture = Svg::new(WIDTH, ROW * drawn.len() as f64);
+    let mut svg = Svg::new(WIDTH, ROW * drawn.len() as f64);
     for (index, variant) in drawn.iter().enumerate() {
         let top = ROW * index as f64;
         let total = variant.bandwidth.layers_bytes_per_node_per_second.wire;
-        words(&mut picture, top, &variant.name, &units::bytes_per_second(total));
+        words(&mut svg, top, &variant.name, &units::bytes_per_second(total));
         let mut parts = Vec::new();
         for cause in &causes {
             let bytes = variant.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);
@@ -89,7 +97,7 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
         for (cause, (label, share)) in parts.into_iter().enumerate().filter(|(_, (_, share))| *share > 0.0) {
             let width = (WIDTH * share).min(WIDTH - left);
             let title = format!("{}: {label} {}", variant.name, units::percent(share));
-            picture.rect(&format!("fill {}", cause_colour(cause)), (left, top + 20.0), (width, BAR), &title);
+            svg.rect(&format!("fill {}", cause_colour(cause)), (left, top + 20.0), (width, BAR), &title);
             left += width;
         }
     }
@@ -98,7 +106,7 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
         title: "Bytes by cause".into(),
         caption: "Shares of each variant's wire bytes. The transport adds quic-* and ip-udp-headers.".into(),
         legend: legend_of_causes(&causes),
-        picture,
+        svg,
     })
 }
 

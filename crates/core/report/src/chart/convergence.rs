@@ -42,6 +42,6 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
              measured phase."
                 .into(),
         legend: legend(&curves),
-        picture: frame.svg,
+        svg: frame.svg,
     })
 }

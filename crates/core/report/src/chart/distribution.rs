@@ -96,7 +96,7 @@ pub(crate) fn distribution(
         title: distribution.title().to_owned(),
         caption: format!("{}{scale}", plot.headline.caption),
         legend: Vec::new(),
-        picture: plot.svg,
+        svg: plot.svg,
     })
 }
 

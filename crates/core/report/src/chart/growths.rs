@@ -25,7 +25,9 @@ pub(crate) fn growths_chart(growths: &[Growth], title: &str) -> String {
     let mut drawn = Vec::new();
     let mut largest: f64 = 0.1;
     for growth in growths {
-        if let (Some(change), Some(noise)) = (growth.growth, growth.noise) {
+        if let Some(change) = growth.growth
+            && let Some(noise) = growth.noise
+        {
             drawn.push((growth, change, noise));
             largest = largest.max(change.abs() + noise);
         }
@@ -44,8 +46,9 @@ pub(crate) fn growths_chart(growths: &[Growth], title: &str) -> String {
     }
     for (index, (growth, change, noise)) in drawn.into_iter().enumerate() {
         let y = HEAD + ROW * (index as f64 + 0.5);
-        let [low, middle, high] =
-            [change - noise, change, change + noise].map(|at| left + scale.position(at) * (right - left));
+        let low = left + scale.position(change - noise) * (right - left);
+        let middle = left + scale.position(change) * (right - left);
+        let high = left + scale.position(change + noise) * (right - left);
         let is_worse = growth.answer == VersionAnswer::Worse;
         let words = if is_worse { "doubt" } else { "words" };
         let text = units::change(change);

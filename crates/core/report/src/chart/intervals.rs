@@ -22,12 +22,13 @@ pub(crate) fn interval_bars(cells: &[Vec<VariantRuns<'_>>], metric: &Metric) -> 
             name: row.short_name(),
             text: estimate.shown(metric.unit),
             value: mean * factor,
-            ends: [low, high].map(|end| end * factor),
+            low: low * factor,
+            high: high * factor,
             is_bound: estimate.is_bound,
         });
     }
-    let (picture, by) = rows(&bars, label)?;
+    let (svg, by) = rows(&bars, label)?;
     let title = format!("{}{by}", metric.label);
     let caption = String::new();
-    Some(Chart { kind: "intervals", title, caption, legend: Vec::new(), picture })
+    Some(Chart { kind: "intervals", title, caption, legend: Vec::new(), svg })
 }

@@ -56,7 +56,7 @@ impl<'a> Lines<'a> {
         Self::along(&rows, axis(&rows)?, None)
     }
 
-    /// Like [`of`](Self::of), but for each value of another key if there would be many lines. Returns the titles of the panels,
+    /// Like [`from_cells`](Self::from_cells), but for each value of another key if there would be many lines. Returns the titles of the panels,
     /// which are empty for a single one.
     pub(crate) fn panels(cells: &'a [Vec<VariantRuns<'a>>]) -> Vec<(String, Self)> {
         let rows: Vec<_> = cells.iter().flatten().collect();
@@ -64,8 +64,7 @@ impl<'a> Lines<'a> {
         let Some(all) = Self::along(&rows, axis, None) else { return Vec::new() };
         // The keys besides the axis that have several values.
         let mut others = (0..keys(&rows)).filter(|&key| key != axis && values(&rows, key).len() > 1);
-        let (Some(panel), Some(_)) = (others.next().filter(|_| all.count() > LINES_MAX), others.next())
-        else {
+        let Some(panel) = others.next().filter(|_| all.count() > LINES_MAX && others.next().is_some()) else {
             return vec![(String::new(), all)];
         };
         let mut panels = Vec::new();
@@ -107,7 +106,7 @@ impl<'a> Lines<'a> {
                 None => lines.push(Line { name, rows: vec![(index, row)] }),
             }
         }
-        lines.iter_mut().for_each(|line| line.rows.sort_by(|one, two| one.0.total_cmp(&two.0)));
+        lines.iter_mut().for_each(|line| line.rows.sort_by(|a, b| a.0.total_cmp(&b.0)));
         Some(Self { key, title: title(key), scale, ticks, label, lines })
     }
 
@@ -175,7 +174,9 @@ impl<'a> Lines<'a> {
             frame.path(&format!("line {colour}"), means);
             for (at, estimate, row) in points {
                 let Estimate { interval: Interval { mean, low, high }, is_bound, .. } = estimate;
-                let [bottom, middle, top] = [low, mean, high].map(|value| frame.at((at, value * factor)));
+                let bottom = frame.at((at, low * factor));
+                let middle = frame.at((at, mean * factor));
+                let top = frame.at((at, high * factor));
                 if low < high {
                     frame.svg.interval(&format!("range {colour}"), bottom, top);
                 }
@@ -190,7 +191,7 @@ impl<'a> Lines<'a> {
         add_bounds(&mut frame.svg, bounds);
         let title = metric.label.clone();
         let caption = String::new();
-        Chart { kind: "matrix", title, caption, legend: Vec::new(), picture: frame.svg }
+        Chart { kind: "matrix", title, caption, legend: Vec::new(), svg: frame.svg }
     }
 }
 
@@ -218,7 +219,7 @@ impl ValueRange {
 /// Adds an arrow above each lower bound, and its value if there is room.
 fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
     // The highest values come first, because nothing is above them.
-    bounds.sort_by(|one, other| one.1.1.total_cmp(&other.1.1));
+    bounds.sort_by(|a, b| a.1.1.total_cmp(&b.1.1));
     let mut written: Vec<(f64, f64, f64)> = Vec::new();
     for (colour, (x, y), value) in bounds {
         let top = y - BESIDE - ARROW;

@@ -62,6 +62,6 @@ pub(crate) fn percentiles(
         caption: "Dots: p50, p90, p99 and p99.9 of the result. The highest percentiles depend on few events."
             .into(),
         legend: legend(&lines),
-        picture: frame.svg,
+        svg: frame.svg,
     })
 }

@@ -45,7 +45,7 @@ const CLASSES: [(&str, &str); 21] = [
 ];
 
 /// Classes whose attributes also depend on the variant.
-const OF_VARIANTS: [(&str, &str); 4] = [
+const VARIANT_CLASSES: [(&str, &str); 4] = [
     (
         "line",
         r#"fill="none" stroke="COLOUR" stroke-width="2" stroke-linejoin="round" stroke-dasharray="DASHES""#,
@@ -56,9 +56,9 @@ const OF_VARIANTS: [(&str, &str); 4] = [
 ];
 
 /// The chart with attributes instead of classes.
-pub(super) fn plain(picture: &str) -> String {
-    let mut plain = String::with_capacity(picture.len());
-    let mut rest = picture;
+pub(super) fn plain(svg: &str) -> String {
+    let mut plain = String::with_capacity(svg.len());
+    let mut rest = svg;
     while let Some((before, after)) = rest.split_once(r#"class=""#) {
         let (classes, after) = after.split_once('"').unwrap_or((after, ""));
         plain += before;
@@ -72,7 +72,7 @@ fn attributes(classes: &str) -> String {
     let variant = classes.split(' ').find_map(|class| class.strip_prefix('s')?.parse::<usize>().ok());
     let (colour, dashes) = VARIANTS[variant.unwrap_or(0) % VARIANTS.len()];
     // The last class decides, as in a style sheet.
-    let known = CLASSES.iter().chain(&OF_VARIANTS);
+    let known = CLASSES.iter().chain(&VARIANT_CLASSES);
     let found = classes.rsplit(' ').find_map(|class| known.clone().find(|(name, _)| *name == class));
     let attributes = found.map_or("", |(_, attributes)| attributes);
     let attributes = if dashes.is_empty() {

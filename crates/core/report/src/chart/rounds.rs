@@ -11,7 +11,7 @@ use super::{
 pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
     let all = drawn(variants, records, |variant, _| variant.epidemic.as_ref());
     let ends = all.iter().flat_map(|(.., epidemic)| {
-        let means = epidemic.milestones().map(|one| one.rounds.mean);
+        let means = epidemic.milestones().map(|milestone| milestone.rounds.mean);
         means.into_iter().chain(curve(epidemic).last().map(|(round, _)| round))
     });
     let last = ends.fold(0.0, f64::max);
@@ -48,7 +48,7 @@ pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<C
                   and 100 % knew."
             .into(),
         legend,
-        picture: frame.svg,
+        svg: frame.svg,
     })
 }
 

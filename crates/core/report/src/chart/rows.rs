@@ -25,8 +25,10 @@ pub(super) struct Row {
     pub(super) name: String,
     pub(super) text: String,
     pub(super) value: f64,
-    /// The ends of its confidence interval.
-    pub(super) ends: [f64; 2],
+    /// The lower end of its confidence interval.
+    pub(super) low: f64,
+    /// The upper end of its confidence interval.
+    pub(super) high: f64,
     /// Whether the value is a lower bound. It then has an arrow.
     pub(super) is_bound: bool,
 }
@@ -35,7 +37,7 @@ pub(super) struct Row {
 /// words for the title that say so. `None` if all values are 0.
 pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'static str)> {
     let least = rows.iter().map(|row| row.value).filter(|&value| value > 0.0).reduce(f64::min)?;
-    let most = rows.iter().map(|row| row.ends[1]).fold(0.0, f64::max);
+    let most = rows.iter().map(|row| row.high).fold(0.0, f64::max);
     let by_factors = Scale::by_factors(least / SHORTEST, most, SHORTEST * FAR_APART);
     let scale = by_factors.unwrap_or_else(|| Scale::up_to(most));
     let x = |value: f64| scale.position(value) * (WIDTH - ARROW);
@@ -49,7 +51,8 @@ pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'sta
         words(&mut svg, top, &row.name, &row.text);
         let title = format!("{}: {}", row.name, row.text);
         svg.rect(&format!("fill {}", colour(row.index)), (0.0, top + 20.0), (end, BAR), &title);
-        let [low, high] = row.ends.map(x);
+        let low = x(row.low);
+        let high = x(row.high);
         if low < high {
             svg.interval("interval", (low, middle), (high, middle));
         }

@@ -157,7 +157,7 @@ mod tests {
         let near = |ticks: Vec<f64>, expected: &[f64]| {
             assert!(
                 ticks.len() == expected.len()
-                    && ticks.iter().zip(expected).all(|(one, two)| (one - two).abs() < 1e-9),
+                    && ticks.iter().zip(expected).all(|(a, b)| (a - b).abs() < 1e-9),
                 "{ticks:?}"
             );
         };

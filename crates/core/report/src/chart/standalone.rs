@@ -20,9 +20,9 @@ use crate::{
 const MARGIN: f64 = 28.0;
 const GAP: f64 = 40.0;
 
-/// Width of the chart of a run, and of the column with the main metrics.
+/// Width of the chart of a run, and of the column with the main values.
 const WIDTH: f64 = 900.0;
-const METRICS: f64 = WIDTH - 2.0 * MARGIN - GAP - answer::WIDTH;
+const VALUES_WIDTH: f64 = WIDTH - 2.0 * MARGIN - GAP - answer::WIDTH;
 /// Width of a single chart for a slide.
 const SLIDE_WIDTH: f64 = 800.0;
 /// Height of a line of words.
@@ -36,34 +36,34 @@ const LINE: f64 = 20.0;
 /// A question with its answer, and a chart beside it.
 pub(super) struct ChartSection {
     pub(super) question: &'static str,
-    /// The metric in large letters, if one answers the question.
-    pub(super) metric: Option<String>,
+    /// The value in large letters, if one answers the question.
+    pub(super) value: Option<String>,
     pub(super) meaning: String,
-    pub(super) picture: Option<Svg>,
+    pub(super) svg: Option<Svg>,
 }
 
 impl ChartSection {
     /// The distance from the top to the first line of the meaning.
     const fn meaning_top(&self) -> f64 {
-        if self.metric.is_some() { 73.0 } else { 45.0 }
+        if self.value.is_some() { 73.0 } else { 45.0 }
     }
 
     fn height(&self) -> f64 {
-        let text = self.meaning_top() - 11.0 + WORDS * lines(&self.meaning, METRICS).len() as f64;
-        text.max(self.picture.as_ref().map_or(0.0, Svg::height) + 16.0) + 18.0
+        let text = self.meaning_top() - 11.0 + WORDS * lines(&self.meaning, VALUES_WIDTH).len() as f64;
+        text.max(self.svg.as_ref().map_or(0.0, Svg::height) + 16.0) + 18.0
     }
 }
 
 /// A run as one SVG file, with the answer to each question of the scenario. `None` if the run measured nothing.
-pub fn picture(result: &RunResult, records: &[Record]) -> Option<String> {
+pub fn answers_chart(result: &RunResult, records: &[Record]) -> Option<String> {
     let mut sections = Vec::new();
     let answers = answers(result, records);
     let colour = strong_colour(&answers);
     for answer in answers {
-        let picture = answer::answer(&answer, result, records);
-        let metric = answer.headline().map(str::to_owned);
+        let svg = answer::answer(&answer, result, records);
+        let value = answer.headline().map(str::to_owned);
         let Answer { question, meaning, .. } = answer;
-        sections.push(ChartSection { question, metric, meaning, picture });
+        sections.push(ChartSection { question, value, meaning, svg });
     }
     let label = format!("{}: {}. {}", result.scenario, facts(result).join(", "), in_words(result));
     let introduction = strategies::answer(result).unwrap_or_else(|| story(result));
@@ -75,7 +75,8 @@ fn doubt(result: &RunResult) -> Option<String> {
     let which = if result.verdict.trusts(Basis::Bytes) { "times" } else { "metrics" };
     match result.verdict.status {
         VerdictStatus::Valid => None,
-        status => Some(format!("The {which} are not valid: the run is {status}.")),
+        VerdictStatus::Saturated => Some(format!("The {which} are not valid: the run is saturated.")),
+        VerdictStatus::Invalid => Some(format!("The {which} are not valid: the run is incomplete.")),
     }
 }
 
@@ -87,14 +88,14 @@ pub fn distribution_chart(which: Distribution, result: &RunResult, records: &[Re
     above.extend(doubt(result).map(|doubt| ("doubt", doubt)));
     let below = lines(&format!("{} {}, {}.", chart.caption, result.tool, facts(result).join(", ")), inner);
     let top = MARGIN + 34.0 + WORDS * above.len() as f64;
-    let bottom = top + chart.picture.height();
+    let bottom = top + chart.svg.height();
     let mut svg = Svg::new(SLIDE_WIDTH, bottom + WORDS * below.len() as f64 + MARGIN);
     svg.background("card");
     svg.text("title", Anchor::Start, (MARGIN, MARGIN + 16.0), &chart.title);
     for (line, (class, text)) in above.iter().enumerate() {
         svg.text(class, Anchor::Start, (MARGIN, MARGIN + 40.0 + WORDS * line as f64), text);
     }
-    svg.nest((MARGIN, top), &chart.picture);
+    svg.nest((MARGIN, top), &chart.svg);
     for (line, text) in below.iter().enumerate() {
         svg.text("small", Anchor::Start, (MARGIN, bottom + 22.0 + WORDS * line as f64), text);
     }
@@ -126,10 +127,10 @@ pub(super) fn page(
     for section in sections {
         svg.line("grid", (MARGIN, top), (WIDTH - MARGIN, top));
         svg.text("question", Anchor::Start, (MARGIN, top + 24.0), section.question);
-        if let Some(metric) = &section.metric {
-            svg.text("figure", Anchor::Start, (MARGIN, top + 52.0), metric);
+        if let Some(value) = &section.value {
+            svg.text("figure", Anchor::Start, (MARGIN, top + 52.0), value);
         }
-        for (line, text) in lines(&section.meaning, METRICS).iter().enumerate() {
+        for (line, text) in lines(&section.meaning, VALUES_WIDTH).iter().enumerate() {
             svg.text(
                 "words",
                 Anchor::Start,
@@ -137,8 +138,8 @@ pub(super) fn page(
                 text,
             );
         }
-        if let Some(picture) = &section.picture {
-            svg.nest((MARGIN + METRICS + GAP, top + 16.0), picture);
+        if let Some(chart) = &section.svg {
+            svg.nest((MARGIN + VALUES_WIDTH + GAP, top + 16.0), chart);
         }
         top += section.height();
     }
@@ -220,7 +221,7 @@ fn arrange(
     let width = 2.0 * MARGIN + columns * CHART + (columns - 1.0) * GAP;
     let mut heights = Vec::new();
     for charts in rows {
-        heights.push(TITLE + charts.iter().map(|chart| chart.picture.height()).fold(0.0, f64::max));
+        heights.push(TITLE + charts.iter().map(|chart| chart.svg.height()).fold(0.0, f64::max));
     }
     let mut svg = Svg::new(width, head + heights.iter().sum::<f64>() + MARGIN);
     svg.background("card");
@@ -241,7 +242,7 @@ fn arrange(
         for (column, chart) in charts.iter().enumerate() {
             let left = MARGIN + (CHART + GAP) * column as f64;
             svg.text("label", Anchor::Start, (left, top + TITLE - 12.0), &chart.title);
-            svg.nest((left, top + TITLE), &chart.picture);
+            svg.nest((left, top + TITLE), &chart.svg);
         }
         top += height;
     }

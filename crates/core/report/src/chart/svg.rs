@@ -60,8 +60,10 @@ impl Svg {
     }
 
     pub(super) fn line(&mut self, class: &str, from: (f64, f64), to: (f64, f64)) {
-        let [x1, y1] = [from.0, from.1].map(px);
-        let [x2, y2] = [to.0, to.1].map(px);
+        let x1 = px(from.0);
+        let y1 = px(from.1);
+        let x2 = px(to.0);
+        let y2 = px(to.1);
         self.put(&format!(r#"<line class="{class}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"/>"#));
     }
 
@@ -77,7 +79,8 @@ impl Svg {
     /// A horizontal or vertical arrow.
     pub(super) fn arrow(&mut self, class: &str, from: (f64, f64), to: (f64, f64)) {
         self.line(class, from, to);
-        let [back_x, back_y] = [from.0 - to.0, from.1 - to.1].map(|back| back.clamp(-CROSS, CROSS));
+        let back_x = (from.0 - to.0).clamp(-CROSS, CROSS);
+        let back_y = (from.1 - to.1).clamp(-CROSS, CROSS);
         let (across, along) = if back_x == 0.0 { (CROSS, 0.0) } else { (0.0, CROSS) };
         for side in [-1.0, 1.0] {
             self.line(class, to, (to.0 + back_x + side * across, to.1 + back_y + side * along));
@@ -85,8 +88,10 @@ impl Svg {
     }
 
     pub(super) fn rect(&mut self, class: &str, at: (f64, f64), size: (f64, f64), title: &str) {
-        let [x, y] = [at.0, at.1].map(px);
-        let [width, height] = [size.0.max(0.0), size.1.max(0.0)].map(px);
+        let x = px(at.0);
+        let y = px(at.1);
+        let width = px(size.0.max(0.0));
+        let height = px(size.1.max(0.0));
         let title =
             if title.is_empty() { String::new() } else { format!("<title>{}</title>", escape(title)) };
         self.put(&format!(
@@ -112,7 +117,8 @@ impl Svg {
 
     /// A point that represents a metric of a result.
     pub(super) fn dot(&mut self, class: &str, at: (f64, f64), title: &str, data: &str) {
-        let [x, y] = [at.0, at.1].map(px);
+        let x = px(at.0);
+        let y = px(at.1);
         let title = escape(title);
         self.put(&format!(
             r#"<circle class="{class}" cx="{x}" cy="{y}" r="3" {data}><title>{title}</title></circle>"#
@@ -161,9 +167,10 @@ impl Svg {
     }
 
     /// Inserts another chart.
-    pub(super) fn nest(&mut self, at: (f64, f64), picture: &Self) {
-        let [x, y] = [at.0, at.1].map(px);
-        let inside = &picture.body;
+    pub(super) fn nest(&mut self, at: (f64, f64), svg: &Self) {
+        let x = px(at.0);
+        let y = px(at.1);
+        let inside = &svg.body;
         self.put(&format!(r#"<g transform="translate({x} {y})">{inside}</g>"#));
     }
 
@@ -225,7 +232,8 @@ pub(crate) fn escape(text: &str) -> String {
 fn path(points: &[(f64, f64)]) -> Option<String> {
     let mut path = String::new();
     for (index, point) in points.iter().enumerate() {
-        let [x, y] = [point.0, point.1].map(px);
+        let x = px(point.0);
+        let y = px(point.1);
         write!(path, "{}{x},{y}", if index == 0 { 'M' } else { 'L' })
             .expect("writing to a string cannot fail");
     }

@@ -132,7 +132,7 @@ fn over_time(panel: &Panel, courses: &[TimelineSeries<'_>]) -> Option<Chart> {
         title: panel.title.to_owned(),
         caption: panel.caption.to_owned(),
         legend: legend(courses),
-        picture: frame.svg,
+        svg: frame.svg,
     })
 }
 
@@ -162,13 +162,8 @@ fn stacked(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
     let y = Axis { scale: Scale::up_to(largest), label: bytes, name: "bytes per node and second" };
     let mut frame = framed(&y, std::slice::from_ref(course));
     for (layer, pair) in edges.windows(2).enumerate() {
-        let [bottom, top] = [&pair[0], &pair[1]].map(|edge| {
-            spans
-                .iter()
-                .zip(edge)
-                .map(|(span, &value)| frame.at((span.time_seconds, value)))
-                .collect::<Vec<_>>()
-        });
+        let bottom = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[0]);
+        let top = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[1]);
         let title = causes.get(layer).map_or(OTHERS, String::as_str);
         if pair[1] != pair[0] {
             frame.svg.area(&format!("fill {}", cause_colour(layer)), &top, &bottom, title);
@@ -179,7 +174,7 @@ fn stacked(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
         title: format!("{}: bytes by cause over time", course.1.name),
         caption: "Sent per live node and second, stacked.".to_owned(),
         legend: legend_of_causes(causes),
-        picture: frame.svg,
+        svg: frame.svg,
     }
 }
 
@@ -259,6 +254,11 @@ fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
             free = at + text_width(&label) / 2.0 + 4.0;
         }
     }
+}
+
+/// The points of the edge between two stacked areas.
+fn edge_points(frame: &Frame, times: impl Iterator<Item = f64>, values: &[f64]) -> Vec<(f64, f64)> {
+    times.zip(values).map(|(time, &value)| frame.at((time, value))).collect()
 }
 
 #[cfg(test)]

@@ -21,11 +21,11 @@ pub(crate) fn tradeoff(page: &Tradeoff) -> Chart {
         Per::Failover => ("Faster failovers cost bytes", "sent per node and second", bytes),
         Per::Incident => ("Slower detection avoids false deaths", "false deaths per incident", plain),
     };
-    let cost = |one: &Candidate| match page.per {
-        Per::Hour | Per::Failover => one.wire_bytes_per_second,
-        Per::Incident => one.false_deaths,
+    let cost = |candidate: &Candidate| match page.per {
+        Per::Hour | Per::Failover => candidate.wire_bytes_per_second,
+        Per::Incident => candidate.false_deaths,
     };
-    let times: Vec<f64> = page.tried.iter().map(|one| one.detection_seconds).collect();
+    let times: Vec<f64> = page.tried.iter().map(|candidate| candidate.detection_seconds).collect();
     let costs: Vec<f64> = page.tried.iter().map(cost).collect();
     let name_of_time = match page.per {
         Per::Failover => "longest time without a primary",
@@ -34,12 +34,13 @@ pub(crate) fn tradeoff(page: &Tradeoff) -> Chart {
     let x = Axis { scale: scale(&times), label: time, name: name_of_time };
     let y = Axis { scale: scale(&costs), label, name };
     let mut frame = Frame::new(&x, &y);
-    frame.path("line s0", page.tried.iter().map(|one| (one.detection_seconds, cost(one))));
-    for one in &page.tried {
-        let at = frame.at((one.detection_seconds, cost(one)));
-        let metrics = [units::bytes_per_second(one.wire_bytes_per_second), deaths(one.false_deaths)];
-        let title = format!("{}: {} per node, {} false deaths", one.settings, metrics[0], metrics[1]);
-        let Some(role) = one.role else {
+    frame.path("line s0", page.tried.iter().map(|candidate| (candidate.detection_seconds, cost(candidate))));
+    for candidate in &page.tried {
+        let at = frame.at((candidate.detection_seconds, cost(candidate)));
+        let values =
+            [units::bytes_per_second(candidate.wire_bytes_per_second), deaths(candidate.false_deaths)];
+        let title = format!("{}: {} per node, {} false deaths", candidate.settings, values[0], values[1]);
+        let Some(role) = candidate.role else {
             frame.svg.dot("dot s0", at, &title, "");
             continue;
         };
@@ -51,7 +52,7 @@ pub(crate) fn tradeoff(page: &Tradeoff) -> Chart {
         title: title.to_owned(),
         caption: "Each point is a row of the table.".to_owned(),
         legend: Vec::new(),
-        picture: frame.svg,
+        svg: frame.svg,
     }
 }
 

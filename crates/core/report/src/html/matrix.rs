@@ -1,144 +1,176 @@
 //! `index.html`: all cells of a matrix, with links to the reports of their runs.
 
-use rumormill_metrics::{Level, Metric, VerdictStatus, statistics::Interval};
+use maud::{Markup, html};
+use rumormill_metrics::{Level, Metric, VerdictStatus};
 use rumormill_protocol::units;
 
-use super::{head, legend, metric, page, section_of, verdict::stated};
+use super::{chart_grid, fact_list, headline, legend, mark, page, section, verdict::status_section};
 use crate::{
     Index,
     answers::summarise_index,
-    chart::{BOUND, Lines, VARIANTS_MAX, escape, interval_bars},
+    chart::{BOUND, Chart, Lines, VARIANTS_MAX, interval_bars},
     estimates::{VariantRuns, cells},
     matrix::{RULE, columns, explained, keys, ranges, unfinished},
 };
 
 pub(crate) fn write(index: &Index) -> String {
     let cells = cells(index);
-    let body = [
-        header(index, cells.len()),
-        verdict(index),
-        section_of("Cells", "cells", &table(index, &cells)),
-        pictures(index, &cells),
-        footer(),
-    ];
-    page(&format!("{}: {} runs", index.scenario, index.runs.len()), &body.concat(), "")
+    let body = html! {
+        header {
+            (headline(&index.scenario, &summarise_index(index)))
+            (fact_list(&[counted(cells.len(), "cell"), counted(index.runs.len(), "run")]))
+        }
+        (verdict(index))
+        (section("Cells", "cells", table(index, &cells)))
+        (charts(index, &cells))
+        (footer())
+    };
+    page(&format!("{}: {} runs", index.scenario, index.runs.len()), body, None)
 }
 
-fn header(index: &Index, cells: usize) -> String {
-    let facts = [(cells, "cell"), (index.runs.len(), "run")].map(|(count, what)| {
-        format!("{} {what}{}", units::count(count as u64), if count == 1 { "" } else { "s" })
-    });
-    head(&index.scenario, &summarise_index(index), &facts) + "</header>\n"
+/// A number with its noun, such as `3 cells`.
+fn counted(count: usize, noun: &str) -> String {
+    format!("{} {noun}{}", units::count(count as u64), if count == 1 { "" } else { "s" })
 }
 
 /// The worst verdict of all runs, and the number of runs that are not valid.
-fn verdict(index: &Index) -> String {
+fn verdict(index: &Index) -> Markup {
     let finished: Vec<VerdictStatus> = index.runs.iter().filter_map(|run| run.verdict).collect();
     let worst = finished.iter().copied().max().unwrap_or(VerdictStatus::Invalid);
-    let all = index.runs.len();
-    let other = finished.iter().filter(|status| !status.is_valid()).count();
-    let mut said = String::new();
-    if other > 0 {
-        said += &format!(
-            "<p>This applies to {other} of {all} runs. Their metrics are marked !, and their reports explain why.</p>\n"
-        );
-    }
-    if finished.len() < all {
-        let missing = all - finished.len();
-        said += &format!(
-            "<p>{missing} of {all} runs have not finished. Repeat the command with <code>--resume</code> to run them.</p>\n"
-        );
-    }
-    stated(worst, &said)
+    let runs = index.runs.len();
+    let not_valid = finished.iter().filter(|status| !status.is_valid()).count();
+    let missing = runs - finished.len();
+    let details = html! {
+        @if not_valid > 0 {
+            p {
+                "This applies to " (not_valid) " of " (runs) " runs. "
+                "Their metrics are marked !, and their reports explain why."
+            }
+        }
+        @if missing > 0 {
+            p {
+                (missing) " of " (runs) " runs have not finished. "
+                "Repeat the command with " code { "--resume" } " to run them."
+            }
+        }
+    };
+    status_section(worst, details)
 }
 
 /// The rows of `summary.txt` with the range over the repetitions, and links to the reports.
-fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
+fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Markup {
     let columns = columns(index, cells);
     let names = columns.iter().map(|metric| metric.name.as_str());
     let headings = keys(index).chain(names).chain(["verdict", "reports"]);
-    let head: String =
-        headings.map(|heading| format!("<th scope=\"col\">{}</th>", escape(heading))).collect();
-    let rows: String = cells.iter().flatten().map(|row| line(row, &columns)).collect();
-    let missing = unfinished(cells).map(|sentence| format!("<p class=\"note\">{sentence}</p>\n"));
-    format!(
-        "<div class=\"scroll\"><table class=\"cells\">\n<thead><tr><td></td>{head}</tr></thead>\n<tbody>\n{rows}</tbody>\n</table></div>\n\
-         <p class=\"note\">{}{RULE} {}</p>\n{}",
-        escape(&ranges(index, cells)),
-        escape(&explained(&columns)),
-        missing.unwrap_or_default()
-    )
-}
-
-fn line(row: &VariantRuns<'_>, columns: &[Metric]) -> String {
-    let mut cells = String::new();
-    for (_, value) in row.cell_settings() {
-        cells += &format!("<td>{}</td>", escape(value));
+    html! {
+        div class="scroll" {
+            table class="cells" {
+                thead {
+                    tr {
+                        td {}
+                        @for heading in headings { th scope="col" { (heading) } }
+                    }
+                }
+                tbody {
+                    @for row in cells.iter().flatten() { (table_row(row, &columns)) }
+                }
+            }
+        }
+        p class="note" { (ranges(index, cells)) (RULE) " " (explained(&columns)) }
+        @if let Some(sentence) = unfinished(cells) {
+            p class="note" { (sentence) }
+        }
     }
-    for metric in columns {
-        cells += &cell(row, metric);
+}
+
+fn table_row(row: &VariantRuns<'_>, columns: &[Metric]) -> Markup {
+    html! {
+        tr {
+            th scope="row" { (row.variant) }
+            @for (_, value) in row.cell_settings() { td { (value) } }
+            @for metric in columns { (cell(row, metric)) }
+            td { (row.verdict()) }
+            td class="reports" {
+                @for (position, (run, outline)) in row.runs.iter().enumerate() {
+                    @if position > 0 { " " }
+                    a href={ "./" (run.directory) "/report.html" } {
+                        @if row.runs.len() > 1 { (run.repetition) } @else { "report" }
+                    }
+                    @if !outline.verdict.is_valid() { (mark()) }
+                }
+            }
+        }
     }
-    let mut links = Vec::new();
-    for (run, outline) in &row.runs {
-        let name = if row.runs.len() > 1 { run.repetition.to_string() } else { "report".to_owned() };
-        let mark = mark(outline.verdict.is_valid());
-        links.push(format!("<a href=\"./{}/report.html\">{name}</a>{mark}", escape(&run.directory)));
+}
+
+fn cell(row: &VariantRuns<'_>, metric: &Metric) -> Markup {
+    let Some(estimate) = row.estimate(&metric.path) else { return html! { td { "–" } } };
+    let mean = estimate.interval.mean;
+    let low = metric.unit.show(estimate.interval.low);
+    let high = metric.unit.show(estimate.interval.high);
+    let cell = &row.runs[0].0.cell;
+    html! {
+        td data-cell=(cell) data-variant=(row.variant) data-path=(metric.path) data-value=(mean) {
+            (estimate.shown(metric.unit))
+            (row.worst_shown(metric))
+            @if !row.trusts(metric) { (mark()) }
+            @if low != high { small { (low) " to " (high) } }
+        }
     }
-    format!(
-        "<tr><th scope=\"row\">{}</th>{cells}<td>{}</td><td class=\"reports\">{}</td></tr>\n",
-        escape(row.variant),
-        row.verdict(),
-        links.join(" ")
-    )
 }
 
-fn cell(row: &VariantRuns<'_>, metric: &Metric) -> String {
-    let Metric { path, unit, .. } = metric;
-    let Some(estimate) = row.estimate(path) else { return "<td>–</td>".to_owned() };
-    let Interval { mean, low, high } = estimate.interval;
-    let shown = escape(&(estimate.shown(*unit) + &row.worst_shown(metric)));
-    let [low, high] = [low, high].map(|value| escape(&unit.show(value)));
-    let around = if low == high { String::new() } else { format!("<small>{low} to {high}</small>") };
-    let data = row.data(path, mean);
-    let mark = mark(row.trusts(metric));
-    format!("<td {data}>{shown}{mark}{around}</td>")
-}
-
-const fn mark(is_valid: bool) -> &'static str {
-    if is_valid { "" } else { "<span class=\"mark\"> !</span>" }
-}
-
-/// The charts. Empty if no key of the matrix has numeric values.
-fn pictures(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
+/// The charts: lines if a key of the matrix has numeric values, and otherwise bars.
+fn charts(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Markup {
     let metrics = index.metrics(Level::Compared).filter(|metric| metric.is_compared());
-    let (heading, count, what, legends, charts) = if let Some(lines) = Lines::from_cells(cells) {
-        let charts: Vec<_> = metrics.filter_map(|of| lines.chart(of)).collect();
-        (format!("Over {}", lines.key()), lines.count(), "lines", legend(&lines.legend()), charts)
+    if let Some(lines) = Lines::from_cells(cells) {
+        let charts: Vec<_> = metrics.filter_map(|metric| lines.chart(metric)).collect();
+        chart_section(&format!("Over {}", lines.key()), &charts, &lines.legend(), lines.count(), "lines")
     } else {
-        let count = cells.iter().flatten().count();
-        let charts = metrics.filter_map(|of| interval_bars(cells, of)).collect();
-        ("Charts".to_owned(), count, "bars", String::new(), charts)
-    };
-    if charts.is_empty() {
-        return String::new();
+        let charts: Vec<_> = metrics.filter_map(|metric| interval_bars(cells, metric)).collect();
+        chart_section("Charts", &charts, &[], cells.iter().flatten().count(), "bars")
     }
-    let few = if count > VARIANTS_MAX {
-        format!(" The charts show the first {VARIANTS_MAX} of {count} {what}. The table shows all.")
-    } else {
-        String::new()
-    };
-    let inside = format!(
-        "<p class=\"note\">Means of the valid runs. The thin lines are 95 % confidence intervals. Metrics that are 0 everywhere \
-         are left out. An open mark with an arrow is a {BOUND}.{few}</p>\n{legends}<div class=\"charts\">\n{}</div>\n",
-        charts.iter().map(metric).collect::<String>()
-    );
-    section_of(&heading, "pictures", &inside)
 }
 
-fn footer() -> String {
-    "<footer>\n<p>The main metrics of each run are in <a href=\"./figures.csv\">figures.csv</a> for spreadsheets and in <a \
-     href=\"./index.json\">index.json</a> for scripts. <a href=\"./intervals.csv\">intervals.csv</a> has means with \
-     confidence intervals. <a href=\"./scenario.toml\">scenario.toml</a> repeats all runs. <code>rumormill report DIR</code> \
-     creates this page again from the results.</p>\n</footer>\n"
-        .to_owned()
+/// Empty without charts. `count` is the number of lines or bars in the matrix, and `noun` says which they are.
+fn chart_section(
+    heading: &str,
+    charts: &[Chart],
+    colours: &[(String, String)],
+    count: usize,
+    noun: &str,
+) -> Markup {
+    if charts.is_empty() {
+        return Markup::default();
+    }
+    let content = html! {
+        p class="note" {
+            "Means of the valid runs. The thin lines are 95 % confidence intervals. "
+            "Metrics that are 0 everywhere are left out. An open mark with an arrow is a " (BOUND) "."
+            @if count > VARIANTS_MAX {
+                " The charts show the first " (VARIANTS_MAX) " of " (count) " " (noun) ". The table shows all."
+            }
+        }
+        (legend(colours))
+        (chart_grid(charts))
+    };
+    section(heading, "pictures", content)
+}
+
+fn footer() -> Markup {
+    html! {
+        footer {
+            p {
+                "The main metrics of each run are in " (link("figures.csv")) " for spreadsheets and in "
+                (link("index.json")) " for scripts. "
+                (link("intervals.csv")) " has means with confidence intervals. "
+                (link("scenario.toml")) " repeats all runs. "
+                code { "rumormill report DIR" } " creates this page again from the results."
+            }
+        }
+    }
+}
+
+/// A link to a file beside the page.
+fn link(file: &str) -> Markup {
+    html! { a href={ "./" (file) } { (file) } }
 }

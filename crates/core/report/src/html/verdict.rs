@@ -1,26 +1,31 @@
+use maud::{Markup, html};
 use rumormill_metrics::{RunResult, VerdictStatus};
 
-use crate::{chart::escape, notes::said_once};
+use crate::notes::merged_sentences;
 
 /// The verdict with its reasons.
-pub(super) fn verdict(result: &RunResult) -> String {
+pub(super) fn verdict(result: &RunResult) -> Markup {
     let verdict = &result.verdict;
-    let reasons = sentences("Reasons", "reason", &said_once(&verdict.reasons, &result.variants));
+    let reasons = sentences("Reasons", "reason", &merged_sentences(&verdict.reasons, &result.variants));
     if verdict.only_times {
         let meaning = "The machine was busy. The bytes are valid, but metrics marked ! describe the machine and not the protocol.";
-        return section(verdict.status, "Times not valid: saturated", meaning, &reasons);
+        return section(verdict.status, "Times not valid: saturated", meaning, reasons);
     }
-    stated(verdict.status, &reasons)
+    status_section(verdict.status, reasons)
 }
 
 /// The warnings. Empty if there are none.
-pub(super) fn warnings(result: &RunResult) -> String {
-    let warnings = sentences("Warnings", "warning", &said_once(&result.verdict.warnings, &result.variants));
-    if warnings.is_empty() { warnings } else { format!("<section id=\"warnings\">\n{warnings}</section>\n") }
+pub(super) fn warnings(result: &RunResult) -> Markup {
+    let warnings = merged_sentences(&result.verdict.warnings, &result.variants);
+    html! {
+        @if !warnings.is_empty() {
+            section id="warnings" { (sentences("Warnings", "warning", &warnings)) }
+        }
+    }
 }
 
-/// The explanation of a status, followed by `more`.
-pub(super) fn stated(status: VerdictStatus, more: &str) -> String {
+/// The explanation of a status, followed by `details`.
+pub(super) fn status_section(status: VerdictStatus, details: Markup) -> Markup {
     let (heading, meaning) = match status {
         VerdictStatus::Valid => ("Valid", "The metrics describe the protocol."),
         VerdictStatus::Saturated => (
@@ -28,33 +33,38 @@ pub(super) fn stated(status: VerdictStatus, more: &str) -> String {
             "The machine was overloaded, so the metrics describe the machine and not the protocol.",
         ),
         VerdictStatus::Invalid => {
-            ("Not valid: invalid", "Data is missing, so the metrics say nothing about the protocol.")
+            ("Not valid: incomplete", "Data is missing, so the metrics say nothing about the protocol.")
         }
     };
-    section(status, heading, meaning, more)
+    section(status, heading, meaning, details)
 }
 
-fn section(status: VerdictStatus, heading: &str, meaning: &str, more: &str) -> String {
-    format!(
-        "<section id=\"verdict\" class=\"{status}\" data-status=\"{status}\">\n<h2>{heading}</h2>\n<p>{meaning}</p>\n{more}</section>\n"
-    )
-}
-
-fn sentences(title: &str, class: &str, all: &[String]) -> String {
-    if all.is_empty() {
-        return String::new();
+fn section(status: VerdictStatus, heading: &str, meaning: &str, details: Markup) -> Markup {
+    html! {
+        section id="verdict" class=(status) data-status=(status) {
+            h2 { (heading) }
+            p { (meaning) }
+            (details)
+        }
     }
-    let items: String = all.iter().map(|text| item(text)).collect();
-    format!("<h3>{title}</h3>\n<ul class=\"{class}\">\n{items}</ul>\n")
+}
+
+fn sentences(title: &str, class: &str, texts: &[String]) -> Markup {
+    html! {
+        @if !texts.is_empty() {
+            h3 { (title) }
+            ul class=(class) {
+                @for text in texts { (item(text)) }
+            }
+        }
+    }
 }
 
 /// Highlights the last sentence, because it contains the advice.
-fn item(text: &str) -> String {
+fn item(text: &str) -> Markup {
     match text.trim_end().trim_end_matches('.').rsplit_once(". ") {
-        Some((meaning, advice)) => {
-            format!("<li>{}. <strong>{}.</strong></li>\n", escape(meaning), escape(advice))
-        }
-        None => format!("<li>{}</li>\n", escape(text)),
+        Some((meaning, advice)) => html! { li { (meaning) ". " strong { (advice) "." } } },
+        None => html! { li { (text) } },
     }
 }
 
@@ -65,9 +75,9 @@ mod tests {
     #[test]
     fn the_advice_is_highlighted() {
         assert_eq!(
-            item("delta: Nodes woke up 1.50 ms late. Run fewer nodes."),
-            "<li>delta: Nodes woke up 1.50 ms late. <strong>Run fewer nodes.</strong></li>\n"
+            item("delta: Nodes woke up 1.50 ms late. Run fewer nodes.").into_string(),
+            "<li>delta: Nodes woke up 1.50 ms late. <strong>Run fewer nodes.</strong></li>"
         );
-        assert_eq!(item("<b>"), "<li>&lt;b&gt;</li>\n");
+        assert_eq!(item("<b>").into_string(), "<li>&lt;b&gt;</li>");
     }
 }

@@ -4,7 +4,7 @@ use rumormill_metrics::{
     DeathsInReach, Environment, Family, FaultReport, Gap, METHOD_VERSION, Record, RunResult, SCHEMA_VERSION,
     SpreadResult, Summary, VariantResult, Verdict,
 };
-use rumormill_report::{Detail, PAGE, comparison, exports, picture};
+use rumormill_report::{Detail, PAGE, answers_chart, comparison, exports};
 use rumormill_scenario::{BackendKind, FaultKind};
 
 /// A cluster of 900 nodes with a partition. Live nodes were declared dead six times.
@@ -169,12 +169,12 @@ fn each_variant_has_its_own_colour_and_none_is_marked_as_the_best() {
 
 #[test]
 fn a_chart_uses_only_what_every_program_can_draw() {
-    let picture = picture(&result(vec![cut_off()]), &[Record::default()]).expect("a picture");
+    let chart = answers_chart(&result(vec![cut_off()]), &[Record::default()]).expect("a chart");
     for needed in ["5.59 kB/s", "31.0 s", "62.0 s", "sans-serif"] {
-        assert!(picture.contains(needed), "no {needed} in {picture}");
+        assert!(chart.contains(needed), "no {needed} in {chart}");
     }
     for special in ["<style", "class=", "var(", "@media", "foreignObject", "currentColor"] {
-        assert!(!picture.contains(special), "{special} in {picture}");
+        assert!(!chart.contains(special), "{special} in {chart}");
     }
-    assert_eq!(picture.matches("<svg").count(), 1);
+    assert_eq!(chart.matches("<svg").count(), 1);
 }

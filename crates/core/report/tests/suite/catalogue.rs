@@ -4,7 +4,7 @@
 use rumormill_metrics::{
     Compared, ComparedCell, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment,
     EpidemicResult, LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult,
-    SCHEMA_VERSION, Shards, Staleness, VariantResult, Verdict, cause_path, diff, metrics,
+    SCHEMA_VERSION, Shards, Staleness, Throughput, VariantResult, Verdict, cause_path, diff, metrics,
 };
 use rumormill_report::{Detail, Index, IndexEntry, comparison, exports};
 use rumormill_scenario::BackendKind;
@@ -70,6 +70,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         consensus: Some(ConsensusResult::default()),
         queues: Some(QueueDepths::default()),
         shards: Some(Shards::default()),
+        throughput: Some(Throughput::default()),
         ..VariantResult::default()
     };
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);

@@ -218,6 +218,17 @@ fn the_answer_begins_with_the_ratio_of_full_state_to_deltas_and_names_its_condit
 }
 
 #[test]
+fn a_variant_that_measured_nothing_has_no_ratio() {
+    let mut interrupted = strategy(Strategy::Full, 0.0, valid());
+    interrupted.measured_seconds = 0.0;
+    let delta = strategy(Strategy::Delta, 2_000.0, valid());
+    for variants in [vec![interrupted.clone(), delta.clone()], vec![delta, interrupted]] {
+        let text = on_one_line(&comparison(&result(variants)));
+        assert!(!text.contains("times the bandwidth") && !text.contains('×'), "{text}");
+    }
+}
+
+#[test]
 fn a_difference_that_chance_can_explain_has_no_ratio() {
     let mut digest = strategy(Strategy::Digest, 2_300.0, valid());
     let delta = strategy(Strategy::Delta, 2_000.0, valid());
@@ -265,7 +276,7 @@ fn each_metric_of_an_invalid_variant_is_marked() {
         assert!(cells[0].ends_with('!') && !cells[1].ends_with('!'), "{label}: {cells:?}");
     }
     assert!(text.contains("84.2 kB/s, not valid: saturated"), "{text}");
-    assert!(text.contains("Verdict: not valid: saturated"), "{text}");
+    assert!(text.contains("Verdict: saturated. The machine was overloaded"), "{text}");
     assert!(text.contains("full: Nodes woke up 180 ms late (p99)"), "{text}");
 }
 
@@ -424,7 +435,10 @@ fn lines_fit_100_columns_with_four_variants_of_which_two_are_not_valid() {
 #[test]
 fn a_run_without_data_is_reported() {
     let text = comparison(&result(Vec::new()));
-    assert!(text.contains("Verdict: not valid: invalid"), "{text}");
+    assert!(
+        text.contains("Verdict: invalid. The run is incomplete, so metrics marked ! are not valid."),
+        "{text}"
+    );
     assert!(text.contains("The measured phase has no data"), "{text}");
 }
 

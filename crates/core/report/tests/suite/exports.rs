@@ -8,8 +8,8 @@ use rumormill_metrics::{
     Verdict, convergence, detection, load,
 };
 use rumormill_report::{
-    Detail, Export, Index, IndexEntry, comparison, export_names, exports, is_export, kept, matrix,
-    matrix_chart, picture, possible_names,
+    Detail, Export, Index, IndexEntry, answers_chart, comparison, export_names, exports, is_export, kept,
+    matrix, matrix_chart, possible_names,
 };
 use rumormill_scenario::{BackendKind, FaultKind};
 use serde_json::Value;
@@ -177,7 +177,7 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
     let with = |broken: &str, content: &[u8]| {
         let file =
             |name: &str| Ok(if name == broken { Some(content.to_vec()) } else { files.get(name).cloned() });
-        kept(&result, file).map(|_| ())
+        kept(&result, file).map(|_| ()).map_err(|error| error.to_string())
     };
     for content in [
         &b"Tag=scheduler_lag_us,0.0,1.0,1.0,AAAA\n"[..],
@@ -213,7 +213,7 @@ fn make_all(result: &RunResult, records: &[Record]) -> Vec<String> {
     entry.finish(result);
     let index = Index { scenario: "index".into(), repetitions: 1, runs: vec![entry], ..Index::default() };
     let mut texts = vec![comparison(result, &[], Detail::Full), matrix(&index)];
-    texts.extend(picture(result, records));
+    texts.extend(answers_chart(result, records));
     texts.extend(matrix_chart(&index, &[]));
     let files = files(result, records).into_iter().chain(index.exports());
     texts.extend(files.filter_map(|file| String::from_utf8(file.content).ok()));
@@ -238,7 +238,7 @@ fn impossible_numbers_in_a_table_are_an_error_and_no_panic() {
                 };
                 match kept(&result, file) {
                     Ok(kept) => drop(make_all(&result, &kept.records)),
-                    Err(why) => assert!(why.starts_with(name), "{why}"),
+                    Err(error) => assert!(error.to_string().starts_with(name), "{error}"),
                 }
                 if ["1e308", "nan", "inf"].contains(&number) && lines[0][column].ends_with("_s") {
                     assert!(kept(&result, file).is_err(), "{} {number}", lines[0][column]);

@@ -122,7 +122,8 @@ fn repetitions_show_the_worst_run_of_a_time_without_service() {
 #[test]
 fn repetitions_never_tell_a_lower_bound_as_an_event_that_happened() {
     let run = |repetition, missing| {
-        let metrics = [(T100, 14_000.0), ("convergence.unconverged_writes", missing)];
+        let metrics =
+            [(T100, 14_000.0), ("convergence.unconverged_writes", missing), ("convergence.writes", 30.0)];
         let mut run = run("", repetition, VerdictStatus::Valid, &metrics);
         if missing > 0.0 {
             run.variants[0].bounds.insert(T100.to_owned());
@@ -236,22 +237,22 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
         }
     }
     let wire = Metric::find("bandwidth").expect("a metric");
-    let picture = matrix_chart(&index(runs), &[wire]).expect("there are runs");
+    let chart = matrix_chart(&index(runs), &[wire]).expect("there are runs");
     for text in
         [">Nodes 50<", ">Nodes 200<", ">Packet loss 5 %<", ">Fanout<", ">Bandwidth (sent per node), mean<"]
     {
-        assert!(picture.contains(text), "{text}: {picture}");
+        assert!(chart.contains(text), "{text}: {chart}");
     }
-    assert!(!picture.contains("cluster.nodes<") && !picture.contains("reaches all"), "{picture}");
-    assert_eq!(picture.matches(">1.5 kB/s<").count(), 3, "all panels have the same axis: {picture}");
+    assert!(!chart.contains("cluster.nodes<") && !chart.contains("reaches all"), "{chart}");
+    assert_eq!(chart.matches(">1.5 kB/s<").count(), 3, "all panels have the same axis: {chart}");
     // Programs such as Inkscape know neither CSS variables nor classes.
-    assert!(!picture.contains("var(") && !picture.contains("class="), "{picture}");
+    assert!(!chart.contains("var(") && !chart.contains("class="), "{chart}");
 }
 
 /// A reader must not take the time until the end of a run for the time until an event.
 #[test]
 fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
-    let picture = |is_bound| {
+    let chart = |is_bound| {
         let mut runs = [10, 20, 40]
             .map(|nodes| run(&format!("cluster.nodes={nodes}"), 1, VerdictStatus::Valid, &[(T100, 14e6)]));
         if is_bound {
@@ -260,10 +261,10 @@ fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
         matrix_chart(&index(runs.into()), &[Metric::find("convergence").expect("a metric")])
             .expect("there are runs")
     };
-    let [exact, bound] = [false, true].map(picture);
+    let [exact, bound] = [false, true].map(chart);
     assert!(bound.contains(">&gt; 14.0 s</text>") && bound.contains("lower bound"), "{bound}");
     assert!(!exact.contains("&gt; ") && !exact.contains("lower bound"), "{exact}");
-    let open = |picture: &str| picture.matches("<circle fill=\"#ffffff\"").count();
+    let open = |chart: &str| chart.matches("<circle fill=\"#ffffff\"").count();
     assert_eq!([open(&exact), open(&bound)], [0, 1], "{bound}");
 }
 
@@ -282,11 +283,11 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
             runs.push(run);
         }
     }
-    let picture =
+    let chart =
         matrix_chart(&index(runs), &[Metric::find("bandwidth").expect("a metric")]).expect("there are runs");
-    assert!(picture.contains(">memberlist</text>") && !picture.contains("Protocol"), "{picture}");
+    assert!(chart.contains(">memberlist</text>") && !chart.contains("Protocol"), "{chart}");
     let x = |text: &str| {
-        let (before, _) = picture.split_once(&format!(">{text}</text>")).expect("a label");
+        let (before, _) = chart.split_once(&format!(">{text}</text>")).expect("a label");
         said(before, "x").last().and_then(|x| x.parse::<f64>().ok()).expect("a position")
     };
     let first = x("10") - x("2");
@@ -312,13 +313,4 @@ fn names_of_cells_are_escaped() {
     let page = file(&index, "index.html");
     assert!(page.contains("href=\"./javascript:alert(1)&quot;/report.html\"") && !page.contains("<b>"));
     assert!(file(&index, "figures.csv").contains("\"'=cmd,<b>\""));
-}
-
-#[test]
-fn an_index_without_metrics_can_be_read() {
-    let old = json!({"scenario": "old", "repetitions": 1, "runs": [{
-        "directory": "001", "cell": "cluster.nodes=10", "repetition": 1, "seed": 1, "verdict": "valid"
-    }]});
-    let index: Index = serde_json::from_value(old).expect("a valid index");
-    assert_eq!((index.runs[0].verdict, index.runs[0].variants.len()), (Some(VerdictStatus::Valid), 0));
 }

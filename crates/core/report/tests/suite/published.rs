@@ -237,7 +237,7 @@ fn the_table_of_backends_equals_the_kept_result() {
         of("crash until first declared dead, p50", |v| v.detection.first_dead_us.p50 as f64, time),
         of("a write reaches a node, p50", |v| v.convergence.pairs_us.p50 as f64, time),
     ];
-    is_shown(&table(&["figure", "local", "sim", "difference"], rows));
+    is_shown(&table(&["metric", "local", "sim", "difference"], rows));
 }
 
 /// Over TCP, times differ by at most 15 %, and copies and bytes by at most 10 %. Over QUIC, all differ by at most 25 %, except the last node of
@@ -300,7 +300,7 @@ fn simulated_memberlist_matches_the_library() {
         }
         rows.push(row(cells));
     }
-    is_shown(&table(&["figure", "100 nodes", "simulated", "1,000 nodes", "simulated"], rows));
+    is_shown(&table(&["metric", "100 nodes", "simulated", "1,000 nodes", "simulated"], rows));
 }
 
 /// A metric of a variant.
@@ -339,5 +339,5 @@ fn simulated_chitchat_nodes_match_real_ones() {
     }
     assert!(writes.variants.iter().all(|v| v.convergence.writes >= 50));
     assert!(crash.variants.iter().all(|v| v.detection.failures >= 5));
-    is_shown(&table(&["figure", "real nodes", "simulated"], rows));
+    is_shown(&table(&["metric", "real nodes", "simulated"], rows));
 }

@@ -1,6 +1,8 @@
 //! Reads HCL 1, the language of Consul's configuration files, and JSON, which has the same structure. The Rust crates for HCL read
 //! version 2. They refuse files that Consul accepts, such as `acl = { tokens { agent = "..." } }`.
 
+use super::ImportError;
+
 /// Limit for tables inside tables. Without it, a file could overflow the stack.
 const DEPTH_MAX: usize = 64;
 
@@ -22,7 +24,7 @@ pub(super) enum HclValue {
 }
 
 /// Returns the entries at the top level. An error names the line.
-pub(super) fn parse(text: &str) -> Result<Vec<HclEntry>, String> {
+pub(super) fn parse(text: &str) -> Result<Vec<HclEntry>, ImportError> {
     let mut reader =
         HclParser { rest: text.trim_start_matches('\u{feff}'), line: 1, depth: 0, is_json: false };
     reader.skip();
@@ -48,8 +50,8 @@ struct HclParser<'a> {
 }
 
 impl HclParser<'_> {
-    fn error(&self, problem: &str) -> String {
-        format!("line {}: {problem}", self.line)
+    fn error(&self, problem: &str) -> ImportError {
+        ImportError::at(self.line, problem)
     }
 
     fn peek(&self) -> Option<char> {
@@ -88,7 +90,7 @@ impl HclParser<'_> {
     }
 
     /// Reads entries up to a bracket, or to the end of the text.
-    fn entries(&mut self, end: Option<char>) -> Result<Vec<HclEntry>, String> {
+    fn entries(&mut self, end: Option<char>) -> Result<Vec<HclEntry>, ImportError> {
         let mut entries = Vec::new();
         loop {
             self.skip();
@@ -104,7 +106,7 @@ impl HclParser<'_> {
         }
     }
 
-    fn entry(&mut self) -> Result<HclEntry, String> {
+    fn entry(&mut self) -> Result<HclEntry, ImportError> {
         let line = self.line;
         let name = self.word()?;
         let mut has_label = false;
@@ -121,13 +123,18 @@ impl HclParser<'_> {
                     self.word()?;
                     has_label = true;
                 }
-                _ => return Err(format!("line {line}: no value follows {name}: add = and the value")),
+                _ => {
+                    return Err(ImportError::at(
+                        line,
+                        format!("no value follows {name}: add = and the value"),
+                    ));
+                }
             }
         }
         Ok(HclEntry { line, name, value: self.value()? })
     }
 
-    fn value(&mut self) -> Result<HclValue, String> {
+    fn value(&mut self) -> Result<HclValue, ImportError> {
         self.skip();
         let bracket = match self.peek() {
             Some(bracket @ ('{' | '[')) => bracket,
@@ -145,7 +152,7 @@ impl HclParser<'_> {
     }
 
     /// Reads a list, and returns the entries of all its tables.
-    fn list(&mut self) -> Result<Vec<HclEntry>, String> {
+    fn list(&mut self) -> Result<Vec<HclEntry>, ImportError> {
         let mut entries = Vec::new();
         loop {
             self.skip();
@@ -183,7 +190,7 @@ impl HclParser<'_> {
     }
 
     /// Reads a text in quotes, or a word, number or flag without them.
-    fn word(&mut self) -> Result<String, String> {
+    fn word(&mut self) -> Result<String, ImportError> {
         if self.peek() == Some('"') {
             return self.quoted();
         }
@@ -199,7 +206,7 @@ impl HclParser<'_> {
     }
 
     /// Reads a text in quotes. Escaped characters stay as they are, because no gossip setting has any.
-    fn quoted(&mut self) -> Result<String, String> {
+    fn quoted(&mut self) -> Result<String, ImportError> {
         let line = self.line;
         self.next();
         let mut text = String::new();
@@ -219,7 +226,7 @@ impl HclParser<'_> {
             }
             text.push(next);
         }
-        Err(format!("line {line}: a text has no end: add the missing quote"))
+        Err(ImportError::at(line, "a text has no end: add the missing quote"))
     }
 }
 
@@ -280,7 +287,7 @@ mod tests {
             ("{\"a\": 1}\nb", "line 2: there is text after the last }: remove it"),
             ("a = ]", "line 1: ] is in the place of a key or value: correct this line"),
         ] {
-            assert_eq!(parse(text), Err(expected.to_owned()));
+            assert_eq!(parse(text).map_err(|error| error.to_string()), Err(expected.to_owned()));
         }
         for bracket in ["{", "[", "a = {"] {
             let deep = format!("a = {}", bracket.repeat(100_000));

@@ -48,7 +48,8 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
 
 fn head_start(phases: &Phases) -> Result<(), ScenarioError> {
     if phases.head_start > phases.warm_up {
-        let [head_start, warm_up] = [phases.head_start, phases.warm_up].map(format_duration);
+        let head_start = format_duration(phases.head_start);
+        let warm_up = format_duration(phases.warm_up);
         let problem = format!("is {head_start}, but the warm-up lasts {warm_up}");
         return conflict("phases.head_start", problem, "lengthen phases.warm_up, or shorten it");
     }
@@ -77,7 +78,10 @@ fn number(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
     // Times of faults count from `head_start` before the measured phase.
     let end = phases.head_start + phases.measure;
-    let [at, over, first, last] = [fault.at, fault.over, phases.head_start, end].map(format_duration);
+    let at = format_duration(fault.at);
+    let over = format_duration(fault.over);
+    let first = format_duration(phases.head_start);
+    let last = format_duration(end);
     if fault.at >= end {
         let problem = format!("is {at}, but the measured phase ends after {last}");
         return conflict("fault.at", problem, "lengthen phases.measure, or let the fault happen earlier");
@@ -132,12 +136,14 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
     let &FaultSettings { every, during, timing, .. } = &fault.settings;
     let Some(lasts) = fault.lasts.filter(|_| fault.recurs()) else { return Ok(()) };
     if lasts >= every {
-        let [lasts, every] = [lasts, every].map(format_duration);
+        let lasts = format_duration(lasts);
+        let every = format_duration(every);
         let problem = format!("is {every}, but the fault lasts {lasts} each time");
         return conflict("fault.every", problem, "lengthen it, or shorten fault.for");
     }
     if timing == Timing::Apart && during < every {
-        let [during, every] = [during, every].map(format_duration);
+        let during = format_duration(during);
+        let every = format_duration(every);
         let problem =
             format!("is {during}, shorter than fault.every of {every}, so some nodes would never be hit");
         return conflict("fault.during", problem, "lengthen it, or set fault.timing to together");
@@ -179,7 +185,8 @@ fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
         let Some(node) = write.node else { continue };
         for stop in scenario.plan.faults.iter().filter(|fault| fault.kind.ends_life()) {
             if stop.at <= scenario.phases.head_start + write.at && stop.nodes.contains(&node) {
-                let [at, stopped] = [write.at, stop.at].map(format_duration);
+                let at = format_duration(write.at);
+                let stopped = format_duration(stop.at);
                 let kind = stop.kind.name();
                 let problem = format!("is {} at {at}, but a {kind} stops this node at {stopped}", node.0);
                 return conflict("write.node", problem, "use another node, or an earlier time");

@@ -1,6 +1,10 @@
 //! Reads and writes `result.json`.
 
-use std::{fs::File, io::Read, path::Path};
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::Path,
+};
 
 use rumormill_harness::Error;
 use rumormill_metrics::RunResult;
@@ -14,19 +18,29 @@ pub const SCENARIO: &str = "scenario.toml";
 /// Limit for the size of a result file.
 const BYTES_MAX: u64 = 256 << 20;
 
+/// The reason why a result cannot be read. The message follows the name of the file.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadResultError {
+    /// The file is missing or unreadable.
+    #[error("cannot read it: {0}")]
+    Unreadable(io::Error),
+    /// The file is no JSON, or contains no result.
+    #[error("is not a readable result: {0}")]
+    Malformed(Box<dyn std::error::Error + Send + Sync>),
+}
+
 /// Reads one result.
 ///
 /// # Errors
 /// If the file is unreadable, or contains no result.
-pub fn read(path: &Path) -> Result<RunResult, String> {
+pub fn read(path: &Path) -> Result<RunResult, ReadResultError> {
     let mut text = String::new();
     File::open(path)
         .and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text))
-        .map_err(|error| format!("cannot read it: {error}"))?;
-    serde_json::from_str::<Value>(&text)
-        .map_err(|error| error.to_string())
-        .and_then(|json| RunResult::read(&json))
-        .map_err(|why| format!("is not a readable result: {why}"))
+        .map_err(ReadResultError::Unreadable)?;
+    let json: Value =
+        serde_json::from_str(&text).map_err(|error| ReadResultError::Malformed(error.into()))?;
+    RunResult::read(&json).map_err(|error| ReadResultError::Malformed(error.into()))
 }
 
 /// The result as JSON text for its file.

@@ -1,5 +1,7 @@
 use std::{fs::File, io::Read, path::Path};
 
+use rumormill_scenario::ReadTextError;
+
 /// Limit for the size of a file that the user wrote.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
@@ -7,12 +9,12 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 ///
 /// # Errors
 /// If the file is unreadable, or longer than 1 MiB.
-pub fn read_text(path: &Path) -> Result<String, String> {
+pub fn read_text(path: &Path) -> Result<String, ReadTextError> {
     let mut text = String::new();
     let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
-    read.map_err(|error| format!("cannot read the file: {error}"))?;
+    read.map_err(ReadTextError::Unreadable)?;
     if text.len() as u64 > FILE_BYTES_MAX {
-        return Err(format!("the file is longer than {FILE_BYTES_MAX} bytes"));
+        return Err(ReadTextError::TooLong(FILE_BYTES_MAX));
     }
     Ok(text)
 }

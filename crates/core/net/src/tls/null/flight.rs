@@ -27,7 +27,7 @@ pub(super) enum Flight {
 
 /// The content of a flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Said<'a> {
+pub(super) struct FlightContent<'a> {
     pub(super) node: NodeId,
     /// The sender's encoded transport parameters. Empty if the flight has none.
     pub(super) params: &'a [u8],
@@ -50,15 +50,16 @@ impl Flight {
     }
 
     /// Reads the flight. `None` until the bytes have arrived that TLS would need.
-    pub(super) fn read(self, received: &[u8]) -> Option<Said<'_>> {
+    pub(super) fn read(self, received: &[u8]) -> Option<FlightContent<'_>> {
         let (head, rest) = received.split_first_chunk::<HEAD_BYTES>()?;
-        let [a, b, c, d, e, f] = *head;
-        let params_len = usize::from(u16::from_be_bytes([e, f]));
+        let node = head.first_chunk()?;
+        let params_len = head.last_chunk()?;
+        let params_len = usize::from(u16::from_be_bytes(*params_len));
         let missing = self.bytes(params_len).saturating_sub(received.len());
         if missing > self.idle_tail() {
             return None;
         }
-        Some(Said { node: NodeId(u32::from_be_bytes([a, b, c, d])), params: &rest[..params_len], missing })
+        Some(FlightContent { node: NodeId(u32::from_be_bytes(*node)), params: &rest[..params_len], missing })
     }
 
     const fn bytes(self, params: usize) -> usize {

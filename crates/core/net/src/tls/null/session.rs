@@ -154,27 +154,27 @@ impl Session for Handshake {
             return Err(alert(UNEXPECTED_MESSAGE, "the handshake is complete".into()));
         };
         self.received.extend_from_slice(buf);
-        let Some(said) = awaited.read(&self.received) else { return Ok(false) };
+        let Some(content) = awaited.read(&self.received) else { return Ok(false) };
         if awaited == Flight::ServerProof {
-            self.judge(said.node)?;
+            self.judge(content.node)?;
         }
-        if said.missing > 0 {
+        if content.missing > 0 {
             return Ok(false);
         }
         (self.due, self.awaited) = match awaited {
             Flight::ClientHello => {
-                self.secret = Secret::handshake(said.params);
-                self.peer_params = said.params.to_vec();
+                self.secret = Secret::handshake(content.params);
+                self.peer_params = content.params.to_vec();
                 (Some(Due::HandshakeKeys), Some(Flight::ClientProof))
             }
             Flight::ServerHello => (Some(Due::HandshakeKeys), Some(Flight::ServerProof)),
             Flight::ServerProof => {
-                self.peer_params = said.params.to_vec();
-                self.peer = Some(said.node);
+                self.peer_params = content.params.to_vec();
+                self.peer = Some(content.node);
                 (Some(Due::ApplicationKeys), None)
             }
             Flight::ClientProof => {
-                self.peer = Some(said.node);
+                self.peer = Some(content.node);
                 (None, None)
             }
         };

@@ -6,7 +6,7 @@ const [DISC, GAP] = [0.97, 0.03];
 /** The radius of a node, compared with the distance to its neighbours. */
 const RADIUS = 0.72;
 
-export class Picture {
+export class Chart {
   /** The node under the pointer. */
   marked;
   /** The node that the user has selected. */
