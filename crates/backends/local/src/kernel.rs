@@ -11,7 +11,7 @@ use rumormill_harness::Interface;
 mod counters;
 mod sockets;
 
-use counters::{Device, LOOPBACK, counter, counter_of_line, device_of};
+use counters::{Device, LOOPBACK, counter, counter_in_list, find_device};
 use sockets::Sockets;
 
 /// Reads the kernel's counters since the start of a cluster.
@@ -25,7 +25,7 @@ pub(crate) struct KernelWatch {
 }
 
 /// The kernel's counters since the start of the cluster.
-pub(crate) struct Seen {
+pub(crate) struct KernelReport {
     /// Packets dropped because a socket buffer or the receive queue was full. 0 if unknown.
     pub(crate) drops: u64,
     /// Counters of the cluster's interface. `None` if unknown.
@@ -57,17 +57,17 @@ struct KernelCounters {
 
 impl KernelWatch {
     pub(crate) fn begin(host: IpAddr, ours: BTreeSet<SocketAddr>) -> Self {
-        let device = device_of(host, &table("route"), &table("if_inet6"));
+        let device = find_device(host, &table("route"), &table("if_inet6"));
         let mut watch = Self { host, device, ours, begin: KernelCounters::default() };
         watch.begin = watch.state(&Tables::read());
         watch
     }
 
-    pub(crate) fn look(&self) -> Seen {
+    pub(crate) fn look(&self) -> KernelReport {
         self.compare(&Tables::read())
     }
 
-    fn compare(&self, tables: &Tables) -> Seen {
+    fn compare(&self, tables: &Tables) -> KernelReport {
         let now = self.state(tables);
         // Without the link header, a packet with s bytes of UDP payload counts s + 28 bytes over IPv4 and s +
         // 48 bytes over IPv6.
@@ -76,7 +76,7 @@ impl KernelWatch {
             packets: device.sent_packets,
             others: self.begin.others(&now),
         });
-        Seen { drops: now.drops().saturating_sub(self.begin.drops()), interface }
+        KernelReport { drops: now.drops().saturating_sub(self.begin.drops()), interface }
     }
 
     /// The counters of the cluster's interface. If it is not the loopback interface, the loopback interface
@@ -94,7 +94,7 @@ impl KernelWatch {
             raw_sockets: tables.raw.lines().skip(1).chain(tables.raw6.lines().skip(1)).count(),
             tcp_segments: counter(&tables.snmp, "Tcp:", "OutSegs"),
             icmp_messages: counter(&tables.snmp, "Icmp:", "OutMsgs")
-                + counter_of_line(&tables.snmp6, "Icmp6OutMsgs"),
+                + counter_in_list(&tables.snmp6, "Icmp6OutMsgs"),
         }
     }
 }
@@ -182,9 +182,9 @@ mod tests {
     #[test]
     fn an_idle_machine_has_no_other_senders() {
         let quiet = |drops| tables(&[udp("0100007F:C3B1", 9, drops)], 5, 5);
-        let seen = watch(&quiet(2)).compare(&quiet(19));
-        assert_eq!(seen.drops, 17);
-        assert_eq!(seen.interface, Some(Interface { wire_bytes: 3_000, packets: 40, others: None }));
+        let report = watch(&quiet(2)).compare(&quiet(19));
+        assert_eq!(report.drops, 17);
+        assert_eq!(report.interface, Some(Interface { wire_bytes: 3_000, packets: 40, others: None }));
     }
 
     #[test]
@@ -218,13 +218,13 @@ mod tests {
         let tables = tables(&[], 0, 0);
         let eth0 = "  eth0: 1 2 0 0 0 0 0 0 1140 10 0 0 0 0 0 0\n";
         let both = Tables { dev: tables.dev.clone() + eth0, ..tables };
-        let seen = watch.compare(&both).interface.map(|seen| (seen.wire_bytes, seen.packets));
-        assert_eq!(seen, Some((3_000 + 1_140 - 10 * 14, 50)));
+        let report = watch.compare(&both).interface.map(|report| (report.wire_bytes, report.packets));
+        assert_eq!(report, Some((3_000 + 1_140 - 10 * 14, 50)));
     }
 
     #[test]
     fn without_the_kernels_tables_there_are_no_counters() {
-        let seen = watch(&Tables::default()).compare(&Tables::default());
-        assert_eq!((seen.drops, seen.interface), (0, None));
+        let report = watch(&Tables::default()).compare(&Tables::default());
+        assert_eq!((report.drops, report.interface), (0, None));
     }
 }

@@ -73,7 +73,7 @@ impl Port {
     /// Drops all queued packets, because their process has ended.
     pub(crate) fn drop_held(&mut self) {
         let held = self.held.take().into_iter().flatten();
-        held.for_each(|parcel| self.egress.withdraw(1, parcel.bytes.len()));
+        held.for_each(|packet| self.egress.withdraw(1, packet.bytes.len()));
     }
 
     /// The next time at which a packet leaves the modelled network.
@@ -100,8 +100,8 @@ impl Port {
 
     /// Sends the packets that leave the modelled network now.
     pub(crate) fn flush(&mut self, now: Time) {
-        while let Some(parcel) = self.egress.poll_due(now) {
-            self.hand_over(parcel.destination, &parcel.bytes);
+        while let Some(packet) = self.egress.poll_due(now) {
+            self.hand_over(packet.destination, &packet.bytes);
         }
     }
 

@@ -66,7 +66,6 @@ impl Binder {
 /// The next loopback address. Only IPv4 has several.
 fn next_loopback(address: IpAddr) -> Option<IpAddr> {
     let IpAddr::V4(address) = address else { return None };
-    let [first, second, third, last] = address.octets();
-    let is_last = !address.is_loopback() || last >= LAST_BYTE_MAX;
-    (!is_last).then(|| Ipv4Addr::new(first, second, third, last + 1).into())
+    let is_last = !address.is_loopback() || address.octets()[3] >= LAST_BYTE_MAX;
+    (!is_last).then(|| Ipv4Addr::from_bits(address.to_bits() + 1).into())
 }

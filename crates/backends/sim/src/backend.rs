@@ -17,8 +17,9 @@ use crate::{Template, Threads, address, cluster, quic_cluster};
 
 /// The minimum number of simulated nodes per thread. Threads synchronise at the end of every time window,
 /// which costs more than a second thread gains in smaller clusters.
-const NODES_OF_A_SHARD: usize = 500;
-const LATENCY_OF_SHARDS: Duration = Duration::from_micros(500);
+const SHARD_NODES_MIN: usize = 500;
+/// The shortest latency of the network at which several threads are faster than one.
+const SHARD_LATENCY_MIN: Duration = Duration::from_micros(500);
 
 /// The backend `sim`: nodes in virtual time.
 #[derive(Clone, Copy, Debug)]
@@ -107,9 +108,10 @@ impl Sim {
         }
         let threads = Threads::AtMost(self.shards.unwrap_or_else(|| shards(nodes, &network)));
         let book = book(nodes, network.ip);
+        tracing::debug!(?transport, fidelity = self.fidelity.name(), cpu_per_packet = ?network.cpu_per_packet, "simulating");
         let has_quic = matches!(transport, Transport::Quic | Transport::Streams);
         if has_quic && self.fidelity == Fidelity::Quic {
-            let template = host_template(seed, self.crypto, links, make, book)?;
+            let template = quic_template(seed, self.crypto, links, make, book)?;
             return Ok(quic_cluster(nodes, threads, &network, template));
         }
         let idle_timeout = idle_timeout(&links);
@@ -120,15 +122,15 @@ impl Sim {
 /// The number of threads for a simulation. Threads synchronise once per network latency. With a short latency, waiting
 /// takes longer than the work.
 fn shards(nodes: usize, network: &NetworkConfig) -> usize {
-    if network.latency_min() < LATENCY_OF_SHARDS { 1 } else { threads(nodes) }
+    if network.latency_min() < SHARD_LATENCY_MIN { 1 } else { threads(nodes) }
 }
 
 /// The number of threads that make a simulation of this many nodes fastest, if it has all cores.
 fn threads(nodes: usize) -> usize {
-    (nodes / NODES_OF_A_SHARD).clamp(1, cores())
+    (nodes / SHARD_NODES_MIN).clamp(1, cores())
 }
 
-fn host_template(
+fn quic_template(
     seed: u64,
     crypto: Crypto,
     links: LinkConfig,

@@ -96,11 +96,12 @@ impl<M: Simulated> SimCluster<M> {
         // A driver drives all nodes together.
         let is_single = lookahead < LOOKAHEAD_MIN || driver.is_some();
         let shards = if is_single { 1 } else { shards.clamp(1, nodes.max(1)) };
-        let uplink = Arc::new(network.clone());
+        tracing::debug!(nodes, threads = shards, ?lookahead, "creating simulated nodes");
+        let shared_network = Arc::new(network.clone());
         let mut all = Vec::new();
         for number in 0..shards {
             let ids = (number..nodes).step_by(shards).map(|id| NodeId(id as u32));
-            let nodes = ids.map(|id| SimNode::new(&template, id, Arc::clone(&uplink), seed));
+            let nodes = ids.map(|id| SimNode::new(&template, id, Arc::clone(&shared_network), seed));
             let mut shard = Shard::new(number, shards, nodes.collect());
             shard.driver.clone_from(&driver);
             all.push(shard);
@@ -112,14 +113,14 @@ impl<M: Simulated> SimCluster<M> {
 
     /// Runs a function on all shards in parallel, and returns the results in order.
     fn ask<T: Send>(&mut self, question: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
-        if let [alone] = self.shards.as_mut_slice() {
-            return vec![question(alone)];
+        if self.shards.len() == 1 {
+            return vec![question(&mut self.shards[0])];
         }
         let question = &question;
         thread::scope(|scope| {
-            let asked: Vec<_> =
+            let threads: Vec<_> =
                 self.shards.iter_mut().map(|shard| scope.spawn(move || question(shard))).collect();
-            let answers = asked.into_iter().map(thread::ScopedJoinHandle::join);
+            let answers = threads.into_iter().map(thread::ScopedJoinHandle::join);
             answers.map(|answer| answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
         })
     }
@@ -128,18 +129,17 @@ impl<M: Simulated> SimCluster<M> {
         self.shards = vec![Shard::join(std::mem::take(&mut self.shards))];
     }
 
-    fn fingerprint(&self, of: impl Fn(&Shard<M>) -> Fingerprint) -> Fingerprint {
+    fn fingerprint(&self, select: impl Fn(&Shard<M>) -> Fingerprint) -> Fingerprint {
         let mut sum = Fingerprint::default();
-        self.shards.iter().for_each(|shard| sum.join(of(shard)));
+        self.shards.iter().for_each(|shard| sum.join(select(shard)));
         sum
     }
 }
 
 /// The address of a simulated node.
 pub fn address(ip: IpVersion, node: NodeId) -> SocketAddr {
-    let [_, high, middle, low] = node.0.to_be_bytes();
     let ip = match ip {
-        IpVersion::V4 => IpAddr::V4(Ipv4Addr::new(10, high, middle, low)),
+        IpVersion::V4 => IpAddr::V4(Ipv4Addr::from_bits(10 << 24 | node.0 & 0x00ff_ffff)),
         IpVersion::V6 => IpAddr::V6(Ipv6Addr::from(PREFIX | u128::from(node.0))),
     };
     SocketAddr::new(ip, PORT)
@@ -198,8 +198,12 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         }
         let threads = self.shards.len();
         if threads > 1
-            && self.contention.as_mut().is_some_and(|all| all.add(threads, begun.elapsed(), waited))
+            && self
+                .contention
+                .as_mut()
+                .is_some_and(|contention| contention.add(threads, begun.elapsed(), waited))
         {
+            tracing::debug!(threads, "the threads mostly wait for each other, so one of them continues");
             self.continue_with_one_thread();
         }
         Ok(())
@@ -258,15 +262,15 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 
     fn look(&mut self) -> Result<Look, ClusterError> {
         let now = self.now;
-        let of_shards = self.ask(|shard| {
+        let by_shard = self.ask(|shard| {
             let mut sent = TrafficCounters::default();
             shard.nodes().iter().for_each(|node| node.count_in(now, &mut sent));
-            (sent, shard.nodes().iter().map(|node| node.life.look()).collect::<Vec<_>>())
+            (sent, shard.nodes().iter().map(|node| node.lifecycle.look()).collect::<Vec<_>>())
         });
         let mut sent = TrafficCounters::default();
         let mut nodes = Vec::new();
-        for (of_shard, looks) in of_shards {
-            sent.add(&of_shard);
+        for (shard_sent, looks) in by_shard {
+            sent.add(&shard_sent);
             nodes.push(looks);
         }
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
@@ -278,11 +282,11 @@ impl<M: Simulated> Cluster for SimCluster<M> {
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
-        let of_shards = self.ask(|shard| {
+        let by_shard = self.ask(|shard| {
             let nodes = shard.nodes().iter();
-            nodes.filter_map(|node| node.life.inspect(members, writers)).collect::<Vec<_>>()
+            nodes.filter_map(|node| node.lifecycle.inspect(members, writers)).collect::<Vec<_>>()
         });
-        let mut inspections = of_shards.concat();
+        let mut inspections = by_shard.concat();
         inspections.sort_unstable_by_key(|inspection| inspection.node);
         Ok(inspections)
     }

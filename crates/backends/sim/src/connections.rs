@@ -34,10 +34,21 @@ pub(crate) trait ConnectionModel: Sized + Send {
     fn queue(node: &mut ConnectedNode<Self>, now: Time, sent: OutgoingMessage) -> Self::Queued;
 
     /// Sends a message on a connection.
-    fn hand_over(node: &mut ConnectedNode<Self>, now: Time, name: ConnectionId, queued: Self::Queued);
+    fn hand_over(
+        node: &mut ConnectedNode<Self>,
+        now: Time,
+        connection_id: ConnectionId,
+        queued: Self::Queued,
+    );
 
     /// Sends a packet that opens or closes a connection.
-    fn control(node: &mut ConnectedNode<Self>, now: Time, to: NodeId, name: ConnectionId, said: Control);
+    fn control(
+        node: &mut ConnectedNode<Self>,
+        now: Time,
+        to: NodeId,
+        connection_id: ConnectionId,
+        control: Control,
+    );
 
     /// The client has confirmed a connection that this node accepted.
     fn confirmed(_node: &mut ConnectedNode<Self>, _now: Time, _from: NodeId, _name: ConnectionId) {}
@@ -156,7 +167,7 @@ impl<T: ConnectionModel> NodeGeneration for ConnectedNode<T> {
         self.links.handle_timeout(now);
         if self.wake.take_if(|wake| *wake <= now).is_some() {
             T::expire(self, now);
-            self.obey_links(now);
+            self.serve_links(now);
         }
     }
 
@@ -219,7 +230,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     }
 
     /// Executes all requests of the protocol.
-    pub(crate) fn obey_protocol(&mut self, now: Time) {
+    pub(crate) fn serve_protocol(&mut self, now: Time) {
         while let Some(output) = self.requests.pop_front().or_else(|| self.protocol.poll_output()) {
             match output {
                 Output::Connect(peer) => self.links.pin(now, peer),
@@ -232,7 +243,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
                     let sizes = message.sizes();
                     let queued = T::queue(self, now, OutgoingMessage { channel, cause, sizes, message });
                     match self.links.route(now, to) {
-                        Some(name) => T::hand_over(self, now, name, queued),
+                        Some(connection_id) => T::hand_over(self, now, connection_id, queued),
                         None => self.links.wait(now, to, sizes.compressed, queued),
                     }
                 }
@@ -242,18 +253,18 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     }
 
     /// Executes the actions of the connection policy. Returns whether there were any.
-    pub(crate) fn obey_links(&mut self, now: Time) -> bool {
+    pub(crate) fn serve_links(&mut self, now: Time) -> bool {
         let mut any = false;
         while let Some(action) = self.links.poll_action() {
             any = true;
             match action {
                 LinkAction::Dial(peer) => self.dial(now, peer),
-                LinkAction::Close(name, reason) => self.close(now, name, reason),
+                LinkAction::Close(connection_id, reason) => self.close(now, connection_id, reason),
                 LinkAction::Tell(peer, link) => {
                     if link == LinkEvent::Up {
-                        while let Some(name) = self.links.route(now, peer) {
+                        while let Some(connection_id) = self.links.route(now, peer) {
                             let Some(queued) = self.links.next_waiting(peer) else { break };
-                            T::hand_over(self, now, name, queued);
+                            T::hand_over(self, now, connection_id, queued);
                         }
                     }
                     self.protocol.handle_link(now, peer, link);
@@ -277,46 +288,46 @@ impl<T: ConnectionModel> ConnectedNode<T> {
         }
         self.dials += 1;
         self.traffic_counters.dials += 1;
-        let name = ConnectionId::new(self.me, self.generation, self.dials);
-        self.ends.insert(name, T::End::new(peer, Stage::Dialling, now));
-        self.links.dialling(peer, name);
-        T::control(self, now, peer, name, Control::Hello);
+        let connection_id = ConnectionId::new(self.me, self.generation, self.dials);
+        self.ends.insert(connection_id, T::End::new(peer, Stage::Dialling, now));
+        self.links.dialling(peer, connection_id);
+        T::control(self, now, peer, connection_id, Control::Hello);
     }
 
-    pub(crate) fn accept(&mut self, now: Time, from: NodeId, name: ConnectionId) {
-        let answer = match self.ends.get_mut(&name).map(|end| *end.stage()) {
+    pub(crate) fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
+        let answer = match self.ends.get_mut(&connection_id).map(|end| *end.stage()) {
             Some(Stage::Accepted(_)) => Control::Welcome,
             // A duplicate.
             Some(_) => return,
             None if !self.started || self.ends.len() >= self.model.links.connections => Control::Refusal,
             None => {
                 let give_up = now + self.model.links.dial_timeout;
-                self.ends.insert(name, T::End::new(from, Stage::Accepted(give_up), now));
+                self.ends.insert(connection_id, T::End::new(from, Stage::Accepted(give_up), now));
                 self.wake_by(give_up);
                 Control::Welcome
             }
         };
-        T::control(self, now, from, name, answer);
+        T::control(self, now, from, connection_id, answer);
     }
 
     /// The server has accepted a connection. Returns false for a duplicate of its answer.
-    pub(crate) fn welcomed(&mut self, now: Time, name: ConnectionId) -> bool {
-        let Some(end) = self.ends.get_mut(&name) else { return false };
+    pub(crate) fn welcomed(&mut self, now: Time, connection_id: ConnectionId) -> bool {
+        let Some(end) = self.ends.get_mut(&connection_id) else { return false };
         end.heard(now);
         if *end.stage() != Stage::Dialling {
             return false;
         }
         *end.stage() = Stage::Up;
         let peer = end.peer();
-        T::control(self, now, peer, name, Control::Confirm);
-        self.links.connected(now, peer, name, self.me);
+        T::control(self, now, peer, connection_id, Control::Confirm);
+        self.links.connected(now, peer, connection_id, self.me);
         true
     }
 
     /// Handles data that requires an established connection. Returns whether the connection is established now.
-    pub(crate) fn establish(&mut self, now: Time, from: NodeId, name: ConnectionId) -> bool {
-        let Some(end) = self.ends.get_mut(&name) else {
-            T::control(self, now, from, name, Control::Unknown);
+    pub(crate) fn establish(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) -> bool {
+        let Some(end) = self.ends.get_mut(&connection_id) else {
+            T::control(self, now, from, connection_id, Control::Unknown);
             return false;
         };
         end.heard(now);
@@ -326,18 +337,18 @@ impl<T: ConnectionModel> ConnectedNode<T> {
             Stage::Dialling => return false,
             stage @ Stage::Accepted(_) => *stage = Stage::Up,
         }
-        self.links.connected(now, from, name, from);
-        T::confirmed(self, now, from, name);
+        self.links.connected(now, from, connection_id, from);
+        T::confirmed(self, now, from, connection_id);
         // The protocol must learn about the connection before it receives messages on it.
-        self.obey_links(now);
-        self.ends.contains_key(&name)
+        self.serve_links(now);
+        self.ends.contains_key(&connection_id)
     }
 
     /// Handles a connection that the peer has closed or does not know.
-    pub(crate) fn end_lost(&mut self, now: Time, name: ConnectionId) {
-        let Some(mut end) = self.forget(now, name) else { return };
+    pub(crate) fn end_lost(&mut self, now: Time, connection_id: ConnectionId) {
+        let Some(mut end) = self.forget(now, connection_id) else { return };
         match end.stage() {
-            Stage::Up => self.links.lost(now, end.peer(), name),
+            Stage::Up => self.links.lost(now, end.peer(), connection_id),
             Stage::Dialling => {
                 self.traffic_counters.handshakes_failed += 1;
                 self.links.dial_failed(now, end.peer());
@@ -347,23 +358,23 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     }
 
     /// Closes a connection. The connection policy has removed it or will do so next.
-    fn close(&mut self, now: Time, name: ConnectionId, reason: CloseReason) {
-        let Some(mut end) = self.forget(now, name) else { return };
+    fn close(&mut self, now: Time, connection_id: ConnectionId, reason: CloseReason) {
+        let Some(mut end) = self.forget(now, connection_id) else { return };
         self.traffic_counters.handshakes_failed += u64::from(*end.stage() != Stage::Up);
         self.traffic_counters.overflows += u64::from(reason == CloseReason::Overflow);
-        T::control(self, now, end.peer(), name, Control::Close);
+        T::control(self, now, end.peer(), connection_id, Control::Close);
     }
 
     /// Closes an established connection that cannot go on, and tells the connection policy.
-    pub(crate) fn break_off(&mut self, now: Time, name: ConnectionId, reason: CloseReason) {
-        if let Some(peer) = self.ends.get(&name).map(T::End::peer) {
-            self.close(now, name, reason);
-            self.links.lost(now, peer, name);
+    pub(crate) fn abort(&mut self, now: Time, connection_id: ConnectionId, reason: CloseReason) {
+        if let Some(peer) = self.ends.get(&connection_id).map(T::End::peer) {
+            self.close(now, connection_id, reason);
+            self.links.lost(now, peer, connection_id);
         }
     }
 
-    fn forget(&mut self, now: Time, name: ConnectionId) -> Option<T::End> {
-        let end = self.ends.remove(&name)?;
+    fn forget(&mut self, now: Time, connection_id: ConnectionId) -> Option<T::End> {
+        let end = self.ends.remove(&connection_id)?;
         T::ended(self, now, &end);
         Some(end)
     }

@@ -32,9 +32,9 @@ impl Fingerprint {
             Event::Lost(dot) => (19, dot.writer, dot.counter),
             Event::Refuses(refuses) => (18, node, refuses.into()),
             Event::Refused { refusal, .. } => (11, NodeId(refusal as u32), 0),
-            Event::Conflict(one, two) => {
-                let other = rumormill_protocol::mix(u64::from(two.writer.0)) ^ two.counter;
-                (12, one.writer, rumormill_protocol::mix(other) ^ one.counter)
+            Event::Conflict(first, second) => {
+                let other = rumormill_protocol::mix(u64::from(second.writer.0)) ^ second.counter;
+                (12, first.writer, rumormill_protocol::mix(other) ^ first.counter)
             }
         };
         self.add([kind, at.nanos(), pair(node.0, subject.0), counter]);
@@ -57,8 +57,8 @@ impl std::fmt::Display for Fingerprint {
     }
 }
 
-const fn pair(one: u32, two: u32) -> u64 {
-    (one as u64) << 32 | two as u64
+const fn pair(high: u32, low: u32) -> u64 {
+    (high as u64) << 32 | low as u64
 }
 
 #[cfg(test)]
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn the_fingerprint_depends_on_everything_except_the_order() {
         let packets = [(1, 2, 3, 4), (2, 1, 3, 4), (1, 2, 4, 3), (1, 3, 2, 4)];
-        let of = |order: &[usize]| {
+        let fingerprint = |order: &[usize]| {
             let mut sum = Fingerprint::default();
             for &at in order {
                 let (sent, from, to, bytes) = packets[at];
@@ -76,9 +76,9 @@ mod tests {
             }
             sum
         };
-        assert_eq!(of(&[0, 1, 2, 3]), of(&[3, 1, 0, 2]));
-        let alone: std::collections::BTreeSet<u64> = (0..4).map(|at| of(&[at]).0).collect();
+        assert_eq!(fingerprint(&[0, 1, 2, 3]), fingerprint(&[3, 1, 0, 2]));
+        let alone: std::collections::BTreeSet<u64> = (0..4).map(|at| fingerprint(&[at]).0).collect();
         assert_eq!(alone.len(), 4);
-        assert_ne!(of(&[0, 0]), of(&[0, 1]));
+        assert_ne!(fingerprint(&[0, 0]), fingerprint(&[0, 1]));
     }
 }

@@ -14,7 +14,7 @@ const BUSY_BYTES: f64 = 35e3;
 
 impl Sim {
     /// The memory that a cluster of `nodes` nodes needs, in bytes.
-    fn memory_bytes_of(&self, scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> f64 {
+    fn memory_bytes_with(&self, scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> f64 {
         let footprint = factory.footprint_among(scenario, nodes);
         let mut own_bytes = match self.fidelity {
             Fidelity::Message => footprint.node_bytes,
@@ -31,7 +31,7 @@ impl Sim {
 
     /// The memory that a scenario needs, in bytes.
     pub fn memory_bytes(&self, scenario: &Scenario, factory: &NodeFactory) -> f64 {
-        self.memory_bytes_of(scenario, factory, scenario.nodes_ever())
+        self.memory_bytes_with(scenario, factory, scenario.nodes_ever())
     }
 
     /// Returns an error if a scenario needs more than `usable_bytes`. The text names the number of nodes that fit.
@@ -52,8 +52,11 @@ impl Sim {
         let mut too_many = scenario.nodes_ever();
         while too_many - fits > 1 {
             let middle = usize::midpoint(fits, too_many);
-            let is_enough = self.memory_bytes_of(scenario, factory, middle) <= usable_bytes;
-            *(if is_enough { &mut fits } else { &mut too_many }) = middle;
+            if self.memory_bytes_with(scenario, factory, middle) <= usable_bytes {
+                fits = middle;
+            } else {
+                too_many = middle;
+            }
         }
         // Two significant digits.
         let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));

@@ -12,7 +12,7 @@ use crate::{
 
 /// A node with its packets. They pass the CPU and the uplink of their sender, and then the downlink and the CPU of their receiver.
 pub(crate) struct SimNode<M: Simulated> {
-    pub(crate) life: Lifecycle<M>,
+    pub(crate) lifecycle: Lifecycle<M>,
     /// Packets that arrived during a pause.
     paused: Vec<Incoming<M::Packet>>,
     /// Packets that wait because the node is blocked. `None` when all have been read.
@@ -56,7 +56,7 @@ impl<M: Simulated> SimNode<M> {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(template: &M::Template, me: NodeId, network: Arc<NetworkConfig>, seed: u64) -> Self {
         Self {
-            life: Lifecycle::new(template, me),
+            lifecycle: Lifecycle::new(template, me),
             paused: Vec::new(),
             blocked: None,
             released: Vec::new(),
@@ -78,8 +78,8 @@ impl<M: Simulated> SimNode<M> {
 
     /// The next time at which the node must be woken, apart from incoming packets.
     pub(crate) fn deadline(&self) -> Option<Time> {
-        let due = self.life.poll_timeout();
-        if self.life.is_paused() {
+        let due = self.lifecycle.poll_timeout();
+        if self.lifecycle.is_paused() {
             return due;
         }
         let read = self.blocked.as_ref().and_then(|blocked| blocked.next_read());
@@ -99,7 +99,7 @@ impl<M: Simulated> SimNode<M> {
         let passed =
             self.downlink.as_mut().map(|downlink| downlink.pass(now, packets as usize, bytes as usize));
         // A notice of a loss has no bytes, and is no packet of the network.
-        if bytes > 0 && !matches!(passed, Some(Err(_))) && self.life.current().is_some() {
+        if bytes > 0 && !matches!(passed, Some(Err(_))) && self.lifecycle.current().is_some() {
             let headers = u64::from(packets) * self.uplink.network().ip.header_bytes();
             self.received_wire_bytes += u64::from(bytes) + headers;
         }
@@ -117,7 +117,7 @@ impl<M: Simulated> SimNode<M> {
     /// Takes a packet that has passed the downlink. It waits for the CPU, if the node has one.
     pub(crate) fn receive(&mut self, now: Time, incoming: Incoming<M::Packet>) {
         match &mut self.cpu {
-            Some(cpu) if incoming.load.packets > 0 && self.life.running(now).is_some() => {
+            Some(cpu) if incoming.load.packets > 0 && self.lifecycle.running(now).is_some() => {
                 if let Err(Incoming { from, load, packet, .. }) = cpu.receive(now, incoming) {
                     let revealed = cpu.free_at();
                     self.report_loss(revealed, from, packet, load);
@@ -130,7 +130,7 @@ impl<M: Simulated> SimNode<M> {
     /// Spends CPU time for received packets whose content took a shortcut.
     pub(crate) fn work(&mut self, now: Time, packets: u32) {
         if let Some(cpu) = &mut self.cpu
-            && self.life.running(now).is_some()
+            && self.lifecycle.running(now).is_some()
         {
             cpu.reserve(now, packets);
         }
@@ -139,7 +139,7 @@ impl<M: Simulated> SimNode<M> {
     /// Spends CPU time for sent packets whose content took a shortcut. Returns the work for their receiver.
     pub(crate) fn poll_work(&mut self, now: Time) -> Option<Work> {
         let cpu = self.cpu.as_mut()?;
-        let shortcut = self.life.running(now)?.0.shortcut()?;
+        let shortcut = self.lifecycle.running(now)?.0.shortcut()?;
         loop {
             let (to, packets) = shortcut.poll_unpaid()?;
             if let Some(ready_at) = cpu.reserve(now, packets) {
@@ -151,7 +151,7 @@ impl<M: Simulated> SimNode<M> {
     /// Passes a packet to the node, unless a fault holds it up.
     fn handle_packet(&mut self, now: Time, packet: Incoming<M::Packet>) {
         let reads = self.blocked.is_none() || M::is_for_kernel(&packet.packet);
-        if reads && !self.life.is_paused() {
+        if reads && !self.lifecycle.is_paused() {
             self.read(now, packet);
         } else if let Some(blocked) = &mut self.blocked {
             blocked.arrive(packet);
@@ -163,9 +163,9 @@ impl<M: Simulated> SimNode<M> {
     /// Passes a packet to the node.
     fn read(&mut self, now: Time, Incoming { from, travelled, packet, .. }: Incoming<M::Packet>) {
         self.collect_events(now);
-        let Some((current, own)) = self.life.running(now) else { return };
+        let Some((current, own_time)) = self.lifecycle.running(now) else { return };
         let lost = M::delayed_by_losses(&packet);
-        current.handle_packet(own, from, packet);
+        current.handle_packet(own_time, from, packet);
         self.last = Some(Arrived { from, travelled, lost });
     }
 
@@ -174,7 +174,7 @@ impl<M: Simulated> SimNode<M> {
         if self.last.is_none() {
             return;
         }
-        if let Some((current, _)) = self.life.running(now) {
+        if let Some((current, _)) = self.lifecycle.running(now) {
             current.collect();
         }
         while let Some(event) = self.next_event(now) {
@@ -184,7 +184,7 @@ impl<M: Simulated> SimNode<M> {
 
     /// Handles an expired timeout.
     pub(crate) fn handle_timeout(&mut self, now: Time) {
-        if self.life.is_paused() {
+        if self.lifecycle.is_paused() {
             return;
         }
         while let Some(packet) = self.cpu.as_mut().and_then(|cpu| cpu.poll_received(now)) {
@@ -194,10 +194,10 @@ impl<M: Simulated> SimNode<M> {
             self.read(now, packet);
         }
         // A CPU wakes its node for each packet.
-        if !self.has_cpu() || self.life.poll_timeout().is_some_and(|due| due <= now) {
+        if !self.has_cpu() || self.lifecycle.poll_timeout().is_some_and(|due| due <= now) {
             self.collect_events(now);
-            let Some((current, own)) = self.life.running(now) else { return };
-            current.handle_timeout(own);
+            let Some((current, own_time)) = self.lifecycle.running(now) else { return };
+            current.handle_timeout(own_time);
         }
         self.blocked.take_if(|blocked| blocked.is_over());
     }
@@ -206,17 +206,17 @@ impl<M: Simulated> SimNode<M> {
     pub(crate) fn handle(&mut self, now: Time, template: &M::Template, action: Action) {
         self.collect_events(now);
         match action {
-            Action::Command(command) => self.life.handle_command(now, command),
+            Action::Command(command) => self.lifecycle.handle_command(now, command),
             Action::Crash => self.crash(now),
             Action::Restart { moves } => {
                 self.crash(now);
-                self.life.restart(now, template, moves);
+                self.lifecycle.restart(now, template, moves);
             }
             Action::Pause => self.pause(now),
             Action::Resume => self.resume(now),
             Action::Block { reading } => self.block(now, reading),
             Action::Unblock => self.unblock(now),
-            Action::Pace(pace) => self.life.set_pace(now, pace),
+            Action::Pace(pace) => self.lifecycle.set_pace(now, pace),
             Action::Impair { fault, impairment } => self.uplink.impair(fault, impairment),
             Action::Repair { fault } => self.uplink.repair(fault),
         }
@@ -225,10 +225,10 @@ impl<M: Simulated> SimNode<M> {
     /// Sends all packets.
     pub(crate) fn transmit(&mut self, now: Time, buffers: &mut SendBuffers<M::Packet>) {
         buffers.sent.append(&mut self.released);
-        if let Some((current, own)) = self.life.running(now) {
+        if let Some((current, own_time)) = self.lifecycle.running(now) {
             let held = self.blocked.as_mut().and_then(|blocked| blocked.outgoing());
             current.transmit(
-                own,
+                own_time,
                 &mut Outbox::new(now, self.cpu.as_deref_mut(), &mut self.uplink, buffers, held),
             );
         }
@@ -241,7 +241,7 @@ impl<M: Simulated> SimNode<M> {
 
     /// The next event, which belongs to the last packet. After the last event, the next ones belong to no packet.
     fn next_event(&mut self, now: Time) -> Option<(Event, Option<Delivery>)> {
-        let next = self.life.running(now).and_then(|(current, _)| current.poll_event());
+        let next = self.lifecycle.running(now).and_then(|(current, _)| current.poll_event());
         if next.is_none() {
             self.last = None;
         }
@@ -255,7 +255,7 @@ impl<M: Simulated> SimNode<M> {
 
     /// Where the time of a packet went.
     fn times(&self, &Arrived { from, travelled, lost }: &Arrived) -> TransitTimes {
-        let path = self.uplink.network().path(from, self.life.node());
+        let path = self.uplink.network().path(from, self.lifecycle.node());
         let is_limited = self.downlink.is_some() || self.uplink.is_limited() || self.has_cpu();
         let distance = if is_limited { travelled.min(path.latency + path.jitter) } else { travelled };
         TransitTimes {
@@ -267,7 +267,7 @@ impl<M: Simulated> SimNode<M> {
     }
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
-        let mut snapshot = self.life.snapshot(now);
+        let mut snapshot = self.lifecycle.snapshot(now);
         self.uplink.count_in(now, &mut snapshot.traffic_counters);
         snapshot.traffic_counters.wire_bytes_received = self.received_wire_bytes;
         snapshot.traffic_counters.downlink_drops +=
@@ -284,7 +284,7 @@ impl<M: Simulated> SimNode<M> {
     }
 
     fn crash(&mut self, now: Time) {
-        self.life.crash(now);
+        self.lifecycle.crash(now);
         self.paused.clear();
         self.blocked = None;
         if let Some(cpu) = &mut self.cpu {
@@ -293,9 +293,9 @@ impl<M: Simulated> SimNode<M> {
     }
 
     fn pause(&mut self, now: Time) {
-        self.life.pause(now);
+        self.lifecycle.pause(now);
         if let Some(cpu) = &mut self.cpu
-            && self.life.is_paused()
+            && self.lifecycle.is_paused()
         {
             cpu.pause(now);
         }
@@ -306,12 +306,12 @@ impl<M: Simulated> SimNode<M> {
     }
 
     fn block(&mut self, now: Time, reading: Duration) {
-        if self.is_blocked() || self.life.current().is_none() {
+        if self.is_blocked() || self.lifecycle.current().is_none() {
             return;
         }
         self.blocked.get_or_insert_default().hold(reading);
-        if let Some((current, own)) = self.life.running(now) {
-            current.handle_blocked(own, true);
+        if let Some((current, own_time)) = self.lifecycle.running(now) {
+            current.handle_blocked(own_time, true);
         }
     }
 
@@ -320,8 +320,8 @@ impl<M: Simulated> SimNode<M> {
         let Some(outgoing) = self.blocked.as_mut().and_then(|blocked| blocked.release(now)) else { return };
         self.released.extend(outgoing.leave(now));
         self.blocked.take_if(|blocked| blocked.is_over());
-        if let Some((current, own)) = self.life.running(now) {
-            current.handle_blocked(own, false);
+        if let Some((current, own_time)) = self.lifecycle.running(now) {
+            current.handle_blocked(own_time, false);
         }
         self.handle_due(now);
     }
@@ -329,7 +329,7 @@ impl<M: Simulated> SimNode<M> {
     /// Continues the node. It first handles waiting packets and timeouts, and then the commands that arrived
     /// during the pause.
     fn resume(&mut self, now: Time) {
-        let Some(commands) = self.life.resume(now, self.is_blocked()) else { return };
+        let Some(commands) = self.lifecycle.resume(now, self.is_blocked()) else { return };
         if let Some(cpu) = &mut self.cpu {
             cpu.resume(now);
         }
@@ -338,7 +338,7 @@ impl<M: Simulated> SimNode<M> {
         }
         self.handle_due(now);
         for command in commands {
-            self.life.handle_command(now, command);
+            self.lifecycle.handle_command(now, command);
         }
     }
 

@@ -121,7 +121,7 @@ struct Departure {
     /// The message, if it is sent for the first time.
     message: Option<(Cause, Sizes)>,
     /// Packets of the whole message.
-    packets_of_all: usize,
+    total_packets: usize,
     /// Packets to send now. A retransmission has only those that were lost.
     packets: usize,
     /// Bytes of the packets to send now, without an IP and a UDP header for each.
@@ -163,8 +163,10 @@ impl NodeGeneration for SocketNode {
         if self.protocol.poll_timeout().is_some_and(|timeout| timeout <= now) {
             self.protocol.handle_timeout(now);
         }
-        while let Some((&name, _)) = self.dialled.iter().find(|(_, exchange)| exchange.gives_up <= now) {
-            self.fail(now, name);
+        while let Some((&connection_id, _)) =
+            self.dialled.iter().find(|(_, exchange)| exchange.gives_up <= now)
+        {
+            self.fail(now, connection_id);
         }
     }
 
@@ -262,28 +264,30 @@ impl Simulated for SocketNode {
         self.traffic_counters.packets_received += 1;
         let is_news = match &flight.content {
             FlightContent::Datagram(_) | FlightContent::Welcome(..) | FlightContent::Lost(..) => true,
-            FlightContent::Hello(name) => return self.accept(now, from, *name),
+            FlightContent::Hello(connection_id) => return self.accept(now, from, *connection_id),
             FlightContent::Reset => return self.protocol.handle_link(now, from, LinkEvent::Down),
             FlightContent::Message(connection, _) if connection.receiver != self.generation.number => {
                 return self.push_segments(now, from, FlightContent::Reset, 1, 0);
             }
             FlightContent::Message(..) => true,
-            FlightContent::Refusal(name) if self.stays_connected => {
-                return self.answered(now, from, *name, None);
+            FlightContent::Refusal(connection_id) if self.stays_connected => {
+                return self.answered(now, from, *connection_id, None);
             }
-            FlightContent::Refusal(name) | FlightContent::Answer(name, None) => return self.fail(now, *name),
+            FlightContent::Refusal(connection_id) | FlightContent::Answer(connection_id, None) => {
+                return self.fail(now, *connection_id);
+            }
             // A duplicate finds no connection.
-            FlightContent::Request(name, _) | FlightContent::Note(name, _) => {
-                self.accepted.remove(name).is_some()
+            FlightContent::Request(connection_id, _) | FlightContent::Note(connection_id, _) => {
+                self.accepted.remove(connection_id).is_some()
             }
-            FlightContent::Answer(name, Some(_)) => self.dialled.remove(name).is_some(),
+            FlightContent::Answer(connection_id, Some(_)) => self.dialled.remove(connection_id).is_some(),
         };
         if !is_news {
             return;
         }
         self.traffic_counters.packets_received += u64::from(flight.packets) - 1;
-        if let FlightContent::Note(name, _) = flight.content {
-            self.answer(now, from, name, None);
+        if let FlightContent::Note(connection_id, _) = flight.content {
+            self.answer(now, from, connection_id, None);
         }
         if matches!(
             flight.content,
@@ -315,9 +319,9 @@ impl Simulated for SocketNode {
     }
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {
-        self.obey_protocol(now);
-        for (peer, name) in std::mem::take(&mut self.unanswered) {
-            self.answer(now, peer, name, None);
+        self.serve_protocol(now);
+        for (peer, connection_id) in std::mem::take(&mut self.unanswered) {
+            self.answer(now, peer, connection_id, None);
         }
         while let Some(departure) = self.later.pop(now) {
             self.ready.push(departure);
@@ -339,9 +343,11 @@ impl SocketNode {
             | FlightContent::Note(_, message)
             | FlightContent::Answer(_, Some(message))
             | FlightContent::Message(_, message) => self.protocol.handle_message(now, from, message),
-            FlightContent::Welcome(name, life) => self.welcomed(now, from, name, life),
-            FlightContent::Request(name, message) => {
-                self.unanswered.push((from, name));
+            FlightContent::Welcome(connection_id, generation) => {
+                self.welcomed(now, from, connection_id, generation)
+            }
+            FlightContent::Request(connection_id, message) => {
+                self.unanswered.push((from, connection_id));
                 self.protocol.handle_message(now, from, message);
             }
             FlightContent::Hello(_)
@@ -353,15 +359,15 @@ impl SocketNode {
     }
 
     /// Executes all requests of the protocol.
-    fn obey_protocol(&mut self, now: Time) {
+    fn serve_protocol(&mut self, now: Time) {
         while let Some(output) = self.requests.pop_front().or_else(|| self.protocol.poll_output()) {
-            self.obey(now, output);
+            self.handle_output(now, output);
         }
         // A burst can have a message for each member. Thousands of nodes must not keep that memory.
         self.requests = VecDeque::new();
     }
 
-    fn obey(&mut self, now: Time, output: Output<BoxedMessage>) {
+    fn handle_output(&mut self, now: Time, output: Output<BoxedMessage>) {
         match output {
             Output::Send { to, channel, cause, message } => self.send(now, to, channel, cause, message),
             Output::Event(event) => self.events.push_back(event),
@@ -401,7 +407,7 @@ impl SocketNode {
                 moves: self.moves_of(to),
                 content: FlightContent::Datagram(message),
                 message: Some((cause, sizes)),
-                packets_of_all: packets,
+                total_packets: packets,
                 packets,
                 bytes: sizes.compressed - missing_header_bytes,
                 tries: 0,
@@ -416,45 +422,45 @@ impl SocketNode {
             return;
         }
         let has_answer = channel != Channel::Connection;
-        let asked = self.unanswered.iter().position(|(peer, _)| *peer == to);
-        if let Some(index) = asked.filter(|_| has_answer) {
-            let (peer, name) = self.unanswered.remove(index);
-            self.answer(now, peer, name, Some((cause, message)));
+        let request_index = self.unanswered.iter().position(|(peer, _)| *peer == to);
+        if let Some(index) = request_index.filter(|_| has_answer) {
+            let (peer, connection_id) = self.unanswered.remove(index);
+            self.answer(now, peer, connection_id, Some((cause, message)));
             return;
         }
         self.dials += 1;
         self.traffic_counters.dials += 1;
-        let name = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
+        let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
         let gives_up = now + if has_answer { EXCHANGE_TIMEOUT } else { CONNECTION_TIMEOUT };
         let exchange = TcpExchange { peer: to, gives_up, request: Some((cause, message)), has_answer };
-        self.dialled.insert(name, exchange);
-        self.push_segments(now, to, FlightContent::Hello(name), 1, tcp::HELLO_BYTES);
+        self.dialled.insert(connection_id, exchange);
+        self.push_segments(now, to, FlightContent::Hello(connection_id), 1, tcp::HELLO_BYTES);
     }
 
-    fn accept(&mut self, now: Time, from: NodeId, name: ConnectionId) {
+    fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
         self.accepted.retain(|_, gives_up| *gives_up > now);
         // The process of a node that has left does not run.
         let has_left = self.protocol.poll_timeout().is_none()
             && self.protocol.view().status(self.generation.node) == Status::Left;
         if !self.started || has_left || self.accepted.len() >= EXCHANGES_MAX {
-            self.push_segments(now, from, FlightContent::Refusal(name), 1, 0);
+            self.push_segments(now, from, FlightContent::Refusal(connection_id), 1, 0);
             return;
         }
         if self.stays_connected {
-            self.open.entry(from).or_default().connection.receiver = name.generation();
+            self.open.entry(from).or_default().connection.receiver = connection_id.generation();
         } else {
-            self.accepted.insert(name, now + EXCHANGE_TIMEOUT);
+            self.accepted.insert(connection_id, now + EXCHANGE_TIMEOUT);
         }
-        let welcome = FlightContent::Welcome(name, self.generation.number);
+        let welcome = FlightContent::Welcome(connection_id, self.generation.number);
         self.push_segments(now, from, welcome, 1, tcp::HELLO_BYTES);
     }
 
     /// Sends the request after the handshake, or reports the open connection.
-    fn welcomed(&mut self, now: Time, from: NodeId, name: ConnectionId, life: u32) {
+    fn welcomed(&mut self, now: Time, from: NodeId, connection_id: ConnectionId, generation: u32) {
         if self.stays_connected {
-            return self.answered(now, from, name, Some(life));
+            return self.answered(now, from, connection_id, Some(generation));
         }
-        let Some(exchange) = self.dialled.get_mut(&name) else { return };
+        let Some(exchange) = self.dialled.get_mut(&connection_id) else { return };
         // For a duplicate there is no request any more.
         let Some((cause, message)) = exchange.request.take() else { return };
         let peer = exchange.peer;
@@ -462,8 +468,8 @@ impl SocketNode {
         let sizes = message.sizes();
         tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
         let content = match has_answer {
-            true => FlightContent::Request(name, message),
-            false => FlightContent::Note(name, message),
+            true => FlightContent::Request(connection_id, message),
+            false => FlightContent::Note(connection_id, message),
         };
         self.push_message(now, peer, content, Some((cause, sizes)));
     }
@@ -472,18 +478,18 @@ impl SocketNode {
         &mut self,
         now: Time,
         peer: NodeId,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         message: Option<(Cause, BoxedMessage)>,
     ) {
         tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CLOSE_ACCEPTOR);
         let sizes = message.as_ref().map(|(cause, message)| (*cause, message.sizes()));
-        let content = FlightContent::Answer(name, message.map(|(_, message)| message));
+        let content = FlightContent::Answer(connection_id, message.map(|(_, message)| message));
         self.push_message(now, peer, content, sizes);
     }
 
     /// Ends an exchange that will get no answer.
-    fn fail(&mut self, now: Time, name: ConnectionId) {
-        let Some(exchange) = self.dialled.remove(&name) else { return };
+    fn fail(&mut self, now: Time, connection_id: ConnectionId) {
+        let Some(exchange) = self.dialled.remove(&connection_id) else { return };
         self.traffic_counters.handshakes_failed += u64::from(exchange.request.is_some());
         if !exchange.has_answer {
             return;
@@ -531,7 +537,7 @@ impl SocketNode {
             moves: self.moves_of(to),
             content,
             message,
-            packets_of_all: packets,
+            total_packets: packets,
             packets,
             bytes: payload + packets * tcp::SEGMENT_OVERHEAD_BYTES,
             tries: 0,
@@ -541,7 +547,7 @@ impl SocketNode {
     }
 
     fn depart(&mut self, now: Time, departure: Departure, outbox: &mut Outbox<'_, SocketFlight>) {
-        let Departure { to, moves, content, message, packets_of_all, packets, bytes, tries, delayed } =
+        let Departure { to, moves, content, message, total_packets, packets, bytes, tries, delayed } =
             departure;
         let is_datagram = matches!(content, FlightContent::Datagram(_));
         let is_dial = self.stays_connected && matches!(content, FlightContent::Hello(_));
@@ -561,7 +567,7 @@ impl SocketNode {
             self.traffic_counters.tcp_bytes += bytes as u64;
             self.traffic_counters.tcp_overhead_bytes += (bytes - message_bytes) as u64;
         }
-        let flight = SocketFlight { packets: packets_of_all as u32, moves, tries, delayed, content };
+        let flight = SocketFlight { packets: total_packets as u32, moves, tries, delayed, content };
         // A host that is down does not answer. The kernel repeats the first segment until it is up.
         let again = is_dial.then(|| flight.clone());
         let sent = match flight.content {
@@ -583,8 +589,8 @@ impl SocketNode {
 
     /// Sends lost segments of a flight again after TCP has noticed the loss, unless TCP gives up.
     fn repeat(&mut self, now: Time, to: NodeId, flight: SocketFlight, load: Load) {
-        let SocketFlight { packets: packets_of_all, moves, tries, delayed, content } = flight;
-        let packets_of_all = packets_of_all as usize;
+        let SocketFlight { packets: total_packets, moves, tries, delayed, content } = flight;
+        let total_packets = total_packets as usize;
         let mut packets = load.packets as usize;
         let mut bytes = load.bytes as usize;
         let gives_up =
@@ -592,17 +598,17 @@ impl SocketNode {
         if gives_up {
             return;
         }
-        if matches!(content, FlightContent::Message(..)) && packets == packets_of_all {
+        if matches!(content, FlightContent::Message(..)) && packets == total_packets {
             // Without any answer, TCP repeats only the first segment.
             bytes /= packets;
             packets = 1;
         }
         let is_handshake = matches!(content, FlightContent::Hello(_) | FlightContent::Welcome(..));
-        let wait = self.timeouts(to).repeats_after(is_handshake, packets_of_all, tries);
+        let wait = self.timeouts(to).repeats_after(is_handshake, total_packets, tries);
         let tries = tries + 1;
         let delayed = delayed + wait;
         let again =
-            Departure { to, moves, content, message: None, packets_of_all, packets, bytes, tries, delayed };
+            Departure { to, moves, content, message: None, total_packets, packets, bytes, tries, delayed };
         self.later.push(now + wait, again);
     }
 

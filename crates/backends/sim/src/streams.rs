@@ -1,4 +1,4 @@
-//! ConnectionModel for protocols that keep TCP connections to their peers.
+//! Transport for protocols that keep TCP connections to their peers.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -43,7 +43,7 @@ pub(crate) struct TcpStreams {
 /// The segments of a message, or a single segment.
 #[derive(Clone, Debug)]
 pub(crate) struct StreamFlight {
-    name: ConnectionId,
+    connection_id: ConnectionId,
     packets: u32,
     /// Their size as UDP payload.
     bytes: u32,
@@ -103,12 +103,12 @@ impl ConnectionModel for TcpStreams {
         QueuedMessage { cause, sizes, message, is_urgent, since: now, turns: Duration::ZERO }
     }
 
-    fn hand_over(node: &mut StreamNode, now: Time, name: ConnectionId, queued: QueuedMessage) {
-        node.hand_over(now, name, queued);
+    fn hand_over(node: &mut StreamNode, now: Time, connection_id: ConnectionId, queued: QueuedMessage) {
+        node.hand_over(now, connection_id, queued);
     }
 
-    fn control(node: &mut StreamNode, now: Time, to: NodeId, name: ConnectionId, said: Control) {
-        let (at, content, load) = match said {
+    fn control(node: &mut StreamNode, now: Time, to: NodeId, connection_id: ConnectionId, control: Control) {
+        let (at, content, load) = match control {
             Control::Hello => (now, Content::Hello, (1, tcp::HELLO_BYTES)),
             Control::Welcome => {
                 let round_trip = TcpTimeouts::for_path(node.model.network.path(node.me, to)).round_trip;
@@ -117,7 +117,7 @@ impl ConnectionModel for TcpStreams {
             Control::Confirm => (now, Content::Confirm, SECURITY),
             Control::Refusal | Control::Close | Control::Unknown => (now, Content::Close, (1, 0)),
         };
-        node.send_segments(at, to, name, content, load);
+        node.send_segments(at, to, connection_id, content, load);
     }
 
     /// Ends connections whose peer does not answer.
@@ -144,8 +144,8 @@ impl Simulated for StreamNode {
     }
 
     fn notice_of_loss(segments: Self::Packet, _load: Load) -> Option<Self::Packet> {
-        let name = segments.name;
-        Some(StreamFlight { name, packets: 0, bytes: 0, content: Content::Lost(Box::new(segments)) })
+        let connection_id = segments.connection_id;
+        Some(StreamFlight { connection_id, packets: 0, bytes: 0, content: Content::Lost(Box::new(segments)) })
     }
 
     fn handle_packet(&mut self, now: Time, from: NodeId, segments: Self::Packet) {
@@ -155,32 +155,32 @@ impl Simulated for StreamNode {
         }
         // A duplicate is a single packet, even if its message has several.
         self.traffic_counters.packets_received += 1;
-        let name = segments.name;
+        let connection_id = segments.connection_id;
         match segments.content {
             // A duplicate.
-            Content::Hello if self.ends.contains_key(&name) => {}
-            Content::Hello => self.accept(now, from, name),
+            Content::Hello if self.ends.contains_key(&connection_id) => {}
+            Content::Hello => self.accept(now, from, connection_id),
             Content::Welcome => {
-                if self.welcomed(now, name) {
+                if self.welcomed(now, connection_id) {
                     self.traffic_counters.packets_received += u64::from(segments.packets) - 1;
                 }
             }
-            Content::Close => self.end_lost(now, name),
+            Content::Close => self.end_lost(now, connection_id),
             Content::Confirm => {
                 self.traffic_counters.packets_received += u64::from(segments.packets) - 1;
-                self.establish(now, from, name);
+                self.establish(now, from, connection_id);
             }
-            Content::Acknowledgement(segments, _) => self.acknowledged(now, name, segments),
+            Content::Acknowledgement(segments, _) => self.acknowledged(now, connection_id, segments),
             Content::Lost(_) => {}
             Content::Data { number, is_repeated, message } => {
-                if self.establish(now, from, name) {
-                    self.take(now, name, (number, segments.packets, is_repeated), message);
+                if self.establish(now, from, connection_id) {
+                    self.take(now, connection_id, (number, segments.packets, is_repeated), message);
                 }
             }
         }
-        self.obey_links(now);
+        self.serve_links(now);
         // The node answers each packet before it reads the next one, even if both arrive at the same time.
-        self.obey_protocol(now);
+        self.serve_protocol(now);
     }
 
     fn collect(&mut self) {
@@ -193,8 +193,8 @@ impl Simulated for StreamNode {
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {
         loop {
-            self.obey_protocol(now);
-            let mut is_done = !self.obey_links(now) && !self.take_turns(now, outbox);
+            self.serve_protocol(now);
+            let mut is_done = !self.serve_links(now) && !self.take_turns(now, outbox);
             while let Some(departure) = self.transport.later.pop(now) {
                 self.depart(now, departure, outbox);
                 is_done = false;
@@ -208,20 +208,20 @@ impl Simulated for StreamNode {
 
 impl StreamNode {
     /// Acknowledges every second segment. Only the last acknowledgement is simulated as an event.
-    fn acknowledge(&mut self, now: Time, to: NodeId, name: ConnectionId, segments: u32, total: u64) {
+    fn acknowledge(&mut self, now: Time, to: NodeId, connection_id: ConnectionId, segments: u32, total: u64) {
         let others = segments.div_ceil(2) - 1;
         tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, to, others);
-        self.send_segments(now, to, name, Content::Acknowledgement(total, others), (1, 0));
+        self.send_segments(now, to, connection_id, Content::Acknowledgement(total, others), (1, 0));
     }
 
     fn take(
         &mut self,
         now: Time,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         (number, packets, is_repeated): (u32, u32, bool),
         message: Option<SentMessage>,
     ) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let peer = end.peer;
         let is_new = end.is_new(number);
         if !is_new {
@@ -231,9 +231,9 @@ impl StreamNode {
         end.segments_received += u64::from(packets);
         let total = end.segments_received;
         let Some(messages) = end.sort(number, message) else {
-            return self.break_off(now, name, CloseReason::Violation);
+            return self.abort(now, connection_id, CloseReason::Violation);
         };
-        self.acknowledge(now, peer, name, packets, total);
+        self.acknowledge(now, peer, connection_id, packets, total);
         self.links.received(now, peer);
         let path = self.model.network.path(peer, self.me);
         for message in messages {
@@ -247,31 +247,31 @@ impl StreamNode {
     /// Ends connections whose peer does not answer.
     fn expire(&mut self, now: Time) {
         let answered_within = self.protocol.stream_limits().answered_within;
-        let mut over = Vec::new();
-        let mut asked = Vec::new();
+        let mut expired = Vec::new();
+        let mut probed = Vec::new();
         let mut next = None::<Time>;
-        for (name, end) in &mut self.ends {
+        for (connection_id, end) in &mut self.ends {
             let until = match end.stage {
                 Stage::Accepted(until) => Some(until),
                 _ => end.unanswered_since.map(|since| since + answered_within),
             };
             if until.is_some_and(|until| until <= now) {
-                over.push(*name);
+                expired.push(*connection_id);
                 continue;
             }
             if let Some(since) = end.unanswered_since.filter(|_| end.asks_at.is_some_and(|at| at <= now)) {
                 end.asks_at = Some(now + (now - since));
-                asked.push((end.peer, *name));
+                probed.push((end.peer, *connection_id));
             }
             next = [next, until, end.asks_at].into_iter().flatten().min();
         }
-        for (peer, name) in asked {
+        for (peer, connection_id) in probed {
             // A peer that does not know the connection closes it.
-            self.send_segments(now, peer, name, Content::Confirm, (1, 0));
+            self.send_segments(now, peer, connection_id, Content::Confirm, (1, 0));
         }
         self.wake = next;
-        for name in over {
-            self.end_lost(now, name);
+        for connection_id in expired {
+            self.end_lost(now, connection_id);
         }
     }
 }

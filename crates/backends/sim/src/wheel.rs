@@ -209,7 +209,7 @@ impl<P> Wheel<P> {
                 self.sorted = Vec::new();
             }
             std::mem::swap(bucket, &mut self.sorted);
-            self.sorted.sort_unstable_by(|one, other| other.cmp(one));
+            self.sorted.sort_unstable_by(|left, right| right.cmp(left));
             return true;
         }
         false

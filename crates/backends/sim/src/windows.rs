@@ -36,8 +36,8 @@ pub(crate) fn run_until<M: Simulated>(
     lookahead: Duration,
 ) -> Duration {
     let end = Time(until.nanos().saturating_add(1));
-    if let [alone] = shards {
-        alone.run_until(end);
+    if shards.len() == 1 {
+        shards[0].run_until(end);
         return Duration::ZERO;
     }
     let exchange = ShardExchange::<M>::new(shards.len(), lookahead);

@@ -11,7 +11,7 @@ const ETHERNET_HEADER_BYTES: u64 = 14;
 /// The name of the interface that carries packets from an address of this host. For IPv4 it comes from the
 /// kernel's routing table, and for IPv6 from its table of addresses. Loopback addresses use the loopback
 /// interface.
-pub(super) fn device_of(address: IpAddr, routes: &str, addresses: &str) -> Option<String> {
+pub(super) fn find_device(address: IpAddr, routes: &str, addresses: &str) -> Option<String> {
     if address.is_loopback() {
         return Some(LOOPBACK.into());
     }
@@ -24,9 +24,8 @@ pub(super) fn device_of(address: IpAddr, routes: &str, addresses: &str) -> Optio
 fn device_by_route(address: Ipv4Addr, routes: &str) -> Option<String> {
     let networks = routes.lines().skip(1).filter_map(|line| {
         let columns: Vec<_> = line.split_ascii_whitespace().collect();
-        let [network, mask] = [columns.get(1)?, columns.get(7)?].map(|text| address_of(text));
-        let network = network?;
-        let mask = mask?;
+        let network = parse_address(columns.get(1)?)?;
+        let mask = parse_address(columns.get(7)?)?;
         (address.to_bits() & mask == network).then(|| (mask, columns[0].to_owned()))
     });
     networks.max_by_key(|(mask, _)| *mask).map(|(_, name)| name)
@@ -41,7 +40,7 @@ fn device_by_address(address: Ipv6Addr, addresses: &str) -> Option<String> {
 }
 
 /// Parses an address in the kernel's format, a word in native byte order.
-fn address_of(text: &str) -> Option<u32> {
+fn parse_address(text: &str) -> Option<u32> {
     let word = u32::from_str_radix(text, 16).ok()?;
     Some(Ipv4Addr::from(word.to_ne_bytes()).to_bits())
 }
@@ -68,7 +67,10 @@ impl Device {
 
     /// Parses the kernel's table of interfaces.
     pub(super) fn parse(name: &str, dev: &str) -> Option<Self> {
-        let [_, _, _, dropped, _, _, _, _, sent_bytes, sent_packets, ..] = interface_counters(name, dev)?;
+        let columns = interface_counters(name, dev)?;
+        let dropped = columns[3];
+        let sent_bytes = columns[8];
+        let sent_packets = columns[9];
         let header = if name == LOOPBACK { 0 } else { ETHERNET_HEADER_BYTES };
         let sent_bytes = sent_bytes.saturating_sub(header * sent_packets);
         Some(Self { sent_bytes, sent_packets, dropped })
@@ -79,13 +81,14 @@ impl Device {
 /// name of the protocol. 0 if the counter is missing.
 pub(super) fn counter(table: &str, protocol: &str, name: &str) -> u64 {
     let mut lines = table.lines().filter(|line| line.split_ascii_whitespace().next() == Some(protocol));
-    let (Some(names), Some(numbers)) = (lines.next(), lines.next()) else { return 0 };
+    let names = lines.next().unwrap_or_default();
+    let numbers = lines.next().unwrap_or_default();
     let mut columns = names.split_ascii_whitespace().zip(numbers.split_ascii_whitespace());
     columns.find(|&(other, _)| other == name).and_then(|(_, number)| number.parse().ok()).unwrap_or(0)
 }
 
 /// A counter in a table that has a name and a number on each line. 0 if the counter is missing.
-pub(super) fn counter_of_line(table: &str, name: &str) -> u64 {
+pub(super) fn counter_in_list(table: &str, name: &str) -> u64 {
     let mut columns = table.lines().map(str::split_ascii_whitespace);
     let number = columns.find_map(|mut columns| (columns.next()? == name).then(|| columns.next())?);
     number.and_then(|number| number.parse().ok()).unwrap_or(0)
@@ -103,10 +106,10 @@ Inter-|   Receive                                                |  Transmit
   eth0: 9 9 9 9 9 9 9 9 900 9 9 9 9 9 9 9
     lo:5431349459 5509908    0    7    0     0          0         0 5431349460 5509909    0    0    0     0       0          0
 ";
-        let seen = Device { sent_bytes: 5_431_349_460, sent_packets: 5_509_909, dropped: 7 };
-        assert_eq!(Device::parse("lo", dev), Some(seen));
-        let seen = Device { sent_bytes: 900 - 9 * 14, sent_packets: 9, dropped: 9 };
-        assert_eq!(Device::parse("eth0", dev), Some(seen));
+        let expected = Device { sent_bytes: 5_431_349_460, sent_packets: 5_509_909, dropped: 7 };
+        assert_eq!(Device::parse("lo", dev), Some(expected));
+        let expected = Device { sent_bytes: 900 - 9 * 14, sent_packets: 9, dropped: 9 };
+        assert_eq!(Device::parse("eth0", dev), Some(expected));
         assert_eq!([Device::parse("eth", dev), Device::parse("lo", "lo: 1 2 3")], [None, None]);
     }
 
@@ -116,21 +119,21 @@ Inter-|   Receive                                                |  Transmit
         let table = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n\
                      eth0 00000000 010011AC 0003 0 0 0 00000000 0 0 0\n\
                      veth3 004D490A 00000000 0001 0 0 0 00FFFFFF 0 0 0\n";
-        let device = |address: [u8; 4]| device_of(IpAddr::from(address), table, "");
+        let device = |address: [u8; 4]| find_device(IpAddr::from(address), table, "");
         assert_eq!(device([127, 0, 0, 9]), Some("lo".into()));
-        assert_eq!(device_of([127, 0, 0, 9].into(), "", ""), Some("lo".into()));
+        assert_eq!(find_device([127, 0, 0, 9].into(), "", ""), Some("lo".into()));
         if cfg!(target_endian = "little") {
             assert_eq!(device([10, 73, 77, 5]), Some("veth3".into()));
             assert_eq!(device([10, 73, 78, 5]), Some("eth0".into()));
         }
-        assert_eq!(device_of([10, 73, 77, 5].into(), "Iface\n", ""), None);
+        assert_eq!(find_device([10, 73, 77, 5].into(), "Iface\n", ""), None);
     }
 
     #[test]
     fn an_ipv6_address_is_listed_with_its_interface() {
         let table = "00000000000000000000000000000001 01 80 10 80       lo\n\
                      fd00000000000000000000000000004d 04 40 00 82    veth3\n";
-        let device = |address: &str| device_of(address.parse().expect("a literal address"), "", table);
+        let device = |address: &str| find_device(address.parse().expect("a literal address"), "", table);
         assert_eq!(["::1", "fd00::4d"].map(device), [Some("lo".into()), Some("veth3".into())]);
         assert_eq!(device("fd00::4"), None);
     }
@@ -141,7 +144,7 @@ Inter-|   Receive                                                |  Transmit
         assert_eq!(counter(snmp, "Tcp:", "OutSegs"), 4_599);
         assert_eq!(counter(snmp, "Tcp:", "InSegs"), 0);
         assert_eq!(counter("Tcp: OutSegs\n", "Tcp:", "OutSegs"), 0);
-        assert_eq!(counter_of_line("Icmp6InMsgs   4\nIcmp6OutMsgs \t11\n", "Icmp6OutMsgs"), 11);
-        assert_eq!(counter_of_line("Icmp6OutMsgs\n", "Icmp6OutMsgs"), 0);
+        assert_eq!(counter_in_list("Icmp6InMsgs   4\nIcmp6OutMsgs \t11\n", "Icmp6OutMsgs"), 11);
+        assert_eq!(counter_in_list("Icmp6OutMsgs\n", "Icmp6OutMsgs"), 0);
     }
 }

@@ -30,8 +30,8 @@ fn traffic_counters(cluster: &mut LocalCluster, node: NodeId) -> TrafficCounters
 }
 
 /// Number of greetings at one node from this generation of another.
-fn greetings(inputs: &InputLog, at: u32, from: u32, life: u8) -> usize {
-    inputs.count(at, from, |input| *input == Input::Greeting(Greeting(vec![life; 100])))
+fn greetings(inputs: &InputLog, at: u32, from: u32, generation: u8) -> usize {
+    inputs.count(at, from, |input| *input == Input::Greeting(Greeting(vec![generation; 100])))
 }
 
 /// A cluster in which node 0 has sent greetings to its friends.
@@ -47,7 +47,7 @@ fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
     let inputs = InputLog::default();
     let mut cluster = acquainted(5, &inputs);
     let mut before = traffic_counters(&mut cluster, ZERO);
-    for (life, crash_first) in [(1, false), (2, true)] {
+    for (generation, crash_first) in [(1, false), (2, true)] {
         if crash_first {
             act(&mut cluster, ZERO, Action::Crash);
             assert!(snapshot(&mut cluster).nodes[0].crashed);
@@ -56,36 +56,40 @@ fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
         let restarted = snapshot(&mut cluster).nodes[0].clone();
         assert!(!restarted.crashed);
         assert_eq!(restarted.alive, 1, "a restarted node knows only itself");
-        assert!((1..5).all(|peer| greetings(&inputs, peer, 0, life) == 0), "a restarted node is idle");
+        assert!((1..5).all(|peer| greetings(&inputs, peer, 0, generation) == 0), "a restarted node is idle");
         warm_again(&mut cluster, ZERO);
-        run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| greetings(&inputs, friend, 0, life) > 2));
+        run_until(&mut cluster, |_| {
+            (1..=FRIENDS).all(|friend| greetings(&inputs, friend, 0, generation) > 2)
+        });
         let after = traffic_counters(&mut cluster, ZERO);
         assert!(after.packets > before.packets && after.quic_bytes > before.quic_bytes);
         assert!(after.dials >= before.dials + u64::from(FRIENDS));
         assert!(after.packets_received > before.packets_received);
         before = after;
         for friend in 1..=FRIENDS {
-            assert_eq!(turns(&inputs, friend, life), (1, 1), "friend {friend}, life {life}");
+            assert_eq!(turns(&inputs, friend, generation), (1, 1), "friend {friend}, life {generation}");
         }
         let views = cluster.inspect(&[ZERO, NodeId(4)], &[ZERO]).expect("the cluster runs");
-        assert_eq!(views[1].lives, [u32::from(life), 0]);
+        assert_eq!(views[1].lives, [u32::from(generation), 0]);
     }
 }
 
 /// Whether a `Down` event came between the last greeting of the previous generation and the first of this
 /// one. The second value is whether an `Up` event followed it. Both values are 0 or 1.
-fn turns(inputs: &InputLog, at: u32, life: u8) -> (usize, usize) {
+fn turns(inputs: &InputLog, at: u32, generation: u8) -> (usize, usize) {
     let entries = inputs.entries();
     let received: Vec<_> = entries
         .iter()
         .filter(|entry| entry.at == NodeId(at) && entry.from == ZERO)
         .map(|entry| &entry.input)
         .collect();
-    let greeting = |life: u8| Input::Greeting(Greeting(vec![life; 100]));
-    let last =
-        received.iter().rposition(|input| **input == greeting(life - 1)).expect("the greeting was received");
+    let greeting = |generation: u8| Input::Greeting(Greeting(vec![generation; 100]));
+    let last = received
+        .iter()
+        .rposition(|input| **input == greeting(generation - 1))
+        .expect("the greeting was received");
     let first =
-        received.iter().position(|input| **input == greeting(life)).expect("the greeting was received");
+        received.iter().position(|input| **input == greeting(generation)).expect("the greeting was received");
     let between = &received[last..first];
     let down = between.iter().position(|input| **input == Input::Link(LinkEvent::Down));
     let up = between.iter().rposition(|input| **input == Input::Link(LinkEvent::Up));

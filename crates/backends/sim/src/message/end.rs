@@ -23,7 +23,7 @@ pub(crate) struct End<M> {
     /// Whether this end has sent anything since the peer's last packet.
     pub(super) sent_since: bool,
     /// Whether the next packet also contains the server's HANDSHAKE_DONE.
-    pub(super) says_done: bool,
+    pub(super) confirms_handshake: bool,
     /// Messages that are sent at the end of the current step.
     pub(super) outgoing: Vec<OutgoingMessage>,
     /// Number of sent data flights. `sequence` is the number of sent stream flights.
@@ -97,7 +97,7 @@ impl<M> ConnectionEnd for End<M> {
             hello_at: now + cost::HELLO_TIMEOUT,
             idle_since: now,
             sent_since: false,
-            says_done: false,
+            confirms_handshake: false,
             outgoing: Vec::new(),
             number: 0,
             sequence: 0,

@@ -8,7 +8,7 @@ use crate::{connection_id::ConnectionId, simulated::Load};
 /// A transfer between two nodes. It consists of one or several QUIC packets.
 #[derive(Clone, Debug)]
 pub(crate) struct MessageFlight {
-    pub(super) name: ConnectionId,
+    pub(super) connection_id: ConnectionId,
     pub(super) content: FlightContent,
 }
 

@@ -99,7 +99,7 @@ pub(crate) struct QuicMessages {
     pub(super) answers: Vec<(NodeId, ConnectionId, Control)>,
     /// Separate acknowledgement packets to send: the receiver and the size of each packet.
     pub(super) acks: Vec<(NodeId, usize)>,
-    /// Parcels that were lost at their receiver, by the time of their retransmission.
+    /// Flights that were lost at their receiver, by the time of their retransmission.
     pub(super) lost: Later<(ConnectionId, LostFlight)>,
     /// Number of messages so far.
     messages: u64,
@@ -130,27 +130,27 @@ impl ConnectionModel for QuicMessages {
         sent
     }
 
-    fn hand_over(node: &mut MessageNode, _now: Time, name: ConnectionId, queued: OutgoingMessage) {
-        let Some(end) = node.ends.get_mut(&name) else { return };
+    fn hand_over(node: &mut MessageNode, _now: Time, connection_id: ConnectionId, queued: OutgoingMessage) {
+        let Some(end) = node.ends.get_mut(&connection_id) else { return };
         if end.outgoing.is_empty() {
-            node.transport.dirty.push(name);
+            node.transport.dirty.push(connection_id);
         }
         end.outgoing.push(queued);
     }
 
-    fn control(node: &mut MessageNode, now: Time, to: NodeId, name: ConnectionId, said: Control) {
-        match said {
+    fn control(node: &mut MessageNode, now: Time, to: NodeId, connection_id: ConnectionId, control: Control) {
+        match control {
             // Packets to the previous generation go to its old address. If the node has moved, there is no answer.
             Control::Unknown if node.transport.has_moved => return,
             Control::Hello => node.wake_by(now + cost::HELLO_TIMEOUT),
             _ => {}
         }
-        node.transport.answers.push((to, name, said));
+        node.transport.answers.push((to, connection_id, control));
     }
 
-    fn confirmed(node: &mut MessageNode, now: Time, from: NodeId, name: ConnectionId) {
-        if let Some(end) = node.ends.get_mut(&name) {
-            end.says_done = true;
+    fn confirmed(node: &mut MessageNode, now: Time, from: NodeId, connection_id: ConnectionId) {
+        if let Some(end) = node.ends.get_mut(&connection_id) {
+            end.confirms_handshake = true;
         }
         let (packets, bytes) = cost::DONE;
         node.shortcut.send_ahead(&mut node.traffic_counters, from, packets as u64, bytes as u64);
@@ -165,8 +165,8 @@ impl ConnectionModel for QuicMessages {
 
     fn expire(node: &mut MessageNode, now: Time) {
         let names: Vec<ConnectionId> = node.ends.keys().copied().collect();
-        for name in names {
-            node.expire_end(now, name);
+        for connection_id in names {
+            node.expire_end(now, connection_id);
         }
     }
 
@@ -220,19 +220,21 @@ impl Simulated for MessageNode {
         };
         let messages = messages.split_off(datagrams as usize);
         let lost = LostFlight { load, sequence, messages, failures: failures + 1, delayed };
-        (!lost.messages.is_empty())
-            .then(|| MessageFlight { name: flight.name, content: FlightContent::Lost(lost) })
+        (!lost.messages.is_empty()).then(|| MessageFlight {
+            connection_id: flight.connection_id,
+            content: FlightContent::Lost(lost),
+        })
     }
 
     fn handle_packet(&mut self, now: Time, from: NodeId, flight: Self::Packet) {
         self.traffic_counters.packets_received += flight.content.packets() as u64;
-        let name = flight.name;
+        let connection_id = flight.connection_id;
         match flight.content {
             // No node listens at the address of the previous generation.
             FlightContent::Hello { port } if port != self.transport.port => {}
-            FlightContent::Hello { .. } => self.accept(now, from, name),
+            FlightContent::Hello { .. } => self.accept(now, from, connection_id),
             FlightContent::Welcome => {
-                if self.welcomed(now, name) {
+                if self.welcomed(now, connection_id) {
                     self.wake_by(now + self.model.idle_timeout);
                 }
             }
@@ -240,20 +242,20 @@ impl Simulated for MessageNode {
                 flight.delayed += self.model.timeouts(self.me, from).round_trip;
                 // QUIC sends less after each loss. So the flight waits for 0, 1, 3, 7, … times the longest queue.
                 let wait = QUEUE_MAX * ((1 << (flight.failures - 1).min(BACK_OFF_MAX)) - 1);
-                self.repeat_after(now, wait, name, flight);
+                self.repeat_after(now, wait, connection_id, flight);
             }
             FlightContent::Refusal | FlightContent::Close | FlightContent::Unknown => {
-                self.end_lost(now, name);
+                self.end_lost(now, connection_id);
             }
             FlightContent::Data { number, packets, datagrams, sequence, messages, .. } => {
-                if self.establish(now, from, name) {
-                    self.take(now, name, packets, |end| {
+                if self.establish(now, from, connection_id) {
+                    self.take(now, connection_id, packets, |end| {
                         end.sort(number, datagrams as usize, sequence, messages)
                     });
                 }
             }
         }
-        self.obey_links(now);
+        self.serve_links(now);
     }
 
     fn collect(&mut self) {
@@ -266,14 +268,14 @@ impl Simulated for MessageNode {
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {
         loop {
-            self.obey_protocol(now);
-            if !self.obey_links(now) {
+            self.serve_protocol(now);
+            if !self.serve_links(now) {
                 break;
             }
         }
         self.send_all(now, outbox);
         // A stream may have overflowed during sending, which closed its connection.
-        if self.obey_links(now) {
+        if self.serve_links(now) {
             self.transmit(now, outbox);
         }
     }
@@ -283,22 +285,22 @@ impl MessageNode {
     fn take(
         &mut self,
         now: Time,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         packets: u32,
         sort: impl FnOnce(&mut End<BoxedMessage>) -> Arrived<BoxedMessage>,
     ) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let peer = end.peer;
         let messages = match sort(end) {
             Arrived::Again => return,
             Arrived::Overflow => {
-                return self.break_off(now, name, CloseReason::Violation);
+                return self.abort(now, connection_id, CloseReason::Violation);
             }
             Arrived::Messages(messages) => messages,
         };
         self.transport.acks.extend(end.owes(now, packets).map(|bytes| (peer, bytes)));
         if end.acknowledges_now() {
-            self.transport.dirty.push(name);
+            self.transport.dirty.push(connection_id);
         }
         if !messages.is_empty() {
             self.links.received(now, peer);
@@ -308,30 +310,30 @@ impl MessageNode {
         }
     }
 
-    fn expire_end(&mut self, now: Time, name: ConnectionId) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+    fn expire_end(&mut self, now: Time, connection_id: ConnectionId) {
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let peer = end.peer;
         match end.stage {
             Stage::Dialling => {
                 if end.hello_at <= now {
                     end.hello_at = now + 2 * cost::HELLO_TIMEOUT;
                     // A client without an answer sends two packets (RFC 9002, section 6.2.4).
-                    self.transport.answers.extend([(peer, name, Control::Hello); 2]);
+                    self.transport.answers.extend([(peer, connection_id, Control::Hello); 2]);
                 }
                 let next = end.hello_at;
                 self.wake_by(next);
             }
-            Stage::Accepted(give_up) if give_up <= now => self.end_lost(now, name),
+            Stage::Accepted(give_up) if give_up <= now => self.end_lost(now, connection_id),
             Stage::Accepted(give_up) => self.wake_by(give_up),
             Stage::Up => {
                 let idle_at = end.idle_since + self.model.idle_timeout;
                 if idle_at <= now {
-                    self.end_lost(now, name);
+                    self.end_lost(now, connection_id);
                     return;
                 }
                 let again_at = end.stall.as_ref().map(|stall| stall.again_at);
                 if again_at.is_some_and(|again_at| again_at <= now) {
-                    self.transport.dirty.push(name);
+                    self.transport.dirty.push(connection_id);
                 }
                 self.wake_by(
                     again_at.filter(|&again_at| again_at > now).map_or(idle_at, |at| at.min(idle_at)),

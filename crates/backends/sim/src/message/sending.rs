@@ -21,7 +21,7 @@ pub(super) const BACK_OFF_MAX: u32 = 6;
 /// Messages that are sent together. Datagrams are first.
 struct Flush {
     /// The messages, with datagrams first.
-    letters: Vec<OutgoingMessage>,
+    messages: Vec<OutgoingMessage>,
     /// Number of datagrams.
     datagrams: usize,
 }
@@ -30,15 +30,15 @@ impl MessageNode {
     /// Sends everything that waits.
     pub(super) fn send_all(&mut self, now: Time, outbox: &mut Outbox<'_, MessageFlight>) {
         // Handshake packets are first, because the peer must know the connection before its messages arrive.
-        for (to, name, answer) in std::mem::take(&mut self.transport.answers) {
-            self.answer(to, name, answer, outbox);
+        for (to, connection_id, answer) in std::mem::take(&mut self.transport.answers) {
+            self.answer(to, connection_id, answer, outbox);
         }
-        while let Some((name, flight)) = self.transport.lost.pop(now) {
-            self.send_again(now, name, flight, outbox);
+        while let Some((connection_id, flight)) = self.transport.lost.pop(now) {
+            self.send_again(now, connection_id, flight, outbox);
         }
         let mut dirty = std::mem::take(&mut self.transport.dirty);
-        for name in dirty.drain(..) {
-            self.flush(now, name, outbox);
+        for connection_id in dirty.drain(..) {
+            self.flush(now, connection_id, outbox);
         }
         self.transport.dirty = dirty;
         for (to, bytes) in self.transport.acks.drain(..) {
@@ -57,16 +57,16 @@ impl MessageNode {
         &mut self,
         now: Time,
         wait: Duration,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         mut flight: LostFlight,
     ) {
         flight.delayed += wait;
-        let Some(end) = self.ends.get_mut(&name) else { return };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         end.lost_bytes += flight.load.bytes as usize;
         if end.lost_bytes > BACKLOG_BYTES {
-            self.break_off(now, name, CloseReason::Overflow);
+            self.abort(now, connection_id, CloseReason::Overflow);
         } else {
-            self.transport.lost.push(now + wait, (name, flight));
+            self.transport.lost.push(now + wait, (connection_id, flight));
         }
     }
 
@@ -74,11 +74,11 @@ impl MessageNode {
     fn send_again(
         &mut self,
         now: Time,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         flight: LostFlight,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let LostFlight { load, sequence, messages, failures, delayed } = flight;
         let Load { packets, bytes } = load;
         end.lost_bytes -= bytes as usize;
@@ -89,7 +89,8 @@ impl MessageNode {
         let number = end.number;
         let content =
             FlightContent::Data { number, packets, datagrams: 0, sequence, failures, delayed, messages };
-        let sent = outbox.send(end.peer, packets as usize, bytes as usize, MessageFlight { name, content });
+        let sent =
+            outbox.send(end.peer, packets as usize, bytes as usize, MessageFlight { connection_id, content });
         if let Err(Undelivered { flight, .. }) = sent
             && let FlightContent::Data { messages, .. } = flight.content
         {
@@ -97,14 +98,14 @@ impl MessageNode {
             let wait = timeout * (1 << failures.min(BACK_OFF_MAX));
             let failures = failures + 1;
             let flight = LostFlight { load, sequence, messages, failures, delayed };
-            self.repeat_after(now, wait, name, flight);
+            self.repeat_after(now, wait, connection_id, flight);
         }
     }
 
     fn answer(
         &mut self,
         to: NodeId,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         answer: Control,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
@@ -117,7 +118,7 @@ impl MessageNode {
             Control::Welcome => (cost::WELCOME, FlightContent::Welcome),
             Control::Refusal => (cost::REFUSAL, FlightContent::Refusal),
             Control::Confirm => {
-                let Some(end) = self.ends.get_mut(&name) else { return };
+                let Some(end) = self.ends.get_mut(&connection_id) else { return };
                 end.number += 1;
                 let number = end.number;
                 let messages = Vec::new();
@@ -153,35 +154,37 @@ impl MessageNode {
             self.traffic_counters.close_bytes += sent;
         }
         // The client repeats lost handshake packets after a timeout.
-        let _ = outbox.send(to, packets, bytes, MessageFlight { name, content });
+        let _ = outbox.send(to, packets, bytes, MessageFlight { connection_id, content });
     }
 
     /// Sends the waiting data of one end: acknowledgements, datagrams and stream messages.
-    fn flush(&mut self, now: Time, name: ConnectionId, outbox: &mut Outbox<'_, MessageFlight>) {
-        let Some(end) = self.ends.get_mut(&name).filter(|end| end.stage == Stage::Up) else { return };
+    fn flush(&mut self, now: Time, connection_id: ConnectionId, outbox: &mut Outbox<'_, MessageFlight>) {
+        let Some(end) = self.ends.get_mut(&connection_id).filter(|end| end.stage == Stage::Up) else {
+            return;
+        };
         let mut flush = Flush::from_messages(std::mem::take(&mut end.outgoing));
         if let Some(bytes) = end.overdue(now) {
             end.told_alone();
             self.transport.acks.push((end.peer, bytes));
         }
         if end.stall.is_some() {
-            let mut stream = flush.letters.split_off(flush.datagrams);
-            if !self.continue_stall(now, name, &mut stream, outbox) {
-                return self.break_off(now, name, CloseReason::Overflow);
+            let mut stream = flush.messages.split_off(flush.datagrams);
+            if !self.continue_stall(now, connection_id, &mut stream, outbox) {
+                return self.abort(now, connection_id, CloseReason::Overflow);
             }
-            flush.letters.append(&mut stream);
+            flush.messages.append(&mut stream);
         }
-        self.send_now(now, name, flush, outbox);
+        self.send_now(now, connection_id, flush, outbox);
     }
 
     fn send_now(
         &mut self,
         now: Time,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         flush: Flush,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         if flush.is_empty() {
             if end.acknowledges_now() {
                 self.transport.acks.push((end.peer, end.tell(now)));
@@ -192,60 +195,60 @@ impl MessageNode {
         end.sends(now);
         let frames = ack_frame + flush.frames(end.offset);
         if frames <= cost::ROOM {
-            self.send_parcel(now, name, flush, (1, frames + cost::PACKET_OVERHEAD_BYTES), outbox);
+            self.send_flight(now, connection_id, flush, (1, frames + cost::PACKET_OVERHEAD_BYTES), outbox);
             return;
         }
-        let mut datagrams = flush.letters;
-        let stream = Flush { letters: datagrams.split_off(flush.datagrams), datagrams: 0 };
-        for letters in packed(datagrams, ack_frame) {
-            let packet = Flush { datagrams: letters.len(), letters };
+        let mut datagrams = flush.messages;
+        let stream = Flush { messages: datagrams.split_off(flush.datagrams), datagrams: 0 };
+        for messages in packed(datagrams, ack_frame) {
+            let packet = Flush { datagrams: messages.len(), messages };
             let bytes =
                 cost::PACKET_OVERHEAD_BYTES + packet.datagram_frames() + std::mem::take(&mut ack_frame);
-            self.send_parcel(now, name, packet, (1, bytes), outbox);
+            self.send_flight(now, connection_id, packet, (1, bytes), outbox);
         }
         if stream.is_empty() {
             return;
         }
-        let Some(end) = self.ends.get(&name) else { return };
-        let takes = cost::stream_packets(end.offset, stream.stream_bytes(), ack_frame);
-        self.send_parcel(now, name, stream, takes, outbox);
+        let Some(end) = self.ends.get(&connection_id) else { return };
+        let size = cost::stream_packets(end.offset, stream.stream_bytes(), ack_frame);
+        self.send_flight(now, connection_id, stream, size, outbox);
     }
 
-    fn send_parcel(
+    fn send_flight(
         &mut self,
         now: Time,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         flush: Flush,
         (packets, bytes): (usize, usize),
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         end.number += 1;
         end.offset += flush.stream_bytes() as u64;
-        for queued in &flush.letters {
+        for queued in &flush.messages {
             self.traffic_counters.message(queued.cause, queued.sizes);
         }
         let datagrams = flush.datagrams;
-        let has_stream = datagrams < flush.letters.len();
+        let has_stream = datagrams < flush.messages.len();
         end.sequence = end.sequence.wrapping_add(u32::from(has_stream));
         let content = FlightContent::Data {
             number: end.number,
-            packets: packets as u32 + u32::from(std::mem::take(&mut end.says_done)),
+            packets: packets as u32 + u32::from(std::mem::take(&mut end.confirms_handshake)),
             datagrams: datagrams as u32,
             sequence: end.sequence,
             failures: 0,
             delayed: Duration::ZERO,
-            messages: flush.letters.into_iter().map(|queued| queued.message).collect(),
+            messages: flush.messages.into_iter().map(|queued| queued.message).collect(),
         };
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
-        let sent = outbox.send(end.peer, packets, bytes, MessageFlight { name, content });
+        let sent = outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content });
         let Err(Undelivered { lost, crowded_out, flight }) = sent else { return };
         let again_at = now + self.model.timeouts(self.me, end.peer).probe_timeout;
         // If the rate limit dropped the packets, it would also drop probes.
         let probes = ((lost - crowded_out) * cost::PACKETS_A_LOSS) as u64;
-        let bytes_of_probes = probes * cost::PROBE_PACKET_BYTES as u64;
-        self.shortcut.send(&mut self.traffic_counters, end.peer, probes, bytes_of_probes);
+        let probe_bytes = probes * cost::PROBE_PACKET_BYTES as u64;
+        self.shortcut.send(&mut self.traffic_counters, end.peer, probes, probe_bytes);
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
         if !has_stream {
             return;
@@ -269,14 +272,14 @@ impl MessageNode {
     fn continue_stall(
         &mut self,
         now: Time,
-        name: ConnectionId,
-        letters: &mut Vec<OutgoingMessage>,
+        connection_id: ConnectionId,
+        messages: &mut Vec<OutgoingMessage>,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) -> bool {
-        let Some(end) = self.ends.get_mut(&name) else { return true };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return true };
         let Some(mut stall) = end.stall.take() else { return true };
-        stall.later_bytes += letters.iter().map(|queued| queued.sizes.compressed).sum::<usize>();
-        stall.later.extend(letters.drain(..));
+        stall.later_bytes += messages.iter().map(|queued| queued.sizes.compressed).sum::<usize>();
+        stall.later.extend(messages.drain(..));
         if stall.later_bytes > BACKLOG_BYTES {
             return false;
         }
@@ -298,9 +301,9 @@ impl MessageNode {
             delayed: now - stall.since,
             messages: std::mem::take(&mut stall.messages),
         };
-        match outbox.send(end.peer, packets, bytes, MessageFlight { name, content }) {
+        match outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content }) {
             // The messages after the lost flight are next.
-            Ok(()) => letters.extend(stall.later),
+            Ok(()) => messages.extend(stall.later),
             Err(Undelivered { lost, flight, .. }) => {
                 let FlightContent::Data { messages, .. } = flight.content else { return true };
                 stall.failures = (stall.failures + 1).min(BACK_OFF_MAX);
@@ -318,23 +321,23 @@ impl MessageNode {
 }
 
 impl Flush {
-    fn from_messages(mut letters: Vec<OutgoingMessage>) -> Self {
-        letters.sort_by_key(|queued| !queued.is_datagram());
-        let datagrams = letters.partition_point(OutgoingMessage::is_datagram);
-        Self { letters, datagrams }
+    fn from_messages(mut messages: Vec<OutgoingMessage>) -> Self {
+        messages.sort_by_key(|queued| !queued.is_datagram());
+        let datagrams = messages.partition_point(OutgoingMessage::is_datagram);
+        Self { messages, datagrams }
     }
 
     const fn is_empty(&self) -> bool {
-        self.letters.is_empty()
+        self.messages.is_empty()
     }
 
     fn datagram_frames(&self) -> usize {
-        let datagrams = self.letters[..self.datagrams].iter();
+        let datagrams = self.messages[..self.datagrams].iter();
         datagrams.map(|queued| cost::datagram_frame(queued.sizes.compressed)).sum()
     }
 
     fn stream_bytes(&self) -> usize {
-        self.letters[self.datagrams..].iter().map(|queued| cost::framed(queued.sizes.compressed)).sum()
+        self.messages[self.datagrams..].iter().map(|queued| cost::framed(queued.sizes.compressed)).sum()
     }
 
     /// The size of all frames in a single packet.
@@ -346,16 +349,16 @@ impl Flush {
 }
 
 /// Distributes datagrams over packets in order. The first packet also has an ACK frame.
-fn packed(letters: Vec<OutgoingMessage>, ack_frame: usize) -> Vec<Vec<OutgoingMessage>> {
+fn packed(messages: Vec<OutgoingMessage>, ack_frame: usize) -> Vec<Vec<OutgoingMessage>> {
     let mut packets: Vec<Vec<OutgoingMessage>> = Vec::new();
     let mut room = 0;
-    for queued in letters {
-        let takes = cost::datagram_frame(queued.sizes.compressed);
-        if takes > room {
+    for queued in messages {
+        let size = cost::datagram_frame(queued.sizes.compressed);
+        if size > room {
             room = cost::ROOM - if packets.is_empty() { ack_frame } else { 0 };
             packets.push(Vec::new());
         }
-        room -= takes;
+        room -= size;
         if let Some(packet) = packets.last_mut() {
             packet.push(queued);
         }

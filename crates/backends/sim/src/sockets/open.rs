@@ -32,7 +32,7 @@ impl SocketNode {
     pub(super) fn is_current(&self, to: NodeId, content: &FlightContent) -> Option<bool> {
         match content {
             FlightContent::Message(connection, _) => Some(*connection == self.connection(to)),
-            FlightContent::Hello(name) => Some(self.open.get(&to)?.dial == Some(*name)),
+            FlightContent::Hello(connection_id) => Some(self.open.get(&to)?.dial == Some(*connection_id)),
             _ => None,
         }
     }
@@ -40,19 +40,25 @@ impl SocketNode {
     pub(super) fn dial(&mut self, now: Time, peer: NodeId) {
         self.dials += 1;
         self.traffic_counters.dials += 1;
-        let name = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
-        self.open.entry(peer).or_default().dial = Some(name);
-        self.push_segments(now, peer, FlightContent::Hello(name), 1, tcp::HELLO_BYTES);
+        let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
+        self.open.entry(peer).or_default().dial = Some(connection_id);
+        self.push_segments(now, peer, FlightContent::Hello(connection_id), 1, tcp::HELLO_BYTES);
     }
 
     /// The peer has accepted a connection, or refused it.
-    pub(super) fn answered(&mut self, now: Time, peer: NodeId, name: ConnectionId, life: Option<u32>) {
+    pub(super) fn answered(
+        &mut self,
+        now: Time,
+        peer: NodeId,
+        connection_id: ConnectionId,
+        generation: Option<u32>,
+    ) {
         let Some(open) = self.open.get_mut(&peer) else { return };
-        if open.dial.take_if(|dial| *dial == name).is_none() {
+        if open.dial.take_if(|dial| *dial == connection_id).is_none() {
             return;
         }
-        let link = if let Some(life) = life {
-            open.connection.receiver = life;
+        let link = if let Some(generation) = generation {
+            open.connection.receiver = generation;
             tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
             LinkEvent::Up
         } else {

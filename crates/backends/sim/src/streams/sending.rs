@@ -30,20 +30,20 @@ const TURN: usize = 16;
 const GOODBYES_MAX: u32 = 8;
 
 impl StreamNode {
-    pub(super) fn hand_over(&mut self, now: Time, name: ConnectionId, queued: QueuedMessage) {
+    pub(super) fn hand_over(&mut self, now: Time, connection_id: ConnectionId, queued: QueuedMessage) {
         let queue_length = self.protocol.stream_limits().queue_length;
-        let Some(end) = self.ends.get_mut(&name) else { return };
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         self.dropped += u64::from(!end.wait(queued, queue_length));
         if end.waiting_bytes > self.model.links.backlog_bytes() {
-            self.break_off(now, name, CloseReason::Overflow);
+            self.abort(now, connection_id, CloseReason::Overflow);
         } else {
-            self.write(now, name);
+            self.write(now, connection_id);
         }
     }
 
     /// Writes messages from the node's queue to a connection, as long as its buffers have room.
-    pub(super) fn write(&mut self, now: Time, name: ConnectionId) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+    pub(super) fn write(&mut self, now: Time, connection_id: ConnectionId) {
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         while let Some(queued) = end.queued() {
             if !self.protocol.still_sends(end.peer, &queued.message, now - queued.since) {
                 // A message that the peer does not want is no loss.
@@ -56,14 +56,14 @@ impl StreamNode {
                 break;
             }
         }
-        self.queue(name);
+        self.queue(connection_id);
     }
 
     /// Lets a connection take its turn to send.
-    pub(super) fn queue(&mut self, name: ConnectionId) {
-        if let Some(end) = self.ends.get_mut(&name).filter(|end| !end.is_queued) {
+    pub(super) fn queue(&mut self, connection_id: ConnectionId) {
+        if let Some(end) = self.ends.get_mut(&connection_id).filter(|end| !end.is_queued) {
             end.is_queued = true;
-            self.transport.ready.push_back(name);
+            self.transport.ready.push_back(connection_id);
         }
     }
 
@@ -72,22 +72,22 @@ impl StreamNode {
         let mut waiting = VecDeque::new();
         let mut any = false;
         self.transport.next_turn = None;
-        while let Some(name) = self.transport.ready.pop_front() {
-            let Some(end) = self.ends.get_mut(&name) else { continue };
+        while let Some(connection_id) = self.transport.ready.pop_front() {
+            let Some(end) = self.ends.get_mut(&connection_id) else { continue };
             let busy_for = outbox.busy_for(end.peer);
             if let Some(wait) = busy_for.filter(|wait| !wait.is_zero()) {
                 end.turn_since.get_or_insert(now);
                 let turn = now + wait;
                 self.transport.next_turn = Some(self.transport.next_turn.map_or(turn, |next| next.min(turn)));
-                waiting.push_back(name);
+                waiting.push_back(connection_id);
                 continue;
             }
             end.is_queued = false;
             end.turns += end.turn_since.take().map_or(Duration::ZERO, |since| now - since);
             let segments_max = if busy_for.is_some() { TURN } else { usize::MAX };
-            if let Some(burst) = self.next_burst(now, name, segments_max) {
+            if let Some(burst) = self.next_burst(now, connection_id, segments_max) {
                 self.depart(now, burst, outbox);
-                self.queue(name);
+                self.queue(connection_id);
                 any = true;
             }
         }
@@ -99,10 +99,10 @@ impl StreamNode {
     pub(super) fn next_burst(
         &mut self,
         now: Time,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         segments_max: usize,
     ) -> Option<Departure> {
-        let end = self.ends.get_mut(&name).filter(|end| end.stage == Stage::Up)?;
+        let end = self.ends.get_mut(&connection_id).filter(|end| end.stage == Stage::Up)?;
         let to = end.peer;
         if end.partial.is_none() {
             let queued = end.next()?;
@@ -138,7 +138,7 @@ impl StreamNode {
         let asks_at = *end.asks_at.get_or_insert(now + ASKS_AFTER);
         let bytes = payload + packets * tcp::SEGMENT_OVERHEAD_BYTES;
         let segments = StreamFlight {
-            name,
+            connection_id,
             packets: packets as u32,
             bytes: bytes as u32,
             content: Content::Data { number: end.sent, is_repeated: false, message },
@@ -152,12 +152,12 @@ impl StreamNode {
         &mut self,
         at: Time,
         to: NodeId,
-        name: ConnectionId,
+        connection_id: ConnectionId,
         content: Content,
         (packets, payload): (usize, usize),
     ) {
         let bytes = payload + packets * tcp::SEGMENT_OVERHEAD_BYTES;
-        let segments = StreamFlight { name, packets: packets as u32, bytes: bytes as u32, content };
+        let segments = StreamFlight { connection_id, packets: packets as u32, bytes: bytes as u32, content };
         let departure = Departure { to, segments, packets, bytes, message_bytes: 0, tries: 0 };
         self.transport.later.push(at, departure);
     }
@@ -165,7 +165,7 @@ impl StreamNode {
     pub(super) fn depart(&mut self, now: Time, departure: Departure, outbox: &mut Outbox<'_, StreamFlight>) {
         let Departure { to, segments, packets, bytes, message_bytes, tries } = departure;
         // The connection has ended in the meantime.
-        if !matches!(segments.content, Content::Close) && !self.ends.contains_key(&segments.name) {
+        if !matches!(segments.content, Content::Close) && !self.ends.contains_key(&segments.connection_id) {
             return;
         }
         self.traffic_counters.packets += packets as u64;
@@ -190,9 +190,9 @@ impl StreamNode {
         packets: usize,
         tries: u32,
     ) {
-        let name = flight.name;
+        let connection_id = flight.connection_id;
         let is_data = matches!(flight.content, Content::Data { .. });
-        if tries > GOODBYES_MAX && !self.ends.contains_key(&name) {
+        if tries > GOODBYES_MAX && !self.ends.contains_key(&connection_id) {
             return;
         }
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
@@ -205,7 +205,7 @@ impl StreamNode {
         {
             *others -= 1;
             again = Some(now);
-        } else if is_data && let Some(end) = self.ends.get_mut(&name) {
+        } else if is_data && let Some(end) = self.ends.get_mut(&connection_id) {
             followed_by += end.waiting_segments();
             if tries == 0 {
                 end.flow.lose(TcpTimeouts::is_revealed(followed_by));
@@ -226,11 +226,11 @@ impl StreamNode {
         self.transport.later.push(again, rest);
     }
 
-    pub(super) fn acknowledged(&mut self, now: Time, name: ConnectionId, total: u64) {
-        let Some(end) = self.ends.get_mut(&name) else { return };
+    pub(super) fn acknowledged(&mut self, now: Time, connection_id: ConnectionId, total: u64) {
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
         end.flow.acknowledge(total);
         end.unanswered_since = end.flow.is_waiting().then_some(now);
         end.asks_at = end.unanswered_since.map(|since| since + ASKS_AFTER);
-        self.write(now, name);
+        self.write(now, connection_id);
     }
 }

@@ -37,11 +37,11 @@ fn a_run_without_its_only_fault_is_a_run_without_faults() {
 
 #[test]
 fn a_write_that_is_never_made_does_not_change_the_others() {
-    let one = r#"{at = "8s", node = 1}"#;
-    let two = r#"{at = "9s", node = 2}"#;
+    let first = r#"{at = "8s", node = 1}"#;
+    let second = r#"{at = "9s", node = 2}"#;
     let without = Change::Write { number: 0, later: None };
-    let changed = run(&[&format!("write=[{one}, {two}]")], &[without]);
-    assert_eq!(changed.event_hash, run(&[&format!("write=[{two}]")], &[]).event_hash);
+    let changed = run(&[&format!("write=[{first}, {second}]")], &[without]);
+    assert_eq!(changed.event_hash, run(&[&format!("write=[{second}]")], &[]).event_hash);
 }
 
 #[test]

@@ -115,6 +115,7 @@ fn packets_are_the_same_with_and_without_tls_on_any_number_of_shards() {
 
 #[test]
 fn different_seeds_give_different_runs() {
-    let [one, other] = [1, 2].map(|seed| live(Crypto::Null, seed, 1, 0.01));
-    assert_ne!(hashes(&one).0, hashes(&other).0);
+    let first = live(Crypto::Null, 1, 1, 0.01);
+    let second = live(Crypto::Null, 2, 1, 0.01);
+    assert_ne!(hashes(&first).0, hashes(&second).0);
 }

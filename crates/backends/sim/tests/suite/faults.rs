@@ -10,11 +10,11 @@ use crate::support::{Fidelity, Plan, act, live};
 const BOTH: [Fidelity; 2] = [Fidelity::Message, Fidelity::Quic];
 
 fn deaths_of(events: &[TimedEvent], member: u32) -> usize {
-    events.iter().filter(|seen| seen.event == Event::DeclaredDead(NodeId(member))).count()
+    events.iter().filter(|timed| timed.event == Event::DeclaredDead(NodeId(member))).count()
 }
 
 /// The status of a member at all live nodes.
-fn seen(cluster: &mut dyn Cluster, member: u32) -> Vec<Status> {
+fn statuses(cluster: &mut dyn Cluster, member: u32) -> Vec<Status> {
     let inspections = cluster.inspect(&[NodeId(member)], &[]).expect("a simulation cannot fail");
     inspections.into_iter().map(|inspection| inspection.statuses[0]).collect()
 }
@@ -29,12 +29,12 @@ fn all_nodes_notice_a_crash_and_a_restart_at_the_same_or_a_new_address() {
         // Detection takes a protocol period, a probe, a suspicion of 5 s and the spread of the news.
         let events = live(cluster, 14.0);
         assert_eq!(deaths_of(&events, 5), 15, "{fidelity:?}");
-        assert!(events.iter().all(|seen| seen.node != NodeId(5)), "a dead node does nothing");
+        assert!(events.iter().all(|timed| timed.node != NodeId(5)), "a dead node does nothing");
         let seeds = cluster.contacts()[..2].to_vec();
         act(cluster, 5, Action::Restart { moves });
         act(cluster, 5, Action::Command(Command::Join { seeds }));
         live(cluster, 10.0);
-        assert_eq!(seen(cluster, 5), [Status::Alive; 16], "{fidelity:?}, {moves} moves");
+        assert_eq!(statuses(cluster, 5), [Status::Alive; 16], "{fidelity:?}, {moves} moves");
         // The other nodes can open connections to the new address.
         for seed in [0, 1] {
             act(cluster, seed, Action::Crash);
@@ -58,13 +58,13 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
         let put = Command::Put { number: 1, key: "key".into(), value: [7; 100].as_slice().into() };
         act(cluster, 0, Action::Command(put));
         let events = live(cluster, 2.0);
-        assert!(events.iter().all(|seen| seen.node != NodeId(3)));
+        assert!(events.iter().all(|timed| timed.node != NodeId(3)));
         act(cluster, 3, Action::Resume);
         let resumed = cluster.now();
         let events = live(cluster, 1.0);
         let applied =
-            events.iter().find(|seen| matches!((seen.node, seen.event), (NodeId(3), Event::Applied(_))));
-        assert_eq!(applied.map(|seen| seen.at), Some(resumed), "{fidelity:?}");
+            events.iter().find(|timed| matches!((timed.node, timed.event), (NodeId(3), Event::Applied(_))));
+        assert_eq!(applied.map(|timed| timed.at), Some(resumed), "{fidelity:?}");
     }
 }
 
@@ -85,12 +85,15 @@ fn packets_of_a_blocked_node_wait_in_both_directions() {
             act(cluster, writer, Action::Command(put));
         }
         let applied = |events: &[TimedEvent], node: u32, writer: u32| {
-            let of = |event| matches!(event, Event::Applied(dot) if dot.writer == NodeId(writer));
-            events.iter().find(|seen| seen.node == NodeId(node) && of(seen.event)).map(|seen| seen.at)
+            let is_from_writer = |event| matches!(event, Event::Applied(dot) if dot.writer == NodeId(writer));
+            events
+                .iter()
+                .find(|timed| timed.node == NodeId(node) && is_from_writer(timed.event))
+                .map(|timed| timed.at)
         };
         let events = live(cluster, 2.0);
         assert!(
-            events.iter().any(|seen| matches!((seen.node, seen.event), (NodeId(3), Event::Wrote { .. })))
+            events.iter().any(|timed| matches!((timed.node, timed.event), (NodeId(3), Event::Wrote { .. })))
         );
         assert!((0..8).all(|node| applied(&events, node, 3).is_none()), "{fidelity:?}");
         assert!(applied(&events, 3, 0).is_none() && applied(&events, 5, 0).is_some(), "{fidelity:?}");
@@ -133,7 +136,7 @@ fn a_blocked_node_may_be_paused_crash_and_restart() {
         act(cluster, 4, Action::Command(Command::Join { seeds }));
         live(cluster, 30.0);
         for node in [3, 4] {
-            assert_eq!(seen(cluster, node), [Status::Alive; 8], "{fidelity:?}");
+            assert_eq!(statuses(cluster, node), [Status::Alive; 8], "{fidelity:?}");
         }
     }
 }
@@ -156,7 +159,7 @@ fn a_partitioned_node_is_declared_dead_and_recovers() {
             act(cluster, node, Action::Repair { fault: 0 });
         }
         live(cluster, 60.0);
-        assert_eq!(seen(cluster, 7), [Status::Alive; 12], "{fidelity:?}");
+        assert_eq!(statuses(cluster, 7), [Status::Alive; 12], "{fidelity:?}");
     }
 }
 
@@ -182,7 +185,7 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
             assert!(probes[node].abs_diff(expected) <= 1, "{fidelity:?}: {probes:?}");
         }
         // A node with a slow clock does not answer later.
-        let wrong = |seen: &&TimedEvent| matches!(seen.event, Event::Suspected(_) | Event::DeclaredDead(_));
+        let wrong = |timed: &&TimedEvent| matches!(timed.event, Event::Suspected(_) | Event::DeclaredDead(_));
         assert_eq!(events.iter().filter(wrong).count(), 0, "{fidelity:?}");
         (1..5).for_each(|node| act(cluster, node, Action::Pace(Pace::from_share(1.0))));
         let before = checks(cluster);

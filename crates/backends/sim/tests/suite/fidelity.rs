@@ -129,12 +129,13 @@ fn arrivals_of_a_write(fidelity: Fidelity) -> Vec<Time> {
     let value: Vec<u8> = std::iter::repeat_with(|| random.random()).take(1_000).collect();
     act(cluster, 0, Action::Command(Command::Put { number: 1, key: "key".into(), value: value.into() }));
     let events = live(cluster, 1.0);
-    events.iter().filter(|seen| matches!(seen.event, Event::Applied(_))).map(|seen| seen.at).collect()
+    events.iter().filter(|timed| matches!(timed.event, Event::Applied(_))).map(|timed| timed.at).collect()
 }
 
 #[test]
 fn messages_leave_one_after_the_other_with_a_rate_limit() {
-    let [message, quic] = [Fidelity::Message, Fidelity::Quic].map(arrivals_of_a_write);
+    let message = arrivals_of_a_write(Fidelity::Message);
+    let quic = arrivals_of_a_write(Fidelity::Quic);
     assert_eq!((message.len(), quic.len()), (2, 2));
     // Each message takes 9 ms, so the second one arrives 9 ms after the first.
     let differ = |(message, quic): (&Time, &Time)| message.nanos().abs_diff(quic.nanos()) > 2_000_000;

@@ -26,13 +26,13 @@ fn seconds(time_us: u64) -> f64 {
 #[test]
 fn a_lost_shard_ends_all_queries_unless_part_of_the_slots_is_enough() {
     let lost = r#"fault=[{at = "5s", kind = "crash", nodes = [0, 3]}]"#;
-    let of = shards(&["protocol=valkey", lost]);
-    assert_eq!((of.unserved_at_end, of.without_nodes, of.failovers), (1, 1, 0));
-    let refused = of.refused_us.at_least.expect("until the end");
+    let result = shards(&["protocol=valkey", lost]);
+    assert_eq!((result.unserved_at_end, result.without_nodes, result.failovers), (1, 1, 0));
+    let refused = result.refused_us.at_least.expect("until the end");
     // The others need 15 to 23 s to agree on the failure.
     assert!((10.0..25.0).contains(&seconds(refused.max)), "{refused:?}");
-    let of = shards(&["protocol=valkey", lost, "node.require_full_coverage=false"]);
-    assert_eq!((of.unserved_at_end, of.refused_us.max), (1, 0));
+    let result = shards(&["protocol=valkey", lost, "node.require_full_coverage=false"]);
+    assert_eq!((result.unserved_at_end, result.refused_us.max), (1, 0));
 }
 
 /// A failover needs the votes of two of three primaries, and a node without a majority refuses queries.
@@ -40,9 +40,9 @@ fn a_lost_shard_ends_all_queries_unless_part_of_the_slots_is_enough() {
 fn without_a_majority_no_replica_takes_over_and_all_queries_are_refused() {
     for coverage in ["node.require_full_coverage=true", "node.require_full_coverage=false"] {
         let lost = r#"fault=[{at = "5s", kind = "crash", nodes = [0, 1]}]"#;
-        let of = shards(&["protocol=redis", lost, coverage]);
-        assert_eq!((of.unserved_at_end, of.without_nodes, of.failovers), (2, 0, 0));
-        let refused = of.refused_us.at_least.expect("until the end");
+        let result = shards(&["protocol=redis", lost, coverage]);
+        assert_eq!((result.unserved_at_end, result.without_nodes, result.failovers), (2, 0, 0));
+        let refused = result.refused_us.at_least.expect("until the end");
         assert!((70.0..82.0).contains(&seconds(refused.max)), "{refused:?}");
     }
 }
@@ -52,9 +52,9 @@ fn without_a_majority_no_replica_takes_over_and_all_queries_are_refused() {
 fn a_cut_off_primary_is_replaced_and_loses_its_writes() {
     let cut = r#"fault=[{at = "5s", kind = "partition", nodes = [0], for = "25s"}]"#;
     for seed in 1..=5 {
-        let of = shards(&["protocol=valkey", "node.node_timeout=5s", cut, &format!("seed={seed}")]);
-        assert_eq!((of.failovers, of.unserved_at_end), (1, 0));
-        for time in [of.unserved_us, of.lost_writes_us] {
+        let result = shards(&["protocol=valkey", "node.node_timeout=5s", cut, &format!("seed={seed}")]);
+        assert_eq!((result.failovers, result.unserved_at_end), (1, 0));
+        for time in [result.unserved_us, result.lost_writes_us] {
             assert!(time.count == 1 && (5.0..8.0).contains(&seconds(time.max)), "{time:?}");
         }
     }
@@ -67,8 +67,8 @@ fn redis_needs_longer_for_an_election_than_valkey() {
         for seed in 1..=10 {
             let crash = r#"fault=[{at = "5s", kind = "crash", nodes = [0]}]"#;
             let protocol = format!("protocol={protocol}");
-            let of = shards(&[&protocol, "node.node_timeout=500ms", crash, &format!("seed={seed}")]);
-            assert!((fewest..most).contains(&seconds(of.unserved_us.max)), "{protocol} {of:?}");
+            let result = shards(&[&protocol, "node.node_timeout=500ms", crash, &format!("seed={seed}")]);
+            assert!((fewest..most).contains(&seconds(result.unserved_us.max)), "{protocol} {result:?}");
         }
     }
 }
@@ -80,9 +80,9 @@ fn five_failovers_of_redis_are_refused_queries_for_one_second_or_for_nine() {
     let crash = r#"fault=[{at = "5s", kind = "crash", nodes = [0, 1, 2, 3, 4]}]"#;
     let times = (1..=16).map(|seed| {
         let seed = format!("seed={seed}");
-        let of = shards(&["protocol=redis", "cluster.nodes=24", "node.node_timeout=2s", crash, &seed]);
-        assert_eq!((of.failovers, of.unserved_at_end), (5, 0));
-        seconds(of.refused_us.max)
+        let result = shards(&["protocol=redis", "cluster.nodes=24", "node.node_timeout=2s", crash, &seed]);
+        assert_eq!((result.failovers, result.unserved_at_end), (5, 0));
+        seconds(result.refused_us.max)
     });
     let (short, long): (Vec<_>, Vec<_>) = times.partition(|time| *time < 2.0);
     assert!(short.len() > 4 && long.len() > 1, "{short:?} {long:?}");

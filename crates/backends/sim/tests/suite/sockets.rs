@@ -145,7 +145,7 @@ fn a_pod_returns_at_its_new_address_when_the_others_accept_it() {
         assert!(absence.contains(&missing), "{leaves} {moves} {reclaim_seconds}: {missing} s");
         assert_eq!(died.is_some(), !leaves && moves > 0);
         let seen = cluster.inspect(&[pod], &[]).expect("a simulation cannot fail");
-        assert!(seen.iter().all(|one| (one.statuses[0], one.lives[0]) == (Status::Alive, 1)), "{seen:?}");
+        assert!(seen.iter().all(|view| (view.statuses[0], view.lives[0]) == (Status::Alive, 1)), "{seen:?}");
     }
 }
 

@@ -40,13 +40,13 @@ fn a_crash_of_half_a_zone_isolates_nobody() {
         let events = live(cluster, SECONDS);
         for writer in writers.iter().map(|writer| NodeId(*writer as u32)) {
             let write = Event::Applied(Dot { writer, counter: 1 });
-            let had = events.iter().filter(|seen| seen.event == write).count();
+            let had = events.iter().filter(|timed| timed.event == write).count();
             assert_eq!(had, up.len() - 1, "seed {seed}: nodes that have the write of {writer}");
         }
         let is_false =
             |event: Event| matches!(event, Event::DeclaredDead(member) if up.contains(&member.index()));
         assert!(
-            !events.iter().any(|seen| is_false(seen.event)),
+            !events.iter().any(|timed| is_false(timed.event)),
             "seed {seed}: a live node was declared dead"
         );
     }
@@ -54,24 +54,24 @@ fn a_crash_of_half_a_zone_isolates_nobody() {
 
 /// Bytes that leave the zones of their senders in a minute with a write per second.
 fn bytes_between_zones(is_aware: bool) -> u64 {
-    let of: Vec<u8> = (0..300).map(|node| (node % 3) as u8).collect();
+    let zone_by_node: Vec<u8> = (0..300).map(|node| (node % 3) as u8).collect();
     let path = Path {
         latency: Duration::from_millis(1),
         jitter: Duration::ZERO,
         loss: 0.0,
         rate_bits_per_second: None,
     };
-    let zones = is_aware.then(|| of.as_slice().into());
+    let zones = is_aware.then(|| zone_by_node.as_slice().into());
     let node = Config { zones, ..Config::from(&NodeSettings::default()) };
-    let mut plan = Plan { node, ..Plan::new(of.len(), Fidelity::Message) };
-    plan.network.zones = Some(Arc::new(Zones::new(of.clone(), vec![vec![path; 3]; 3])));
+    let mut plan = Plan { node, ..Plan::new(zone_by_node.len(), Fidelity::Message) };
+    plan.network.zones = Some(Arc::new(Zones::new(zone_by_node.clone(), vec![vec![path; 3]; 3])));
     let sent = |cluster: &mut dyn Cluster| -> u64 {
         let nodes = cluster.snapshot().expect("a simulation cannot fail").nodes;
         let to_others = |(node, zone): (usize, &u8)| {
             let to_zones = &nodes[node].traffic_counters.wire_bytes_to_zones;
             to_zones.iter().sum::<u64>() - to_zones[usize::from(*zone)]
         };
-        of.iter().enumerate().map(to_others).sum()
+        zone_by_node.iter().enumerate().map(to_others).sum()
     };
     let mut cluster = plan.boot();
     let cluster = cluster.as_mut();
@@ -87,6 +87,7 @@ fn bytes_between_zones(is_aware: bool) -> u64 {
 
 #[test]
 fn zone_aware_nodes_save_two_thirds_of_the_bytes_between_zones() {
-    let [plain, aware] = [false, true].map(bytes_between_zones);
+    let plain = bytes_between_zones(false);
+    let aware = bytes_between_zones(true);
     assert!(3 * aware <= plain, "{aware} B and not {plain} B");
 }
