@@ -31,6 +31,8 @@ impl BoundSockets {
             bound.addresses.push(address);
             bound.buffers = granted;
         }
+        let Buffers { receive, send } = bound.buffers;
+        tracing::debug!(nodes, %address, receive_buffer_bytes = receive, send_buffer_bytes = send, "bound the sockets");
         Ok(bound)
     }
 

@@ -10,7 +10,7 @@ use rumormill_scenario::Scenario;
 use serde::Serialize;
 
 use crate::{
-    Needs, full_state,
+    Needs, PacketCost, full_state,
     socket::{BUFFER_BYTES, addresses},
 };
 
@@ -90,6 +90,7 @@ impl Capacity {
             scenario,
             &variant.require_factory()?.footprint(scenario),
             &Resources::here(),
+            PacketCost::here(),
         ))
     }
 
@@ -99,16 +100,18 @@ impl Capacity {
             return None;
         }
         let scenario = &variant.scenario;
-        full_state::reduction(scenario, &variant.factory.as_ref()?.footprint(scenario), harness::cores())
+        let footprint = variant.factory.as_ref()?.footprint(scenario);
+        full_state::reduction(scenario, &footprint, harness::cores(), PacketCost::here().rounded())
     }
 
-    /// Tells the progress the estimated resources and duration of a variant.
+    /// Announces the estimated resources and duration of a variant.
     ///
     /// # Errors
     /// If the nodes of the variant are no protocol.
     pub fn announce(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<(), Error> {
         let scenario = &variant.scenario;
-        let needs = Needs::new(scenario, &variant.require_factory()?.footprint(scenario), self.processes);
+        let footprint = variant.require_factory()?.footprint(scenario);
+        let needs = Needs::new(scenario, &footprint, self.processes, PacketCost::here());
         progress.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(harness::cores())));
         Ok(())
     }
@@ -118,21 +121,23 @@ impl Capacity {
         &self,
         scenario: &Scenario,
         footprint: &Footprint,
-        there: &Resources,
+        machine: &Resources,
+        cost: PacketCost,
     ) -> Vec<ResourceCheck> {
-        let needs = Needs::new(scenario, footprint, self.processes);
+        let needs = Needs::new(scenario, footprint, self.processes, cost);
         let mut rows = vec![
-            descriptors(scenario, self.processes, &needs, there),
-            ports(scenario, &needs, there),
-            ipv6(scenario, there),
-            memory(scenario, &needs, there),
-            swap(there),
-            cores(scenario.cluster.nodes, &needs, there),
+            descriptors(scenario, self.processes, &needs, machine),
+            ports(scenario, &needs, machine),
+            ipv6(scenario, machine),
+            memory(scenario, &needs, machine),
+            swap(machine),
+            cores(scenario, &needs, machine),
         ];
-        rows.extend(state(scenario, footprint, there));
-        rows.push(buffer("receive buffer", "net.core.rmem_max", there.receive_buffer_max_bytes));
-        rows.push(buffer("send buffer", "net.core.wmem_max", there.send_buffer_max_bytes));
-        rows.push(clock(there));
+        // The interval of full state changes the result, so it must not follow the noise of the measurement.
+        rows.extend(state(scenario, footprint, machine, cost.rounded()));
+        rows.push(buffer("receive buffer", "net.core.rmem_max", machine.receive_buffer_max_bytes));
+        rows.push(buffer("send buffer", "net.core.wmem_max", machine.send_buffer_max_bytes));
+        rows.push(clock(machine));
         rows
     }
 
@@ -160,21 +165,21 @@ pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Error> {
     )))
 }
 
-fn row(resource: &'static str, needed: String, there: Option<String>) -> ResourceCheck {
-    let verdict = if there.is_some() { Grade::Fits } else { Grade::Unknown };
-    let there = there.unwrap_or_else(|| "not known".to_owned());
+fn row(resource: &'static str, needed: String, available: Option<String>) -> ResourceCheck {
+    let verdict = if available.is_some() { Grade::Fits } else { Grade::Unknown };
+    let there = available.unwrap_or_else(|| "not known".to_owned());
     ResourceCheck { resource, needed, there, verdict, fix: None, refusal: String::new() }
 }
 
-fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, there: &Resources) -> ResourceCheck {
+fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, machine: &Resources) -> ResourceCheck {
     let nodes = scenario.nodes_ever() as u64;
     let needed = needs.descriptors;
-    let limit = there.descriptors.map(|limit| match limit {
+    let limit = machine.descriptors.map(|limit| match limit {
         u64::MAX => "no limit".to_owned(),
         _ => units::count(limit),
     });
     let row = row("file descriptors", units::count(needed), limit);
-    let Some(limit) = there.descriptors.filter(|&limit| limit < needed) else { return row };
+    let Some(limit) = machine.descriptors.filter(|&limit| limit < needed) else { return row };
     let each = limit.saturating_sub(SPARE_DESCRIPTORS);
     let fits = each.saturating_mul(processes as u64);
     let fix = format!("sudo prlimit --pid $$ --nofile={needed}:{needed}");
@@ -183,11 +188,11 @@ fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, there: &Res
         // A process cannot even open the descriptors that it needs without nodes, so more processes do not help.
         None => String::new(),
     };
-    let of_what = if processes > 1 { "of each process " } else { "" };
+    let per_process = if processes > 1 { "of each process " } else { "" };
     ResourceCheck {
         verdict: Grade::Lacking,
         refusal: format!(
-            "{}, which takes {} file descriptors {of_what}(one per node and {SPARE_DESCRIPTORS} more), but a process may \
+            "{}, which takes {} file descriptors {per_process}(one per node and {SPARE_DESCRIPTORS} more), but a process may \
              open {}: at most {} nodes fit; {spread}raise the limit of this shell with {fix}, or use --on sim",
             how_many(scenario),
             units::count(needed),
@@ -199,9 +204,9 @@ fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, there: &Res
     }
 }
 
-fn ports(scenario: &Scenario, needs: &Needs, there: &Resources) -> ResourceCheck {
+fn ports(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceCheck {
     let addresses = addresses(scenario.network.ip);
-    let all = there.ports.map(|ports| ports * u64::from(addresses));
+    let all = machine.ports.map(|ports| ports * u64::from(addresses));
     let row = row("UDP ports", units::count(needs.ports), all.map(units::count));
     let Some(all) = all.filter(|&all| all < needs.ports) else { return row };
     let fix = "sudo sysctl -w net.ipv4.ip_local_port_range=\"1024 65535\"";
@@ -220,10 +225,10 @@ fn ports(scenario: &Scenario, needs: &Needs, there: &Resources) -> ResourceCheck
 }
 
 /// Checks that the nodes can use the configured IP version. IPv4 is always available.
-fn ipv6(scenario: &Scenario, there: &Resources) -> ResourceCheck {
+fn ipv6(scenario: &Scenario, machine: &Resources) -> ResourceCheck {
     let needed = scenario.network.ip == IpVersion::V6;
-    let row = row("IPv6", yes_or_no(needed), there.ipv6.map(yes_or_no));
-    if !needed || there.ipv6 != Some(false) {
+    let row = row("IPv6", yes_or_no(needed), machine.ipv6.map(yes_or_no));
+    if !needed || machine.ipv6 != Some(false) {
         return row;
     }
     let fix = "sudo sysctl -w net.ipv6.conf.lo.disable_ipv6=0";
@@ -242,11 +247,11 @@ fn yes_or_no(yes: bool) -> String {
     if yes { "yes" } else { "no" }.to_owned()
 }
 
-fn memory(scenario: &Scenario, needs: &Needs, there: &Resources) -> ResourceCheck {
+fn memory(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceCheck {
     let needed = needs.memory_bytes;
-    let available = there.memory_available_bytes.map(|bytes| units::bytes(bytes as f64));
+    let available = machine.memory_available_bytes.map(|bytes| units::bytes(bytes as f64));
     let row = row("memory", units::bytes(needed), available);
-    let Some(available) = there.memory_available_bytes else { return row };
+    let Some(available) = machine.memory_available_bytes else { return row };
     let usable = available as f64 * MEMORY_SHARE;
     if needed <= usable {
         return row;
@@ -270,39 +275,48 @@ fn memory(scenario: &Scenario, needs: &Needs, there: &Resources) -> ResourceChec
     }
 }
 
-fn swap(there: &Resources) -> ResourceCheck {
-    let out = there.swapped_out_bytes;
+fn swap(machine: &Resources) -> ResourceCheck {
+    let out = machine.swapped_out_bytes;
     let row = row("swapped out", "0 B".into(), out.map(|bytes| units::bytes(bytes as f64)));
     let Some(bytes) = out.filter(|&bytes| bytes > 0) else { return row };
-    let returns = there.memory_available_bytes.is_some_and(|available| available > 2 * bytes);
+    let returns = machine.memory_available_bytes.is_some_and(|available| available > 2 * bytes);
     let fix = if returns { "sudo swapoff -a && sudo swapon -a" } else { "free memory" };
     ResourceCheck { verdict: Grade::Tight, fix: Some(fix.to_owned()), ..row }
 }
 
-fn cores(nodes: usize, needs: &Needs, there: &Resources) -> ResourceCheck {
+fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceCheck {
     let Some(needed) = needs.cores else {
-        let row = row("cores", "not estimated".into(), Some(there.cores.to_string()));
+        let row = row("cores", "not estimated".into(), Some(machine.cores.to_string()));
         return ResourceCheck { verdict: Grade::Unknown, ..row };
     };
-    let share = needed / there.cores as f64;
-    let row = row("cores", units::significant(needed), Some(there.cores.to_string()));
+    let share = needed / machine.cores as f64;
+    let row = row("cores", units::significant(needed), Some(machine.cores.to_string()));
     if share <= BUSY_WARNING_SHARE {
         return row;
     }
-    let fix = format!(
-        "--nodes {}, a longer node.protocol_period, or --on sim",
-        fewer(nodes, BUSY_WARNING_SHARE / share)
-    );
+    let nodes = scenario.cluster.nodes;
+    let fitting_nodes = fewer(nodes, BUSY_WARNING_SHARE / share);
+    let fix = match fitting_rate(scenario, needs, machine.cores as f64 * BUSY_WARNING_SHARE) {
+        Some(rate) => format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes, or --on sim"),
+        None => format!("--nodes {fitting_nodes}, a longer node.protocol_period, or --on sim"),
+    };
     if share <= BUSY_SATURATED_SHARE {
         return ResourceCheck { verdict: Grade::Tight, fix: Some(fix), ..row };
     }
+    let workload = &scenario.workload;
+    let writes = if needs.write_cores > 0.0 {
+        let size = units::bytes(workload.write_bytes as f64);
+        format!(" with {} writes/s of {size}", workload.writes_per_second)
+    } else {
+        String::new()
+    };
     ResourceCheck {
         verdict: Grade::Doubtful,
         refusal: format!(
-            "cluster.nodes is {nodes}, which keeps about {} cores busy with these settings, but this machine has {} \
+            "cluster.nodes is {nodes}{writes}, which keeps about {} cores busy with these settings, but this machine has {} \
              and they should be at most {} busy: use {fix}, or try it with --force",
             units::significant(needed),
-            there.cores,
+            machine.cores,
             units::percent(BUSY_WARNING_SHARE),
         ),
         fix: Some(fix),
@@ -310,13 +324,31 @@ fn cores(nodes: usize, needs: &Needs, there: &Resources) -> ResourceCheck {
     }
 }
 
+/// The writes per second at which the nodes need `usable_cores`, rounded down to two significant digits. `None` if the nodes need more
+/// without any writes.
+fn fitting_rate(scenario: &Scenario, needs: &Needs, usable_cores: f64) -> Option<f64> {
+    let left = usable_cores - (needs.cores? - needs.write_cores);
+    if left <= 0.0 || needs.write_cores == 0.0 {
+        return None;
+    }
+    let thousandths = (scenario.workload.writes_per_second * 1_000.0) as usize;
+    Some(fewer(thousandths, left / needs.write_cores) as f64 / 1_000.0).filter(|rate| *rate > 0.0)
+}
+
 /// The traffic of full state or digests, if the protocol sends them periodically.
-fn state(scenario: &Scenario, footprint: &Footprint, there: &Resources) -> Option<ResourceCheck> {
+fn state(
+    scenario: &Scenario,
+    footprint: &Footprint,
+    machine: &Resources,
+    cost: PacketCost,
+) -> Option<ResourceCheck> {
     let exchange = footprint.state_exchange.as_ref()?;
     let needed = full_state::bytes_per_second(exchange);
-    let carried = full_state::carried_bytes_per_second(scenario, footprint, there.cores);
+    let carried = full_state::carried_bytes_per_second(scenario, footprint, machine.cores, cost);
     let row = row(exchange.name, units::bytes_per_second(needed), Some(units::bytes_per_second(carried)));
-    let Some(reduction) = full_state::reduction(scenario, footprint, there.cores) else { return Some(row) };
+    let Some(reduction) = full_state::reduction(scenario, footprint, machine.cores, cost) else {
+        return Some(row);
+    };
     let interval = format_duration(full_state::used_interval(&reduction));
     Some(ResourceCheck {
         verdict: Grade::Doubtful,
@@ -337,21 +369,21 @@ fn buffer(resource: &'static str, setting: &str, largest: Option<u64>) -> Resour
     ResourceCheck { verdict: Grade::Tight, fix: Some(format!("sudo sysctl -w {setting}={wanted}")), ..row }
 }
 
-fn clock(there: &Resources) -> ResourceCheck {
-    let row = row("clock", "fast".into(), there.clock_source.clone());
-    if !there.clock_source.as_deref().is_some_and(|clock| SLOW_CLOCKS.contains(&clock)) {
+fn clock(machine: &Resources) -> ResourceCheck {
+    let row = row("clock", "fast".into(), machine.clock_source.clone());
+    if !machine.clock_source.as_deref().is_some_and(|clock| SLOW_CLOCKS.contains(&clock)) {
         return row;
     }
-    let faster = there.clock_sources.iter().find(|clock| !SLOW_CLOCKS.contains(&clock.as_str()));
+    let faster = machine.clock_sources.iter().find(|clock| !SLOW_CLOCKS.contains(&clock.as_str()));
     let fix = faster.map(|clock| {
         format!("echo {clock} | sudo tee /sys/devices/system/clocksource/clocksource0/current_clocksource")
     });
     ResourceCheck { verdict: Grade::Tight, fix, ..row }
 }
 
-/// `nodes` × `share`, rounded down to two significant digits.
-fn fewer(nodes: usize, share: f64) -> usize {
-    let fits = (nodes as f64 * share) as usize;
+/// `count` × `share`, rounded down to two significant digits.
+fn fewer(count: usize, share: f64) -> usize {
+    let fits = (count as f64 * share) as usize;
     let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
     fits / step * step
 }
@@ -359,7 +391,7 @@ fn fewer(nodes: usize, share: f64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{builder, footprint};
+    use crate::testing::{FAST_MACHINE, builder, footprint};
 
     fn scenario(settings: &[&str]) -> Scenario {
         let mut builder = builder("idle");
@@ -389,7 +421,12 @@ mod tests {
 
     fn examine(settings: &[&str], machine: &Resources) -> Vec<ResourceCheck> {
         let scenario = scenario(settings);
-        Capacity { processes: 1, force: false }.examine(&scenario, &footprint(&scenario), machine)
+        Capacity { processes: 1, force: false }.examine(
+            &scenario,
+            &footprint(&scenario),
+            machine,
+            FAST_MACHINE,
+        )
     }
 
     #[test]
@@ -401,17 +438,17 @@ mod tests {
     #[test]
     fn each_missing_resource_is_refused_with_a_fix() {
         let tight = |change: fn(&mut Resources)| {
-            let mut there = machine();
-            change(&mut there);
-            refusal(&["cluster.nodes=10000"], true, &there).expect("it does not fit")
+            let mut changed = machine();
+            change(&mut changed);
+            refusal(&["cluster.nodes=10000"], true, &changed).expect("it does not fit")
         };
-        let sentence = tight(|there| there.descriptors = Some(10_063));
+        let sentence = tight(|machine| machine.descriptors = Some(10_063));
         assert!(sentence.contains("prlimit --pid $$ --nofile=10064:10064"), "{sentence}");
         assert!(sentence.contains("at most 9,999 nodes fit; spread them with --processes 2"), "{sentence}");
-        let sentence = tight(|there| there.ports = Some(39));
+        let sentence = tight(|machine| machine.ports = Some(39));
         assert!(sentence.contains("9,906 on 254 addresses"), "{sentence}");
         // The cluster needs about 2.1 GB, and 0.9 of 1 GiB is usable.
-        let sentence = tight(|there| there.memory_available_bytes = Some(1 << 30));
+        let sentence = tight(|machine| machine.memory_available_bytes = Some(1 << 30));
         assert!(sentence.contains("about 4600 nodes fit"), "{sentence}");
         assert_eq!(refusal(&["cluster.nodes=10000"], false, &machine()), None);
         let unknown = Resources { cores: 2, ..Resources::default() };
@@ -441,14 +478,31 @@ mod tests {
     }
 
     #[test]
-    fn what_may_do_is_said_and_not_refused() {
-        let there = Resources {
+    fn too_many_writes_are_refused_with_a_rate_that_fits() {
+        let size = "workload.write_bytes=1000";
+        let sentence =
+            refusal(&["workload.writes_per_second=3000", size], false, &machine()).expect("too many");
+        // A write takes 100 × (2 × 21.4 µs + 21 µs), and 1.29 cores are left for writes.
+        assert!(
+            sentence.contains("3000 writes/s of 1.00 kB") && sentence.contains("use --rate 200,"),
+            "{sentence}"
+        );
+        let fits = |size| {
+            let rows = examine(&["workload.writes_per_second=200", size], &machine());
+            rows.iter().all(|row| row.verdict == Grade::Fits)
+        };
+        assert!(fits(size) && !fits("workload.write_bytes=10000"));
+    }
+
+    #[test]
+    fn tight_resources_have_a_fix_and_are_not_refused() {
+        let machine = Resources {
             receive_buffer_max_bytes: Some(212_992),
             swapped_out_bytes: Some(1 << 20),
             clock_source: Some("hpet".into()),
             ..machine()
         };
-        let rows = examine(&["cluster.nodes=15000"], &there);
+        let rows = examine(&["cluster.nodes=15000"], &machine);
         let fixes: Vec<_> =
             rows.iter().filter(|row| row.verdict == Grade::Tight).map(|row| row.fix.clone()).collect();
         let [Some(swap), Some(cores), Some(buffer), Some(clock)] = fixes.as_slice() else {

@@ -29,8 +29,6 @@ use crate::{
     spec::LocalSpec,
 };
 
-/// Maximum number of waiting requests per shard. Further callers block.
-const REQUESTS_MAX: usize = 1_024;
 /// Interval at which a waiting cluster checks its shards.
 const WATCH: Duration = Duration::from_millis(100);
 
@@ -38,7 +36,8 @@ const WATCH: Duration = Duration::from_millis(100);
 /// nodes are distributed over threads, called shards.
 ///
 /// Actions take effect immediately, but nodes wait to dial while their shard has many dials in progress.
-/// Calls block and must not be made inside an asynchronous runtime.
+/// [`act`](Cluster::act) never waits. A shard handles requests before the work of its nodes, and loses writes that have waited for
+/// 1 s. So calls that read the nodes return after about 1 s at most, even in an overloaded cluster.
 ///
 /// The modelled network and network faults act at the sender, before the kernel. Timers have a resolution of
 /// 1 ms, so a packet can arrive up to 1 ms later than the model says. Packets in flight arrive even if their
@@ -70,7 +69,7 @@ pub struct Share {
 struct ShardThread {
     name: String,
     /// `None` after the shard was told to end.
-    requests: Option<mpsc::Sender<ShardRequest>>,
+    requests: Option<mpsc::UnboundedSender<ShardRequest>>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -100,7 +99,7 @@ impl LocalCluster {
         let host = addresses.first().map_or(spec.network.ip.loopback(), SocketAddr::ip);
         let watch = KernelWatch::begin(host, book.iter().copied().collect());
         let epoch = Instant::now();
-        let common = Arc::new(ClusterContext {
+        let context = Arc::new(ClusterContext {
             network: Arc::new(spec.network),
             numbers: Arc::new(book.iter().copied().zip((0..).map(NodeId)).collect()),
             template: QuicTemplate {
@@ -115,27 +114,28 @@ impl LocalCluster {
                 book: book.into(),
             },
         });
-        let mut of_shards: Vec<Vec<_>> = (0..shards).map(|_| Vec::new()).collect();
+        let mut sockets_by_shard: Vec<Vec<_>> = (0..shards).map(|_| Vec::new()).collect();
         for (index, (id, socket)) in (first.0..).map(NodeId).zip(sockets).enumerate() {
-            of_shards[index % shards].push((id, socket));
+            sockets_by_shard[index % shards].push((id, socket));
         }
-        let started: Vec<_> = of_shards
+        let started: Vec<_> = sockets_by_shard
             .into_iter()
             .enumerate()
-            .map(|(number, sockets)| ShardThread::start(number, common.clone(), sockets))
+            .map(|(number, sockets)| ShardThread::start(number, context.clone(), sockets))
             .collect();
         let mut cluster =
             Self { epoch, first: first.index(), addresses, authority, buffers, shards: Vec::new(), watch };
         let mut ready = Vec::new();
         for shard in started {
-            let (shard, came_to_life) = shard?;
+            let (shard, start_result) = shard?;
             cluster.shards.push(shard);
-            ready.push(came_to_life);
+            ready.push(start_result);
         }
         for (shard, ready) in cluster.shards.iter().zip(ready) {
             let started = ready.recv().map_err(|_| shard.lost())?;
             started.map_err(|error| ClusterError::system(format!("start {}", shard.name), error))?;
         }
+        tracing::debug!(nodes = spec.nodes, threads = shards, "started the nodes");
         Ok(cluster)
     }
 
@@ -147,7 +147,7 @@ impl LocalCluster {
 
     /// Sends a question to all shards, and waits for all answers. They are in the order of the shards.
     fn ask<T>(&self, question: impl Fn(SyncSender<T>) -> Question) -> Result<Vec<T>, ClusterError> {
-        let asked: Result<Vec<Receiver<T>>, ClusterError> = self
+        let receivers: Result<Vec<Receiver<T>>, ClusterError> = self
             .shards
             .iter()
             .map(|shard| {
@@ -156,7 +156,7 @@ impl LocalCluster {
                 Ok(answer)
             })
             .collect();
-        let answers = self.shards.iter().zip(asked?);
+        let answers = self.shards.iter().zip(receivers?);
         answers.map(|(shard, answer)| answer.recv().map_err(|_| shard.lost())).collect()
     }
 
@@ -204,7 +204,8 @@ impl Cluster for LocalCluster {
         let shards = self.shards.len();
         let index = node.index().wrapping_sub(self.first);
         debug_assert!(index < self.addresses.len(), "{node} does not belong to this process");
-        self.shards[index % shards].send(ShardRequest::Act { index: index / shards, action })
+        let sent_at = self.now();
+        self.shards[index % shards].send(ShardRequest::Act { index: index / shards, action, sent_at })
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
@@ -215,11 +216,11 @@ impl Cluster for LocalCluster {
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let answers = self.ask(Question::CounterSnapshot)?;
-        let seen = self.watch.look();
+        let kernel = self.watch.look();
         let mut snapshot = CounterSnapshot {
             nodes: vec![NodeSnapshot::default(); self.addresses.len()],
-            kernel_drops: seen.drops,
-            interface: seen.interface,
+            kernel_drops: kernel.drops,
+            interface: kernel.interface,
             ..CounterSnapshot::default()
         };
         let shards = answers.len();
@@ -266,22 +267,22 @@ impl Drop for LocalCluster {
 impl ShardThread {
     fn start(
         number: usize,
-        common: Arc<ClusterContext>,
+        context: Arc<ClusterContext>,
         sockets: Vec<(NodeId, UdpSocket)>,
     ) -> Result<(Self, Receiver<io::Result<()>>), ClusterError> {
         let name = format!("shard-{number}");
-        let (requests, inbox) = mpsc::channel(REQUESTS_MAX);
-        let (ready, came_to_life) = sync_channel(1);
+        let (requests, inbox) = mpsc::unbounded_channel();
+        let (ready, start_result) = sync_channel(1);
         let thread = thread::Builder::new()
             .name(name.clone())
-            .spawn(move || shard::run(common, sockets, inbox, &ready))
+            .spawn(move || shard::run(context, sockets, inbox, &ready))
             .map_err(|error| ClusterError::system(format!("start the thread of {name}"), error))?;
-        Ok((Self { name, requests: Some(requests), thread: Some(thread) }, came_to_life))
+        Ok((Self { name, requests: Some(requests), thread: Some(thread) }, start_result))
     }
 
     fn send(&self, request: ShardRequest) -> Result<(), ClusterError> {
         let requests = self.requests.as_ref().ok_or_else(|| self.lost())?;
-        requests.blocking_send(request).map_err(|_| self.lost())
+        requests.send(request).map_err(|_| self.lost())
     }
 
     fn lost(&self) -> ClusterError {

@@ -8,9 +8,9 @@ use rumormill_metrics::Reduction;
 use rumormill_protocol::{Footprint, StateExchange, units};
 use rumormill_scenario::Scenario;
 
-use crate::needs;
+use crate::{PacketCost, needs};
 
-/// Bytes of full state per second that one core can process at a load of [`BUSY_SHARE`]. docs/design/METHOD.md
+/// Bytes of full state per second that one core of the reference machine can process at a load of [`BUSY_SHARE`]. docs/design/METHOD.md
 /// lists it.
 const BYTES_PER_SECOND_PER_CORE: f64 = 25e6;
 const BUSY_SHARE: f64 = 0.6;
@@ -19,10 +19,15 @@ const BUSY_SHARE: f64 = 0.6;
 const LEFT_SHARE_LEAST: f64 = 0.05;
 
 /// The longer interval that this many cores can keep up with. `None` if the requested interval is possible.
-pub(crate) fn reduction(scenario: &Scenario, footprint: &Footprint, cores: usize) -> Option<Reduction> {
+pub(crate) fn reduction(
+    scenario: &Scenario,
+    footprint: &Footprint,
+    cores: usize,
+    cost: PacketCost,
+) -> Option<Reduction> {
     let exchange = footprint.state_exchange.as_ref()?;
     let asked_bytes_per_second = bytes_per_second(exchange);
-    let fitting_bytes_per_second = carried_bytes_per_second(scenario, footprint, cores);
+    let fitting_bytes_per_second = carried_bytes_per_second(scenario, footprint, cores, cost);
     if asked_bytes_per_second <= fitting_bytes_per_second {
         return None;
     }
@@ -42,10 +47,15 @@ pub(crate) fn bytes_per_second(exchange: &StateExchange) -> f64 {
 
 /// Bytes per second of full state that this many cores can process, in addition to the other work of the
 /// nodes.
-pub(crate) fn carried_bytes_per_second(scenario: &Scenario, footprint: &Footprint, cores: usize) -> f64 {
+pub(crate) fn carried_bytes_per_second(
+    scenario: &Scenario,
+    footprint: &Footprint,
+    cores: usize,
+    cost: PacketCost,
+) -> f64 {
     let cores = cores as f64;
-    let left = cores - needs::cores(scenario, footprint).unwrap_or(0.0) / BUSY_SHARE;
-    left.max(LEFT_SHARE_LEAST * cores) * BYTES_PER_SECOND_PER_CORE
+    let left = cores - needs::cores(scenario, footprint, cost).unwrap_or(0.0) / BUSY_SHARE;
+    left.max(LEFT_SHARE_LEAST * cores) * BYTES_PER_SECOND_PER_CORE / cost.slowdown()
 }
 
 /// The error message if a scenario needs too much, with the calculation and an interval that works.
@@ -75,10 +85,10 @@ mod tests {
     use rumormill_node::{NodeSettings, StateMode};
 
     use super::*;
-    use crate::testing::{builder, footprint};
+    use crate::testing::{FAST_MACHINE, builder, footprint};
 
     fn reduced(scenario: &Scenario, cores: usize) -> Option<Reduction> {
-        reduction(scenario, &footprint(scenario), cores)
+        reduction(scenario, &footprint(scenario), cores, FAST_MACHINE)
     }
 
     fn exchange(scenario: &Scenario) -> StateExchange {

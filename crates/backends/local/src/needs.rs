@@ -8,6 +8,8 @@ use rumormill_harness::SPARE_DESCRIPTORS;
 use rumormill_protocol::{Footprint, units};
 use rumormill_scenario::{Boot, Scenario};
 
+use crate::{PacketCost, packet_cost::LARGE_BYTES};
+
 /// Memory of a process without nodes, and of a node without connections.
 const PROCESS_BYTES: f64 = 20e6;
 const NODE_BYTES: f64 = 35e3;
@@ -20,10 +22,17 @@ const LEARNED_BYTES: f64 = 16.0;
 const APPLIED_BYTES: f64 = 24.0;
 const APPLIED_MAX: f64 = 8_192.0;
 
-/// CPU time of a packet (send, receive and process), and of a handshake at both ends.
-const PACKET_SECONDS: f64 = 30e-6;
+/// Nodes need this many times the CPU time of a small measured packet for each of their packets, at both ends together. They also wake
+/// up, run QUIC and the protocol, and miss the caches.
+pub(crate) const PACKET_FACTOR: f64 = 7.0;
+/// The same for a packet that spreads a write. Such packets often share a wake-up and an acknowledgement.
+const WRITE_PACKET_FACTOR: f64 = 5.0;
+/// Each 1,200 B of a value cost this many times the CPU time of a large measured packet, at each node that receives it.
+const VALUE_FACTOR: f64 = 3.5;
+
+/// CPU time of a handshake at both ends, on the reference machine.
 const HANDSHAKE_SECONDS: f64 = 800e-6;
-/// CPU time per node to process the messages about one failure.
+/// CPU time per node to process the messages about one failure, on the reference machine.
 const FAILURE_SECONDS: f64 = 20e-6;
 
 /// A boot takes longer than its handshakes by this factor, because nodes also do other work.
@@ -42,6 +51,8 @@ pub struct Needs {
     pub memory_bytes: f64,
     /// Cores that are busy during the measured phase, without full state. `None` if there is no estimate.
     pub cores: Option<f64>,
+    /// The part of these cores that spreads writes.
+    pub(crate) write_cores: f64,
     /// CPU time of all handshakes during the boot.
     boot_cpu_seconds: f64,
     settle: Duration,
@@ -50,7 +61,7 @@ pub struct Needs {
 
 impl Needs {
     /// Estimates the needs of a scenario whose nodes are divided among `processes` processes.
-    pub fn new(scenario: &Scenario, footprint: &Footprint, processes: usize) -> Self {
+    pub fn new(scenario: &Scenario, footprint: &Footprint, processes: usize, cost: PacketCost) -> Self {
         let nodes = scenario.nodes_ever();
         let ends = footprint.connections.min(nodes.saturating_sub(1)) as f64;
         let phases = &scenario.phases;
@@ -60,8 +71,9 @@ impl Needs {
             memory_bytes: processes as f64 * PROCESS_BYTES
                 + nodes as f64 * (NODE_BYTES + ends * Footprint::CONNECTION_BYTES)
                 + state_bytes(scenario, processes),
-            cores: cores(scenario, footprint),
-            boot_cpu_seconds: nodes as f64 * ends / 2.0 * HANDSHAKE_SECONDS,
+            cores: cores(scenario, footprint, cost),
+            write_cores: write_cores(scenario, footprint, cost),
+            boot_cpu_seconds: nodes as f64 * ends / 2.0 * HANDSHAKE_SECONDS * cost.slowdown(),
             settle: SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.traits.period),
             phases: phases.warm_up + phases.measure + phases.cool_down,
         }
@@ -83,10 +95,14 @@ impl Needs {
         if let Some(busy) = self.cores {
             text += &format!("{} of {cores} cores, ", units::significant(busy));
         }
-        let [warm_up, end] = [self.until_warm_up(cores), self.duration(cores)]
-            .map(|time| format_duration(Duration::from_secs(time.as_secs())));
+        let warm_up = format_duration(whole_seconds(self.until_warm_up(cores)));
+        let end = format_duration(whole_seconds(self.duration(cores)));
         text + &format!("{warm_up} until the warm-up and at most {end} per variant")
     }
+}
+
+const fn whole_seconds(time: Duration) -> Duration {
+    Duration::from_secs(time.as_secs())
 }
 
 /// Memory for data and membership views of all nodes. Values and keys are stored once in the process.
@@ -100,18 +116,19 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let (fixed, fixed_bytes) = scenario.fixed_writes();
     let writes = random + fixed as f64;
     let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;
-    let once = entries * (cluster.value_bytes as f64 + ENTRY_BYTES) + written_bytes + writes * ENTRY_BYTES;
+    let process_bytes =
+        entries * (cluster.value_bytes as f64 + ENTRY_BYTES) + written_bytes + writes * ENTRY_BYTES;
     let joins = cluster.boot == Boot::Join || scenario.nodes_ever() > cluster.nodes;
     let learned_writers = if joins { nodes } else { writes.min(nodes) };
     let applied = if joins { writes + entries } else { writes };
-    let of_members = if joins { Footprint::JOINED_BYTES } else { 0.0 };
-    let each =
-        learned_writers * LEARNED_BYTES + applied.min(APPLIED_MAX) * APPLIED_BYTES + nodes * of_members;
-    processes as f64 * once + nodes * each
+    let member_bytes = if joins { Footprint::JOINED_BYTES } else { 0.0 };
+    let node_bytes =
+        learned_writers * LEARNED_BYTES + applied.min(APPLIED_MAX) * APPLIED_BYTES + nodes * member_bytes;
+    processes as f64 * process_bytes + nodes * node_bytes
 }
 
 /// Cores that the gossip keeps busy, without full state and digests. `None` if the protocol has no estimate.
-pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint) -> Option<f64> {
+pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> Option<f64> {
     let rates = footprint.packet_rates?;
     let nodes = scenario.cluster.nodes;
     let failures: usize = scenario
@@ -121,22 +138,40 @@ pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint) -> Option<f64> {
         .map(|fault| fault.nodes.count(nodes))
         .sum();
     let failures_per_second = failures as f64 / scenario.phases.measure.as_secs_f64();
-    let of_node = PACKET_SECONDS * rates.packets_per_second
-        + HANDSHAKE_SECONDS * rates.handshakes_per_second
-        + FAILURE_SECONDS * failures_per_second;
-    Some(nodes as f64 * of_node)
+    let packets_per_second = rates.packets_per_second - rates.write_packets_per_second;
+    let for_packets = packets_per_second * PACKET_FACTOR * cost.small_seconds;
+    let for_members = HANDSHAKE_SECONDS * rates.handshakes_per_second + FAILURE_SECONDS * failures_per_second;
+    Some(
+        nodes as f64 * (for_packets + for_members * cost.slowdown()) + write_cores(scenario, footprint, cost),
+    )
+}
+
+/// Cores that spread writes. 0 if full state or digests carry them.
+fn write_cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> f64 {
+    let packets_per_second = footprint.packet_rates.map_or(0.0, |rates| rates.write_packets_per_second);
+    if packets_per_second == 0.0 {
+        return 0.0;
+    }
+    let bytes_per_second = scenario.workload.writes_per_second * scenario.workload.write_bytes as f64;
+    let for_packets = packets_per_second * WRITE_PACKET_FACTOR * cost.small_seconds;
+    let for_values = bytes_per_second / LARGE_BYTES as f64 * VALUE_FACTOR * cost.large_seconds;
+    scenario.cluster.nodes as f64 * (for_packets + for_values)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{builder, footprint};
+    use crate::testing::{FAST_MACHINE, builder, footprint};
 
     fn needs(preset: &str, settings: &[&str]) -> Needs {
+        needs_on(FAST_MACHINE, preset, settings)
+    }
+
+    fn needs_on(cost: PacketCost, preset: &str, settings: &[&str]) -> Needs {
         let mut builder = builder(preset);
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
         let scenario = builder.finish().expect("a valid scenario");
-        Needs::new(&scenario, &footprint(&scenario), 1)
+        Needs::new(&scenario, &footprint(&scenario), 1, cost)
     }
 
     #[test]
@@ -160,6 +195,26 @@ mod tests {
         };
         assert!((0.8..1.1).contains(&cores("node.protocol_period=1s")));
         assert!((8.0..11.0).contains(&cores("node.protocol_period=100ms")));
+    }
+
+    #[test]
+    fn the_estimate_of_cores_matches_measurements_on_the_reference_machine() {
+        for (nodes, writes_per_second, write_bytes, measured) in [
+            (10_000, 0, 64, 1.48),
+            (100, 100, 64, 0.76),
+            (100, 100, 1_024, 0.87),
+            (100, 20, 10_000, 0.58),
+            (1_000, 8, 1_024, 1.16),
+        ] {
+            let settings = [
+                format!("cluster.nodes={nodes}"),
+                format!("workload.writes_per_second={writes_per_second}"),
+                format!("workload.write_bytes={write_bytes}"),
+            ];
+            let needs = needs_on(PacketCost::REFERENCE, "idle", &settings.each_ref().map(String::as_str));
+            let ratio = needs.cores.expect("it is estimated") / measured;
+            assert!((0.7..1.15).contains(&ratio), "{settings:?}: {ratio}");
+        }
     }
 
     #[test]

@@ -20,7 +20,7 @@ pub(crate) struct LocalNode {
     /// Position in the shard.
     index: usize,
     port: Port,
-    pub(crate) life: Lifecycle<QuicNode>,
+    pub(crate) lifecycle: Lifecycle<QuicNode>,
     /// Start of the current activity: the creation, the restart or the end of a pause. Lateness before this
     /// time does not count.
     awake_since: Time,
@@ -33,8 +33,8 @@ pub(crate) struct LocalNode {
 impl LocalNode {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(index: usize, port: Port, template: &QuicTemplate, id: NodeId) -> Self {
-        let life = Lifecycle::new(template, id);
-        Self { index, port, life, awake_since: Time::ZERO, dials: 0, waits_to_dial: false }
+        let lifecycle = Lifecycle::new(template, id);
+        Self { index, port, lifecycle, awake_since: Time::ZERO, dials: 0, waits_to_dial: false }
     }
 
     pub(crate) const fn socket(&self) -> &Rc<UdpSocket> {
@@ -44,36 +44,37 @@ impl LocalNode {
     /// Whether the node must be woken for incoming packets. A crashed node discards them, so neither the kernel
     /// nor the peers notice the crash.
     pub(crate) const fn reads(&self) -> bool {
-        !self.life.is_paused() && !self.port.is_blocked()
+        !self.lifecycle.is_paused() && !self.port.is_blocked()
     }
 
     /// The next time at which the node must be woken, apart from incoming packets.
     pub(crate) fn deadline(&self) -> Option<Time> {
-        self.life.poll_timeout().into_iter().chain(self.port.poll_timeout()).min()
+        self.lifecycle.poll_timeout().into_iter().chain(self.port.poll_timeout()).min()
     }
 
-    /// Handles incoming packets and expired timeouts.
-    pub(crate) fn wake(&mut self, now: Time, shard: &mut ShardState) {
+    /// Handles incoming packets and expired timeouts. Returns whether more packets may wait in the socket.
+    pub(crate) fn wake(&mut self, now: Time, shard: &mut ShardState) -> bool {
         self.port.flush(now);
-        let arrived = self.reads() && self.receive(now, shard);
+        let received = if self.reads() { self.receive(now, shard) } else { 0 };
         self.allow_dials(now, shard);
-        let due = self.life.poll_timeout().filter(|&deadline| deadline <= now);
+        let due = self.lifecycle.poll_timeout().filter(|&deadline| deadline <= now);
         if let Some(deadline) = due
-            && let Some((host, own)) = self.life.running(now)
+            && let Some((current, own_time)) = self.lifecycle.running(now)
         {
             shard.was_late(now - deadline.max(self.awake_since));
-            host.handle_timeout(own);
+            current.handle_timeout(own_time);
         }
-        if arrived || due.is_some() {
-            self.act(now, shard);
+        if received > 0 || due.is_some() {
+            self.transmit(now, shard);
         }
+        received == BATCH
     }
 
     /// Starts dials, because the shard allows them.
     pub(crate) fn dial(&mut self, now: Time, shard: &mut ShardState) {
         self.waits_to_dial = false;
         self.allow_dials(now, shard);
-        self.act(now, shard);
+        self.transmit(now, shard);
     }
 
     /// Executes an action on the node.
@@ -85,17 +86,17 @@ impl LocalNode {
         shard: &mut ShardState,
     ) {
         match action {
-            Action::Command(command) => self.obey(now, command, shard),
+            Action::Command(command) => self.handle_command(now, command, shard),
             Action::Crash => self.crash(now, shard),
             Action::Restart { moves } => {
                 self.crash(now, shard);
                 // Packets that were sent to the previous generation are discarded.
                 self.port.discard();
-                self.life.restart(now, template, moves);
+                self.lifecycle.restart(now, template, moves);
                 self.awake_since = now;
             }
             Action::Pause => {
-                self.life.pause(now);
+                self.lifecycle.pause(now);
                 // A suspended node must not block the dials of others.
                 self.forget_dials(shard);
             }
@@ -103,91 +104,90 @@ impl LocalNode {
             Action::Block { .. } => self.block(now, shard),
             Action::Unblock => {
                 self.port.unblock(now);
-                self.tell_blocked(now, false, shard);
+                self.handle_blocked(now, false, shard);
                 self.wake(now, shard);
             }
-            Action::Pace(pace) => self.life.set_pace(now, pace),
+            Action::Pace(pace) => self.lifecycle.set_pace(now, pace),
             Action::Impair { fault, impairment } => self.port.egress.impair(fault, impairment),
             Action::Repair { fault } => self.port.egress.repair(fault),
         }
     }
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
-        let mut snapshot = self.life.snapshot(now);
+        let mut snapshot = self.lifecycle.snapshot(now);
         self.port.egress.count_in(now, &mut snapshot.traffic_counters);
         snapshot
     }
 
     fn allow_dials(&mut self, now: Time, shard: &ShardState) {
-        if let Some((host, own)) = self.life.running(now) {
-            host.allow_dials(own, shard.may_dial());
+        if let Some((current, own_time)) = self.lifecycle.running(now) {
+            current.allow_dials(own_time, shard.may_dial());
         }
     }
 
-    fn obey(&mut self, now: Time, command: Command, shard: &mut ShardState) {
+    fn handle_command(&mut self, now: Time, command: Command, shard: &mut ShardState) {
         self.allow_dials(now, shard);
-        self.life.handle_command(now, command);
-        self.act(now, shard);
+        self.lifecycle.handle_command(now, command);
+        self.transmit(now, shard);
     }
 
     fn crash(&mut self, now: Time, shard: &mut ShardState) {
-        self.life.crash(now);
+        self.lifecycle.crash(now);
         self.port.drop_held();
         self.forget_dials(shard);
     }
 
-    /// Continues the host. It first handles waiting packets and timeouts, and then the commands that arrived
+    /// Continues the node. It first handles waiting packets and timeouts, and then the commands that arrived
     /// during the pause.
     fn resume(&mut self, now: Time, shard: &mut ShardState) {
-        let Some(commands) = self.life.resume(now, self.port.is_blocked()) else { return };
+        let Some(commands) = self.lifecycle.resume(now, self.port.is_blocked()) else { return };
         self.awake_since = now;
         self.wake(now, shard);
         for command in commands {
-            self.obey(now, command, shard);
+            self.handle_command(now, command, shard);
         }
     }
 
     fn block(&mut self, now: Time, shard: &mut ShardState) {
-        if self.life.current().is_some() {
+        if self.lifecycle.current().is_some() {
             self.port.block();
-            self.tell_blocked(now, true, shard);
+            self.handle_blocked(now, true, shard);
         }
     }
 
-    fn tell_blocked(&mut self, now: Time, blocked: bool, shard: &mut ShardState) {
-        if let Some((host, own)) = self.life.running(now) {
-            host.handle_blocked(own, blocked);
-            self.act(now, shard);
+    fn handle_blocked(&mut self, now: Time, blocked: bool, shard: &mut ShardState) {
+        if let Some((current, own_time)) = self.lifecycle.running(now) {
+            current.handle_blocked(own_time, blocked);
+            self.transmit(now, shard);
         }
     }
 
-    fn receive(&mut self, now: Time, shard: &mut ShardState) -> bool {
-        let mut any = false;
-        for _ in 0..BATCH {
-            let Some((size, from)) = self.port.receive(&mut shard.incoming[..]) else { break };
-            any = true;
-            if let Some((host, own)) = self.life.running(now) {
+    /// Reads a batch of packets, and returns their number.
+    fn receive(&mut self, now: Time, shard: &mut ShardState) -> usize {
+        for received in 0..BATCH {
+            let Some((size, from)) = self.port.receive(&mut shard.incoming[..]) else { return received };
+            if let Some((current, own_time)) = self.lifecycle.running(now) {
                 // There are no congestion marks (ECN), because nodes send all packets without ECN.
-                host.handle_datagram(own, from, None, BytesMut::from(&shard.incoming[..size]));
+                current.handle_datagram(own_time, from, None, BytesMut::from(&shard.incoming[..size]));
             }
         }
-        any
+        BATCH
     }
 
-    /// Sends all packets of the host and records its events.
-    fn act(&mut self, now: Time, shard: &mut ShardState) {
-        let node = self.life.node();
-        let Some((host, own)) = self.life.running(now) else { return };
-        while let Some(transmit) = host.poll_transmit(own, &mut shard.packet) {
+    /// Sends all packets of the node and records its events.
+    fn transmit(&mut self, now: Time, shard: &mut ShardState) {
+        let node = self.lifecycle.node();
+        let Some((current, own_time)) = self.lifecycle.running(now) else { return };
+        while let Some(transmit) = current.poll_transmit(own_time, &mut shard.packet) {
             self.port.send(now, transmit.destination, &shard.packet[..transmit.size]);
         }
-        shard.count_dials(self.dials, host.dials());
-        self.dials = host.dials();
-        if host.dials_waiting() > 0 && !shard.may_dial() && !self.waits_to_dial {
+        shard.count_dials(self.dials, current.dials());
+        self.dials = current.dials();
+        if current.dials_waiting() > 0 && !shard.may_dial() && !self.waits_to_dial {
             self.waits_to_dial = true;
             shard.dialers.push_back(self.index);
         }
-        while let Some(event) = host.poll_event() {
+        while let Some(event) = current.poll_event() {
             assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
             shard.events.push(TimedEvent { at: now, node, event, delivery: None });
         }

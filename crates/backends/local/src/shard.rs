@@ -1,20 +1,21 @@
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
+    future::poll_fn,
     io, panic,
     rc::Rc,
     sync::{Arc, mpsc::SyncSender},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use rumormill_harness::{Action, Inspection, NodeSnapshot, Pulse, Stall, TimedEvent};
-use rumormill_metrics::Histogram;
+use rumormill_metrics::{Histogram, INITIAL_WRITE};
 use rumormill_net::{NetworkConfig, QuicTemplate};
-use rumormill_protocol::{IpVersion, NodeId, Purpose, Time, stream};
+use rumormill_protocol::{Command, IpVersion, NodeId, Purpose, Time, stream};
 use tokio::{
     net::UdpSocket,
     runtime::Builder,
     sync::{Notify, mpsc},
-    task::{JoinSet, LocalSet},
+    task::{JoinSet, LocalSet, yield_now},
     time::{MissedTickBehavior, interval, sleep_until},
 };
 
@@ -24,9 +25,12 @@ use crate::{
     shard_state::{DIALERS_AT_ONCE, ShardState},
 };
 
-/// Requests from the cluster to a shard. `place` is the position of a node in the shard.
+/// A write that has waited for its shard longer than this is lost. So the queue of requests stays short, whatever the rate of writes.
+const WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Requests from the cluster to a shard. `index` is the position of a node in the shard.
 pub(crate) enum ShardRequest {
-    Act { index: usize, action: Action },
+    Act { index: usize, action: Action, sent_at: Time },
     Ask(Question),
 }
 
@@ -57,9 +61,9 @@ pub(crate) struct ClusterContext {
 /// Runs the nodes of a shard on this thread until `requests` closes. Each node has its own task. `ready`
 /// receives the result of the start.
 pub(crate) fn run(
-    common: Arc<ClusterContext>,
+    context: Arc<ClusterContext>,
     sockets: Vec<(NodeId, std::net::UdpSocket)>,
-    requests: mpsc::Receiver<ShardRequest>,
+    requests: mpsc::UnboundedReceiver<ShardRequest>,
     ready: &SyncSender<io::Result<()>>,
 ) {
     let runtime = match Builder::new_current_thread().enable_io().enable_time().build() {
@@ -72,10 +76,10 @@ pub(crate) fn run(
     };
     let tasks = LocalSet::new();
     tasks.block_on(&runtime, async {
-        match Shard::new(common, sockets) {
+        match Shard::new(context, sockets, requests) {
             Ok(shard) => {
                 let _ = ready.send(Ok(()));
-                shard.serve(requests).await;
+                Rc::new(shard).serve().await;
             }
             Err(error) => {
                 let _ = ready.send(Err(error));
@@ -84,12 +88,17 @@ pub(crate) fn run(
     });
 }
 
-/// The nodes of one thread. An action takes effect immediately, in the task that handles the request. The
-/// node's own task waits for packets and timeouts.
+/// The nodes of one thread. Each node has a task that waits for its packets and timeouts.
+///
+/// Requests of the cluster come first: each task handles the waiting ones after its own work. Otherwise they would wait until the runtime
+/// has polled all busy nodes.
 struct Shard {
-    common: Arc<ClusterContext>,
-    nodes: Vec<Rc<NodeTask>>,
-    state: Rc<RefCell<ShardState>>,
+    context: Arc<ClusterContext>,
+    nodes: Vec<NodeTask>,
+    state: RefCell<ShardState>,
+    requests: RefCell<mpsc::UnboundedReceiver<ShardRequest>>,
+    /// Writes that waited for too long.
+    lost_writes: Cell<u64>,
 }
 
 struct NodeTask {
@@ -99,46 +108,112 @@ struct NodeTask {
 }
 
 impl Shard {
-    fn new(common: Arc<ClusterContext>, sockets: Vec<(NodeId, std::net::UdpSocket)>) -> io::Result<Self> {
-        let ClusterContext { template, network, numbers } = &*common;
+    fn new(
+        context: Arc<ClusterContext>,
+        sockets: Vec<(NodeId, std::net::UdpSocket)>,
+        requests: mpsc::UnboundedReceiver<ShardRequest>,
+    ) -> io::Result<Self> {
+        let ClusterContext { template, network, numbers } = &*context;
         let mut nodes = Vec::new();
         for (index, (id, socket)) in sockets.into_iter().enumerate() {
             let seed = stream(template.seed, Purpose::Network, Some(id));
             let socket = UdpSocket::from_std(socket)?;
             let port = Port::new(socket, network.clone(), id, seed, numbers.clone());
             let node = RefCell::new(LocalNode::new(index, port, template, id));
-            nodes.push(Rc::new(NodeTask { node, moved: Notify::new() }));
+            nodes.push(NodeTask { node, moved: Notify::new() });
         }
-        Ok(Self { common, nodes, state: Rc::new(RefCell::new(ShardState::new())) })
+        let state = RefCell::new(ShardState::new());
+        Ok(Self { context, nodes, state, requests: RefCell::new(requests), lost_writes: Cell::new(0) })
     }
 
     fn now(&self) -> Time {
-        now(self.common.template.epoch)
+        Time::ZERO + self.context.template.epoch.elapsed()
     }
 
-    async fn serve(self, mut requests: mpsc::Receiver<ShardRequest>) {
+    async fn serve(self: Rc<Self>) {
         let mut tasks = JoinSet::new();
-        for index in &self.nodes {
-            tasks.spawn_local(attend(self.common.template.epoch, index.clone(), self.state.clone()));
+        for index in 0..self.nodes.len() {
+            tasks.spawn_local(Rc::clone(&self).run_node(index));
         }
         let room = self.state.borrow().room();
         let mut beats = interval(Pulse::EVERY);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                request = requests.recv() => match request {
-                    Some(ShardRequest::Act { index, action }) => self.act(index, action),
-                    Some(ShardRequest::Ask(question)) => self.answer(question),
-                    None => return,
+                request = poll_fn(|task| self.requests.borrow_mut().poll_recv(task)) => match request {
+                    Some(request) => self.handle(request),
+                    None => break,
                 },
                 _ = beats.tick() => self.state.borrow_mut().pulse.beat(self.now()),
                 () = room.notified() => {
                     self.dial();
-                    tokio::task::yield_now().await;
+                    yield_now().await;
                 }
                 // A task ends only with its shard or by a panic. The panic must be reported.
                 Some(Err(ended)) = tasks.join_next() => panic::resume_unwind(ended.into_panic()),
             }
+        }
+        tracing::debug!(nodes = self.nodes.len(), lost_writes = self.lost_writes.get(), "a thread ends");
+    }
+
+    /// Wakes one node for packets and timeouts as long as the shard runs.
+    async fn run_node(self: Rc<Self>, index: usize) {
+        let far = Duration::from_secs(86_400 * 365);
+        let epoch = self.context.template.epoch;
+        let task = &self.nodes[index];
+        let socket = task.node.borrow().socket().clone();
+        let mut armed = None;
+        let mut alarm = std::pin::pin!(sleep_until((epoch + far).into()));
+        loop {
+            let deadline = task.node.borrow().deadline();
+            let reads = task.node.borrow().reads();
+            if deadline != armed {
+                let after = deadline.map_or(far, |deadline| deadline - Time::ZERO);
+                alarm.as_mut().reset((epoch + after.min(far)).into());
+                armed = deadline;
+            }
+            tokio::select! {
+                // An error appears again when the socket is read.
+                _ = socket.readable(), if reads => {}
+                () = &mut alarm => {}
+                () = task.moved.notified() => {}
+            }
+            let has_unread = task.node.borrow_mut().wake(self.now(), &mut self.state.borrow_mut());
+            self.handle_waiting_requests();
+            // A socket that stays readable never suspends this task, so the other nodes would starve.
+            if has_unread {
+                yield_now().await;
+            }
+        }
+    }
+
+    /// Handles the requests that wait now. Later ones must not keep the nodes from their work for ever.
+    fn handle_waiting_requests(&self) {
+        let waiting = self.requests.borrow().len();
+        for _ in 0..waiting {
+            let Ok(request) = self.requests.borrow_mut().try_recv() else { return };
+            self.handle(request);
+        }
+    }
+
+    fn handle(&self, request: ShardRequest) {
+        match request {
+            ShardRequest::Act { index, action, sent_at } => {
+                let now = self.now();
+                if is_scheduled_write(&action) && now.since(sent_at) > WRITE_WAIT_MAX {
+                    self.lost_writes.set(self.lost_writes.get() + 1);
+                    return;
+                }
+                let task = &self.nodes[index];
+                task.node.borrow_mut().handle(
+                    now,
+                    &self.context.template,
+                    action,
+                    &mut self.state.borrow_mut(),
+                );
+                task.moved.notify_one();
+            }
+            ShardRequest::Ask(question) => self.answer(question),
         }
     }
 
@@ -146,9 +221,9 @@ impl Shard {
     fn dial(&self) {
         for _ in 0..DIALERS_AT_ONCE {
             let Some(index) = self.next_dialer() else { return };
-            let index = &self.nodes[index];
-            index.node.borrow_mut().dial(self.now(), &mut self.state.borrow_mut());
-            index.moved.notify_one();
+            let task = &self.nodes[index];
+            task.node.borrow_mut().dial(self.now(), &mut self.state.borrow_mut());
+            task.moved.notify_one();
         }
         self.state.borrow().room().notify_one();
     }
@@ -156,17 +231,6 @@ impl Shard {
     fn next_dialer(&self) -> Option<usize> {
         let mut state = self.state.borrow_mut();
         if state.may_dial() { state.dialers.pop_front() } else { None }
-    }
-
-    fn act(&self, index: usize, action: Action) {
-        let index = &self.nodes[index];
-        index.node.borrow_mut().handle(
-            self.now(),
-            &self.common.template,
-            action,
-            &mut self.state.borrow_mut(),
-        );
-        index.moved.notify_one();
     }
 
     fn answer(&self, question: Question) {
@@ -177,7 +241,7 @@ impl Shard {
             }
             Question::CounterSnapshot(reply) => {
                 let now = self.now();
-                let nodes = self.nodes.iter().map(|index| index.node.borrow().snapshot(now)).collect();
+                let nodes = self.nodes.iter().map(|task| task.node.borrow().snapshot(now)).collect();
                 let mut state = self.state.borrow_mut();
                 // This includes a stall that has just ended.
                 state.pulse.beat(now);
@@ -194,39 +258,18 @@ impl Shard {
                 let _ = reply.send(sent.collect());
             }
             Question::Inspect { members, writers, reply } => {
-                let nodes = self.nodes.iter().map(|index| index.node.borrow());
-                let _ = reply.send(nodes.filter_map(|node| node.life.inspect(&members, &writers)).collect());
+                let nodes = self.nodes.iter().map(|task| task.node.borrow());
+                let _ =
+                    reply.send(nodes.filter_map(|node| node.lifecycle.inspect(&members, &writers)).collect());
             }
         }
     }
 }
 
-/// Wakes one node for packets and timeouts as long as the shard runs.
-async fn attend(epoch: Instant, index: Rc<NodeTask>, state: Rc<RefCell<ShardState>>) {
-    let far = Duration::from_secs(86_400 * 365);
-    let socket = index.node.borrow().socket().clone();
-    let mut armed = None;
-    let mut alarm = std::pin::pin!(sleep_until((epoch + far).into()));
-    loop {
-        let (deadline, reads) = {
-            let node = index.node.borrow();
-            (node.deadline(), node.reads())
-        };
-        if deadline != armed {
-            let after = deadline.map_or(far, |deadline| deadline - Time::ZERO);
-            alarm.as_mut().reset((epoch + after.min(far)).into());
-            armed = deadline;
-        }
-        tokio::select! {
-            // An error appears again when the socket is read.
-            _ = socket.readable(), if reads => {}
-            () = &mut alarm => {}
-            () = index.moved.notified() => {}
-        }
-        index.node.borrow_mut().wake(now(epoch), &mut state.borrow_mut());
-    }
-}
-
-fn now(epoch: Instant) -> Time {
-    Time::ZERO + epoch.elapsed()
+/// Whether an action is a write of the workload. The initial writes of a node belong to its start, and are never lost.
+const fn is_scheduled_write(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::Command(Command::Put { number, .. } | Command::Delete { number, .. }) if *number != INITIAL_WRITE
+    )
 }

@@ -29,6 +29,8 @@ pub struct Footprint {
 pub struct PacketRates {
     /// Packets that the node sends per second.
     pub packets_per_second: f64,
+    /// The part of these packets that spreads writes. Each further packet of a long value is missing.
+    pub write_packets_per_second: f64,
     /// Connections that the node dials per second.
     pub handshakes_per_second: f64,
 }

@@ -250,3 +250,19 @@ fn a_busy_thread_is_reported_as_a_stall() {
         "{stalls:?}"
     );
 }
+
+#[test]
+fn an_overloaded_shard_loses_writes_and_still_answers() {
+    let inputs = InputLog::default();
+    let mut cluster = launch(1, &inputs);
+    let begun = Instant::now();
+    // Each of these commands keeps the shard busy.
+    let writes = 10_000;
+    for number in 0..writes {
+        let delete = Command::Delete { number: number.into(), key: "key".into() };
+        cluster.act(NodeId(0), Action::Command(delete)).expect("the cluster runs");
+    }
+    cluster.act(NodeId(0), Action::Crash).expect("the cluster runs");
+    assert!(snapshot(&mut cluster).nodes[0].crashed, "other actions are never lost");
+    assert!(begun.elapsed() < BUSY * writes / 10);
+}

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use rumormill_harness::{Backend, Error, NodeFactory, Registry, Resources};
-use rumormill_local::{Capacity, Grade, Local, Needs, ResourceCheck, check_processes};
+use rumormill_local::{Capacity, Grade, Local, Needs, PacketCost, ResourceCheck, check_processes};
 use rumormill_protocol::units;
 use rumormill_scenario::MatrixCell;
 use serde_json::json;
@@ -40,7 +40,7 @@ pub(super) fn check(
         let factory = registry.named("protocol", &cell.scenario.protocol)?;
         check_processes(capacity.processes, cell.scenario.cluster.nodes)?;
         factory.check(&cell.scenario, Local { force: false }.name())?;
-        findings.push(Finding::new(cell, factory, &capacity, &available));
+        findings.push(Finding::new(cell, factory, &capacity, &available, PacketCost::here()));
     }
     let hardest = findings.into_iter().max_by(Finding::compare_needs);
     let finding = hardest.expect("a matrix has at least one cell");
@@ -64,7 +64,13 @@ struct Finding {
 }
 
 impl Finding {
-    fn new(cell: &MatrixCell, factory: &NodeFactory, capacity: &Capacity, available: &Resources) -> Self {
+    fn new(
+        cell: &MatrixCell,
+        factory: &NodeFactory,
+        capacity: &Capacity,
+        available: &Resources,
+        cost: PacketCost,
+    ) -> Self {
         let scenario = &cell.scenario;
         let footprint = factory.footprint(scenario);
         let cell_name = if cell.values.is_empty() { String::new() } else { format!(", {}", cell.name()) };
@@ -72,8 +78,8 @@ impl Finding {
             nodes: scenario.cluster.nodes,
             scenario: scenario.name.clone() + &cell_name,
             cores: available.cores,
-            needs: Needs::new(scenario, &footprint, capacity.processes),
-            rows: capacity.examine(scenario, &footprint, available),
+            needs: Needs::new(scenario, &footprint, capacity.processes, cost),
+            rows: capacity.examine(scenario, &footprint, available, cost),
         }
     }
 
@@ -153,7 +159,15 @@ mod tests {
         let matrix = builder.series().expect("a valid scenario");
         let available = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
-        Finding::new(&matrix.cells[0], factory, &backends::capacity(&BackendOptions::default()), &available)
+        // With this cost, a packet of idle nodes takes 30 µs.
+        let cost = PacketCost { small_seconds: 30e-6 / 7.0, ..PacketCost::REFERENCE };
+        Finding::new(
+            &matrix.cells[0],
+            factory,
+            &backends::capacity(&BackendOptions::default()),
+            &available,
+            cost,
+        )
     }
 
     #[test]
