@@ -196,8 +196,8 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         Request::Text(text) => return output::print(&format!("{}\n", text.trim_end())).map(|()| DONE),
     };
     match &command {
-        CliCommand::Agent(agent::AgentArgs { log: Some(filter), .. }) => log::start(filter)?,
-        _ => log::start(&log::filter(verbose))?,
+        CliCommand::Agent(agent::AgentArgs { log: Some(filter), .. }) => log::start(filter),
+        _ => log::start(&log::filter(verbose)),
     }
     tracing::info!(version = VERSION, arguments = ?&line[1..], "rumormill starts");
     let mut registry = registry.clone();

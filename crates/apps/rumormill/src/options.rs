@@ -5,7 +5,7 @@
 mod scenario;
 pub(crate) mod values;
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Registry};
@@ -141,6 +141,7 @@ pub(crate) struct RunOptions {
 impl RunOptions {
     /// The scenarios of the source with all options applied. `protocols` names the protocols that the user chose.
     pub(crate) fn matrix(&self, protocols: &[String], registry: &Registry) -> Result<Matrix, Error> {
+        self.refuse_misplaced_values()?;
         let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
         builder.compare(protocols)?;
@@ -157,10 +158,28 @@ impl RunOptions {
         Ok(builder.series()?)
     }
 
+    /// Returns an error for values that belong to another option. The errors of the scenario would not name it.
+    fn refuse_misplaced_values(&self) -> Result<(), Error> {
+        let port = self.source.file.as_ref().and_then(|file| file.to_str()?.parse::<u16>().ok());
+        if let Some(port) = port.filter(|_| self.watch.watch.is_some()) {
+            return Err(Error::BadInput(format!(
+                "--watch takes its port after an equals sign: use --watch={port}"
+            )));
+        }
+        if let Some(backends) = self.backend.on.as_ref().filter(|on| on.contains(',')) {
+            return Err(Error::BadInput(format!(
+                "--on takes one backend: use compare --backends {backends}"
+            )));
+        }
+        Ok(())
+    }
+
     /// Chooses a scenario with writes and crashes, unless the user named one. Returns whether it did.
     pub(crate) fn use_default_scenario(&mut self) -> bool {
         /// In a smaller cluster only one node crashes, because three crashes would leave no two nodes.
         const NODES_FOR_ALL_CRASHES: usize = 5;
+        /// The time of the crashes. In a shorter run they happen immediately.
+        const CRASH_AT: Duration = Duration::from_secs(1);
 
         if self.source.is_given() {
             return false;
@@ -169,6 +188,9 @@ impl RunOptions {
         let nodes = self.scenario.nodes.as_deref().and_then(|nodes| values::index::<usize>(nodes).ok());
         if nodes.is_some_and(|nodes| nodes < NODES_FOR_ALL_CRASHES) {
             self.scenario.set_defaults(&["fault.nodes=1"]);
+        }
+        if self.scenario.duration.is_some_and(|duration| duration <= CRASH_AT) {
+            self.scenario.set_defaults(&["fault.at=0s"]);
         }
         true
     }

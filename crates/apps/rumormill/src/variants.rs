@@ -4,6 +4,7 @@ mod strategies;
 
 use std::{fmt::Display, path::Path};
 
+use anyhow::anyhow;
 use clap::Args;
 use rumormill_harness::{Error, Registry, Variant};
 use rumormill_metrics::Strategy;
@@ -17,8 +18,8 @@ use crate::{
 /// The variants that run side by side. The singular names of `run`, such as --protocol, work too.
 #[derive(Debug, Default, Args)]
 pub(crate) struct VariantOptions {
-    /// Compares ways to share state
-    #[arg(long, alias = "variant", value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["protocols", "programs", "libraries", "backends"])]
+    /// Compares ways to share state. Without another choice, compare runs all of them
+    #[arg(long, alias = "variant", value_name = "NAME,...", value_delimiter = ',', value_parser = strategy, conflicts_with_all = ["protocols", "programs", "libraries", "backends"])]
     pub(crate) variants: Vec<Strategy>,
     /// Compares protocols
     #[arg(long, alias = "protocol", value_name = "NAME,...", value_delimiter = ',')]
@@ -59,6 +60,15 @@ impl VariantOptions {
 
     /// The scenarios that all variants have in common. Changes `options` to the backend that the variants need.
     pub(crate) fn matrix(&self, options: &mut RunOptions, registry: &Registry) -> Result<Matrix, Error> {
+        if let Some(name) = self
+            .protocols
+            .iter()
+            .find(|name| registry.protocols().find(name).is_err() && strategy(name).is_ok())
+        {
+            return Err(Error::BadInput(format!(
+                "{name} is a way to share state, and no protocol: use --variants"
+            )));
+        }
         // With --backends, the scenario gets the default latency of virtual time, which then applies in all of them.
         if !self.backends.is_empty() || !self.libraries.is_empty() {
             options.backend.on = Some(BackendKind::Sim.to_string());
@@ -177,6 +187,10 @@ impl VariantOptions {
         refuse_duplicates("--backends", variants.iter().map(|variant| variant.backend.to_string()))?;
         Ok(variants)
     }
+}
+
+fn strategy(name: &str) -> anyhow::Result<Strategy> {
+    name.parse().map_err(|error| anyhow!("{error}; --protocols compares protocols"))
 }
 
 /// A short name of a library: `gossip` for `python3 ./gossip.py --fast`.

@@ -19,6 +19,7 @@ use rumormill_web::{Part, Watch};
 use serde_json::{Value, json};
 
 use crate::{
+    options::values,
     server::{Gone, Lines, Server, line},
     terminal::output,
 };
@@ -37,7 +38,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 pub(crate) struct WatchOption {
     /// Shows the run in a web page as it happens, and keeps this for rumormill view. Only this machine reaches the page. PORT/metrics
     /// has live metrics for Prometheus [default: any free port]
-    #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, default_missing_value = "0")]
+    #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, default_missing_value = "0", value_parser = values::port)]
     pub(crate) watch: Option<u16>,
 }
 

@@ -151,7 +151,13 @@ impl Recipe {
                 given.escape_debug()
             );
         };
-        let (text, here) = read(path).with_context(|| format!("{given}: cannot read the recipe"))?;
+        let (text, here) = read(path).map_err(|error| {
+            let names: Vec<_> = Self::built_in().collect();
+            anyhow::anyhow!(
+                "{given}: cannot read the recipe: {error}; give a file, or one of {}",
+                names.join(", ")
+            )
+        })?;
         if text.len() as u64 > FILE_BYTES_MAX {
             bail!("{given}: the recipe is longer than {FILE_BYTES_MAX} bytes");
         }

@@ -70,7 +70,7 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
         let nodes = scenario.nodes.as_deref().map(node_count).transpose()?;
         return in_sandbox(|| programs::examine(&program, nodes, json));
     }
-    if let Some(recipe) = subject.as_deref().filter(|subject| is_recipe(subject)) {
+    if let Some(recipe) = subject.as_deref().filter(|subject| is_recipe(subject, registry)) {
         if !scenario.is_empty() || protocol.is_some() || processes.is_some() {
             return Err(Error::BadInput(format!(
                 "{recipe} is a recipe, whose check takes no scenario: leave the options out, or ask how many nodes fit with --program {recipe}"
@@ -88,12 +88,17 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
 }
 
 /// Whether an argument names a recipe, and no scenario. The text of a file decides, even if it is not valid TOML.
-fn is_recipe(subject: &str) -> bool {
+fn is_recipe(subject: &str, registry: &Registry) -> bool {
     let path = Path::new(subject);
     let Ok(text) = read_text(path) else {
-        let is_name =
-            path.extension().is_none() && !subject.starts_with(|first: char| first.is_ascii_digit());
-        return is_name && presets().all(|preset| preset != subject);
+        // The error of a missing scenario file names the option for such a word.
+        let is_option_value = values::index::<u64>(subject).is_ok()
+            || presets().any(|preset| preset == subject)
+            || registry.protocols().find(subject).is_ok();
+        let path_with_extension = format!("{subject}.toml");
+        let exists =
+            programs::built_in().any(|name| name == subject) || Path::new(&path_with_extension).exists();
+        return path.extension().is_none() && (exists || !is_option_value);
     };
     let top_level = text.lines().filter(|line| !line.starts_with(char::is_whitespace));
     top_level.filter_map(|line| line.split_once('=')).any(|(key, _)| RECIPE_KEYS.contains(&key.trim()))
@@ -118,10 +123,13 @@ mod tests {
 
     #[test]
     fn the_keys_of_a_file_tell_a_recipe_from_a_scenario() {
+        let registry = crate::standard_registry();
+        let is_recipe = |subject: &str| is_recipe(subject, &registry);
         let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         assert!(is_recipe(&crates.join("backends/programs/recipes/serf.toml").to_string_lossy()));
         assert!(!is_recipe(&crates.join("apps/rumormill/tests/scenarios/skew.toml").to_string_lossy()));
-        assert!(is_recipe("serf"));
+        assert!(is_recipe("mine"));
+        assert!(!is_recipe("consul"), "a product");
         assert!(!is_recipe("crash"), "a preset");
         assert!(!is_recipe("missing.toml"));
     }

@@ -63,7 +63,20 @@ pub(super) fn explain(
         }
         (ErrorKind::UnknownArgument, Some(command)) => {
             let word = context(ContextKind::InvalidArg);
-            tips.splice(0..0, meant_option(&word, command, parser, registry));
+            if let Some(advice) = meant_option(&word, command, parser, registry) {
+                // The parser also suggests options that only share a few letters, such as --hosts for --loss.
+                let similar = context(ContextKind::SuggestedArg);
+                if !similar.starts_with(&word) && !word.starts_with(&similar) {
+                    tips.clear();
+                }
+                tips.insert(0, advice);
+            }
+        }
+        (ErrorKind::ArgumentConflict, _) if problem.contains("[SCENARIO.toml]") => {
+            tips.push(
+                "a word without an option is a scenario file: leave one out, or use --set KEY=VALUE"
+                    .to_owned(),
+            );
         }
         (ErrorKind::ArgumentConflict, _) => tips.push("leave one out".to_owned()),
         // The problem says which values the option takes.
@@ -92,9 +105,16 @@ fn meant_command(word: &str) -> Option<String> {
 
 /// Advice for an argument that a command does not have.
 fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Registry) -> Option<String> {
-    let Some(name) = word.strip_prefix("--") else {
-        return (word.contains('=') && has_option(command, "set")).then(|| format!("use --set {word}"));
-    };
+    if !word.starts_with('-') {
+        return has_option(command, "set").then(|| match word.contains('=') {
+            true => format!("use --set {word}"),
+            false => format!(
+                "give each value after its option, and lists with commas: see rumormill help {}",
+                command.get_name()
+            ),
+        });
+    }
+    let name = word.strip_prefix("--")?;
     let synonym = OPTION_SYNONYMS.iter().find(|(synonym, own)| *synonym == name && has_option(command, own));
     if let Some((_, own)) = synonym {
         return Some(format!("use --{own}"));
@@ -104,6 +124,11 @@ fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Regi
     }
     if ["sim", "local", "fleet"].contains(&name) && has_option(command, "on") {
         return Some(format!("use --on {name}"));
+    }
+    if rumormill_hunt::kinds().iter().any(|kind| kind.name() == name) && has_option(command, "set") {
+        return Some(format!(
+            "use --set 'fault=[{{at = \"5s\", kind = \"{name}\", nodes = 3}}]', and see rumormill keys fault"
+        ));
     }
     let owners = parser.get_subcommands().filter(|other| !other.is_hide_set() && has_option(other, name));
     let owners: Vec<_> = owners.map(|owner| owner.get_name().to_owned()).collect();

@@ -74,7 +74,7 @@ pub(crate) struct ViewArgs {
     #[arg(long, value_name = "NUMBER", value_parser = values::node)]
     pub(crate) node: Option<u32>,
     /// Port of the page [default: any free port]
-    #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
+    #[arg(long, value_name = "PORT", default_value_t = 0, value_parser = values::port, hide_default_value = true)]
     pub(crate) port: u16,
 }
 

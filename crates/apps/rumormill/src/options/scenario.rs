@@ -189,6 +189,8 @@ fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String 
         "--nodes"
     } else if path.extension().is_none() && builder.protocols().find(&word).is_ok() {
         "--protocol"
+    } else if word.split(',').all(|name| !name.contains('.') && builder.protocols().find(name).is_ok()) {
+        "compare --protocols"
     } else {
         return "give a scenario file, or one of rumormill run --list with --preset".to_owned();
     };

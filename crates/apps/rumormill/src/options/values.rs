@@ -15,6 +15,8 @@ pub(crate) enum ValueError {
     Index,
     #[error("give a number from 0, such as 0.1 or 2")]
     Amount,
+    #[error("give a port from 1 to 65535, or 0 for any free one")]
+    Port,
 }
 
 /// Parses a time such as `30s` or `1m 30s`. A number without a unit means seconds.
@@ -45,6 +47,11 @@ pub(crate) fn index<T: TryFrom<u64>>(text: &str) -> Result<T, ValueError> {
 /// Parses the number of a node. Results write node 12 as `n12`.
 pub(crate) fn node(text: &str) -> Result<u32, ValueError> {
     index(text.strip_prefix('n').unwrap_or(text))
+}
+
+/// Parses the port of a page.
+pub(crate) fn port(text: &str) -> Result<u16, ValueError> {
+    text.parse().map_err(|_| ValueError::Port)
 }
 
 /// Parses a number from 0, such as `0.1` or `1,000`.

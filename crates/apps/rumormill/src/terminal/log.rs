@@ -6,9 +6,10 @@ use std::{
     sync::OnceLock,
 };
 
-use rumormill_harness::Error;
 use rumormill_protocol::printable;
 use tracing_subscriber::{filter::Targets, fmt, layer::SubscriberExt};
+
+use super::output;
 
 /// The filter with which the log was started.
 static FILTER: OnceLock<String> = OnceLock::new();
@@ -25,20 +26,20 @@ pub(crate) fn filter(verbosity: u8) -> String {
 }
 
 /// Starts the log with a filter such as `info,rumormill_fleet=debug`. An empty filter logs nothing.
-pub(crate) fn start(filter: &str) -> Result<(), Error> {
+pub(crate) fn start(filter: &str) {
     if filter.is_empty() {
-        return Ok(());
+        return;
     }
-    let targets: Targets = filter.parse().map_err(|error| {
-        Error::BadInput(format!(
-            "RUST_LOG={filter}: {error}; give a filter such as debug or rumormill_fleet=debug"
-        ))
-    })?;
+    // RUST_LOG can be meant for another program, so the command goes on.
+    let Ok(targets) = filter.parse::<Targets>() else {
+        return output::complain(&format!(
+            "RUST_LOG={filter} has no effect: give a filter such as debug or rumormill_fleet=debug"
+        ));
+    };
     FILTER.get_or_init(|| filter.to_owned());
     let lines = fmt::layer().with_timer(fmt::time::uptime()).with_writer(|| EscapedLines);
     // A program with its own protocol can have started its own log.
     let _ = tracing::subscriber::set_global_default(tracing_subscriber::registry().with(targets).with(lines));
-    Ok(())
 }
 
 /// The filter of this process, which its agents get too. `None` if nothing is logged.

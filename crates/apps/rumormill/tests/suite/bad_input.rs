@@ -150,6 +150,15 @@ fn typical_mistakes_name_the_way_out() {
         ("run network.loss=5%", "did you mean --set network.loss=5%?"),
         ("run agent.hcl", "--config"),
         ("run --loss 5%", "use --set network.loss=VALUE"),
+        ("run --crash 3", "kind = \"crash\""),
+        ("run --watch 8080", "--watch=8080"),
+        ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
+        ("compare foca,consul", "--protocols foca,consul"),
+        ("compare --protocols full,delta", "use --variants"),
+        ("compare --variants foca", "--protocols"),
+        ("compare --on sim,local", "--backends sim,local"),
+        ("check consul", "--protocol consul"),
+        ("view --port web", "a port from 1"),
         ("run --sim", "use --on sim"),
         ("run --time 30s", "use --duration"),
         ("run --protocols foca,consul", "an option of compare"),
@@ -161,7 +170,7 @@ fn typical_mistakes_name_the_way_out() {
         ("tune --duration 30s", "--detect-within"),
         ("gate old new --seed 3", "leave it out"),
         ("explain nowhere", "the directory of a run"),
-        ("check serf --nodes 10", "--program serf"),
+        ("check mine --nodes 10", "--program mine"),
     ] {
         refused(&line.split(' ').collect::<Vec<_>>(), &[way_out]);
     }

@@ -223,8 +223,9 @@ fn unreadable_results_are_refused() {
         let (code, said) = rumormill(home.path(), &["report", "r"]);
         assert!(code == Some(2) && said.contains(expected) && said.lines().count() == 1, "{said}");
     };
-    refused("r/result.json is not a readable result: it is not there");
+    refused("r does not exist: give report the directory of a run");
     fs::create_dir(home.path().join("r")).expect("writable");
+    refused("r/result.json is not a readable result: it is not there");
     fs::write(home.path().join("r/result.json"), "{}").expect("writable");
     refused("missing field");
     fs::remove_file(home.path().join("r/result.json")).expect("it is there");
