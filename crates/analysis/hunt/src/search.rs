@@ -195,7 +195,7 @@ impl Hunt<'_> {
         if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Limit(_))) {
             // Nodes that a fault hits cannot keep a limit.
             base.set("workload.counted=healthy")?;
-            if scenario.workload.writes_per_second == 0.0 && scenario.writes.is_empty() {
+            if !scenario.has_writes() {
                 base.set("workload.writes_per_second=1")?;
             }
         }

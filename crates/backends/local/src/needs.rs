@@ -109,10 +109,9 @@ const fn whole_seconds(time: Duration) -> Duration {
 fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let cluster = &scenario.cluster;
     let workload = &scenario.workload;
-    let phases = &scenario.phases;
     let nodes = scenario.nodes_ever() as f64;
     let entries = nodes * cluster.keys_per_node as f64;
-    let random = workload.writes_per_second * (phases.warm_up + phases.measure).as_secs_f64();
+    let random = scenario.random_writes();
     let (fixed, fixed_bytes) = scenario.fixed_writes();
     let writes = random + fixed as f64;
     let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;

@@ -52,7 +52,6 @@ impl Backend for ProgramsBackend {
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let Variant { scenario, name, .. } = variant;
-        let phases = &scenario.phases;
         let congestion_control = scenario.network.congestion_control.name();
         let version = self.recipe.ask_version()?;
         info!(program = name, version, nodes = scenario.nodes_ever(), "creating the network namespaces");
@@ -63,7 +62,7 @@ impl Backend for ProgramsBackend {
             network: network(scenario),
             congestion_control,
             logs: progress.directory().join(NEW_LOGS).join(name),
-            time_limit: BOOT_MAX + phases.warm_up + phases.measure + phases.cool_down + MARGIN,
+            time_limit: BOOT_MAX + variant.duration_max() + MARGIN,
             interrupted: progress.interruption(),
         })?;
         let mut measured = variant.drive(cluster, progress)?;
@@ -192,12 +191,14 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
 /// Removes the parts of a scenario that a program does not support, and returns them.
 fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
     let events = &recipe.events;
+    let has_writes = scenario.has_writes();
     let workload = &mut scenario.workload;
     let mut unsupported = Vec::new();
     let can_write = recipe.write.is_some() && events.value.is_some();
-    if !can_write && (workload.writes_per_second > 0.0 || !scenario.writes.is_empty()) {
+    if !can_write && has_writes {
         unsupported.push(UnsupportedSetting::Writes);
         workload.writes_per_second = 0.0;
+        scenario.stages.clear();
         scenario.writes.clear();
     }
     if workload.hot_keys > 0 || workload.deletes > 0.0 {

@@ -109,9 +109,9 @@ pub(crate) fn replaced_writes(scenario: &Scenario, writer: NodeId) -> u64 {
         return 0;
     }
     let writes = scenario.workload.writes_per_second.max(1.0) * HISTORY.as_secs_f64();
-    let of_writer =
+    let per_writer =
         Poisson::new(writes / scenario.cluster.nodes as f64).expect("the mean is above 0 and finite");
-    generator(stream(scenario.run.seed, Purpose::History, Some(writer))).sample(of_writer) as u64
+    generator(stream(scenario.run.seed, Purpose::History, Some(writer))).sample(per_writer) as u64
 }
 
 /// The number of writes with which each node starts.
@@ -167,7 +167,7 @@ pub(crate) fn random_members(
         }
         let drawn = members[random.random_range(0..members.len())];
         let fits = topics.node_topics(drawn.id).contains(topics.next_of(node, turn));
-        let is_new = fits && drawn.id != node && chosen.iter().all(|one| one.id != drawn.id);
+        let is_new = fits && drawn.id != node && chosen.iter().all(|contact| contact.id != drawn.id);
         if is_new {
             chosen.push(drawn);
         }
@@ -215,7 +215,7 @@ impl<'a> Looks<'a> {
             let now = cluster.now();
             let look = ticker.look(&mut **cluster)?;
             if ticker.is_due(now) {
-                ticker.tick(now, &look);
+                ticker.tick(now, &look, None);
             }
             let was_up = in_a_row > 0;
             in_a_row = if self.nodes_up(&look) == nodes { in_a_row + 1 } else { 0 };

@@ -84,11 +84,7 @@ impl Experiment {
 
     /// The longest total duration of all phases, without boot and settling.
     pub fn duration_max(&self) -> Duration {
-        let mut longest = Duration::ZERO;
-        for Variant { scenario, .. } in &self.variants {
-            longest += scenario.phases.warm_up + scenario.phases.measure + scenario.phases.cool_down;
-        }
-        longest
+        self.variants.iter().map(Variant::duration_max).sum()
     }
 
     /// How long a variant takes to simulate, compared with those of other experiments. Assumes that the time is
@@ -99,9 +95,9 @@ impl Experiment {
 
     /// Keys that the user set but that affect no variant.
     fn settings_without_effect(&self, registry: &Registry) -> Vec<String> {
-        let mut of_variants = self.variants.iter().map(|variant| variant.settings_without_effect(registry));
-        let mut common = of_variants.next().unwrap_or_default();
-        for others in of_variants {
+        let mut by_variant = self.variants.iter().map(|variant| variant.settings_without_effect(registry));
+        let mut common = by_variant.next().unwrap_or_default();
+        for others in by_variant {
             common.retain(|key| others.contains(key));
         }
         common

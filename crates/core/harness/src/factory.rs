@@ -121,7 +121,7 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
         topics: scenario.topics(),
         keys_per_node: cluster.keys_per_node,
         value_bytes: cluster.value_bytes,
-        writes_per_second: scenario.workload.writes_per_second,
+        writes_per_second: scenario.peak_writes_per_second(),
         restarts: restarts(scenario),
         ip: scenario.network.ip,
         seed: scenario.run.seed,

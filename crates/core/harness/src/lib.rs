@@ -1,8 +1,8 @@
 //! Drives a run: it turns a scenario into a result. It knows no protocol and no backend, and prints nothing.
 //!
 //! Read [`Experiment`] first. It has one [`Variant`] for each cluster of a run. A variant has a [`NodeFactory`] from the [`Registry`] of
-//! protocols, and a [`Backend`]. The backend starts the nodes as a [`Cluster`]. [`run_variant`] then drives the cluster through the phases,
-//! writes and faults of the scenario. An [`Progress`] receives the progress.
+//! protocols, and a [`Backend`]. The backend starts the nodes as a [`Cluster`]. [`BootedCluster`] then drives the cluster through the phases,
+//! writes and faults of the scenario. A [`Progress`] receives the progress.
 
 mod backend;
 mod boot;
@@ -12,6 +12,7 @@ mod experiment;
 mod factory;
 mod failure;
 mod faults;
+mod formed;
 mod load;
 mod machine;
 mod network;
@@ -22,6 +23,7 @@ mod registry;
 mod runner;
 mod schedule;
 mod steady;
+mod steps;
 mod stop;
 #[cfg(test)]
 mod testing;
@@ -43,9 +45,10 @@ pub use machine::{Lock, raise_descriptor_limit};
 pub use network::{idle_timeout, network};
 pub use observer::Observer;
 pub use pool::{at_once, pool, repeat};
-pub use progress::{Light, LiveStatus, NEW_LOGS, Progress, Silent, Strain};
+pub use progress::{Light, LiveStatus, LiveWrites, NEW_LOGS, Progress, Silent, Strain};
 pub use registry::{Registry, SpecialNodes};
-pub use runner::run_variant;
+pub use runner::BootedCluster;
+pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{

@@ -4,10 +4,11 @@ mod fixed_writes;
 mod keys;
 mod proposals;
 mod random_writes;
+mod slots;
 mod writers;
 
 use rumormill_protocol::{Purpose, Time};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Scenario, Stage};
 
 pub(crate) use self::{
     keys::{key, value},
@@ -32,11 +33,16 @@ pub(crate) fn from_scenario(
     writers: &Writers,
 ) -> Vec<Box<dyn LoadGenerator>> {
     let measured = start + scenario.phases.warm_up;
-    let end = measured + scenario.phases.measure;
+    let rate = scenario.workload.writes_per_second;
+    let warm_up = vec![Stage::constant(scenario.phases.warm_up, rate)];
+    let mut stages = scenario.stages.clone();
+    if stages.is_empty() {
+        stages.push(Stage::constant(scenario.phases.measure, rate));
+    }
     vec![
         Box::new(proposals::Proposals::new(scenario, measured)),
         Box::new(fixed_writes::FixedWriteGenerator::new(scenario, measured, writers)),
-        Box::new(random_writes::RandomWrites::new(scenario, start..measured, Purpose::WarmUp, writers)),
-        Box::new(random_writes::RandomWrites::new(scenario, measured..end, Purpose::Workload, writers)),
+        Box::new(random_writes::RandomWrites::new(scenario, start, warm_up, Purpose::WarmUp, writers)),
+        Box::new(random_writes::RandomWrites::new(scenario, measured, stages, Purpose::Workload, writers)),
     ]
 }

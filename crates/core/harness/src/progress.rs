@@ -2,15 +2,16 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US,
-    LAG_WARNING_US, LoadReport, Phase, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, TimeSeries,
+    LAG_WARNING_US, LoadReport, Phase, Recent, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample,
+    TimeSeries,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 use web_time::Instant;
 
 use crate::{Cluster, ClusterError, Interrupted, Look, NodeLook, machine::Gauge, stop::Abort};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Phases, Scenario};
 
-/// Interval between two progress snapshots.
+/// Interval between two reports of the progress.
 const TICK: Duration = Duration::from_secs(1);
 
 /// Reading the state of thousands of real nodes delays them. At most 1/50 of the time goes into it.
@@ -33,7 +34,7 @@ pub trait Progress {
     /// Called about once per second.
     fn tick(&mut self, _status: &LiveStatus) {}
 
-    /// The time since the phase began. Called several times per second, even if snapshots are rare because the cluster is large.
+    /// The time since the phase began. Called several times per second, even if ticks are rare because the cluster is large.
     fn clock(&mut self, _elapsed: Duration) {}
 
     /// Whether the run must end now. The run keeps its measurements, but its result is invalid.
@@ -44,14 +45,14 @@ pub trait Progress {
     /// A sentence about the run, such as an estimate of its duration.
     fn say(&mut self, _sentence: &str) {}
 
-    /// A variant begins. `place` is its number among `of` variants, from 1.
-    fn begin(&mut self, _variant: &str, _place: usize, _of: usize) {}
+    /// A variant begins. `place` is its number among `variants`, from 1.
+    fn begin(&mut self, _variant: &str, _place: usize, _variants: usize) {}
 
     /// A variant failed. The result keeps the variants that finished before.
     fn failed(&mut self, _variant: &str, _why: &str) {}
 
     /// The number of finished repetitions of an epidemic.
-    fn repetitions(&mut self, _done: u64, _of: u64, _elapsed: Duration) {}
+    fn repetitions(&mut self, _done: u64, _total: u64, _elapsed: Duration) {}
 
     /// The directory for files that a backend writes during the run, such as the logs of programs.
     fn directory(&self) -> &Path {
@@ -85,21 +86,49 @@ pub struct LiveStatus {
     pub nodes_up: usize,
     /// Established connections, each counted once.
     pub links_up: usize,
-    /// Bytes per second that a live node sent, averaged since the last snapshot.
+    /// Bytes per second that a live node sent, averaged since the last status.
     pub wire_bytes_per_node_per_second: f64,
-    /// How late nodes woke up since the last snapshot, 99th percentile, in microseconds.
+    /// How late nodes woke up since the last status, 99th percentile, in microseconds.
     pub lag_p99_us: u64,
     /// Live nodes that consider exactly as many members alive as there are.
     pub nodes_agreed: usize,
     /// The maximum remaining time of this and the later phases. `None` before the warm-up.
     pub left: Option<Duration>,
+    /// The writes since the last status. `None` before the warm-up.
+    pub writes: Option<LiveWrites>,
     /// The load of the machine. `None` in virtual time.
     pub strain: Option<Strain>,
 }
 
-/// The load of the machine since the last snapshot, rated by the limits of the verdict.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The writes between two looks at a run.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct LiveWrites {
+    /// Writes per second that nodes were asked to make.
+    pub offered_per_second: f64,
+    /// Writes per second that arrived at their receivers.
+    pub delivered_per_second: f64,
+    /// Median time until all nodes had a write, in microseconds. `None` if no write finished.
+    pub convergence_p50_us: Option<u64>,
+    /// The 99th percentile of that time, in microseconds.
+    pub convergence_p99_us: Option<u64>,
+}
+
+impl LiveWrites {
+    fn new(recent: &Recent, elapsed: Duration) -> Self {
+        Self {
+            offered_per_second: recent.offered as f64 / elapsed.as_secs_f64(),
+            delivered_per_second: recent.delivered_writes / elapsed.as_secs_f64(),
+            convergence_p50_us: recent.convergence_p50_us,
+            convergence_p99_us: recent.convergence_p99_us,
+        }
+    }
+}
+
+/// The load of the machine since the last status, rated by the limits of the verdict.
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Strain {
+    /// The share of the time in which the cores were busy, from 0 to 1. `None` if it cannot be read.
+    pub busy_share: Option<f64>,
     /// How late nodes woke up.
     pub lag: Light,
     /// CPU use.
@@ -136,6 +165,7 @@ impl Strain {
         let swapped_in = load.swapped_in_pages.is_some_and(|pages| pages > 0);
         let stalled = load.memory_stalled_share.unwrap_or(0.0);
         Self {
+            busy_share: load.machine_busy_share,
             lag: Light::from_thresholds(lag_p99_us as f64, LAG_WARNING_US as f64, LAG_SATURATED_US as f64),
             cpu: Light::from_thresholds(
                 load.machine_busy_share.unwrap_or(0.0),
@@ -151,7 +181,7 @@ impl Strain {
     }
 }
 
-/// Takes a snapshot of the run about once per second.
+/// Reports the status of the run about once per second.
 pub(crate) struct Ticker<'a> {
     progress: &'a mut dyn Progress,
     phase: Phase,
@@ -160,7 +190,7 @@ pub(crate) struct Ticker<'a> {
     timeline: Vec<(Phase, Time)>,
     lasts: Option<Duration>,
     /// The durations of the phases after `settle`.
-    phases: [(Phase, Duration); 3],
+    phases: Phases,
     last: Time,
     last_wire_bytes: u64,
     last_packets: u64,
@@ -186,15 +216,10 @@ impl<'a> Ticker<'a> {
         scenario: &Scenario,
         real_time: bool,
     ) -> Self {
-        let phases = &scenario.phases;
         let ip = scenario.network.ip;
         Self {
             progress,
-            phases: [
-                (Phase::WarmUp, phases.warm_up),
-                (Phase::Measure, phases.measure),
-                (Phase::CoolDown, phases.cool_down),
-            ],
+            phases: scenario.phases.clone(),
             phase: Phase::Boot,
             began: now,
             timeline: Vec::new(),
@@ -215,7 +240,9 @@ impl<'a> Ticker<'a> {
     }
 
     pub(crate) fn begin(&mut self, phase: Phase, now: Time, lasts: Option<Duration>) {
-        (self.phase, self.began, self.lasts) = (phase, now, lasts);
+        self.phase = phase;
+        self.began = now;
+        self.lasts = lasts;
         self.timeline.push((phase, now));
         if phase == Phase::Measure {
             self.series.measure_from(now - Time::ZERO);
@@ -263,7 +290,7 @@ impl<'a> Ticker<'a> {
         }
     }
 
-    /// Whether a snapshot is due.
+    /// Whether a status is due.
     pub(crate) fn is_due(&self, now: Time) -> bool {
         now - self.last >= self.pause(TICK)
     }
@@ -293,8 +320,8 @@ impl<'a> Ticker<'a> {
         self.live(look).all(|node| node.alive == nodes_up)
     }
 
-    /// Reports a snapshot to the user and adds it to the time series.
-    pub(crate) fn tick(&mut self, now: Time, look: &Look) {
+    /// Reports a status to the user and adds it to the time series.
+    pub(crate) fn tick(&mut self, now: Time, look: &Look, recent: Option<Recent>) {
         let live: Vec<&NodeLook> = self.live(look).collect();
         let nodes_up = live.len();
         let wire_bytes = look.sent.wire_bytes(self.ip);
@@ -330,28 +357,47 @@ impl<'a> Ticker<'a> {
             lag_p99_us,
             nodes_agreed,
             left: self.left(now),
+            writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
             strain: self
                 .gauge
                 .as_mut()
                 .map(|gauge| Strain::from_load(lag_p99_us, &gauge.look(), dropped_share)),
         });
-        (self.last, self.last_wire_bytes, self.last_lag) = (now, wire_bytes, look.lag.clone());
-        (self.last_packets, self.last_drops) = (packets, look.kernel_drops);
+        self.last = now;
+        self.last_wire_bytes = wire_bytes;
+        self.last_lag = look.lag.clone();
+        self.last_packets = packets;
+        self.last_drops = look.kernel_drops;
     }
 
-    /// The phases so far with their start times.
-    pub(crate) fn timeline(&self) -> &[(Phase, Time)] {
-        &self.timeline
+    /// Sets the durations of the phases of the next measurement.
+    pub(crate) fn plan(&mut self, phases: &Phases) {
+        self.phases = phases.clone();
     }
 
-    /// The time series of the run.
-    pub(crate) fn into_series(self) -> TimeSeries {
-        self.series
+    pub(crate) fn progress(&mut self) -> &mut dyn Progress {
+        self.progress
     }
 
+    /// The phases since the last call, with their start times.
+    pub(crate) fn take_timeline(&mut self) -> Vec<(Phase, Time)> {
+        std::mem::take(&mut self.timeline)
+    }
+
+    /// The time series since the last call.
+    pub(crate) fn take_series(&mut self) -> TimeSeries {
+        std::mem::replace(&mut self.series, TimeSeries::new(self.ip))
+    }
+
+    /// The longest time until the end of the cool-down. `None` before the warm-up.
     fn left(&self, now: Time) -> Option<Duration> {
-        let later = self.phases.iter().filter(|(phase, _)| *phase > self.phase).map(|(_, lasts)| *lasts);
-        Some(self.lasts?.saturating_sub(now - self.began) + later.sum::<Duration>())
+        let later = match self.phase {
+            Phase::Boot | Phase::Settle => self.phases.warm_up + self.phases.measure + self.phases.cool_down,
+            Phase::WarmUp => self.phases.measure + self.phases.cool_down,
+            Phase::Measure => self.phases.cool_down,
+            Phase::CoolDown => Duration::ZERO,
+        };
+        Some(self.lasts?.saturating_sub(now - self.began) + later)
     }
 }
 
@@ -389,8 +435,8 @@ mod tests {
         let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let mut ticker = Ticker::new(&mut seen, at(0), &scenario(), false);
         assert!(!ticker.is_due(at(0)) && ticker.is_due(at(1)));
-        ticker.tick(at(2), &look(10));
-        ticker.tick(at(4), &look(30));
+        ticker.tick(at(2), &look(10), None);
+        ticker.tick(at(4), &look(30), None);
         // An empty packet has 28 bytes of headers.
         let rates: Vec<_> = seen.0.iter().map(|snapshot| snapshot.wire_bytes_per_node_per_second).collect();
         assert_eq!(rates, [28.0 * 10.0 / 2.0, 28.0 * 20.0 / 2.0]);
@@ -406,7 +452,7 @@ mod tests {
         let phases = &scenario.phases;
         let mut ticker = Ticker::new(&mut seen, at(0), &scenario, true);
         ticker.begin(Phase::Measure, at(10), Some(phases.measure));
-        ticker.tick(at(12), &look(10));
+        ticker.tick(at(12), &look(10), None);
         assert_eq!(seen.0[0].left, Some(phases.measure - Duration::from_secs(2) + phases.cool_down));
         assert!(seen.0[0].strain.is_some());
     }

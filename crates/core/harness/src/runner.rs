@@ -1,20 +1,19 @@
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BootResult, Ending, InitialState, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult,
-    statistics::BATCHES,
+    Ending, InitialState, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult, statistics::BATCHES,
 };
-use rumormill_protocol::{Command, Event, NodeId, Time};
+use rumormill_protocol::{Command, NodeId, Time};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
     Action, Cluster, ClusterError, LoadMeter, Observer, Phase, Progress, TimedEvent,
-    boot::{boot, initial_writes, replaced_writes},
+    boot::{initial_writes, replaced_writes},
     faults::FaultInjector,
+    formed::Formed,
     observer::ObservedCluster,
     progress::Ticker,
     schedule::{Schedule, ScheduledStep},
-    steady::settle,
     stop::Abort,
 };
 
@@ -28,105 +27,121 @@ const INSPECTED_AT_ONCE: usize = 256;
 /// members that failed or were ever suspected.
 const ALL_PAIRS_NODES: usize = 2_000;
 
-/// Runs a scenario on a cluster, and returns the result with the recorded data behind it. The observers see everything that happens. Shuts the
-/// cluster down, also after an error.
-///
-/// # Errors
-/// If the cluster cannot continue.
-pub fn run_variant(
-    scenario: &Scenario,
-    variant: &str,
-    protocol: &str,
-    mut cluster: Box<dyn Cluster>,
-    observers: &[Arc<dyn Observer>],
-    progress: &mut dyn Progress,
-) -> Result<(VariantResult, Recording), ClusterError> {
-    let result = run(
-        scenario,
-        variant,
-        protocol,
-        ObservedCluster::new(scenario, cluster.as_mut(), observers),
-        progress,
-    );
-    cluster.shut_down();
-    result
-}
+/// The generator gives up a write if it is later than this. Otherwise an overloaded run would not end on time.
+const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
 
-fn run<'a>(
-    scenario: &'a Scenario,
-    variant: &str,
-    protocol: &str,
-    mut cluster: ObservedCluster<'a>,
-    progress: &'a mut dyn Progress,
-) -> Result<(VariantResult, Recording), ClusterError> {
-    let mut ticker = Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().real_time);
-    let mut formed = Formed::default();
-    let mut ended = formed.form(scenario, &mut cluster, &mut ticker);
-    let mut run = Run::new(scenario, cluster, ticker, &formed);
-    if ended.is_ok() {
-        ended = run.remaining_phases();
-    }
-    match ended {
-        Err(Abort::Failed(error)) => Err(error),
-        // An interrupted run keeps what it has measured until now.
-        ended => run.finish(variant, protocol, formed, ended.is_err()),
-    }
-}
-
-/// A cluster that has formed.
-struct Formed {
-    boot: BootResult,
-    /// Whether traffic was steady at the end.
-    is_steady: bool,
-    /// The last event of each node about its leader, its shard and its initial writes.
-    events: Vec<TimedEvent>,
-}
-
-impl Default for Formed {
-    fn default() -> Self {
-        Self { boot: BootResult::default(), is_steady: true, events: Vec::new() }
-    }
-}
-
-impl Formed {
-    /// Boots the cluster, and waits for steady traffic.
-    fn form(
-        &mut self,
-        scenario: &Scenario,
-        cluster: &mut ObservedCluster<'_>,
-        ticker: &mut Ticker<'_>,
-    ) -> Result<(), Abort> {
-        let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
-        ticker.note(newcomers.map(|number| NodeId(number as u32)), false);
-        ticker.begin(Phase::Boot, cluster.now(), None);
-        let mut roles = BTreeMap::new();
-        let mut initial = BTreeMap::new();
-        let mut record = |timed: TimedEvent| {
-            match timed.event {
-                Event::LeaderChosen { .. } | Event::LeaderLost | Event::Serves(_) | Event::Yields(_) => {
-                    roles.insert((timed.node, false), timed)
-                }
-                Event::Refuses(_) => roles.insert((timed.node, true), timed),
-                Event::Wrote { .. } => initial.insert(timed.node, timed),
-                _ => None,
-            };
-        };
-        boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
-        ticker.begin(Phase::Settle, cluster.now(), None);
-        self.is_steady = settle(scenario, cluster, ticker, &mut self.boot, &mut record)?;
-        self.events = roles.into_values().chain(initial.into_values()).collect();
-        Ok(())
-    }
-}
-
-/// A run from the warm-up on.
-struct Run<'a> {
-    scenario: &'a Scenario,
+/// A cluster that has booted. It can be measured several times.
+pub struct BootedCluster<'a> {
     cluster: ObservedCluster<'a>,
     ticker: Ticker<'a>,
-    faults: FaultInjector<'a>,
+    formed: Formed,
+    /// The state from which the next measurement begins.
+    state: InitialState,
+    is_interrupted: bool,
+}
+
+impl<'a> BootedCluster<'a> {
+    /// Boots a cluster, and waits for steady traffic. The observers see everything that happens from now on.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue. An interruption is no error: the next result is then invalid.
+    pub fn boot(
+        scenario: &Scenario,
+        cluster: &'a mut dyn Cluster,
+        observers: &'a [Arc<dyn Observer>],
+        progress: &'a mut dyn Progress,
+    ) -> Result<Self, ClusterError> {
+        let mut cluster = ObservedCluster::new(scenario, cluster, observers);
+        let mut ticker = Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().real_time);
+        let mut formed = Formed::default();
+        let is_interrupted = was_interrupted(formed.form(scenario, &mut cluster, &mut ticker))?;
+        let residents = (0..scenario.cluster.nodes as u32).map(NodeId);
+        let state = InitialState {
+            at: cluster.now(),
+            nodes: cluster.nodes(),
+            capabilities: cluster.capabilities(),
+            initial_writes: initial_writes(scenario) as u64,
+            replaced_writes: residents.map(|writer| replaced_writes(scenario, writer)).collect(),
+            ..InitialState::default()
+        };
+        Ok(Self { cluster, ticker, formed, state, is_interrupted })
+    }
+
+    /// Runs the warm-up, the measured phase and the cool-down of a scenario. Returns the result with the recorded data behind it. An
+    /// interrupted run keeps what it has measured until then.
+    ///
+    /// The scenario can differ from that of the boot in its load, faults and phases. After a scenario with faults, no other one can follow.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue.
+    pub fn measure(
+        &mut self,
+        scenario: &Scenario,
+        name: &str,
+        protocol: &str,
+    ) -> Result<(VariantResult, Recording), ClusterError> {
+        self.state.at = self.cluster.now();
+        self.ticker.plan(&scenario.phases);
+        let mut recorder = Recorder::new(scenario, &self.state);
+        // The recorder must know which leader each node follows when it starts, the shard that it serves, and its last initial write.
+        for event in std::mem::take(&mut self.formed.events) {
+            recorder.event(event);
+        }
+        let mut run = Run {
+            scenario,
+            faults: FaultInjector::new(scenario, self.cluster.contacts()),
+            schedule: Schedule::new(scenario, &scenario.plan, self.state.at),
+            cluster: &mut self.cluster,
+            ticker: &mut self.ticker,
+            recorder,
+            load: None,
+            load_report: LoadReport::default(),
+            early: Vec::new(),
+        };
+        if !self.is_interrupted {
+            self.is_interrupted = was_interrupted(run.pass_phases())?;
+        }
+        run.drain();
+        run.stop_load();
+        let ending = Ending {
+            name: name.to_owned(),
+            protocol: protocol.to_owned(),
+            boot: self.formed.boot.clone(),
+            is_steady: self.formed.is_steady,
+            is_interrupted: self.is_interrupted,
+            snapshot: run.snapshot()?,
+            fleet: run.cluster.fleet(),
+            capabilities: run.cluster.capabilities(),
+            load: run.load_report,
+            timeline: run.ticker.take_timeline(),
+        };
+        self.state = run.recorder.continued_state(run.cluster.now());
+        Ok(run.recorder.finish(&ending, run.ticker.take_series()))
+    }
+
+    /// The receiver of the progress.
+    pub(crate) fn progress(&mut self) -> &mut dyn Progress {
+        self.ticker.progress()
+    }
+}
+
+/// Tells an interruption from a failure.
+fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, ClusterError> {
+    match ended {
+        Ok(()) => Ok(false),
+        Err(Abort::Interrupted) => Ok(true),
+        Err(Abort::Failed(error)) => Err(error),
+    }
+}
+
+/// One measurement, from the warm-up on. The cluster and the ticker live for `'a`.
+struct Run<'run, 'a> {
+    scenario: &'run Scenario,
+    cluster: &'run mut ObservedCluster<'a>,
+    ticker: &'run mut Ticker<'a>,
+    faults: FaultInjector<'run>,
     schedule: Schedule,
-    recorder: Recorder<'a>,
+    recorder: Recorder<'run>,
     /// Measures the load of the machine during the measured phase.
     load: Option<LoadMeter>,
     load_report: LoadReport,
@@ -134,40 +149,9 @@ struct Run<'a> {
     early: Vec<TimedEvent>,
 }
 
-impl<'a> Run<'a> {
-    fn new(
-        scenario: &'a Scenario,
-        cluster: ObservedCluster<'a>,
-        ticker: Ticker<'a>,
-        formed: &Formed,
-    ) -> Self {
-        let start = cluster.now();
-        let residents = (0..scenario.cluster.nodes as u32).map(NodeId);
-        let state = InitialState {
-            at: start,
-            nodes: cluster.nodes(),
-            capabilities: cluster.capabilities(),
-            initial_writes: initial_writes(scenario) as u64,
-            replaced_writes: residents.map(|writer| replaced_writes(scenario, writer)).collect(),
-            ..InitialState::default()
-        };
-        let mut recorder = Recorder::new(scenario, &state);
-        // The recorder must know which leader each node follows when it starts, the shard that it serves, and its last initial write.
-        formed.events.iter().for_each(|event| recorder.event(*event));
-        Self {
-            scenario,
-            ticker,
-            faults: FaultInjector::new(scenario, cluster.contacts()),
-            schedule: Schedule::new(scenario, &scenario.plan, start),
-            recorder,
-            load: None,
-            load_report: LoadReport::default(),
-            early: Vec::new(),
-            cluster,
-        }
-    }
-
-    fn remaining_phases(&mut self) -> Result<(), Abort> {
+impl Run<'_, '_> {
+    /// Runs the warm-up, the measured phase, the cool-down and the final inspection.
+    fn pass_phases(&mut self) -> Result<(), Abort> {
         let phases = &self.scenario.phases;
         let start = self.cluster.now();
         let time = start + phases.warm_up..start + phases.warm_up + phases.measure;
@@ -205,31 +189,6 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Ends the run now, and lets the recorder compute the result.
-    fn finish(
-        mut self,
-        name: &str,
-        protocol: &str,
-        formed: Formed,
-        is_interrupted: bool,
-    ) -> Result<(VariantResult, Recording), ClusterError> {
-        self.drain();
-        self.stop_load();
-        let ending = Ending {
-            name: name.to_owned(),
-            protocol: protocol.to_owned(),
-            boot: formed.boot,
-            is_steady: formed.is_steady,
-            is_interrupted,
-            snapshot: self.snapshot()?,
-            fleet: self.cluster.fleet(),
-            capabilities: self.cluster.capabilities(),
-            load: self.load_report,
-            timeline: self.ticker.timeline().to_vec(),
-        };
-        Ok(self.recorder.finish(&ending, self.ticker.into_series()))
-    }
-
     /// Runs the cluster until `end` and carries out the scheduled actions before it.
     fn advance(&mut self, end: Time) -> Result<(), Abort> {
         let mut slice = self.cluster.now() + SLICE;
@@ -237,7 +196,7 @@ impl<'a> Run<'a> {
             let stop = slice.min(end);
             let due = self.schedule.next_at().filter(|&at| at < stop);
             let until = due.map_or(stop, |due| before(due, self.cluster.lead()));
-            self.ticker.go_on(&mut *self.cluster, until)?;
+            self.ticker.go_on(&mut **self.cluster, until)?;
             if let Some(due) = due {
                 self.act(due)?;
                 continue;
@@ -255,6 +214,9 @@ impl<'a> Run<'a> {
     fn act(&mut self, due: Time) -> Result<(), Abort> {
         while let Some((intended, step)) = self.schedule.pop(due) {
             match step {
+                ScheduledStep::Write { .. } if self.cluster.now() > intended + WRITE_DELAY_MAX => {
+                    self.recorder.drop_write();
+                }
                 ScheduledStep::Write { writer, key, value } => {
                     let number = self.recorder.intend(writer, intended, &key);
                     let command = match value {
@@ -383,7 +345,7 @@ impl<'a> Run<'a> {
         if self.cluster.capabilities().has_partial_views(self.scenario) {
             return Ok(true);
         }
-        let look = self.ticker.look(&mut *self.cluster)?;
+        let look = self.ticker.look(&mut **self.cluster)?;
         if !self.ticker.all_agree(&look) {
             return Ok(false);
         }
@@ -401,8 +363,8 @@ impl<'a> Run<'a> {
         self.drain();
         let now = self.cluster.now();
         if self.ticker.is_due(now) {
-            let look = self.ticker.look(&mut *self.cluster)?;
-            self.ticker.tick(now, &look);
+            let look = self.ticker.look(&mut **self.cluster)?;
+            self.ticker.tick(now, &look, Some(self.recorder.take_recent()));
             self.recorder.look(now, &look);
         }
         Ok(())

@@ -67,16 +67,16 @@ fn pass(
         let now = cluster.now();
         if ticker.is_due(now) {
             let look = ticker.look(&mut **cluster)?;
-            ticker.tick(now, &look);
+            ticker.tick(now, &look, None);
         }
     }
     Ok(())
 }
 
 /// The relative difference between two windows, as a share of the larger.
-fn change(one: u64, two: u64) -> f64 {
-    let larger = one.max(two);
-    if larger == 0 { 0.0 } else { one.abs_diff(two) as f64 / larger as f64 }
+fn change(before: u64, after: u64) -> f64 {
+    let larger = before.max(after);
+    if larger == 0 { 0.0 } else { before.abs_diff(after) as f64 / larger as f64 }
 }
 
 #[cfg(test)]

@@ -1,12 +1,17 @@
 //! One cluster of an experiment, and its measurement.
 
-use std::sync::Arc;
+use std::{
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
 
-use rumormill_metrics::{self as measure, Problem, Record, Reduction, ReplicationResult};
 use rumormill_protocol::NodeKind;
+use rumormill_metrics::{Problem, Record, Reduction, ReplicationResult, VariantResult};
 use rumormill_scenario::{Scenario, without_effect};
 
-use crate::{Backend, Capabilities, Cluster, Error, NodeFactory, Observer, Progress, Registry, run_variant};
+use crate::{
+    Backend, BootedCluster, Capabilities, Cluster, Error, NodeFactory, Observer, Progress, Registry, Steps,
+};
 
 /// One variant of the result.
 #[derive(Clone)]
@@ -29,6 +34,8 @@ pub struct Variant {
     pub warnings: Vec<Problem>,
     /// They see everything that happens in the cluster.
     pub observers: Vec<Arc<dyn Observer>>,
+    /// If set, these steps are measured after the boot, instead of the phases of the scenario.
+    pub steps: Option<Arc<Mutex<dyn Steps>>>,
 }
 
 impl Variant {
@@ -50,6 +57,7 @@ impl Variant {
             reduction: None,
             warnings: Vec::new(),
             observers: Vec::new(),
+            steps: None,
         }
     }
 
@@ -105,18 +113,62 @@ impl Variant {
         self.backend.run(self, progress)
     }
 
-    /// Drives a cluster through the phases of the scenario, and ends it. A backend calls this with the cluster that it has started.
+    /// The longest time from the end of the boot to the end of the cluster.
+    pub fn duration_max(&self) -> Duration {
+        let phases = &self.scenario.phases;
+        match self.lock_steps() {
+            Some(steps) => steps.duration_max(),
+            None => phases.warm_up + phases.measure + phases.cool_down,
+        }
+    }
+
+    /// Boots a cluster, measures it, and ends it, also after an error. A backend calls this with the cluster that it has started. With
+    /// [`steps`](Self::steps), the result is that of the last step.
     ///
     /// # Errors
     /// If the cluster cannot continue.
     pub fn drive(
         &self,
-        cluster: Box<dyn Cluster>,
+        mut cluster: Box<dyn Cluster>,
+        progress: &mut dyn Progress,
+    ) -> Result<MeasuredVariant, Error> {
+        let measured = self.boot_and_measure(cluster.as_mut(), progress);
+        cluster.shut_down();
+        measured
+    }
+
+    fn boot_and_measure(
+        &self,
+        cluster: &mut dyn Cluster,
         progress: &mut dyn Progress,
     ) -> Result<MeasuredVariant, Error> {
         let capabilities = cluster.capabilities();
-        let (mut variant, recording) =
-            run_variant(&self.scenario, self.name, self.protocol, cluster, &self.observers, progress)?;
+        let mut booted = BootedCluster::boot(&self.scenario, cluster, &self.observers, progress)?;
+        let Some(mut steps) = self.lock_steps() else {
+            return self.measure_scenario(&self.scenario, &mut booted, &capabilities);
+        };
+        let mut scenario = steps.first(booted.progress());
+        loop {
+            let measured = self.measure_scenario(&scenario, &mut booted, &capabilities)?;
+            match steps.next(&measured.variant, booted.progress()) {
+                Some(next) => scenario = next,
+                None => return Ok(measured),
+            }
+        }
+    }
+
+    fn lock_steps(&self) -> Option<MutexGuard<'_, dyn Steps + 'static>> {
+        Some(self.steps.as_ref()?.lock().expect("no thread panics with this lock"))
+    }
+
+    /// Measures one scenario, and adds what only the variant knows.
+    fn measure_scenario(
+        &self,
+        scenario: &Scenario,
+        cluster: &mut BootedCluster<'_>,
+        capabilities: &Capabilities,
+    ) -> Result<MeasuredVariant, Error> {
+        let (mut variant, recording) = cluster.measure(scenario, self.name, self.protocol)?;
         variant.backend = Some(self.backend.name());
         variant.follows = self.command().map(str::to_owned).or(variant.follows.take());
         variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
@@ -129,14 +181,14 @@ impl Variant {
             opinions: Some(recording.opinions),
             nodes: recording.nodes,
         };
-        Ok(MeasuredVariant { variant, record, capabilities })
+        Ok(MeasuredVariant { variant, record, capabilities: capabilities.clone() })
     }
 }
 
 /// A measured variant.
 pub struct MeasuredVariant {
     /// The metrics.
-    pub variant: measure::VariantResult,
+    pub variant: VariantResult,
     /// The recorded data behind them.
     pub record: Record,
     /// The properties of the cluster.

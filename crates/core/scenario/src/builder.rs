@@ -12,7 +12,7 @@ use crate::{
     matrix::{self, Axis},
     preset,
     protocols::PRESET,
-    regions, rules,
+    regions, rules, stages,
     table::TextFile,
     topology, trace, values, writes, zones,
 };
@@ -190,6 +190,10 @@ impl ScenarioBuilder {
         if layer.get("workload").is_some_and(|workload| workload.get("write_bytes").is_some()) {
             self.has_usual_writes = false;
         }
+        if layer.contains_key(stages::KEY) {
+            // Stages replace the duration of an earlier layer.
+            taken(&mut self.explicit, "phases.measure");
+        }
         // A key with a single value is removed from the matrix.
         self.axes.retain(|axis| !axis.is_in(&layer));
         if let Some(matrix) = matrix {
@@ -269,7 +273,7 @@ impl ScenarioBuilder {
         self.explicit.to_string()
     }
 
-    /// Changes a key of a fault or write. The path has the number of the table, unless there is exactly one.
+    /// Changes a key of a fault, stage or write. The path has the number of the table, unless there is exactly one.
     fn change_table(
         &mut self,
         path: &str,
@@ -296,6 +300,9 @@ impl ScenarioBuilder {
             ));
         };
         table.insert(name.to_owned(), value);
+        if list == stages::KEY {
+            taken(&mut self.explicit, "phases.measure");
+        }
         self.axes.retain(|axis| !axis.has_key(path));
         let tables = Table::from_iter([(list.to_owned(), Value::Array(tables))]);
         merge("", &mut self.explicit, tables, &self.protocols)
@@ -365,6 +372,12 @@ impl ScenarioBuilder {
     /// The value of `node.preset`, if a layer sets it.
     pub fn preset(&self) -> Option<&str> {
         self.explicit.get("node")?.get(PRESET)?.as_str()
+    }
+
+    /// The value of a key such as `cluster.value_bytes`, if a layer sets it.
+    pub fn get(&self, path: &str) -> Option<&Value> {
+        let (table, key) = path.split_once('.')?;
+        self.explicit.get(table)?.get(key)
     }
 
     /// The number of nodes, if a layer sets it.
@@ -462,7 +475,7 @@ fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) ->
         let path = join(prefix, &name);
         let value = if keys::is_key(&path, protocols) {
             keys::accept(&path, &path, value, protocols)?
-        } else if path == "fault" || path == "write" {
+        } else if keys::LISTED.contains(&path.as_str()) {
             tables(&path, value, protocols)?
         } else if path == "zones" {
             zones::accept(value)?
@@ -486,7 +499,7 @@ fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) ->
     Ok(())
 }
 
-/// Checks a list of faults or writes.
+/// Checks a list of faults, stages or writes.
 fn tables(list: &str, value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
     let unfit = |value: &Value| {
         ScenarioError::unfit(list, value, format!("a list of tables such as {}", example(list)))
@@ -500,21 +513,25 @@ fn tables(list: &str, value: Value, protocols: &Protocols) -> Result<Value, Scen
     Ok(Value::Array(tables))
 }
 
-/// Checks one fault or write.
+/// Checks one fault, stage or write.
 pub(crate) fn one_table(list: &str, layer: Table, protocols: &Protocols) -> Result<Table, ScenarioError> {
     let mut table = Table::new();
     merge(list, &mut table, layer, protocols)?;
-    if list == "fault" {
-        fault::check(&table)?;
-    } else {
-        writes::check(&table)?;
+    match list {
+        "fault" => fault::check(&table)?,
+        stages::KEY => stages::check(&table)?,
+        _ => writes::check(&table)?,
     }
     Ok(table)
 }
 
-/// A list of faults or writes, for error messages.
+/// A list of faults, stages or writes, for error messages.
 fn example(list: &str) -> &'static str {
-    if list == "fault" { "[{at = \"5s\", kind = \"crash\", nodes = 1}]" } else { "[{at = \"5s\"}]" }
+    match list {
+        "fault" => "[{at = \"5s\", kind = \"crash\", nodes = 1}]",
+        stages::KEY => "[{duration = \"30s\", writes_per_second = 100}]",
+        _ => "[{at = \"5s\"}]",
+    }
 }
 
 /// Appends a name to a dotted path. Names with special characters are quoted, so that `"node.fanout"` differs

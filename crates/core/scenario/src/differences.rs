@@ -45,6 +45,7 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
     let mut table: Table = toml::from_str(text).unwrap_or_default();
     let faults = table.remove("fault");
     let writes = table.remove("write");
+    let stages = table.remove("stage");
     let zones = table.remove("zones");
     let between =
         table.get_mut("network").and_then(Value::as_table_mut).and_then(|network| network.remove("between"));
@@ -64,7 +65,9 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
         pairs if pairs.len() > PAIRS_NAMED => vec![format!("network.between={} pairs", pairs.len())],
         pairs => pairs.into_iter().map(|pair| list_item_text(pair, "zones")).collect(),
     };
-    let changed = changed.chain(between);
+    let stages =
+        tables(stages).into_iter().map(|stage| format!("stage {}", list_item_text(stage, "duration")));
+    let changed = changed.chain(stages).chain(between);
     changed.chain(tables(faults).into_iter().map(|fault| list_item_text(fault, "kind"))).collect()
 }
 

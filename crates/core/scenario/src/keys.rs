@@ -5,13 +5,13 @@ use serde::Serialize;
 use toml::Value;
 
 use crate::{
-    ClusterSettings, EpidemicSettings, NetworkSettings, Phases, Protocols, ScenarioError, WorkloadSettings,
-    epidemic,
+    ClusterSettings, EpidemicSettings, NetworkSettings, Phases, Protocols, ScenarioError, Stage,
+    WorkloadSettings, epidemic,
     fault::{self, Takes},
     protocols::PRESET,
     regions, seeds,
     settings::RunSettings,
-    topology, trace, values, writes, zones,
+    stages, topology, trace, values, writes, zones,
 };
 
 const NAME: &str = "1 to 64 letters, digits, dots, hyphens and underscores, a letter or digit first";
@@ -23,7 +23,7 @@ const SAME_TABLE: f64 = 0.25;
 const OTHER_TABLE: f64 = 0.75;
 
 /// Lists of tables whose keys have a path, such as `fault.nodes`. A matrix can vary them.
-const LISTED: [&str; 2] = ["fault", "write"];
+pub(crate) const LISTED: [&str; 3] = ["fault", "stage", "write"];
 
 /// The allowed values of keys that name a file.
 pub(crate) const FILE: &str =
@@ -37,7 +37,7 @@ const TRACE_MEANING: &str = "Table of nodes that join and leave, with the column
     measured phase, in seconds. A node that leaves first was there from the boot. A node that joins again counts as a new node.";
 
 /// Names at the top level of a scenario that [`nearest_at_top`] suggests besides the keys.
-const LISTS: [&str; 5] = ["fault", "group", "matrix", "write", "zones"];
+const LISTS: [&str; 6] = ["fault", "group", "matrix", "stage", "write", "zones"];
 
 /// A key of a scenario with its description.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -101,6 +101,7 @@ pub(crate) fn is_key(path: &str, protocols: &Protocols) -> bool {
     match path.split_once('.') {
         Some(("node", name)) => protocols.declares(name) || name == PRESET,
         Some(("fault", name)) => fault::key(name).is_some(),
+        Some(("stage", name)) => stages::setting(name).is_some(),
         Some(("write", name)) => writes::range(name).is_some(),
         _ => {
             ["name", "protocol", "topology", regions::KEY, trace::KEY].contains(&path)
@@ -121,6 +122,10 @@ pub(crate) fn accept(
         Some(("fault", name)) => {
             let key = fault::key(name).expect("the key exists");
             (key.accept(&value), key.wanted())
+        }
+        Some(("stage", name)) => {
+            let range = &stages::setting(name).expect("the key exists").range;
+            (values::read(range, &value).map(values::written), values::wanted(range))
         }
         Some(("write", name)) => {
             let range = writes::range(name).expect("the key exists");
@@ -211,6 +216,7 @@ pub(crate) fn unknown(key: String, nearest: String) -> ScenarioError {
 fn neighbours(nearest: &str) -> String {
     let (what, names): (_, Vec<&str>) = match table(nearest) {
         "fault" => ("a fault", fault::keys().iter().map(|key| key.name).collect()),
+        "stage" => ("a stage", Stage::SETTINGS.iter().map(|setting| setting.name).collect()),
         "write" => ("a write", writes::KEYS.iter().map(|(name, ..)| *name).collect()),
         "network" => ("[network]", NetworkSettings::SETTINGS.iter().map(|setting| setting.name).collect()),
         _ => return String::new(),
@@ -287,6 +293,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         }
         if table == "workload" {
             all.push(ScenarioKey::new(trace::KEY, TRACE_MEANING, FILE));
+            all.extend(stage_keys());
             all.extend(write_keys());
         }
     }
@@ -314,6 +321,14 @@ fn zone_keys() -> [ScenarioKey; 2] {
             "a count or a percentage",
         ),
     ]
+}
+
+/// The keys of `[[stage]]`.
+fn stage_keys() -> impl Iterator<Item = ScenarioKey> {
+    Stage::SETTINGS.iter().map(|setting| {
+        let key = explained(stages::KEY, setting);
+        ScenarioKey { default: key.default.filter(|_| !stages::REQUIRED.contains(&setting.name)), ..key }
+    })
 }
 
 /// The keys of `[[write]]`.

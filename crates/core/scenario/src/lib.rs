@@ -31,6 +31,7 @@ mod seeds;
 mod selection;
 mod settings;
 mod shipped;
+mod stages;
 mod table;
 #[cfg(test)]
 mod testing;
@@ -60,9 +61,10 @@ pub use recurrence::Recurrence;
 pub use search::{MatchingKey, NoMatchingKey, search};
 pub use settings::{
     Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Phases,
-    RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WorkloadSettings,
+    RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
 };
 pub use shipped::{FOUND, LEAGUE, LIBRARIES, PAPERS, REAL_NODES};
+pub use stages::Stage;
 pub use topology::topologies;
 pub use trace::Move;
 pub use victims::{ParseVictimsError, Victims};

@@ -37,7 +37,7 @@ fn span(text: &str, key: &str, protocols: &Protocols) -> Option<Range<usize>> {
         found = Some(own.span());
         match value.get_ref() {
             DeValue::Table(inner) => table = inner,
-            DeValue::Array(list) if name == "fault" || name == "write" => {
+            DeValue::Array(list) if crate::keys::LISTED.contains(&name.as_str()) => {
                 // The error refers to the first table that is not valid.
                 let index = wrong_table(text, &name, protocols)?;
                 let wrong = list.get(index)?;

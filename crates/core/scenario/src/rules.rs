@@ -140,7 +140,7 @@ fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
         let problem = format!("is {}, but {} has no topics", scenario.workload.topics, scenario.protocol);
         return conflict("workload.topics", problem, "use protocol = \"gossipsub\", or leave it out");
     }
-    let rate = scenario.workload.writes_per_second;
+    let rate = scenario.peak_writes_per_second();
     fixed_writes(scenario)?;
     let shares_all = scenario.workload.hot_keys > 0 && scenario.workload.shared >= 1.0;
     if rate > 0.0 && scenario.cluster.keys_per_node == 0 && !shares_all {
@@ -165,8 +165,7 @@ fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
         let problem = format!("gives {fixed} writes with all tables, over the limit of {FIXED_WRITES_MAX}");
         return conflict("write.count", problem, "lower it");
     }
-    let writes = rate * scenario.phases.measure.as_secs_f64();
-    let all = writes + rate * scenario.phases.warm_up.as_secs_f64() + fixed as f64;
+    let all = scenario.random_writes() + fixed as f64;
     if scenario.workload.hot_keys > 0 && all > SHARED_WRITES_MAX {
         let problem = format!(
             "is {}, and the run has {all:.0} writes, over the limit of {SHARED_WRITES_MAX} for shared keys",

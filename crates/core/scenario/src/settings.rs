@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use crate::{
     BackendKind, Between, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX,
-    ProtocolSettings, Protocols, Rate, ScenarioError, Zone, group,
+    ProtocolSettings, Protocols, Rate, ScenarioError, Stage, Zone, group,
     limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
     trace, values, writes,
@@ -46,6 +46,8 @@ pub struct Scenario {
     pub trace: Vec<Move>,
     /// `[[write]]`, in the order of time.
     pub writes: Vec<FixedWrites>,
+    /// `[[stage]]`, in the order of time. Without stages, the measured phase has the rate of `[workload]`.
+    pub stages: Vec<Stage>,
     /// `[phases]`
     pub phases: Phases,
     /// `[[fault]]`
@@ -56,12 +58,15 @@ pub struct Scenario {
 
 const COUNT_MAX: u64 = i64::MAX as u64;
 const SHARE: Range = Range::number(0.0, 1.0);
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: DAY };
 /// The maximum is low because packets in flight are stored in memory.
 const CPU_PER_PACKET: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(1) };
 const DELAY: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(60) };
 const RATE: Range = Range::number(0.0, 1_000.0);
+/// The highest rate of writes in a scenario, per second.
+pub const WRITES_PER_SECOND_MAX: f64 = 100_000.0;
+pub(crate) const WRITE_RATE: Range = Range::number(0.0, WRITES_PER_SECOND_MAX);
 const VALUE_BYTES: Range = Range::whole(1, MAX_VALUE_BYTES as u64);
 
 settings! {
@@ -181,7 +186,7 @@ settings! {
     /// `[workload]`: writes, proposals, joins and leaves.
     pub struct WorkloadSettings {
         /// Writes per second in the whole cluster. Their number is exact, and each comes at a random time from a random node.
-        writes_per_second: f64 = 0.0, Range::number(0.0, 100_000.0);
+        writes_per_second: f64 = 0.0, WRITE_RATE;
         /// Size of each written value in bytes.
         write_bytes: usize = 128, Range::whole(1, WRITE_BYTES_MAX as u64);
         /// Number of topics. Each write belongs to one of them, and only its subscribers receive it. Needs a protocol with topics, such as
@@ -270,6 +275,7 @@ impl Scenario {
             workload: read_table(explicit.get("workload")),
             trace: trace::read_key(explicit.get("workload").and_then(|workload| workload.get("trace"))),
             writes: writes::read(explicit.get("write")),
+            stages: Vec::new(),
             phases: read_table(explicit.get("phases")),
             faults: faults.map(Fault::read).collect(),
             zones: Zone::read_all(explicit.get("zones")),
@@ -284,6 +290,7 @@ impl Scenario {
             scenario.cluster.seeds = listed.len();
             scenario.seeds = listed;
         }
+        scenario.read_stages(explicit)?;
         scenario.resolve_zones()?;
         Ok(scenario)
     }
@@ -414,6 +421,7 @@ impl Scenario {
             text += &format!("trace = {}\n", trace::written(&self.trace));
         }
         text += &format!("\n[phases]\n{}", lines(&self.phases));
+        text.extend(self.stages.iter().map(Stage::to_toml));
         text.extend(self.writes.iter().map(FixedWrites::to_toml));
         for fault in &self.faults {
             text += &format!("\n[[fault]]\n{}", fault.to_table());

@@ -125,12 +125,12 @@ impl FixedWrites {
 impl Scenario {
     /// Whether nodes make writes after the boot.
     pub fn has_writes(&self) -> bool {
-        self.workload.writes_per_second > 0.0 || !self.writes.is_empty()
+        self.peak_writes_per_second() > 0.0 || !self.writes.is_empty()
     }
 
     /// Whether any write has the size `workload.write_bytes`.
     pub(crate) fn uses_write_bytes(&self) -> bool {
-        self.workload.writes_per_second > 0.0 || self.writes.iter().any(|write| write.bytes.is_none())
+        self.peak_writes_per_second() > 0.0 || self.writes.iter().any(|write| write.bytes.is_none())
     }
 
     /// The size of the longest write in bytes, and the key that sets it. `None` without writes.

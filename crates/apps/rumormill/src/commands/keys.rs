@@ -144,6 +144,7 @@ fn markdown(all: &[ScenarioKey]) -> String {
             "" => "\n## Epidemics\n\nThe key `spread` makes a scenario one of an epidemic.\n".to_owned(),
             "fault" => "\n## `[[fault]]`, one for each fault\n".to_owned(),
             "zones" => "\n## `[[zones]]`, one for each zone\n".to_owned(),
+            "stage" => "\n## `[[stage]]`, for a rate of writes that changes\n".to_owned(),
             "write" => "\n## `[[write]]`, for writes at fixed times\n".to_owned(),
             "group" => GROUPS.to_owned(),
             "network.between" => "\n## `[[network.between]]`, one for each pair of zones\n".to_owned(),

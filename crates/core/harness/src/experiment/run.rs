@@ -2,7 +2,7 @@
 
 use humantime::format_duration;
 use rumormill_metrics::{
-    self as measure, Environment, METHOD_VERSION, Problem, Record, RunResult, SCHEMA_VERSION, Verdict,
+    Environment, METHOD_VERSION, Problem, Record, RunResult, SCHEMA_VERSION, VariantResult, Verdict,
     differences,
 };
 use rumormill_protocol::units;
@@ -77,9 +77,12 @@ impl Experiment {
     /// Warns of settings that have no effect, if there are any.
     fn idle_settings(&self, registry: &Registry) -> Option<Problem> {
         let settings = self.settings_without_effect(registry);
-        let [have, them] = if settings.len() == 1 { ["has", "it"] } else { ["have", "them"] };
-        let text = format!("{} {have} no effect in this run. Remove {them}.", settings.join(" and "));
-        (!settings.is_empty()).then_some(Problem::warning(text))
+        let text = match &settings[..] {
+            [] => return None,
+            [only] => format!("{only} has no effect in this run. Remove it."),
+            several => format!("{} have no effect in this run. Remove them.", several.join(" and ")),
+        };
+        Some(Problem::warning(text))
     }
 
     /// Puts the measured variants together, in the order of the experiment. Also returns the recorded data of each.
@@ -118,7 +121,7 @@ impl Experiment {
     }
 
     /// The verdict of a run. It names missing variants.
-    fn verdict(&self, variants: &[measure::VariantResult]) -> Verdict {
+    fn verdict(&self, variants: &[VariantResult]) -> Verdict {
         if variants.is_empty() {
             return Verdict::from_iter([Problem::interrupted()]);
         }
@@ -136,8 +139,8 @@ impl Experiment {
 fn add_capabilities(environment: &mut Environment, capabilities: Capabilities) {
     let Capabilities { socket_receive_buffer_bytes, socket_send_buffer_bytes, crypto_provider, .. } =
         capabilities;
-    let of = environment;
-    of.socket_receive_buffer_bytes = socket_receive_buffer_bytes.or(of.socket_receive_buffer_bytes);
-    of.socket_send_buffer_bytes = socket_send_buffer_bytes.or(of.socket_send_buffer_bytes);
-    of.crypto_provider = crypto_provider.or(of.crypto_provider.take());
+    environment.socket_receive_buffer_bytes =
+        socket_receive_buffer_bytes.or(environment.socket_receive_buffer_bytes);
+    environment.socket_send_buffer_bytes = socket_send_buffer_bytes.or(environment.socket_send_buffer_bytes);
+    environment.crypto_provider = crypto_provider.or(environment.crypto_provider.take());
 }

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use rumormill_harness::{LiveStatus, Phase, Progress, Stall, run_variant};
+use rumormill_harness::{BootedCluster, LiveStatus, Phase, Progress, Stall};
 use rumormill_metrics::{Family, Gap, Histograms, Recording, VariantResult, VerdictStatus};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
@@ -70,8 +70,13 @@ fn run_with(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> Va
     record(scenario, cluster, seen).0
 }
 
-fn record(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> (VariantResult, Recording) {
-    run_variant(scenario, "delta", "clockwork", cluster, &[], seen).expect("clockwork goes on")
+fn record(
+    scenario: &Scenario,
+    mut cluster: Box<Clockwork>,
+    progress: &mut dyn Progress,
+) -> (VariantResult, Recording) {
+    let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), &[], progress).expect("clockwork boots");
+    booted.measure(scenario, "delta", "clockwork").expect("clockwork goes on")
 }
 
 fn run(faults: &str) -> VariantResult {
@@ -356,15 +361,7 @@ fn a_slow_simulation_can_be_interrupted_quickly() {
     cluster.slowness = 10;
     let clock = cluster.clock.clone();
     let end = Time::ZERO + Duration::from_millis(30);
-    let (variant, _) = run_variant(
-        &scenario("warm", ""),
-        "delta",
-        "clockwork",
-        cluster,
-        &[],
-        &mut Until(clock.clone(), end),
-    )
-    .expect("clockwork goes on");
+    let (variant, _) = record(&scenario("warm", ""), cluster, &mut Until(clock.clone(), end));
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
     assert!(clock.get() - end <= Duration::from_millis(20), "{:?}", clock.get());
 }

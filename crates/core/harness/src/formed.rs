@@ -1,0 +1,55 @@
+use std::collections::BTreeMap;
+
+use rumormill_metrics::BootResult;
+use rumormill_protocol::{Event, NodeId};
+use rumormill_scenario::Scenario;
+
+use crate::{
+    Phase, TimedEvent, boot::boot, observer::ObservedCluster, progress::Ticker, steady::settle, stop::Abort,
+};
+
+/// A cluster that has formed.
+pub(crate) struct Formed {
+    pub(crate) boot: BootResult,
+    /// Whether traffic was steady at the end.
+    pub(crate) is_steady: bool,
+    /// The last event of each node about its leader, its shard and its initial writes.
+    pub(crate) events: Vec<TimedEvent>,
+}
+
+impl Default for Formed {
+    fn default() -> Self {
+        Self { boot: BootResult::default(), is_steady: true, events: Vec::new() }
+    }
+}
+
+impl Formed {
+    /// Boots the cluster, and waits for steady traffic.
+    pub(crate) fn form(
+        &mut self,
+        scenario: &Scenario,
+        cluster: &mut ObservedCluster<'_>,
+        ticker: &mut Ticker<'_>,
+    ) -> Result<(), Abort> {
+        let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
+        ticker.note(newcomers.map(|number| NodeId(number as u32)), false);
+        ticker.begin(Phase::Boot, cluster.now(), None);
+        let mut roles = BTreeMap::new();
+        let mut initial = BTreeMap::new();
+        let mut record = |timed: TimedEvent| {
+            match timed.event {
+                Event::LeaderChosen { .. } | Event::LeaderLost | Event::Serves(_) | Event::Yields(_) => {
+                    roles.insert((timed.node, false), timed)
+                }
+                Event::Refuses(_) => roles.insert((timed.node, true), timed),
+                Event::Wrote { .. } => initial.insert(timed.node, timed),
+                _ => None,
+            };
+        };
+        boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
+        ticker.begin(Phase::Settle, cluster.now(), None);
+        self.is_steady = settle(scenario, cluster, ticker, &mut self.boot, &mut record)?;
+        self.events = roles.into_values().chain(initial.into_values()).collect();
+        Ok(())
+    }
+}

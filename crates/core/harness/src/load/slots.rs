@@ -1,0 +1,63 @@
+use std::time::Duration;
+
+use rumormill_protocol::Time;
+use rumormill_scenario::Stage;
+
+/// A time of about one second, with an exact number of writes. At constant rates below one per second, a slot is longer and has one write.
+pub(super) struct Slot {
+    pub(super) start: Time,
+    pub(super) length_ns: u64,
+    pub(super) writes: u64,
+}
+
+/// The slots of stages that follow each other from `start`. A ramp in the first stage begins at `rate_before`, in writes per second.
+pub(super) fn slots(stages: Vec<Stage>, mut start: Time, mut rate_before: f64) -> impl Iterator<Item = Slot> {
+    stages.into_iter().flat_map(move |stage| {
+        let slots = stage_slots(&stage, start, rate_before);
+        start += stage.duration;
+        rate_before = stage.writes_per_second;
+        slots
+    })
+}
+
+/// Divides a stage into equal slots. Their writes add up to the mean rate times the duration, rounded.
+fn stage_slots(stage: &Stage, start: Time, rate_before: f64) -> impl Iterator<Item = Slot> + use<> {
+    let &Stage { duration, writes_per_second, ramp } = stage;
+    let seconds = duration.as_secs_f64();
+    let writes = (writes_per_second * seconds).round() as u64;
+    let slots = if ramp { seconds.ceil() as u64 } else { writes.min(seconds.ceil() as u64) };
+    let length_ns = (duration.as_nanos() as u64).checked_div(slots).unwrap_or(0);
+    let writes_before = move |slot: u64| {
+        if !ramp {
+            return writes * slot / slots;
+        }
+        let share = slot as f64 / slots as f64;
+        let mean_rate = rate_before + (writes_per_second - rate_before) * share / 2.0;
+        (mean_rate * share * seconds).round() as u64
+    };
+    (0..slots).map(move |slot| Slot {
+        start: start + Duration::from_nanos(slot * length_ns),
+        length_ns,
+        writes: writes_before(slot + 1).saturating_sub(writes_before(slot)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ramp_rises_linearly_from_the_rate_before_it() {
+        let seconds = Duration::from_secs;
+        let stages = vec![
+            Stage { duration: seconds(4), writes_per_second: 90.0, ramp: true },
+            Stage::constant(seconds(2), 0.0),
+            Stage::constant(seconds(2), 500.0),
+            Stage { duration: seconds(2), writes_per_second: 100.0, ramp: true },
+        ];
+        let found: Vec<_> = slots(stages, Time::ZERO, 10.0)
+            .map(|slot| ((slot.start - Time::ZERO).as_secs(), slot.writes))
+            .collect();
+        assert_eq!(found, [(0, 20), (1, 40), (2, 60), (3, 80), (6, 500), (7, 500), (8, 400), (9, 200)]);
+    }
+}

@@ -1,0 +1,162 @@
+//! `[[stage]]`: a rate of writes that changes during the measured phase, for ramps, spikes and soak tests.
+
+use std::time::Duration;
+
+use humantime::format_duration;
+use rumormill_protocol::{Declared, Range, Setting, settings};
+use toml::{Table, Value};
+
+use crate::{
+    Scenario, ScenarioError,
+    settings::{DAY, WRITE_RATE, read_table},
+    values,
+};
+
+/// The name of the list in a scenario file.
+pub(crate) const KEY: &str = "stage";
+
+/// The maximum number of stages.
+const STAGES_MAX: usize = 1_000;
+
+/// The keys that each stage must have.
+pub(crate) const REQUIRED: [&str; 2] = ["duration", "writes_per_second"];
+
+settings! {
+    /// `[[stage]]`: a part of the measured phase with its own rate of writes.
+    pub struct Stage {
+        /// Duration of the stage. The stages follow each other, and together they are the measured phase. The warm-up has the rate
+        /// `workload.writes_per_second`.
+        duration: Duration = Duration::ZERO, Range::INTERVAL;
+        /// Writes per second in the whole cluster. With `ramp`, this is the rate at the end of the stage.
+        writes_per_second: f64 = 0.0, WRITE_RATE;
+        /// Whether the rate changes linearly, from the rate before the stage. Otherwise it changes immediately.
+        ramp: bool = false, Range::Flag;
+    }
+}
+
+impl Stage {
+    /// A stage with a constant rate.
+    pub const fn constant(duration: Duration, writes_per_second: f64) -> Self {
+        Self { duration, writes_per_second, ramp: false }
+    }
+
+    /// The stage in the format of a scenario file.
+    pub(crate) fn to_toml(&self) -> String {
+        let duration = format_duration(self.duration);
+        let rate = Value::from(self.writes_per_second);
+        let ramp = if self.ramp { "ramp = true\n" } else { "" };
+        format!("\n[[{KEY}]]\nduration = \"{duration}\"\nwrites_per_second = {rate}\n{ramp}")
+    }
+}
+
+/// The declaration of a key of a stage.
+pub(crate) fn setting(name: &str) -> Option<&'static Setting> {
+    Stage::SETTINGS.iter().find(|setting| setting.name == name)
+}
+
+/// Checks that a table has the required keys. The single keys must be valid.
+pub(crate) fn check(stage: &Table) -> Result<(), ScenarioError> {
+    let mut required = REQUIRED.into_iter().filter_map(setting);
+    match required.find(|setting| !stage.contains_key(setting.name)) {
+        Some(Setting { name, range, .. }) => {
+            Err(ScenarioError::Missing { key: format!("{KEY}.{name}"), wanted: values::wanted(range) })
+        }
+        None => Ok(()),
+    }
+}
+
+impl Scenario {
+    /// Reads the stages of a scenario with valid keys. They set the duration of the measured phase.
+    pub(crate) fn read_stages(&mut self, scenario: &Table) -> Result<(), ScenarioError> {
+        let tables = scenario.get(KEY).and_then(Value::as_array).into_iter().flatten();
+        self.stages = tables.map(|table| read_table(Some(table))).collect();
+        if self.stages.is_empty() {
+            return Ok(());
+        }
+        let total: Duration = self.stages.iter().map(|stage| stage.duration).sum();
+        if self.stages.len() > STAGES_MAX || total > DAY {
+            let problem = format!(
+                "has {} tables for {}, over the limit of {STAGES_MAX} tables for one day",
+                self.stages.len(),
+                format_duration(total)
+            );
+            return Err(ScenarioError::conflict(KEY, problem, "use fewer or shorter stages"));
+        }
+        let sets_measure = scenario.get("phases").is_some_and(|phases| phases.get("measure").is_some());
+        if sets_measure && self.phases.measure != total {
+            let problem = format!(
+                "is {}, but the stages last {}",
+                format_duration(self.phases.measure),
+                format_duration(total)
+            );
+            let fix = "leave it out, or change stage.duration";
+            return Err(ScenarioError::conflict("phases.measure", problem, fix));
+        }
+        self.phases.measure = total;
+        Ok(())
+    }
+
+    /// The highest rate of random writes in the run, per second.
+    pub fn peak_writes_per_second(&self) -> f64 {
+        let rates = self.stages.iter().map(|stage| stage.writes_per_second);
+        rates.fold(self.workload.writes_per_second, f64::max)
+    }
+
+    /// The number of random writes in the warm-up and the measured phase, before rounding.
+    pub fn random_writes(&self) -> f64 {
+        let mut rate = self.workload.writes_per_second;
+        if self.stages.is_empty() {
+            return rate * (self.phases.warm_up + self.phases.measure).as_secs_f64();
+        }
+        let mut writes = rate * self.phases.warm_up.as_secs_f64();
+        for stage in &self.stages {
+            let first_rate = if stage.ramp { rate } else { stage.writes_per_second };
+            rate = stage.writes_per_second;
+            writes += f64::midpoint(first_rate, rate) * stage.duration.as_secs_f64();
+        }
+        writes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ScenarioBuilder, testing::protocols};
+
+    const SPIKE: &str = r#"
+        workload.writes_per_second = 10
+        stage = [
+            { duration = "10s", writes_per_second = 110, ramp = true },
+            { duration = "2s", writes_per_second = 500 },
+        ]"#;
+
+    fn scenario(layers: &[&str]) -> Result<Scenario, ScenarioError> {
+        let mut builder = ScenarioBuilder::new(protocols());
+        for layer in layers {
+            builder.overlay(layer)?;
+        }
+        builder.finish()
+    }
+
+    #[test]
+    fn stages_are_the_measured_phase_and_survive_a_file() {
+        let spike = scenario(&["phases.measure = '1m'", SPIKE]).expect("stages replace the earlier duration");
+        assert_eq!(spike.phases.measure, Duration::from_secs(12));
+        assert_eq!(spike.peak_writes_per_second(), 500.0);
+        assert_eq!(spike.random_writes(), 5.0 * 10.0 + 10.0 * 60.0 + 2.0 * 500.0);
+        assert_eq!(scenario(&[&spike.to_toml()]).expect("the file is valid").stages, spike.stages);
+    }
+
+    #[test]
+    fn mistakes_name_the_key() {
+        for (layers, expected) in [
+            (&[SPIKE, "phases.measure = '1m'"][..], "the stages last 12s"),
+            (&["stage = [{ duration = '1s' }]"], "stage.writes_per_second"),
+            (&["stage = [{ duration = '1s', target = 5 }]"], "a stage has duration, writes_per_second, ramp"),
+            (&["stage = [{ duration = '25h', writes_per_second = 5 }]"], "stage.duration"),
+        ] {
+            let message = scenario(layers).expect_err("it is wrong").to_string();
+            assert!(message.contains(expected), "{message}");
+        }
+    }
+}
