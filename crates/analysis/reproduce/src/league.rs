@@ -2,7 +2,6 @@
 
 use anyhow::Context;
 use rumormill_harness::{Error, Registry};
-use rumormill_protocol::text::list;
 use rumormill_report::Index;
 use rumormill_scenario::{LEAGUE, LIBRARIES, Matrix, MatrixCell, REAL_NODES, Scenario};
 use rumormill_sweep::SweepProgress;
@@ -15,6 +14,7 @@ use crate::{
     ranking::{LIBRARY, NODES, Question, Ranking},
     scenario_file::{self, ScenarioFile},
     store::keep,
+    throughput::{self, ThroughputRanking},
 };
 
 /// The name of the league table among the published results.
@@ -38,8 +38,8 @@ compares some of them with real nodes.
 row with \"tuned\" has other settings, which the table near the end names. Authors can correct the settings of their library in
 `scenarios/league/libraries.toml`.
 
-`rumormill reproduce league` measures everything again in 15 minutes. `--quick` leaves out clusters of 10,000 nodes, and
-`rumormill reproduce league crash` answers a single question: quiet, crash, loss, zones or large.";
+`rumormill reproduce league` measures everything again in 20 minutes. `--quick` leaves out the load test and clusters of 10,000 nodes, and
+`rumormill reproduce league crash` answers a single question: quiet, crash, loss, zones, large or throughput.";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -50,8 +50,8 @@ struct LeagueFile {
 /// A library, which is a row of the tables.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct LeagueLibrary {
-    name: String,
+pub(crate) struct LeagueLibrary {
+    pub(crate) name: String,
     protocol: String,
     /// The project, except for our own node.
     link: Option<String>,
@@ -95,7 +95,13 @@ pub fn rank(
     let wanted = if questions.is_empty() { &known } else { questions };
     let mut chosen = Vec::new();
     for name in wanted {
-        let unknown = || Error::BadInput(format!("league has no question {name}: use {}", list(&known)));
+        let unknown = || {
+            Error::BadInput(format!(
+                "league has no question {name}: use {}, or {}",
+                known.join(", "),
+                throughput::NAME
+            ))
+        };
         chosen.push(scenario_file::find(name, &LEAGUE)?.ok_or_else(unknown)?);
     }
     let libraries = libraries()?;
@@ -133,12 +139,21 @@ pub fn rank(
 ///
 /// # Errors
 /// If the kept faults cannot be read.
-pub fn page(rankings: &[Ranking], store: &Store, registry: &Registry) -> Result<String, Error> {
+pub fn page(
+    rankings: &[Ranking],
+    throughput: Option<&ThroughputRanking>,
+    store: &Store,
+    registry: &Registry,
+) -> Result<String, Error> {
     let mut in_short = String::new();
     let mut sections = String::new();
     for ranking in rankings {
         in_short += &ranking.in_short();
         sections += &format!("\n{}", ranking.section());
+    }
+    if let Some(throughput) = throughput {
+        in_short += &throughput.in_short();
+        sections += &format!("\n{}", throughput.section());
     }
     let findings = found::kept(store)?;
     if !findings.is_empty() {
@@ -152,7 +167,7 @@ pub fn page(rankings: &[Ranking], store: &Store, registry: &Registry) -> Result<
 }
 
 /// The libraries, each followed by the one with tuned settings.
-fn libraries() -> Result<Vec<LeagueLibrary>, Error> {
+pub(crate) fn libraries() -> Result<Vec<LeagueLibrary>, Error> {
     let LeagueFile { library } = toml::from_str(LIBRARIES)
         .map_err(|error| Error::BadInput(format!("libraries.toml: {}", error.message())))?;
     let mut libraries = Vec::new();
@@ -213,8 +228,20 @@ fn plan(
 }
 
 impl LeagueLibrary {
+    /// A protocol with its default settings.
+    pub(crate) fn with_defaults(protocol: &str) -> Self {
+        Self {
+            name: protocol.to_owned(),
+            protocol: protocol.to_owned(),
+            link: None,
+            version: None,
+            node: Table::new(),
+            tuned: None,
+        }
+    }
+
     /// The scenario of a question with this library.
-    fn scenario(&self, text: &str, nodes: usize, registry: &Registry) -> Result<Scenario, Error> {
+    pub(crate) fn scenario(&self, text: &str, nodes: usize, registry: &Registry) -> Result<Scenario, Error> {
         if registry.protocols().find(&self.protocol).is_err() {
             let problem = format!("needs a program that was built with --features {}", self.protocol);
             return Err(Error::BadInput(problem));

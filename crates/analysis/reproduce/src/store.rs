@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use rumormill_harness::Error;
-use rumormill_report::Index;
+use rumormill_report::{Index, load_test::LoadResult};
 use rumormill_sweep::files::{Existing, RunDirectory, index, read_text, result::SCENARIO};
 
 /// The directories for metrics. Each result has its own directory below them.
@@ -45,6 +45,21 @@ impl Store {
             index => return Ok(index),
         };
         Err(Error::BadInput(format!("--kept: {shown} has {problem}")))
+    }
+
+    /// The load test of --kept for a result with this scenario file. `None` without --kept.
+    pub(crate) fn kept_load_test(&self, name: &str, scenario: &str) -> Result<Option<LoadResult>, Error> {
+        let Some(home) = &self.kept else { return Ok(None) };
+        let place = home.join(name);
+        let result = rumormill_load::files::read(&place.join(LoadResult::NAME))?;
+        let measured = read_text(&place.join(SCENARIO)).unwrap_or_default();
+        if settings(&measured) != settings(scenario) {
+            return Err(Error::BadInput(format!(
+                "--kept: {} has the load test of another scenario: measure it again",
+                place.display()
+            )));
+        }
+        Ok(Some(result))
     }
 
     /// Another file of --kept. `None` without --kept.

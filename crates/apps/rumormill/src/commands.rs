@@ -9,6 +9,7 @@ mod gate;
 mod help;
 mod hunt;
 mod keys;
+mod load;
 mod mistakes;
 mod presets;
 mod report;
@@ -33,6 +34,7 @@ const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("RUMO
 const EXAMPLES: &str = "\
 Examples:
   rumormill compare                          full state, deltas and digests side by side
+  rumormill load                             how many writes per second a cluster sustains
   rumormill run --preset crash --nodes 200   how fast a dead node is noticed
   rumormill view                             watch a cluster gossip in your browser
   rumormill hunt --protocol consul           the smallest fault that breaks a cluster
@@ -44,6 +46,7 @@ const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill compare
   rumormill compare --nodes 10000 --on sim
+  rumormill load --nodes 200 --on sim
   rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --preset crash --nodes 200
   rumormill run --preset writes --print > writes.toml
@@ -56,6 +59,7 @@ Examples:
 Exit codes:
   0    the result is valid, and diff found no regression
   1    diff found a regression, or a limit of --require or tune is not kept
+       load found no rate that keeps its limits
        hunt found a fault that breaks the cluster
        reproduce found a value outside its tolerance, and the file gives no reason
   2    the input is wrong, or this machine is too small for the run
@@ -69,7 +73,7 @@ least 1 s later, ends the process immediately.";
 
 /// The commands by purpose.
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Measure", &["run", "compare", "reproduce"]),
+    ("Measure", &["run", "compare", "load", "reproduce"]),
     ("Understand", &["hunt", "explain", "view", "report"]),
     ("Improve", &["tune", "diff", "gate"]),
     ("Look up", &["keys", "check", "completions"]),
@@ -117,6 +121,9 @@ pub(crate) enum CliCommand {
     /// Measures one scenario
     #[command(after_help = run::EXAMPLES, after_long_help = run::MORE_EXAMPLES)]
     Run(run::RunArgs),
+    /// Load test: finds the highest rate of writes that a cluster sustains, and its bottleneck
+    #[command(after_help = load::EXAMPLES, after_long_help = load::MORE_EXAMPLES)]
+    Load(load::LoadArgs),
     /// Compares two results, and ends with exit code 1 if anything became worse
     #[command(after_help = diff::EXAMPLES)]
     Diff(diff::DiffArgs),
@@ -178,6 +185,7 @@ impl CliCommand {
     fn libraries(&self) -> Vec<String> {
         let library = match self {
             Self::Compare(args) => return args.variants.libraries.clone(),
+            Self::Load(args) => return args.variants.libraries.clone(),
             Self::Run(args) => args.library.clone().or_else(|| args.options.source.library()),
             Self::Hunt(args) => args.library.clone().or_else(|| args.source.library()),
             Self::Explain(args) => args.library.clone(),
@@ -206,6 +214,7 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
     match command {
         CliCommand::Compare(args) => compare::run(args, registry),
         CliCommand::Run(args) => run::run(args, registry),
+        CliCommand::Load(args) => load::run(args, registry),
         CliCommand::Diff(args) => diff::run(&args, registry),
         CliCommand::Gate(args) => gate::run(args),
         CliCommand::Tune(args) => tune::run(&args, registry),

@@ -25,11 +25,16 @@ impl Monitor {
         interruption::watch(quiet)?;
         Ok(Self { display: Display::stderr(quiet), live: None, directory: PathBuf::new() })
     }
+
+    /// Sets the directory for the logs of programs.
+    pub(crate) fn log_into(&mut self, directory: &Path) {
+        directory.clone_into(&mut self.directory);
+    }
 }
 
 impl SweepProgress for Monitor {
     fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path) {
-        directory.clone_into(&mut self.directory);
+        self.log_into(directory);
         if let Some(live) = &self.live {
             live.follow(experiment);
         }
@@ -60,10 +65,10 @@ impl Progress for Monitor {
         }
     }
 
-    fn tick(&mut self, snapshot: &LiveStatus) {
-        self.display.tick(snapshot);
+    fn tick(&mut self, status: &LiveStatus) {
+        self.display.tick(status);
         if let Some(live) = &mut self.live {
-            live.tick(snapshot);
+            live.tick(status);
         }
     }
 
@@ -79,11 +84,15 @@ impl Progress for Monitor {
         self.display.say(sentence);
     }
 
-    fn begin(&mut self, variant: &str, index: usize, of: usize) {
+    fn begin(&mut self, variant: &str, index: usize, variants: usize) {
         if let Some(live) = &mut self.live {
             live.begin(variant, &self.directory);
         }
-        self.display.begin(if of > 1 { format!("{variant} ({index} of {of})") } else { variant.to_owned() });
+        self.display.begin(if variants > 1 {
+            format!("{variant} ({index} of {variants})")
+        } else {
+            variant.to_owned()
+        });
     }
 
     fn failed(&mut self, variant: &str, why: &str) {
@@ -91,8 +100,8 @@ impl Progress for Monitor {
         output::complain(&format!("{variant}: {why}"));
     }
 
-    fn repetitions(&mut self, done: u64, of: u64, elapsed: Duration) {
-        self.display.repetitions(done, of, elapsed);
+    fn repetitions(&mut self, done: u64, total: u64, elapsed: Duration) {
+        self.display.repetitions(done, total, elapsed);
     }
 
     fn directory(&self) -> &Path {

@@ -11,7 +11,7 @@ use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{Limit, Metric};
 use rumormill_report::Detail;
-use rumormill_scenario::{Matrix, Scenario};
+use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
 use rumormill_sweep::files::Existing;
 
 use crate::watch::WatchOption;
@@ -141,6 +141,15 @@ pub(crate) struct RunOptions {
 impl RunOptions {
     /// The scenarios of the source with all options applied. `protocols` names the protocols that the user chose.
     pub(crate) fn matrix(&self, protocols: &[String], registry: &Registry) -> Result<Matrix, Error> {
+        Ok(self.builder(protocols, registry)?.series()?)
+    }
+
+    /// Like [`Self::matrix`], but the caller can still change keys.
+    pub(crate) fn builder(
+        &self,
+        protocols: &[String],
+        registry: &Registry,
+    ) -> Result<ScenarioBuilder, Error> {
         self.refuse_misplaced_values()?;
         let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
@@ -155,7 +164,7 @@ impl RunOptions {
             set_if_given(&mut builder, option, key, value.as_deref())?;
         }
         self.scenario.apply(&mut builder)?;
-        Ok(builder.series()?)
+        Ok(builder)
     }
 
     /// Returns an error for values that belong to another option. The errors of the scenario would not name it.

@@ -16,10 +16,15 @@ use rumormill_sweep::files::{
 /// # Errors
 /// If `path` is another file, or does not exist. The message says what `command` expects.
 pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, Error> {
+    let name = path.display();
+    if rumormill_load::files::find(path).is_some() {
+        return Err(Error::BadInput(format!(
+            "{name} is a load test, but {command} expects a run: repeat its steps with rumormill run and one of its files *-boot-1.toml"
+        )));
+    }
     if path.is_dir() {
         return Ok(path);
     }
-    let name = path.display();
     if !path.exists() {
         return Err(Error::BadInput(format!(
             "{name} does not exist: give {command} the directory of a run, such as one in runs/"

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use clap::Args;
 use rumormill_harness::{Error, Registry, Variant};
 use rumormill_metrics::Strategy;
-use rumormill_scenario::{BackendKind, Matrix, Scenario};
+use rumormill_scenario::{BackendKind, Scenario, ScenarioBuilder};
 
 use crate::{
     backends::{BackendChoice, Backends, programs},
@@ -58,8 +58,12 @@ impl VariantOptions {
             && self.backends.is_empty()
     }
 
-    /// The scenarios that all variants have in common. Changes `options` to the backend that the variants need.
-    pub(crate) fn matrix(&self, options: &mut RunOptions, registry: &Registry) -> Result<Matrix, Error> {
+    /// The keys that all variants have in common. Changes `options` to the backend that the variants need.
+    pub(crate) fn builder(
+        &self,
+        options: &mut RunOptions,
+        registry: &Registry,
+    ) -> Result<ScenarioBuilder, Error> {
         if let Some(name) = self
             .protocols
             .iter()
@@ -83,10 +87,10 @@ impl VariantOptions {
             }
         }
         names.extend(self.programs.iter().map(|program| programs::protocol(program)));
-        options.matrix(&names, registry)
+        options.builder(&names, registry)
     }
 
-    /// Creates the chosen variants of a scenario from [`Self::matrix`]. Without a choice, this is one variant with the protocol of the
+    /// Creates the chosen variants of a scenario from [`Self::builder`]. Without a choice, this is one variant with the protocol of the
     /// scenario.
     pub(crate) fn create(
         &self,

@@ -191,7 +191,9 @@ impl<'a> FaultInjector<'a> {
         let fault = &self.all()[number];
         let loss = if fault.kind.cuts_off() { 1.0 } else { fault.settings.loss };
         let udp_bytes_max = (fault.kind == FaultKind::Filter).then_some(fault.settings.longest);
-        let [inside, outside] = self.sides(fault).map(|side| Arc::new(side.into_iter().collect::<NodeSet>()));
+        let sides = self.sides(fault);
+        let inside = Arc::new(NodeSet::from_iter(sides.inside));
+        let outside = Arc::new(NodeSet::from_iter(sides.outside));
         let mut actions = Vec::new();
         for node in self.senders(fault) {
             let toward = Some(if inside.contains(node) { outside.clone() } else { inside.clone() });
@@ -204,7 +206,7 @@ impl<'a> FaultInjector<'a> {
 
     /// The nodes whose outgoing packets a network fault affects.
     fn senders(&self, fault: &PlannedFault) -> Vec<NodeId> {
-        let [inside, outside] = self.sides(fault);
+        let Sides { inside, outside } = self.sides(fault);
         match fault.settings.direction {
             Direction::Both => {
                 let mut all = [inside, outside].concat();
@@ -216,15 +218,20 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// The two groups of nodes between which the network fault affects packets.
-    fn sides(&self, fault: &PlannedFault) -> [Vec<NodeId>; 2] {
+    fn sides(&self, fault: &PlannedFault) -> Sides {
         let (inside, mut outside) = match &fault.apart {
             Some(side) => (side, fault.nodes.clone()),
             None => (&fault.nodes, self.contacts.iter().map(|contact| contact.id).collect()),
         };
         outside.retain(|node| inside.binary_search(node).is_err());
-        [inside.clone(), outside]
+        Sides { inside: inside.clone(), outside }
     }
+}
+
+/// The two groups of nodes between which a network fault affects packets.
+struct Sides {
+    inside: Vec<NodeId>,
+    outside: Vec<NodeId>,
 }
 
 /// Whether a fault affects a node at a time after the start of the measured phase.

@@ -460,15 +460,27 @@ mod tests {
     #[test]
     fn ratings_follow_the_limits_of_the_verdict() {
         let load = |busy| LoadReport { machine_busy_share: Some(busy), ..LoadReport::default() };
-        let good = Strain { lag: Light::Good, cpu: Light::Good, drops: Light::Good, memory: Light::Good };
+        let good = Strain {
+            busy_share: Some(0.65),
+            lag: Light::Good,
+            cpu: Light::Good,
+            drops: Light::Good,
+            memory: Light::Good,
+        };
         assert_eq!(Strain::from_load(25_000, &load(0.65), 0.0), good);
-        let warned = Strain { lag: Light::Warning, cpu: Light::Warning, drops: Light::Warning, ..good };
+        let warned = Strain {
+            busy_share: Some(0.9),
+            lag: Light::Warning,
+            cpu: Light::Warning,
+            drops: Light::Warning,
+            ..good
+        };
         assert_eq!(Strain::from_load(100_000, &load(0.9), 0.001), warned);
         let swapping = LoadReport { swapped_in_pages: Some(1), ..load(0.91) };
         let all = Light::Saturated;
         assert_eq!(
             Strain::from_load(100_001, &swapping, 0.002),
-            Strain { lag: all, cpu: all, drops: all, memory: all }
+            Strain { busy_share: Some(0.91), lag: all, cpu: all, drops: all, memory: all }
         );
     }
 }

@@ -117,7 +117,8 @@ impl Schedule {
 
 /// The start and end times of a recurring fault at each of its nodes.
 fn periods(fault: &PlannedFault, number: usize, measured: Time) -> Vec<(Time, ScheduledStep)> {
-    let (Some(recurrence), Some(lasts)) = (&fault.recurrence, fault.lasts) else { return Vec::new() };
+    let Some(recurrence) = &fault.recurrence else { return Vec::new() };
+    let Some(lasts) = fault.lasts else { return Vec::new() };
     let mut steps = Vec::new();
     for index in 0..fault.nodes.len() {
         for period in recurrence.periods(index, lasts) {

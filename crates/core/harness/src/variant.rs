@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
-use rumormill_protocol::NodeKind;
 use rumormill_metrics::{Problem, Record, Reduction, ReplicationResult, VariantResult};
+use rumormill_protocol::NodeKind;
 use rumormill_scenario::{Scenario, without_effect};
 
 use crate::{

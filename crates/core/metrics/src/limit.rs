@@ -71,8 +71,12 @@ impl Limit {
     /// Explains how a variant breaks the limit. `None` if it keeps the limit. `old` is the value in the
     /// earlier result.
     pub fn broken_by(&self, variant: &VariantResult, old: Option<f64>) -> Option<String> {
-        let new = self.metric.get(variant).map(|MetricValue { value, is_bound, .. }| (value, is_bound));
-        self.broken_by_value(&variant.name, new, old)
+        self.broken_by_value(&variant.name, self.value_in(variant), old)
+    }
+
+    /// Like [`broken_by`](Self::broken_by), but without the name of the variant and without an earlier result.
+    pub fn problem_with(&self, variant: &VariantResult) -> Option<String> {
+        self.sentence(self.value_in(variant), None)
     }
 
     /// Like [`broken_by`](Self::broken_by), for a single value of the metric. `new` also tells whether the
@@ -83,8 +87,16 @@ impl Limit {
         new: Option<(f64, bool)>,
         old: Option<f64>,
     ) -> Option<String> {
+        Some(format!("{variant}: {}", self.sentence(new, old)?))
+    }
+
+    fn value_in(&self, variant: &VariantResult) -> Option<(f64, bool)> {
+        self.metric.get(variant).map(|MetricValue { value, is_bound, .. }| (value, is_bound))
+    }
+
+    fn sentence(&self, new: Option<(f64, bool)>, old: Option<f64>) -> Option<String> {
         let found = self.problem(new, old)?;
-        Some(format!("{variant}: {} is not kept: {} {found}.", self.text, self.metric.label))
+        Some(format!("{} is not kept: {} {found}.", self.text, self.metric.label))
     }
 
     fn problem(&self, new: Option<(f64, bool)>, old: Option<f64>) -> Option<String> {

@@ -98,6 +98,16 @@ impl ScenarioBuilder {
         Ok(())
     }
 
+    /// Sets the size of writes in bytes, as a preset does: it becomes smaller if a protocol accepts only shorter writes.
+    ///
+    /// # Errors
+    /// If no write can have this size.
+    pub fn set_usual_write_bytes(&mut self, bytes: usize) -> Result<(), ScenarioError> {
+        self.set(&format!("workload.write_bytes={bytes}"))?;
+        self.has_usual_writes = true;
+        Ok(())
+    }
+
     /// The length of writes, if a layer sets it.
     fn write_bytes(&self) -> Option<usize> {
         let bytes = self.explicit.get("workload")?.get("write_bytes")?.as_integer()?;

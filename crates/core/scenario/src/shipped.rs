@@ -29,6 +29,9 @@ pub const LEAGUE: [(&str, &str); 5] = [
     ("large", include_str!("../../../../scenarios/league/large.toml")),
 ];
 
+/// The scenario of the load test in the league table.
+pub const THROUGHPUT: &str = include_str!("../../../../scenarios/league/throughput.toml");
+
 /// The end of the page with the league table. It compares simulated nodes with real ones.
 pub const REAL_NODES: &str = include_str!("../../../../scenarios/league/real-nodes.md");
 

@@ -71,7 +71,7 @@ impl CompareArgs {
         if self.variants.is_empty() {
             self.variants.variants = Strategy::ALL.to_vec();
         }
-        self.variants.matrix(&mut self.options, registry)
+        Ok(self.variants.builder(&mut self.options, registry)?.series()?)
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {

@@ -1,6 +1,7 @@
 //! The command `diff`: compares two results.
 
 mod across;
+mod load;
 
 use std::path::{Path, PathBuf};
 
@@ -42,6 +43,8 @@ Examples:
 Two simulated runs with the same scenario and seed are compared exactly. Any metric that became worse is a regression.
 Other runs are compared statistically. More --repetitions make smaller changes visible.
 
+Two results of load are compared by their sustained rates. A drop of more than 15 % is a regression, or of 25 % with real nodes.
+
 --across compares two settings within one result. The first value is the old one. It says what changed, and only --require
 and --only judge the changes.
 
@@ -79,6 +82,9 @@ pub(crate) struct DiffArgs {
 /// Compares two results, prints the differences, and returns the exit code.
 pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     let min_effect = args.min_effect.as_deref().map(share).transpose()?;
+    if load::is_requested(args) {
+        return load::compare(args, min_effect);
+    }
     let limits = limits(&args.require, true)?;
     let only = metrics("--only", &args.only)?;
     let DiffOutput { sides, compared, defaults } = compare(args, min_effect, registry)?;

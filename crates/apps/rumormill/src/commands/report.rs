@@ -71,6 +71,9 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
     {
         return compare(&args.directory, after, file, registry).map(|()| DONE);
     }
+    if let Some(file) = rumormill_load::files::find(&args.directory) {
+        return remake_load_test(&file, args).map(|()| DONE);
+    }
     let path = results::directory(&args.directory, "report")?;
     let index = if path.join(RESULT).exists() {
         None
@@ -117,6 +120,22 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
         }
     }?;
     Ok(DONE)
+}
+
+/// Writes the files of a load test again, or saves its charts.
+fn remake_load_test(file: &Path, args: &ReportArgs) -> Result<(), Error> {
+    if args.chart.is_some() || !args.metric.is_empty() {
+        return Err(Error::BadInput(
+            "a load test has one pair of charts: use --picture without --chart and --metric".to_owned(),
+        ));
+    }
+    let result = rumormill_load::files::read(file)?;
+    if let Some(picture) = &args.picture {
+        return save(picture, result.chart(), "no step has finished");
+    }
+    let directory = file.parent().unwrap_or(file);
+    let names = RunDirectory::existing(directory).write_all(result.exports())?;
+    output::print(&made(directory, &names))
 }
 
 /// Draws one page with the results of two settings.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_protocol::text::paragraph;
-use rumormill_reproduce::{Agreement, Store, agreeing, found, league, papers};
+use rumormill_reproduce::{Agreement, Store, agreeing, found, league, papers, throughput};
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},
@@ -101,11 +101,19 @@ fn show_league(
     registry: &Registry,
 ) -> Result<(), Error> {
     let mut monitor = Monitor::open(args.quiet)?;
-    let rankings = league::rank(questions, args.quick, store, registry, &mut monitor, |ranking| {
-        print_early(args, &format!("{}\n", ranking.text()))
-    })?;
+    let others: Vec<_> = questions.iter().filter(|question| *question != throughput::NAME).cloned().collect();
+    let mut rankings = Vec::new();
+    if questions.is_empty() || !others.is_empty() {
+        rankings = league::rank(&others, args.quick, store, registry, &mut monitor, |ranking| {
+            print_early(args, &format!("{}\n", ranking.text()))
+        })?;
+    }
+    let has_load_test = others.len() < questions.len() || (questions.is_empty() && !args.quick);
+    let sustained = has_load_test.then(|| throughput::rank(store, registry, &mut monitor)).transpose()?;
     if args.markdown {
-        output::print(&league::page(&rankings, store, registry)?)?;
+        output::print(&league::page(&rankings, sustained.as_ref(), store, registry)?)?;
+    } else if let Some(sustained) = sustained {
+        output::print(&sustained.text())?;
     }
     Ok(())
 }

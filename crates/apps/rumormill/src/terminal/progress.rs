@@ -6,8 +6,10 @@ use std::{
 
 use humantime::format_duration;
 use indicatif::{ProgressBar, ProgressStyle};
-use rumormill_harness::{Light, LiveStatus, Phase, Strain};
+use rumormill_harness::{LiveStatus, Phase};
 use rumormill_protocol::{printable, printable_lines, units};
+
+use super::live::{self, LiveView};
 
 /// The shortest time between two lines of progress if standard error is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(5);
@@ -15,8 +17,8 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 /// The time between two updates of the clock in the progress bar.
 const CLOCK_EVERY: Duration = Duration::from_millis(500);
 
-/// After this time without a snapshot, the line shows the time by itself.
-const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(2);
+/// After this time without a status, the line shows the time by itself.
+const STATUS_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// The steps of the progress bar.
 const STEPS: u64 = 1_000;
@@ -32,9 +34,10 @@ pub(crate) struct Display<W: Write> {
     next_line: Duration,
     /// The start of the variant's warm-up, and the remaining cluster time at that moment.
     course: Option<(Instant, Duration)>,
-    /// The present phase, and its last snapshot.
+    /// The present phase, and its last status.
     phase: Phase,
-    snapshot: Option<LiveStatus>,
+    status: Option<LiveStatus>,
+    live: LiveView,
 }
 
 /// How progress is shown.
@@ -42,7 +45,7 @@ pub(crate) struct Display<W: Write> {
 pub(crate) enum Style {
     /// No progress is shown.
     Silent,
-    /// One progress bar.
+    /// A progress bar with the live view below it.
     Bar,
     /// One line per phase, and one every 5 s.
     Lines,
@@ -63,7 +66,7 @@ impl Display<io::Stderr> {
 impl<W: Write> Display<W> {
     fn new(out: W, style: Style) -> Self {
         let bar = if style == Style::Bar { ProgressBar::new(STEPS) } else { ProgressBar::hidden() };
-        let template = "{elapsed_precise} {bar:10} {percent:>3} % {wide_msg}";
+        let template = "{elapsed_precise} {bar:10} {percent:>3} % {msg}";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
         Self {
             out,
@@ -73,7 +76,8 @@ impl<W: Write> Display<W> {
             next_line: LINE_EVERY,
             course: None,
             phase: Phase::Boot,
-            snapshot: None,
+            status: None,
+            live: LiveView::default(),
         }
     }
 
@@ -88,25 +92,25 @@ impl<W: Write> Display<W> {
 
     /// Begins the progress of a variant.
     pub(crate) fn begin(&mut self, variant: String) {
-        self.variant = variant;
+        self.variant = printable(&variant);
         self.course = None;
         self.bar.reset();
         if self.style == Style::Bar {
-            // The clock runs while the nodes start, before the first snapshot.
+            // The clock runs while the nodes start, before the first status.
             self.bar.enable_steady_tick(CLOCK_EVERY);
         }
     }
 
     /// Shows how many repetitions are done.
-    pub(crate) fn repetitions(&mut self, done: u64, of: u64, elapsed: Duration) {
+    pub(crate) fn repetitions(&mut self, done: u64, total: u64, elapsed: Duration) {
         let line = format!(
             "{}: {} of {} repetitions, {} s",
             self.variant,
             units::count(done),
-            units::count(of),
+            units::count(total),
             elapsed.as_secs()
         );
-        self.bar.set_position(STEPS * done / of.max(1));
+        self.bar.set_position(STEPS * done / total.max(1));
         self.show(line, elapsed);
     }
 
@@ -127,7 +131,7 @@ impl<W: Write> Display<W> {
 
     /// Updates the bar, or prints a line if one is due.
     fn show(&mut self, line: String, elapsed: Duration) {
-        self.bar.set_message(printable(&line));
+        self.bar.set_message(printable_lines(&line));
         if self.style == Style::Lines && elapsed >= self.next_line {
             self.next_line = elapsed + LINE_EVERY;
             self.put(&line);
@@ -139,44 +143,32 @@ impl<W: Write> Display<W> {
         let _ = writeln!(self.out, "{}", printable_lines(line)).and_then(|()| self.out.flush());
     }
 
-    fn line(&self, snapshot: &LiveStatus) -> String {
-        // Narrow terminals cut the end, so the phase comes first.
-        let mut line = format!("{}: {} {} s", self.variant, snapshot.phase, snapshot.elapsed.as_secs());
-        if let Some(lasts) = snapshot.lasts {
+    fn line(&self, status: &LiveStatus) -> String {
+        let mut line = format!("{}: {} {} s", self.variant, status.phase, status.elapsed.as_secs());
+        if let Some(lasts) = status.lasts {
             // Writing to a string cannot fail.
             let _ = write!(line, " of {} s", lasts.as_secs_f64().ceil());
         }
-        if let Some(left) = self.time_left(snapshot) {
+        if let Some(left) = self.time_left(status) {
             let _ = write!(line, ", {} left", format_duration(Duration::from_secs(left.as_secs())));
         }
-        let _ = write!(
-            line,
-            ", {} nodes, {} links, {} a node, lag p99 {}",
-            units::count(snapshot.nodes_up as u64),
-            units::count(snapshot.links_up as u64),
-            units::bytes_per_second(snapshot.wire_bytes_per_node_per_second),
-            units::duration_us(snapshot.lag_p99_us)
-        );
-        if snapshot.nodes_agreed < snapshot.nodes_up {
-            let _ = write!(line, ", {} know all", units::count(snapshot.nodes_agreed as u64));
+        match self.style {
+            Style::Bar => line + &self.live.lines(status),
+            Style::Lines | Style::Silent => line + &live::one_line(status),
         }
-        if let Some(strain) = &snapshot.strain {
-            line += &lights(strain);
-        }
-        line
     }
 
     /// The share of the variant's phases that is done.
-    fn done(&self, snapshot: &LiveStatus) -> Option<f64> {
+    fn done(&self, status: &LiveStatus) -> Option<f64> {
         let (_, all) = self.course?;
-        let left = snapshot.left?;
+        let left = status.left?;
         Some(1.0 - left.as_secs_f64() / all.as_secs_f64()).filter(|done| done.is_finite())
     }
 
     /// The estimated maximum remaining wall-clock time, if the simulation keeps its speed.
-    fn time_left(&self, snapshot: &LiveStatus) -> Option<Duration> {
+    fn time_left(&self, status: &LiveStatus) -> Option<Duration> {
         let (began, all) = self.course?;
-        let left = snapshot.left?;
+        let left = status.left?;
         let pace = began.elapsed().as_secs_f64() / all.saturating_sub(left).as_secs_f64();
         Duration::try_from_secs_f64(left.as_secs_f64() * pace).ok()
     }
@@ -185,58 +177,50 @@ impl<W: Write> Display<W> {
     pub(crate) fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
         self.next_line = LINE_EVERY;
         self.phase = phase;
-        self.snapshot = None;
+        let previous = self.status.take();
         let mut line = format!("{}: {phase}", self.variant);
         if let Some(lasts) = lasts {
             // Writing to a string cannot fail.
             let _ = write!(line, ", {}", format_duration(lasts));
         }
-        self.bar.set_message(printable(&line));
+        // The live view stays until the next status, so that it does not flicker.
+        let live = previous.map(|status| self.live.lines(&status)).unwrap_or_default();
+        self.bar.set_message(format!("{line}{live}"));
         if self.style == Style::Lines {
             self.put(&line);
         }
     }
 
     /// Shows the state of the run.
-    pub(crate) fn tick(&mut self, snapshot: &LiveStatus) {
-        if let (None, Some(left)) = (self.course, snapshot.left) {
+    pub(crate) fn tick(&mut self, status: &LiveStatus) {
+        if let (None, Some(left)) = (self.course, status.left) {
             self.course = Some((Instant::now(), left));
         }
-        if let Some(done) = self.done(snapshot) {
+        if let Some(done) = self.done(status) {
             self.bar.set_position((done * STEPS as f64) as u64);
         }
-        self.snapshot = Some(*snapshot);
-        self.show(self.line(snapshot), snapshot.elapsed);
+        self.status = Some(*status);
+        self.live.record(status);
+        self.show(self.line(status), status.elapsed);
     }
 
-    /// Shows the time since the phase began, if no snapshot has shown it. Snapshots of a large cluster are rare.
+    /// Shows the time since the phase began, if no status has shown it. A large cluster rarely reports one.
     pub(crate) fn clock(&mut self, elapsed: Duration) {
-        let shown = self.snapshot.map_or(Duration::ZERO, |snapshot| snapshot.elapsed);
-        if elapsed < shown + SNAPSHOT_AGE_MAX {
+        let shown = self.status.map_or(Duration::ZERO, |status| status.elapsed);
+        if elapsed < shown + STATUS_AGE_MAX {
             return;
         }
-        let line = match self.snapshot {
-            Some(snapshot) => self.line(&LiveStatus { elapsed, ..snapshot }),
+        let line = match self.status {
+            Some(status) => self.line(&LiveStatus { elapsed, ..status }),
             None => format!("{}: {} {} s", self.variant, self.phase, elapsed.as_secs()),
         };
         self.show(line, elapsed);
     }
 }
 
-/// The ratings of the machine's load in the last second.
-fn lights(strain: &Strain) -> String {
-    let all = [("lag", strain.lag), ("CPU", strain.cpu), ("drops", strain.drops), ("memory", strain.memory)];
-    let worst = all.iter().map(|(_, light)| *light).max().unwrap_or(Light::Good);
-    let names: Vec<_> = all.iter().filter(|(_, light)| *light == worst).map(|(name, _)| *name).collect();
-    match worst {
-        Light::Good => ", ok".to_owned(),
-        Light::Warning => format!(", strained: {}", names.join(", ")),
-        Light::Saturated => format!(", saturated: {}", names.join(", ")),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use rumormill_harness::{Light, LiveWrites, Strain};
     use rumormill_protocol::Time;
 
     use super::*;
@@ -261,7 +245,14 @@ mod tests {
                     lag_p99_us: 2500,
                     nodes_agreed: 999,
                     left: Some(lasts - elapsed),
+                    writes: Some(LiveWrites {
+                        offered_per_second: 200.0,
+                        delivered_per_second: 195.0,
+                        convergence_p50_us: Some(25_000),
+                        convergence_p99_us: Some(45_000),
+                    }),
                     strain: Some(Strain {
+                        busy_share: Some(0.95),
                         lag: Light::Warning,
                         cpu: Light::Saturated,
                         drops: Light::Good,
@@ -269,6 +260,9 @@ mod tests {
                     }),
                 });
             }
+        }
+        if style == Style::Bar {
+            return display.bar.message();
         }
         display.clear();
         String::from_utf8(out).expect("text")
@@ -280,20 +274,30 @@ mod tests {
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines.len(), 2 * (1 + 2), "{text}");
         assert!(
-            lines[4].contains(" 5 s of 12 s, 0s left, 1,000 nodes, 8,000 links, 1.23 kB/s a node, lag p99 2.50 ms, 999 know all, saturated: CPU"),
+            lines[4].contains(" 5 s of 12 s, 0s left, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, 1,000 live nodes, 8,000 links, \
+                 999 know all, 1.23 kB/s per node, CPU 95 %, lag p99 2.50 ms, saturated: CPU"),
             "{text}"
         );
         assert!(!text.contains('\r'), "{text}");
     }
 
     #[test]
-    fn a_boot_without_snapshots_shows_its_time() {
+    fn a_boot_without_a_status_shows_its_time() {
         let mut out = Vec::new();
         let mut display = Display::new(&mut out, Style::Lines);
         display.begin("full".into());
         display.phase(Phase::Boot, None);
         (0..=11).for_each(|seconds| display.clock(Duration::from_secs(seconds)));
         assert_eq!(String::from_utf8(out).expect("text"), "full: boot\nfull: boot 5 s\nfull: boot 10 s\n");
+    }
+
+    #[test]
+    fn a_terminal_has_a_short_line_for_each_subject() {
+        let text = shown(Style::Bar);
+        let labels: Vec<_> = text.lines().skip(1).filter_map(|line| line.split_whitespace().next()).collect();
+        assert_eq!(labels, ["writes", "convergence", "bandwidth", "cluster", "machine"]);
+        assert!(text.contains("1.23 kB/s per node  ████"), "{text}");
+        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     }
 
     #[test]

@@ -14,6 +14,7 @@ mod interruption;
 mod ipv6;
 mod layers;
 mod limits;
+mod load;
 mod main_table;
 mod overwrite;
 mod profiles;

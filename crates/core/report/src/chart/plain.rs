@@ -52,7 +52,7 @@ const VARIANT_CLASSES: [(&str, &str); 4] = [
     ),
     ("spot", r#"fill="COLOUR" stroke="COLOUR" stroke-width="2""#),
     ("dot", r##"fill="#ffffff" stroke="COLOUR" stroke-width="2""##),
-    ("range", r#"stroke="COLOUR" stroke-width="1""#),
+    ("range", r#"fill="none" stroke="COLOUR" stroke-width="1""#),
 ];
 
 /// The chart with attributes instead of classes.

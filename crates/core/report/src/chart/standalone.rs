@@ -209,7 +209,7 @@ pub fn matrix_chart(index: &Index, wanted: &[Metric]) -> Option<String> {
 }
 
 /// Rows of charts below a heading.
-fn arrange(
+pub(super) fn arrange(
     heading: &str,
     answer: &str,
     legend: &[(String, String)],

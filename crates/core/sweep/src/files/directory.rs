@@ -131,7 +131,10 @@ impl RunDirectory {
     }
 
     /// Creates a subdirectory for results that must not replace the existing ones yet.
-    pub(crate) fn aside(&self) -> Result<Self, Error> {
+    ///
+    /// # Errors
+    /// If it cannot be created.
+    pub fn aside(&self) -> Result<Self, Error> {
         let last = self.numbers_aside().pop().unwrap_or(0);
         self.within(&format!("{UNFINISHED}{}", last.saturating_add(1)))
     }
@@ -153,7 +156,10 @@ impl RunDirectory {
     }
 
     /// Moves all files into another directory and replaces files of the same name.
-    pub(crate) fn move_into(&self, other: &Self) -> Result<(), Error> {
+    ///
+    /// # Errors
+    /// If a file cannot be moved.
+    pub fn move_into(&self, other: &Self) -> Result<(), Error> {
         let what = format!("cannot move {} into {}", self.path.display(), other.path.display());
         move_all(&self.path, &other.path).map_err(|error| failed(&what, &error))
     }

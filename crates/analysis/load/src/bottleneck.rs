@@ -1,0 +1,113 @@
+//! Names the resource that ran out in a broken step.
+
+use rumormill_metrics::{BUSY_WARNING_SHARE, Busiest, LAG_WARNING_US, VariantResult, VerdictStatus};
+use rumormill_protocol::units;
+use rumormill_report::load_test::Bottleneck;
+
+use crate::judge::ARRIVED_MIN;
+
+/// A link or a CPU is the bottleneck from this use on. Writes come at random times, so queues grow before the mean use is 100 %.
+const FULL_SHARE: f64 = 0.75;
+
+/// From this use on, the answer says "full" instead of the number.
+const CALLED_FULL_SHARE: f64 = 0.95;
+
+/// The answer compares the busiest node with the mean if it differs by this factor.
+const UNEVEN: f64 = 1.5;
+
+/// The bottleneck of a step, with the evidence.
+#[derive(Clone, Debug)]
+pub(crate) struct Diagnosis {
+    pub(crate) bottleneck: Bottleneck,
+    /// The end of a sentence that begins with "At 200, ".
+    pub(crate) reason: String,
+}
+
+/// Finds the bottleneck. A full link or CPU of a node comes first, because its queue also makes the machine work harder.
+pub(crate) fn diagnose(result: &VariantResult) -> Diagnosis {
+    node_resource(result)
+        .or_else(|| machine(result))
+        .or_else(|| generator(result))
+        .unwrap_or_else(|| protocol(result))
+}
+
+fn node_resource(result: &VariantResult) -> Option<Diagnosis> {
+    let utilization = &result.utilization;
+    let resources = [
+        Resource { bottleneck: Bottleneck::Link, name: "uplink", verb: "sends", busiest: utilization.uplink },
+        Resource {
+            bottleneck: Bottleneck::Link,
+            name: "downlink",
+            verb: "receives",
+            busiest: utilization.downlink,
+        },
+        Resource { bottleneck: Bottleneck::Cpu, name: "CPU", verb: "handles", busiest: utilization.cpu },
+    ];
+    let fullest = resources.into_iter().max_by(|left, right| left.share().total_cmp(&right.share()))?;
+    let Busiest { node, share, times_mean } =
+        fullest.busiest.filter(|busiest| busiest.share >= FULL_SHARE)?;
+    let state =
+        if share >= CALLED_FULL_SHARE { "full".to_owned() } else { format!("{:.0} % full", share * 100.0) };
+    let comparison = if times_mean >= UNEVEN {
+        format!(": it {} {times_mean:.1} times the mean", fullest.verb)
+    } else {
+        ", and the other nodes have a similar load".to_owned()
+    };
+    let reason = format!("the {} of n{node} is {state}{comparison}", fullest.name);
+    Some(Diagnosis { bottleneck: fullest.bottleneck, reason })
+}
+
+/// A resource that each node has.
+struct Resource {
+    bottleneck: Bottleneck,
+    name: &'static str,
+    verb: &'static str,
+    /// `None` if the scenario does not limit it.
+    busiest: Option<Busiest>,
+}
+
+impl Resource {
+    fn share(&self) -> f64 {
+        self.busiest.map_or(0.0, |busiest| busiest.share)
+    }
+}
+
+fn machine(result: &VariantResult) -> Option<Diagnosis> {
+    if result.backend?.has_virtual_time() {
+        return None;
+    }
+    let busy = result.load.machine_busy_share.unwrap_or(0.0);
+    let lag_us = result.scheduler_lag_us.p99;
+    let is_saturated = result.verdict.status == VerdictStatus::Saturated;
+    let reason = format!(
+        "this machine is the limit: its cores are busy {:.0} % of the time, and nodes wake up {} late (p99)",
+        busy * 100.0,
+        units::duration_us(lag_us)
+    );
+    (is_saturated || busy > BUSY_WARNING_SHARE || lag_us > LAG_WARNING_US)
+        .then_some(Diagnosis { bottleneck: Bottleneck::Machine, reason })
+}
+
+fn generator(result: &VariantResult) -> Option<Diagnosis> {
+    let throughput = result.throughput.unwrap_or_default();
+    let late = throughput.late_writes + throughput.dropped_writes;
+    let reason =
+        format!("the generator is the limit: it could not offer {} writes on time", units::count(late));
+    (throughput.dropped_writes > 0 || throughput.has_many_late_writes(result.measured_seconds))
+        .then_some(Diagnosis { bottleneck: Bottleneck::Generator, reason })
+}
+
+fn protocol(result: &VariantResult) -> Diagnosis {
+    let throughput = result.throughput.unwrap_or_default();
+    let symptom = if result.transport.messages_dropped > 0 {
+        format!("its queues drop {} messages", units::count(result.transport.messages_dropped))
+    } else if throughput.backlog_grows {
+        "its backlog grows".to_owned()
+    } else if throughput.arrived_share < ARRIVED_MIN {
+        format!("it delivers only {} of the writes", units::percent(throughput.arrived_share))
+    } else {
+        format!("its p99 is {}", units::duration_us(result.convergence.t100_us.including_missing().p99))
+    };
+    let reason = format!("the protocol is the limit: {symptom}, although no link or CPU is full");
+    Diagnosis { bottleneck: Bottleneck::Protocol, reason }
+}

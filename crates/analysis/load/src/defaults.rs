@@ -1,0 +1,80 @@
+//! The values that a load test uses if its scenario has none.
+
+use rumormill_protocol::units;
+use rumormill_scenario::{Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET};
+
+/// The size of a write in bytes.
+const WRITE_BYTES: usize = 1_000;
+
+/// The number of keys in the whole cluster. With fewer keys, more writes replace each other on their way.
+const KEYS: usize = 4_096;
+
+/// The bounds for the keys of one node.
+const KEYS_PER_NODE_MIN: usize = 8;
+const KEYS_PER_NODE_MAX: usize = 1_024;
+
+/// The first rate in writes per second.
+pub(crate) const FIRST_RATE: f64 = 10.0;
+
+/// The long step in virtual time, and with real nodes, whose users have to wait for it.
+const SIMULATED_LONG_STEP: &str = "30s";
+const REAL_LONG_STEP: &str = "20s";
+
+/// The uplink of simulated nodes. A faster one needs more writes until it is full, and so a longer simulation.
+const SIMULATED_UPLINK: &str = "50mbit";
+
+/// Sets the keys that a load test needs and that no layer has set. Returns a sentence for each default that decides the answer.
+///
+/// # Errors
+/// If the scenario is not valid.
+pub fn add_defaults(builder: &mut ScenarioBuilder) -> Result<Vec<String>, ScenarioError> {
+    if builder.get("workload.write_bytes").is_none() {
+        let value_bytes = builder.get("cluster.value_bytes").and_then(|bytes| bytes.as_integer());
+        builder.set_usual_write_bytes(value_bytes.map_or(WRITE_BYTES, |bytes| bytes as usize))?;
+    }
+    let scenario = builder.clone().finish()?;
+    let is_simulated = scenario.run.on.has_virtual_time();
+    if scenario.workload.writes_per_second == 0.0 {
+        builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
+    }
+    if builder.get("cluster.keys_per_node").is_none() {
+        let keys = KEYS.div_ceil(scenario.cluster.nodes).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
+        builder.set(&format!("cluster.keys_per_node={keys}"))?;
+    }
+    if builder.get("phases.warm_up").is_none() {
+        builder.set("phases.warm_up=2s")?;
+    }
+    // The times of faults, joins and fixed writes must fit into the long step, so these scenarios keep the usual duration.
+    if builder.get("phases.measure").is_none()
+        && scenario.stages.is_empty()
+        && !crate::plan::has_events(&scenario)
+    {
+        builder.set(&format!(
+            "phases.measure={}",
+            if is_simulated { SIMULATED_LONG_STEP } else { REAL_LONG_STEP }
+        ))?;
+    }
+    if !is_simulated || has_limited_resource(&scenario) {
+        return Ok(Vec::new());
+    }
+    let cpu_us = TYPICAL_CPU_PER_PACKET.as_micros() as u64;
+    builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
+    builder.set(&format!("cluster.cpu_per_packet={cpu_us}us"))?;
+    Ok(vec![format!(
+        "The scenario limits neither links nor CPU, so the test uses network.rate={SIMULATED_UPLINK} and \
+         cluster.cpu_per_packet={cpu_us}us ({} packets/s). Use --set for the values of your hosts.",
+        units::count(1_000_000 / cpu_us)
+    )])
+}
+
+/// Whether the scenario limits a link or the CPU of a node.
+fn has_limited_resource(scenario: &Scenario) -> bool {
+    let network = &scenario.network;
+    let zones = 0..scenario.zones.len();
+    network.rate.bits_per_second.or(network.down.bits_per_second).is_some()
+        || scenario.rates().next().is_some()
+        || zones.clone().any(|from| {
+            zones.clone().any(|to| scenario.network_between(from, to).rate.bits_per_second.is_some())
+        })
+        || !scenario.cluster.cpu_per_packet.is_zero()
+}

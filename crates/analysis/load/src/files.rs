@@ -1,0 +1,119 @@
+//! The directory of a load test: `load.json`, its exports, and the scenario of each boot.
+
+use std::{
+    collections::BTreeSet,
+    fs::File,
+    io::Read,
+    path::{Path, PathBuf},
+};
+
+use rumormill_harness::Error;
+use rumormill_report::{PAGE, load_test::LoadResult};
+use rumormill_sweep::files::{Existing, RunDirectory, inventory, result::SCENARIO};
+
+use crate::{LoadOutcome, LoadTest};
+
+/// Limit for the size of a result file.
+const BYTES_MAX: u64 = 16 << 20;
+
+/// The files of each result, besides the scenarios of its boots.
+const NAMES: [&str; 5] = [LoadResult::NAME, LoadResult::CHART, LoadResult::STEPS, PAGE, SCENARIO];
+
+/// The end of the name of a boot's scenario, before its number.
+const BOOT: &str = "-boot-";
+
+/// The file of a load test's result, if a path names it or its directory.
+pub fn find(path: &Path) -> Option<PathBuf> {
+    let file = if path.ends_with(LoadResult::NAME) { path.to_owned() } else { path.join(LoadResult::NAME) };
+    file.is_file().then_some(file)
+}
+
+/// Reads the file `load.json`.
+///
+/// # Errors
+/// If the file is unreadable, or contains no result of a load test.
+pub fn read(file: &Path) -> Result<LoadResult, Error> {
+    let unreadable =
+        |why: String| Error::BadInput(format!("{} is no readable result of load: {why}", file.display()));
+    let mut text = String::new();
+    let read = File::open(file).and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text));
+    read.map_err(|error| unreadable(error.to_string()))?;
+    serde_json::from_str(&text).map_err(|error| unreadable(error.to_string()))
+}
+
+/// The directory for the result of a load test. It is locked until this value is dropped.
+pub struct LoadDirectory {
+    home: RunDirectory,
+    /// The files of an earlier result in the directory.
+    earlier: BTreeSet<PathBuf>,
+}
+
+impl LoadDirectory {
+    /// Locks the requested directory, or a new one under `runs/`.
+    ///
+    /// # Errors
+    /// If the directory cannot be used, or if the test would replace a file that is no part of an earlier load test.
+    pub fn claim(requested: Option<&Path>, existing: Existing) -> Result<Self, Error> {
+        let home = RunDirectory::claim(requested, existing, "load")?;
+        let earlier = find(home.path()).and_then(|file| read(&file).ok());
+        let names = earlier.iter().flat_map(file_names);
+        let earlier: BTreeSet<_> =
+            names.map(|name| home.path().join(name)).filter(|file| file.is_file()).collect();
+        let mut replaced = NAMES.iter().map(|name| home.path().join(name));
+        if let Some(file) = replaced.find(|file| file.symlink_metadata().is_ok() && !earlier.contains(file)) {
+            return Err(Error::BadInput(format!(
+                "{} is not part of an earlier load test, but would be replaced: move it, or choose another directory",
+                file.display()
+            )));
+        }
+        Ok(Self { home, earlier })
+    }
+
+    /// The path of the directory.
+    pub fn path(&self) -> &Path {
+        self.home.path()
+    }
+
+    /// Writes the files of an outcome, and returns their directory. An unfinished test does not replace an earlier result, and gets a
+    /// directory below it.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn save(&self, test: &LoadTest, outcome: &LoadOutcome) -> Result<PathBuf, Error> {
+        let LoadOutcome { result, boots, .. } = outcome;
+        let new = self.home.aside()?;
+        new.write(LoadResult::NAME, result.json().as_bytes())?;
+        new.write(SCENARIO, test.scenario_toml().as_bytes())?;
+        for (variant, boots) in result.variants.iter().zip(boots) {
+            for (number, scenario) in (1..).zip(boots) {
+                let head =
+                    format!("# The steps of boot {number} of a load test. `rumormill run` repeats them.\n");
+                new.write(&boot_name(&variant.name, number), (head + scenario).as_bytes())?;
+            }
+        }
+        new.write_all(result.exports())?;
+        if !result.finished && !self.earlier.is_empty() {
+            return Ok(new.path().to_owned());
+        }
+        inventory::remove(&self.earlier, self.home.path())?;
+        new.move_into(&self.home)?;
+        Ok(self.home.path().to_owned())
+    }
+}
+
+/// The names of all files that a result can have.
+fn file_names(result: &LoadResult) -> Vec<String> {
+    let mut names = NAMES.map(str::to_owned).to_vec();
+    for variant in &result.variants {
+        // The last boot can have ended before its first step.
+        let boots = variant.steps.len() as u32 + 1;
+        names.extend((1..=boots).map(|number| boot_name(&variant.name, number)));
+    }
+    names
+}
+
+/// The name of a boot's scenario. The name of the variant can come from a file, so it must not lead out of the directory.
+fn boot_name(variant: &str, number: u32) -> String {
+    let variant = variant.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-', "_");
+    format!("{variant}{BOOT}{number}.toml")
+}

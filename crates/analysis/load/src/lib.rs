@@ -1,0 +1,20 @@
+//! The load test: finds the highest rate of writes that a cluster sustains, and names its bottleneck. The crate prints nothing.
+//!
+//! Read [`LoadTest`] first. It boots a cluster, and measures one *step* after the other. Each step is a whole run at one rate.
+//! `search` chooses the rates, `plan` makes the scenario of each step, and `judge` decides whether a step is kept. `answer` then
+//! puts the steps into words.
+
+mod answer;
+mod bottleneck;
+mod defaults;
+pub mod files;
+mod judge;
+mod limits;
+mod load_test;
+mod plan;
+mod search;
+mod stepper;
+
+pub use defaults::add_defaults;
+pub use limits::{LoadLimits, RateLimit};
+pub use load_test::{LoadOutcome, LoadTest};

@@ -1,0 +1,145 @@
+//! Runs the load test of each variant.
+
+use std::sync::{Arc, Mutex};
+
+use rumormill_harness::{Error, Experiment, Progress, Registry, Variant, environment};
+use rumormill_metrics::Limit;
+use rumormill_report::load_test::{LoadResult, VariantLoad, rate};
+use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed};
+
+use crate::{answer::answer, plan::StepPlan, search::RateSearch, stepper::Stepper};
+
+/// Settings that do not change the answer of a test, so its result does not list them.
+const WITHOUT_EFFECT: [&str; 2] = ["workload.writes_per_second=", "phases."];
+
+/// A load test. The rate of its scenario is the first rate, and the measured phase is the long step.
+pub struct LoadTest {
+    /// The scenario and its variants.
+    pub experiment: Experiment,
+    /// The limits that each step has to keep.
+    pub limits: Vec<Limit>,
+    /// The last rate in writes per second. `None` means the highest rate that a scenario can have.
+    pub max_rate: Option<f64>,
+    /// Sentences for the result, such as those of [`add_defaults`](crate::add_defaults).
+    pub notes: Vec<String>,
+    /// The command line of the test without its limits. An answer repeats it if another limit is needed.
+    pub command: String,
+}
+
+/// The finished steps of a load test.
+pub struct LoadOutcome {
+    /// The result.
+    pub result: LoadResult,
+    /// For each variant of the result, the scenario file of each boot.
+    pub boots: Vec<Vec<String>>,
+    /// The error that ended a variant early.
+    pub failure: Option<Error>,
+}
+
+impl LoadTest {
+    /// Checks the test before anything starts.
+    ///
+    /// # Errors
+    /// If the rates contradict each other, the scenario has stages, or a variant cannot write.
+    pub fn check(&self) -> Result<(), Error> {
+        let scenario = &self.experiment.scenario;
+        let RateSearch { first_rate, max_rate } = self.search();
+        let problem = if !scenario.stages.is_empty() {
+            "the scenario has [[stage]] tables, but load chooses its own rates: remove them, or use run"
+                .to_owned()
+        } else if !(first_rate..=WRITES_PER_SECOND_MAX).contains(&max_rate) {
+            format!(
+                "--max-rate is {}: give a rate from the first rate of {} (--rate) to {}",
+                rate(max_rate),
+                rate(first_rate),
+                rate(WRITES_PER_SECOND_MAX)
+            )
+        } else if scenario.workload.hot_keys > 0 {
+            "workload.hot_keys limits the number of writes, so load cannot raise the rate: leave it out, or use run".to_owned()
+        } else if let Some(variant) =
+            self.experiment.variants.iter().find(|variant| !variant.scenario.has_writes())
+        {
+            format!("{} cannot make writes, so it has no load test: choose another one", variant.name)
+        } else {
+            return Ok(());
+        };
+        Err(Error::BadInput(problem))
+    }
+
+    /// Tests one variant after the other. After an interruption or an error, the outcome has the steps that finished before.
+    pub fn run(&self, registry: &Registry, progress: &mut dyn Progress) -> LoadOutcome {
+        let mut outcome =
+            LoadOutcome { result: self.empty_result(registry), boots: Vec::new(), failure: None };
+        for variant in &self.experiment.variants {
+            let plan = StepPlan { scenario: variant.scenario.clone() };
+            let stepper =
+                Arc::new(Mutex::new(Stepper::new(variant.name, plan, self.search(), self.limits.clone())));
+            let ended = step_through(variant, &stepper, progress);
+            let stepper = stepper.lock().expect("no thread panics with this lock");
+            let mut tested: VariantLoad = answer(variant, &stepper, &self.command);
+            match ended {
+                Ok(()) | Err(Error::Interrupted) => {}
+                Err(error) => {
+                    tested.notes.push(format!("The test failed: {error}."));
+                    outcome.failure = Some(error);
+                }
+            }
+            outcome.result.finished &= stepper.is_finished();
+            outcome.result.variants.push(tested);
+            outcome.boots.push(stepper.boots.iter().filter_map(|boot| boot.to_toml()).collect());
+            if progress.interrupted() {
+                break;
+            }
+        }
+        outcome.result.finished &= outcome.result.variants.len() == self.experiment.variants.len();
+        outcome
+    }
+
+    /// The scenario file that repeats the test. With `--rate`, `run` measures one rate of it.
+    pub fn scenario_toml(&self) -> String {
+        let scenario = &self.experiment.scenario;
+        let settings =
+            if self.experiment.has_one_protocol() { scenario.to_toml() } else { scenario.to_common_toml() };
+        format!(
+            "# The scenario of a load test, with its first rate. `rumormill run` measures another one with --rate.\n{settings}"
+        )
+    }
+
+    fn search(&self) -> RateSearch {
+        let first_rate = self.experiment.scenario.workload.writes_per_second;
+        RateSearch { first_rate, max_rate: self.max_rate.unwrap_or(WRITES_PER_SECOND_MAX) }
+    }
+
+    fn empty_result(&self, registry: &Registry) -> LoadResult {
+        let Scenario { name, run, cluster, workload, .. } = &self.experiment.scenario;
+        let mut changed_settings = changed(&self.experiment.scenario_toml(), registry.protocols());
+        changed_settings.retain(|setting| !WITHOUT_EFFECT.iter().any(|key| setting.starts_with(key)));
+        LoadResult {
+            tool: concat!("rumormill ", env!("CARGO_PKG_VERSION")).to_owned(),
+            scenario: name.clone(),
+            seed: run.seed,
+            nodes: cluster.nodes as u64,
+            write_bytes: workload.write_bytes as u64,
+            limits: self.limits.iter().map(Limit::to_string).collect(),
+            changed_settings,
+            notes: self.notes.clone(),
+            finished: true,
+            variants: Vec::new(),
+            environment: environment(),
+        }
+    }
+}
+
+/// Boots the cluster of a variant until its search has ended. One boot is enough, unless the cluster does not recover or has faults.
+fn step_through(
+    variant: &Variant,
+    stepper: &Arc<Mutex<Stepper>>,
+    progress: &mut dyn Progress,
+) -> Result<(), Error> {
+    let stepped = Variant { steps: Some(Arc::clone(stepper) as _), ..variant.clone() };
+    while !progress.interrupted() && !stepper.lock().expect("no thread panics with this lock").is_finished() {
+        progress.begin(variant.name, 1, 1);
+        stepped.measure(progress)?;
+    }
+    Ok(())
+}

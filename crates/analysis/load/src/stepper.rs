@@ -1,0 +1,164 @@
+//! Leads the cluster of one variant from step to step.
+
+use std::time::Duration;
+
+use rumormill_harness::{Progress, Steps};
+use rumormill_metrics::{Family, Limit, VariantResult};
+use rumormill_report::load_test::{LoadStep, rate, writes_per_second};
+use rumormill_scenario::Scenario;
+
+use crate::{
+    bottleneck::{Diagnosis, diagnose},
+    judge::{judge, percentile},
+    plan::{BootScenario, StepPlan, changes_cluster},
+    search::{RateSearch, Trial},
+};
+
+/// More steps than any search needs. The number only bounds the life of programs.
+const STEPS_MAX: u32 = 64;
+
+/// The state of the load test of one variant. It outlives the boots of the cluster.
+pub(crate) struct Stepper {
+    name: &'static str,
+    plan: StepPlan,
+    search: RateSearch,
+    limits: Vec<Limit>,
+    /// The running step. `None` between two boots.
+    running: Option<RunningStep>,
+    /// The time that a write needs to reach all nodes if the cluster keeps up.
+    latency: Duration,
+    /// The finished steps in the order of time.
+    pub(crate) steps: Vec<LoadStep>,
+    /// The bottleneck of the broken step with the lowest rate.
+    pub(crate) diagnosis: Option<Diagnosis>,
+    /// Whether that step broke a limit of the time that writes need.
+    pub(crate) is_too_slow: bool,
+    /// The steps of each boot.
+    pub(crate) boots: Vec<BootScenario>,
+    /// The rates after which the cluster did not recover.
+    collapses: Vec<f64>,
+}
+
+struct RunningStep {
+    /// `None` for the priming after a boot.
+    trial: Option<Trial>,
+    scenario: Scenario,
+}
+
+impl Stepper {
+    pub(crate) const fn new(
+        name: &'static str,
+        plan: StepPlan,
+        search: RateSearch,
+        limits: Vec<Limit>,
+    ) -> Self {
+        Self {
+            name,
+            plan,
+            search,
+            limits,
+            running: None,
+            latency: Duration::ZERO,
+            steps: Vec::new(),
+            diagnosis: None,
+            is_too_slow: false,
+            boots: Vec::new(),
+            collapses: Vec::new(),
+        }
+    }
+
+    /// Whether the search has ended.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.search.next(&self.steps).is_none()
+    }
+
+    /// The finding that the cluster did not recover, if there is one.
+    pub(crate) fn collapse_note(&self) -> Option<String> {
+        let mut rates = self.collapses.clone();
+        rates.sort_by(f64::total_cmp);
+        rates.dedup();
+        let rates: Vec<_> = rates.into_iter().map(rate).collect();
+        (!rates.is_empty()).then(|| {
+            format!(
+                "The cluster did not recover from {} writes/s: some writes never reached all nodes. The test booted it again.",
+                rumormill_protocol::text::list(&rates)
+            )
+        })
+    }
+
+    fn begin(&mut self, trial: Option<Trial>, scenario: Scenario, progress: &mut dyn Progress) -> Scenario {
+        let label = match trial {
+            None => format!("{}, first writes", self.name),
+            Some(Trial { rate, is_long: false }) => format!("{} at {}", self.name, writes_per_second(rate)),
+            Some(Trial { rate, is_long: true }) => {
+                format!("{} confirms {}", self.name, writes_per_second(rate))
+            }
+        };
+        progress.begin(&label, 1, 1);
+        self.running = Some(RunningStep { trial, scenario: scenario.clone() });
+        scenario
+    }
+
+    /// Records a finished step. Returns whether the cluster can take another one.
+    fn record(&mut self, trial: Trial, result: &VariantResult, progress: &mut dyn Progress) -> bool {
+        let step = judge(trial, self.boots.len() as u32, result, &self.limits);
+        tracing::info!(variant = self.name, problems = ?step.problems, "{}", step.summary());
+        progress.say(&format!("{} at {}", self.name, step.summary()));
+        if step.kept {
+            self.note_latency(result);
+        } else {
+            // The search only tries rates below the lowest broken one.
+            self.diagnosis = Some(diagnose(result));
+            let mut write_limits =
+                self.limits.iter().filter(|limit| limit.metric().family == Family::Convergence);
+            self.is_too_slow = write_limits.any(|limit| limit.problem_with(result).is_some());
+        }
+        let has_recovered = step.kept || step.recovery_us.is_some();
+        self.steps.push(step);
+        if !has_recovered && !self.is_finished() {
+            self.collapses.push(trial.rate);
+        }
+        has_recovered
+    }
+
+    fn note_latency(&mut self, result: &VariantResult) {
+        if let Some(p99) = percentile(&result.convergence.t100_us, |summary| summary.p99) {
+            self.latency = Duration::from_micros(p99.us);
+        }
+    }
+}
+
+impl Steps for Stepper {
+    fn first(&mut self, progress: &mut dyn Progress) -> Scenario {
+        self.boots.push(BootScenario::new(&self.plan.scenario));
+        self.begin(None, self.plan.priming(), progress)
+    }
+
+    fn next(&mut self, finished: &VariantResult, progress: &mut dyn Progress) -> Option<Scenario> {
+        let RunningStep { trial, scenario } = self.running.take()?;
+        if progress.interrupted() {
+            return None;
+        }
+        let recovery_us = finished.throughput.and_then(|throughput| throughput.recovery_us);
+        let pause = recovery_us.map_or(scenario.phases.cool_down, Duration::from_micros);
+        self.boots.last_mut()?.add(&scenario, pause);
+        match trial {
+            None if self.steps.is_empty() => self.note_latency(finished),
+            None => {}
+            Some(trial) => {
+                if !self.record(trial, finished, progress) || changes_cluster(&scenario) {
+                    return None;
+                }
+            }
+        }
+        let trial = self.search.next(&self.steps)?;
+        let scenario = self.plan.step(self.steps.len() + 1, trial, self.latency);
+        Some(self.begin(Some(trial), scenario, progress))
+    }
+
+    fn duration_max(&self) -> Duration {
+        let phases =
+            &self.plan.step(0, Trial { rate: 1.0, is_long: true }, Duration::from_secs(3_600)).phases;
+        (phases.warm_up + phases.measure + phases.cool_down) * STEPS_MAX
+    }
+}

@@ -1,0 +1,237 @@
+//! The command `load`: finds the highest rate of writes that a cluster sustains.
+
+use std::ffi::OsString;
+
+use clap::{Arg, Args};
+use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
+use rumormill_load::{LoadLimits, LoadOutcome, LoadTest, RateLimit, add_defaults, files::LoadDirectory};
+use rumormill_protocol::{ParseNumberError, parse_number};
+use rumormill_report::{PAGE, load_test::LoadResult};
+use rumormill_sweep::SweepProgress;
+
+use crate::{
+    backends::{self, Backends, fleet::FleetOptions, programs},
+    exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
+    monitor::Monitor,
+    options::{RunOptions, refuse_epidemic},
+    terminal::output,
+    variants::VariantOptions,
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  rumormill load                                                 100 real nodes on this machine
+  rumormill load --nodes 200 --on sim --set network.rate=10mbit  simulated nodes with slow links
+  rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
+  rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
+
+The test raises the rate of writes in steps until one is broken, and confirms its answer with a long step. It writes a
+report with charts. rumormill help load lists all options.";
+
+pub(crate) const MORE_EXAMPLES: &str = "\
+Examples:
+  rumormill load
+  rumormill load --nodes 200 --on sim --set network.rate=10mbit
+  rumormill load --on sim --set cluster.cpu_per_packet=100us --set workload.write_bytes=256
+  rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
+  rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
+  rumormill load --on sim --variants digest,delta-tree --require 'convergence-p99 <= 10s'
+  rumormill load --preset crash --on sim          the faults of a scenario happen in the long step
+  rumormill diff runs/before runs/after           compares two load tests
+
+The test raises the rate of writes in steps until one is broken, and narrows the limit to 10 %. A long step confirms the
+answer. A step is broken if it breaks a limit of --require, if its backlog grows, or if less than 99 % of its deliveries
+arrive. A delivery is one value that arrives at one receiver. Values have 1 kB, unless workload.write_bytes is set.
+
+The answer names the bottleneck: a link, the CPU of a node, the protocol, this machine, or the generator of the writes.
+The directory of the result has the charts in report.html and load.svg, and all steps in load.json and steps.csv.
+
+For a rate that you choose, such as a ramp, a spike or a soak test, give run a scenario with [[stage]] tables.
+rumormill keys stage explains them.
+
+Exit codes: 0 there is an answer, 1 no rate keeps the limits or 'sustained >= N' is broken, 2 bad input, 3 interrupted,
+5 the test failed. Ctrl-C keeps the finished steps.";
+
+/// Options that the suggested command of an answer leaves out. Each has a value.
+const NOT_REPEATED: [&str; 4] = ["--require", "--out", "--output", "-o"];
+
+#[derive(Debug, Args)]
+#[command(
+    mut_arg("rate", |arg| arg.help("First rate, in writes per second in the whole cluster [default: 10]")),
+    mut_arg("duration", |arg| arg.help("Length of the long step that confirms the answer [default: 20s, simulated 30s]")),
+    mut_arg("require", |arg| arg.help(
+        "Limit that each step must keep, or a limit of the answer such as 'sustained >= 200'; may be repeated \
+         [default: 'convergence-p99 <= 1s']"
+    )),
+    mut_args(hide_unsupported)
+)]
+pub(crate) struct LoadArgs {
+    /// Last rate, in writes per second [default: until a step is broken]
+    #[arg(long, value_name = "N", value_parser = writes_per_second, allow_negative_numbers = true)]
+    max_rate: Option<f64>,
+    #[command(flatten)]
+    pub(crate) variants: VariantOptions,
+    #[command(flatten)]
+    options: RunOptions,
+    #[command(flatten)]
+    fleet: FleetOptions,
+}
+
+/// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
+pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> {
+    args.refuse_unsupported()?;
+    let limits = LoadLimits::parse(&args.options.require)?;
+    let mut builder = args.variants.builder(&mut args.options, registry)?;
+    if !args.options.source.is_given() {
+        builder.set("name=load")?;
+    }
+    let matrix = builder.clone().series()?;
+    if matrix.cells.len() > 1 || matrix.repetitions > 1 {
+        let problem = "load tests one scenario once: remove [matrix] and repetitions, and repeat the command with --set or --seed";
+        return Err(Error::BadInput(problem.to_owned()));
+    }
+    refuse_epidemic(&matrix.cells[0].scenario, "load")?;
+    let notes = add_defaults(&mut builder)?;
+    if args.options.preview.print {
+        return output::print(&builder.series()?.to_toml()).map(|()| DONE);
+    }
+    let scenario = builder.finish()?;
+    backends::refuse_fleet_options(scenario.run.on, &args.fleet)?;
+    if args.fleet.dry_run {
+        return output::print(&args.fleet.fleet(&scenario.name)?.dry_run()).map(|()| DONE);
+    }
+    let backends = Backends { options: &args.options.backend, fleet: Some(&args.fleet) };
+    let variants = args.variants.create(&scenario, backends, registry)?;
+    let test = LoadTest {
+        experiment: Experiment::new(scenario, variants)?,
+        limits: limits.step,
+        max_rate: args.max_rate,
+        notes,
+        command: repeated_command(std::env::args_os().skip(1)),
+    };
+    test.check()?;
+    if test.experiment.variants.iter().any(Variant::has_programs)
+        && let Some(code) = programs::enter_sandbox()?
+    {
+        return Ok(code);
+    }
+    measure_and_print(&test, &limits.sustained, &args.options, registry)
+}
+
+fn measure_and_print(
+    test: &LoadTest,
+    limits: &[RateLimit],
+    options: &RunOptions,
+    registry: &Registry,
+) -> Result<u8, Error> {
+    let mut monitor = Monitor::open(options.output.quiet)?;
+    let directory = LoadDirectory::claim(options.output.out.as_deref(), options.existing())?;
+    monitor.log_into(directory.path());
+    let outcome = test.run(registry, &mut monitor);
+    monitor.clear();
+    if outcome.result.variants.iter().all(|variant| variant.steps.is_empty()) {
+        return Err(outcome.failure.unwrap_or(Error::Interrupted));
+    }
+    let saved = directory.save(test, &outcome);
+    let LoadOutcome { result, failure, .. } = outcome;
+    let place = match &saved {
+        Ok(path) => format!("Report with charts: {}", path.join(PAGE).display()),
+        Err(_) => "The result could not be saved.".to_owned(),
+    };
+    if options.output.json {
+        monitor.say(&place);
+        output::print(&result.json())?;
+    } else {
+        output::print(&format!("{}\n{place}\n", result.text()))?;
+    }
+    saved?;
+    failure.map_or_else(|| Ok(exit_code(&result, limits)), Err)
+}
+
+/// Names each broken limit of the sustained rate, and returns the exit code.
+fn exit_code(result: &LoadResult, limits: &[RateLimit]) -> u8 {
+    if !result.finished {
+        return NOT_VALID;
+    }
+    let mut code = DONE;
+    for variant in &result.variants {
+        let rate = variant.sustained_writes_per_second;
+        if rate == 0.0 {
+            code = LIMIT_BROKEN;
+        }
+        for limit in limits.iter().filter(|limit| !limit.is_kept(rate, rate)) {
+            output::complain(&format!(
+                "{}: {limit} is not kept: it sustains {}.",
+                variant.name,
+                variant.sustained()
+            ));
+            code = LIMIT_BROKEN;
+        }
+    }
+    code
+}
+
+impl LoadArgs {
+    /// Refuses the shared options that a load test cannot use.
+    fn refuse_unsupported(&self) -> Result<(), Error> {
+        let options = &self.options;
+        let problem = if options.resume {
+            "--resume: a load test cannot be continued. Give its highest kept rate to --rate, with --overwrite"
+        } else if options.full {
+            "--full: for all metrics at one rate, use run with --rate and --full"
+        } else if options.watch.watch.is_some() {
+            "--watch shows a single run: use run with --rate and --watch"
+        } else if options.backend.parallel.jobs.is_some() {
+            "--jobs: each step of a load test depends on the one before. For more threads, use --shards"
+        } else if options.price_per_gb.is_some() {
+            "--price-per-gb: for the cost at one rate, use run with --rate and --price-per-gb"
+        } else {
+            return Ok(());
+        };
+        Err(Error::BadInput(problem.to_owned()))
+    }
+}
+
+fn hide_unsupported(arg: Arg) -> Arg {
+    let is_unsupported =
+        ["resume", "full", "watch", "jobs", "price_per_gb", "repetitions"].contains(&arg.get_id().as_str());
+    if is_unsupported { arg.hide(true) } else { arg }
+}
+
+fn writes_per_second(text: &str) -> Result<f64, ParseNumberError> {
+    parse_number(text.trim_end_matches("/s"))
+}
+
+/// The command with these arguments, but without its limits and its directory. A shell can run it.
+fn repeated_command(mut arguments: impl Iterator<Item = OsString>) -> String {
+    let mut command = "rumormill".to_owned();
+    while let Some(argument) = arguments.next() {
+        let argument = argument.to_string_lossy();
+        let name = argument.split_once('=').map_or(&*argument, |(name, _)| name);
+        if NOT_REPEATED.contains(&name) {
+            if name == argument {
+                arguments.next();
+            }
+        } else if argument.chars().all(|letter| letter.is_alphanumeric() || "-_.,/=:%".contains(letter)) {
+            command += &format!(" {argument}");
+        } else {
+            command += &format!(" '{}'", argument.replace('\'', r"'\''"));
+        }
+    }
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repeated_command_has_no_limit_and_no_directory() {
+        let arguments =
+            ["load", "--require", "bandwidth < 1kB/s", "--out=x", "--set", "name=it's", "-n", "5"];
+        assert_eq!(
+            repeated_command(arguments.into_iter().map(OsString::from)),
+            r"rumormill load --set 'name=it'\''s' -n 5"
+        );
+    }
+}

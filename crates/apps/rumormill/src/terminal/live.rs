@@ -1,0 +1,120 @@
+//! The state of a running cluster in words: several lines for a terminal, or one for a log.
+
+use std::collections::VecDeque;
+
+use rumormill_harness::{Light, LiveStatus, LiveWrites, Strain};
+use rumormill_protocol::units;
+use rumormill_report::load_test::rate;
+
+/// The number of bandwidths in the sparkline, about one for each second.
+const HISTORY: usize = 30;
+
+/// The bars of the sparkline, from zero to the largest value.
+const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+
+/// The lines below the progress bar.
+#[derive(Default)]
+pub(super) struct LiveView {
+    /// The latest bandwidths in bytes per second, the oldest first.
+    bandwidths: VecDeque<f64>,
+}
+
+impl LiveView {
+    /// Adds a status to the history.
+    pub(super) fn record(&mut self, status: &LiveStatus) {
+        if self.bandwidths.len() == HISTORY {
+            self.bandwidths.pop_front();
+        }
+        self.bandwidths.push_back(status.wire_bytes_per_node_per_second);
+    }
+
+    /// One line for each subject. Each begins with a line break, and fits into 80 columns.
+    pub(super) fn lines(&self, status: &LiveStatus) -> String {
+        let writes = active_writes(status);
+        let rows = [
+            ("writes", writes.map(throughput)),
+            (
+                "convergence",
+                writes
+                    .map(|writes| convergence(writes).unwrap_or_else(|| "no write has finished".to_owned())),
+            ),
+            ("bandwidth", Some(format!("{:<20}{}", bandwidth(status), self.sparkline()))),
+            ("cluster", Some(nodes(status))),
+            ("machine", status.strain.as_ref().map(|strain| machine(status, strain))),
+        ];
+        rows.into_iter().filter_map(|(label, text)| Some(format!("\n  {label:<13}{}", text?))).collect()
+    }
+
+    fn sparkline(&self) -> String {
+        let largest = self.bandwidths.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
+        let last_bar = (BARS.len() - 1) as f64;
+        self.bandwidths
+            .iter()
+            .map(|bandwidth| BARS[(bandwidth / largest * last_bar).round() as usize])
+            .collect()
+    }
+}
+
+/// All subjects as a part of one line. It begins with a comma.
+pub(super) fn one_line(status: &LiveStatus) -> String {
+    let writes = active_writes(status);
+    let parts = [
+        writes.map(throughput),
+        writes.and_then(convergence),
+        Some(nodes(status)),
+        Some(bandwidth(status)),
+        status.strain.as_ref().map(|strain| machine(status, strain)),
+    ];
+    parts.into_iter().flatten().map(|part| format!(", {part}")).collect()
+}
+
+/// The writes, unless the cluster has none.
+fn active_writes(status: &LiveStatus) -> Option<LiveWrites> {
+    status.writes.filter(|writes| writes.offered_per_second > 0.0 || writes.delivered_per_second > 0.0)
+}
+
+fn throughput(writes: LiveWrites) -> String {
+    format!(
+        "{}/s offered, {}/s delivered",
+        rate(writes.offered_per_second),
+        rate(writes.delivered_per_second)
+    )
+}
+
+fn convergence(writes: LiveWrites) -> Option<String> {
+    Some(format!(
+        "p50 {}, p99 {}",
+        units::duration_us(writes.convergence_p50_us?),
+        units::duration_us(writes.convergence_p99_us?)
+    ))
+}
+
+fn bandwidth(status: &LiveStatus) -> String {
+    format!("{} per node", units::bytes_per_second(status.wire_bytes_per_node_per_second))
+}
+
+fn nodes(status: &LiveStatus) -> String {
+    let mut text = format!(
+        "{} live nodes, {} links",
+        units::count(status.nodes_up as u64),
+        units::count(status.links_up as u64)
+    );
+    if status.nodes_agreed < status.nodes_up {
+        text += &format!(", {} know all", units::count(status.nodes_agreed as u64));
+    }
+    text
+}
+
+/// The load of the machine in the last second, with its worst rating.
+fn machine(status: &LiveStatus, strain: &Strain) -> String {
+    let all = [("lag", strain.lag), ("CPU", strain.cpu), ("drops", strain.drops), ("memory", strain.memory)];
+    let worst = all.iter().map(|(_, light)| *light).max().unwrap_or(Light::Good);
+    let names: Vec<_> = all.iter().filter(|(_, light)| *light == worst).map(|(name, _)| *name).collect();
+    let rating = match worst {
+        Light::Good => "ok".to_owned(),
+        Light::Warning => format!("strained: {}", names.join(", ")),
+        Light::Saturated => format!("saturated: {}", names.join(", ")),
+    };
+    let busy = strain.busy_share.map(|share| format!("CPU {:.0} %, ", share * 100.0)).unwrap_or_default();
+    format!("{busy}lag p99 {}, {rating}", units::duration_us(status.lag_p99_us))
+}

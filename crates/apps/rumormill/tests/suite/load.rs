@@ -1,0 +1,206 @@
+//! The load test finds limits that follow from arithmetic, and names their reasons.
+
+use std::{
+    fs,
+    io::{BufRead, BufReader},
+    path::Path,
+    process::{Command, Output, Stdio},
+};
+
+use serde_json::Value;
+
+use crate::support::{command, output, share_machine};
+
+/// A small cluster with a generous limit, so that only its capacity decides.
+const SMALL: &str = "--on sim --nodes 20 --require convergence-p99<=5s";
+
+/// A cluster whose whole test takes a moment.
+const TINY: &str = "--on sim --nodes 5 --duration 5s --set network.rate=1mbit";
+
+fn json(output: &Output) -> Value {
+    serde_json::from_slice(&output.stdout)
+        .unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&output.stderr)))
+}
+
+/// Runs a load test into the directory `out`, checks its exit code, and returns its first variant.
+fn load(home: &Path, options: &str, exit_code: i32) -> Value {
+    let output = output(home, &format!("load --json --quiet --overwrite --out out {options}"));
+    let result = json(&output);
+    assert_eq!(output.status.code(), Some(exit_code), "{result:#}");
+    result["variants"][0].clone()
+}
+
+fn number(value: &Value) -> f64 {
+    value.as_f64().unwrap_or_else(|| panic!("a number: {value}"))
+}
+
+fn steps(variant: &Value) -> &[Value] {
+    variant["steps"].as_array().expect("a list")
+}
+
+fn home() -> tempfile::TempDir {
+    tempfile::tempdir().expect("a temporary directory")
+}
+
+#[test]
+fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
+    let variant = load(home().path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
+    // The server sends each value to the 18 nodes that lack it. Headers add less than a tenth.
+    let limit = 10e6 / 8.0 / (18.0 * 1_000.0);
+    let share = number(&variant["sustained_writes_per_second"]) / limit;
+    assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
+    assert_eq!(variant["limited_by"], "link");
+    assert!(variant["answer"].as_str().expect("a text").contains("the uplink of n0 is"), "{variant:#}");
+    let long = steps(&variant).iter().rfind(|step| step["kept"] == true).expect("a kept step");
+    assert_eq!(long["long"], true);
+    assert!(
+        (number(&long["delivered_per_second"]) / number(&long["offered_per_second"]) - 1.0).abs() < 0.03,
+        "{long:#}"
+    );
+}
+
+#[test]
+fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
+    let home = home();
+    let variant =
+        load(home.path(), &format!("{SMALL} --protocols all-to-all --set cluster.cpu_per_packet=2ms"), 0);
+    assert_eq!(variant["limited_by"], "cpu");
+    let rate = number(&variant["sustained_writes_per_second"]);
+    // The same cluster without a limit tells how many packets this rate needs. A node receives as many as it sends.
+    let options = format!(
+        "run out/scenario.toml --json --quiet --rate {rate} --duration 5s --set cluster.cpu_per_packet=0s"
+    );
+    let sent = number(
+        &json(&output(home.path(), &options))["variants"][0]["bandwidth"]["packets_per_node_per_second"],
+    );
+    let share = 2.0 * sent * 0.002;
+    assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
+}
+
+#[test]
+fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
+    let home = home();
+    let variant = load(home.path(), "--on sim --nodes 10 --variants digest --duration 10s --max-rate 20", 1);
+    assert_eq!(variant["sustained_writes_per_second"], 0.0);
+    let answer = variant["answer"].as_str().expect("a text");
+    let (_, limit) = answer.split_once("--max-rate 20 --require ").expect("a command");
+    let limit = limit.replace(['\'', ' '], "");
+    let variant = load(
+        home.path(),
+        &format!("--on sim --nodes 10 --variants digest --duration 10s --max-rate 20 --require {limit}"),
+        0,
+    );
+    assert_eq!(variant["sustained_writes_per_second"], 20.0);
+    assert_eq!(variant["limited_by"], "none");
+}
+
+#[test]
+fn writes_that_replace_each_other_are_no_throughput() {
+    let options =
+        "--on sim --nodes 10 --variants digest --require convergence-p99<=30s --set cluster.keys_per_node=2";
+    let variant = load(home().path(), options, 0);
+    assert_eq!(variant["limited_by"], "none");
+    assert!(
+        variant["answer"].as_str().expect("a text").contains("the size of the state sets the cost"),
+        "{variant:#}"
+    );
+    let last = steps(&variant).last().expect("a step");
+    assert!(number(&last["delivered_per_second"]) < 0.6 * number(&last["offered_per_second"]), "{last:#}");
+}
+
+#[test]
+fn faults_happen_only_in_the_long_step_and_the_scenario_of_the_boot_repeats_them() {
+    let home = home();
+    let scenario = "fault = [{ at = '2s', kind = 'crash', nodes = 1 }]\n[phases]\nmeasure = '10s'\n";
+    fs::write(home.path().join("crash.toml"), scenario).expect("writable");
+    let options = "crash.toml --on sim --nodes 6 --max-rate 40 --require detection-max<=30s --require convergence-p50<=1s";
+    let variant = load(home.path(), options, 0);
+    assert_eq!(variant["confirmed"], true);
+    let repeated = json(&output(home.path(), "run out/rumormill-boot-1.toml --json --quiet"));
+    let repeated = &repeated["variants"][0];
+    let fault_at = number(&repeated["faults"][0]["at_us"]) / 1e6;
+    let short_seconds: f64 = steps(&variant)
+        .iter()
+        .filter(|step| step["long"] == false)
+        .map(|step| number(&step["seconds"]))
+        .sum();
+    assert!(fault_at > short_seconds + 2.0, "{fault_at} s, after short steps of {short_seconds} s");
+    assert!(number(&repeated["convergence"]["writes"]) > 40.0 * 10.0);
+}
+
+#[test]
+fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
+    let home = home();
+    let rate = number(&load(home.path(), TINY, 0)["sustained_writes_per_second"]);
+    fs::rename(home.path().join("out"), home.path().join("old")).expect("writable");
+    load(home.path(), &format!("{TINY} --require sustained>={}", rate + 1.0), 1);
+    let diff = |options: &str| output(home.path(), &format!("diff old out {options}")).status.code();
+    assert_eq!(diff(""), Some(0));
+    // Pushing to all partners sends each value several times.
+    load(home.path(), &format!("{TINY} --set node.dissemination=push"), 0);
+    assert_eq!(diff(""), Some(1));
+    assert_eq!(diff("--require sustained>=-99%"), Some(0));
+    load(home.path(), &format!("{TINY} --set workload.write_bytes=2000"), 0);
+    assert_eq!(diff(""), Some(4));
+}
+
+#[test]
+fn report_makes_the_same_files_again_and_the_files_of_the_user_stay() {
+    let home = home();
+    load(home.path(), &format!("{TINY} --protocols rumormill,central"), 0);
+    let page = home.path().join("out/report.html");
+    let first = fs::read_to_string(&page).expect("a page");
+    assert!(first.contains("load-latency") && first.contains("load-bandwidth") && first.contains("central"));
+    fs::remove_file(&page).expect("writable");
+    assert!(output(home.path(), "report out").status.success());
+    assert_eq!(fs::read_to_string(&page).expect("a page"), first);
+
+    fs::write(home.path().join("out/notes.txt"), "mine").expect("writable");
+    load(home.path(), TINY, 0);
+    assert!(home.path().join("out/notes.txt").exists());
+    assert!(!home.path().join("out/central-boot-1.toml").exists());
+}
+
+#[test]
+fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
+    let _machine = share_machine();
+    let home = home();
+    let mut test = command(
+        home.path(),
+        "load --nodes 4 --max-rate 10 --duration 1h --require convergence-p99<=1h --out out",
+    );
+    let mut test = test.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
+    let mut lines =
+        BufReader::new(test.stderr.take().expect("it is piped")).lines().map(|line| line.expect("text"));
+    assert!(lines.any(|line| line.contains(" delivered, p99")), "no step has finished");
+    assert!(
+        Command::new("kill")
+            .args(["-INT", &test.id().to_string()])
+            .status()
+            .expect("there is a kill")
+            .success()
+    );
+    // A full pipe would block the process.
+    lines.for_each(drop);
+    assert_eq!(test.wait().expect("it has started").code(), Some(3));
+    let result: Value =
+        serde_json::from_slice(&fs::read(home.path().join("out/load.json")).expect("it is saved"))
+            .expect("JSON");
+    assert_eq!(result["finished"], false);
+    assert_eq!(steps(&result["variants"][0])[0]["offered_per_second"], 10.0);
+}
+
+#[test]
+fn bad_input_names_the_way_out() {
+    let home = home();
+    for (options, expected) in [
+        ("--max-rate 5", "--max-rate is 5"),
+        ("--repetitions 3", "--seed"),
+        ("--require sustained<=5", "'sustained >= 200'"),
+        ("--set stage=[{duration='5s',writes_per_second=1}]", "use run"),
+    ] {
+        let output = output(home.path(), &format!("load --on sim {options}"));
+        let message = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(2) && message.contains(expected), "{options}: {message}");
+    }
+}

@@ -1,0 +1,140 @@
+//! Compares the results of two load tests.
+
+use rumormill_protocol::{printable, text::paragraph, units};
+use serde::Serialize;
+
+use super::{LoadResult, LoadStep, VariantLoad, writes_per_second};
+
+/// The smallest change of a simulated rate that counts. The search narrows a rate only to 10 %.
+const SIMULATED_EFFECT: f64 = 0.15;
+
+/// The smallest change that counts with real nodes. Repeated tests on a quiet machine differ by up to this share.
+const REAL_EFFECT: f64 = 0.25;
+
+/// The differences between two load tests.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct LoadDiff {
+    /// The variants that both tests have.
+    pub variants: Vec<RateChange>,
+    /// Settings that only the old test has.
+    pub old_settings: Vec<String>,
+    /// Settings that only the new test has.
+    pub new_settings: Vec<String>,
+}
+
+/// The sustained rate of one variant in two tests.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct RateChange {
+    /// Name of the variant.
+    pub name: String,
+    /// The old rate in writes per second.
+    pub old: f64,
+    /// The new rate in writes per second.
+    pub new: f64,
+    /// Whether the rate fell by more than the smallest change that counts.
+    pub is_regression: bool,
+    /// The change in words.
+    pub summary: String,
+}
+
+impl LoadDiff {
+    /// Compares two finished tests. `min_effect` is the smallest relative change that counts, from 0 to 1.
+    ///
+    /// # Errors
+    /// The reasons why the tests are not comparable. Only the settings of the nodes and the seed may differ.
+    pub fn new(old: &LoadResult, new: &LoadResult, min_effect: Option<f64>) -> Result<Self, Vec<String>> {
+        let mut diff =
+            Self { variants: Vec::new(), old_settings: only_in(old, new), new_settings: only_in(new, old) };
+        let mut reasons = Vec::new();
+        if old.conditions() != new.conditions() {
+            reasons.push(format!(
+                "The old test has {} The new one has {}",
+                old.conditions(),
+                new.conditions()
+            ));
+        }
+        for (side, settings) in [("old", &diff.old_settings), ("new", &diff.new_settings)] {
+            let others = settings.iter().filter(|setting| !setting.starts_with("node."));
+            reasons.extend(others.map(|setting| format!("Only the {side} test has {setting}.")));
+        }
+        for after in &new.variants {
+            let Some(before) = old.variants.iter().find(|before| before.name == after.name) else { continue };
+            if before.backend != after.backend {
+                reasons.push(format!(
+                    "{} ran on {}, and then on {}.",
+                    after.name, before.backend, after.backend
+                ));
+            }
+            diff.variants.push(RateChange::new(before, after, min_effect));
+        }
+        if diff.variants.is_empty() {
+            reasons.push("The tests have no variant in common.".to_owned());
+        }
+        if reasons.is_empty() { Ok(diff) } else { Err(reasons) }
+    }
+
+    /// A paragraph for each variant, and the settings that differ.
+    pub fn text(&self) -> String {
+        let mut text = String::new();
+        for change in &self.variants {
+            text += &paragraph("", &printable(&format!("{}: {}", change.name, change.summary)));
+        }
+        for (label, settings) in
+            [("Only the old test has: ", &self.old_settings), ("Only the new test has: ", &self.new_settings)]
+        {
+            if !settings.is_empty() {
+                text += &paragraph(label, &printable(&settings.join(", ")));
+            }
+        }
+        text
+    }
+}
+
+impl RateChange {
+    fn new(before: &VariantLoad, after: &VariantLoad, min_effect: Option<f64>) -> Self {
+        let old = before.sustained_writes_per_second;
+        let new = after.sustained_writes_per_second;
+        let usual_effect = if after.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT };
+        let min_effect = min_effect.unwrap_or(usual_effect);
+        let is_regression = new < old * (1.0 - min_effect);
+        let judgement = if is_regression {
+            "This is a regression.".to_owned()
+        } else if new > old * (1.0 + min_effect) {
+            "This is an improvement.".to_owned()
+        } else {
+            format!("Only a change of more than {:.0} % counts.", min_effect * 100.0)
+        };
+        let change = if old > 0.0 { format!(" ({})", units::change(new / old - 1.0)) } else { String::new() };
+        let mut summary =
+            format!("sustained {}, and now {}{change}. {judgement}", before.sustained(), after.sustained());
+        summary.extend(at_common_rate(before, after));
+        Self { name: after.name.clone(), old, new, is_regression, summary }
+    }
+}
+
+/// Latency and bandwidth at the highest rate that both tests kept.
+fn at_common_rate(before: &VariantLoad, after: &VariantLoad) -> Option<String> {
+    let old_steps = before.steps_by_rate();
+    let old_step = |new: &LoadStep| {
+        old_steps.iter().find(|old| old.kept && old.offered_per_second == new.offered_per_second)
+    };
+    let new = after.steps_by_rate().into_iter().rfind(|new| new.kept && old_step(new).is_some())?;
+    let old = old_step(new)?;
+    Some(format!(
+        " At {}, the p99 went from {} to {}, and the bandwidth from {} to {}.",
+        writes_per_second(new.offered_per_second),
+        old.convergence_p99?,
+        new.convergence_p99?,
+        units::bytes_per_second(old.bandwidth_bytes_per_second),
+        units::bytes_per_second(new.bandwidth_bytes_per_second)
+    ))
+}
+
+/// The settings of a test that another one lacks.
+fn only_in(test: &LoadResult, other: &LoadResult) -> Vec<String> {
+    test.changed_settings
+        .iter()
+        .filter(|setting| !other.changed_settings.contains(setting))
+        .cloned()
+        .collect()
+}
