@@ -37,7 +37,8 @@ const WATCH: Duration = Duration::from_millis(100);
 ///
 /// Actions take effect immediately, but nodes wait to dial while their shard has many dials in progress.
 /// [`act`](Cluster::act) never waits. A shard handles requests before the work of its nodes, and loses writes that have waited for
-/// 1 s. So calls that read the nodes return after about 1 s at most, even in an overloaded cluster.
+/// 1 s. So calls that read the nodes return after about 1 s at most, even in an overloaded cluster. A late shard also loses writes
+/// while many messages of its nodes wait, so that its memory stays bounded.
 ///
 /// The modelled network and network faults act at the sender, before the kernel. Timers have a resolution of
 /// 1 ms, so a packet can arrive up to 1 ms later than the model says. Packets in flight arrive even if their

@@ -113,6 +113,11 @@ impl LocalNode {
         }
     }
 
+    /// The bytes of the messages that wait in the node's connections.
+    pub(crate) fn unsent_bytes(&self) -> usize {
+        self.lifecycle.current().map_or(0, QuicNode::unsent_bytes)
+    }
+
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
         let mut snapshot = self.lifecycle.snapshot(now);
         self.port.egress.count_in(now, &mut snapshot.traffic_counters);

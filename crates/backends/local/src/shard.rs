@@ -28,6 +28,12 @@ use crate::{
 /// A write that has waited for its shard longer than this is lost. So the queue of requests stays short, whatever the rate of writes.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// A late shard loses new writes while more bytes than this wait in the connections of its nodes. Otherwise each connection would fill its
+/// own buffer of 16 MB.
+const UNSENT_BYTES_MAX: usize = 16 << 20;
+/// The shortest time between two counts of these bytes.
+const UNSENT_COUNT_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Requests from the cluster to a shard. `index` is the position of a node in the shard.
 pub(crate) enum ShardRequest {
     Act { index: usize, action: Action, sent_at: Time },
@@ -97,8 +103,16 @@ struct Shard {
     nodes: Vec<NodeTask>,
     state: RefCell<ShardState>,
     requests: RefCell<mpsc::UnboundedReceiver<ShardRequest>>,
-    /// Writes that waited for too long.
+    unsent: Cell<UnsentCount>,
+    /// Writes that the shard did not pass to their nodes, because it was overloaded.
     lost_writes: Cell<u64>,
+}
+
+/// The bytes that waited in the connections of all nodes at one time.
+#[derive(Clone, Copy, Default)]
+struct UnsentCount {
+    at: Time,
+    bytes: usize,
 }
 
 struct NodeTask {
@@ -123,7 +137,14 @@ impl Shard {
             nodes.push(NodeTask { node, moved: Notify::new() });
         }
         let state = RefCell::new(ShardState::new());
-        Ok(Self { context, nodes, state, requests: RefCell::new(requests), lost_writes: Cell::new(0) })
+        Ok(Self {
+            context,
+            nodes,
+            state,
+            requests: RefCell::new(requests),
+            unsent: Cell::default(),
+            lost_writes: Cell::new(0),
+        })
     }
 
     fn now(&self) -> Time {
@@ -200,7 +221,9 @@ impl Shard {
         match request {
             ShardRequest::Act { index, action, sent_at } => {
                 let now = self.now();
-                if is_scheduled_write(&action) && now.since(sent_at) > WRITE_WAIT_MAX {
+                if is_scheduled_write(&action)
+                    && (now.since(sent_at) > WRITE_WAIT_MAX || self.is_congested(now))
+                {
                     self.lost_writes.set(self.lost_writes.get() + 1);
                     return;
                 }
@@ -215,6 +238,18 @@ impl Shard {
             }
             ShardRequest::Ask(question) => self.answer(question),
         }
+    }
+
+    /// Whether messages pile up because the thread is too slow. They also wait for slow links and paused peers, but then it is not late.
+    fn is_congested(&self, now: Time) -> bool {
+        if !self.state.borrow().is_late() {
+            return false;
+        }
+        if now.since(self.unsent.get().at) >= UNSENT_COUNT_INTERVAL {
+            let bytes = self.nodes.iter().map(|task| task.node.borrow().unsent_bytes()).sum();
+            self.unsent.set(UnsentCount { at: now, bytes });
+        }
+        self.unsent.get().bytes > UNSENT_BYTES_MAX
     }
 
     /// Lets some nodes dial while dials are allowed. The node that has waited longest is first.

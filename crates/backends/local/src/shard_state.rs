@@ -62,7 +62,12 @@ impl ShardState {
 
     /// Whether another dial may start now.
     pub(crate) fn may_dial(&self) -> bool {
-        self.dials < if self.lateness > LATE { DIALS_LATE_MAX } else { DIALS_MAX }
+        self.dials < if self.is_late() { DIALS_LATE_MAX } else { DIALS_MAX }
+    }
+
+    /// Whether the thread had too much work to handle the last timeout in time.
+    pub(crate) fn is_late(&self) -> bool {
+        self.lateness > LATE
     }
 
     /// Records how late a node was for its timeout.

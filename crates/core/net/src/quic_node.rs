@@ -183,6 +183,11 @@ impl QuicNode {
         self.links.dials()
     }
 
+    /// The bytes of the messages that wait in all connections. The time of this call grows with their number.
+    pub fn unsent_bytes(&self) -> usize {
+        self.connections.unsent_bytes()
+    }
+
     /// Dials that wait until another dial ends, or for [`allow_dials`](Self::allow_dials).
     pub fn dials_waiting(&self) -> usize {
         self.links.dials_waiting()

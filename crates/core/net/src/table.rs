@@ -39,6 +39,11 @@ impl ConnectionTable {
         self.len
     }
 
+    /// The bytes of the messages that wait in all connections.
+    pub(crate) fn unsent_bytes(&self) -> usize {
+        self.slots.iter().flatten().map(|slot| slot.connection.unsent.bytes()).sum()
+    }
+
     /// Adds a connection and marks it.
     pub(crate) fn insert(&mut self, handle: ConnectionHandle, connection: Connection) {
         if self.slots.len() <= handle.0 {

@@ -33,6 +33,11 @@ impl Unsent {
         self.stream.push_back((cause, bytes));
     }
 
+    /// The bytes of all waiting messages. The time of this call grows with their number.
+    pub(crate) fn bytes(&self) -> usize {
+        self.datagram_bytes + self.stream.iter().map(|(_, bytes)| bytes).sum::<usize>()
+    }
+
     /// Counts the messages in a packet of this size. Returns their bytes.
     pub(crate) fn leave(&mut self, packet_bytes: usize, traffic_counters: &mut TrafficCounters) -> usize {
         let room = packet_bytes.saturating_sub(PACKET_OVERHEAD_BYTES);
