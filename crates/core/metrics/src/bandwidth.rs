@@ -191,7 +191,7 @@ impl Bandwidth {
     }
 
     /// Fills in the traffic between zones. `nodes` has the zone and the traffic counters of each node. `zones` has all names, in
-    /// the order of the traffic counters' counters.
+    /// the order of the traffic counters.
     pub fn add_zones<'a>(
         &mut self,
         zones: &[String],
@@ -231,13 +231,13 @@ pub fn bytes_by_cause(traffic_counters: &TrafficCounters, ip: IpVersion) -> BTre
 
 /// The causes of bytes that external programs send. These are only transport protocols, because the messages
 /// are unknown.
-const OF_PROGRAMS: [&str; 3] = ["udp", "tcp", "other-ip"];
+const PROGRAM_CAUSES: [&str; 3] = ["udp", "tcp", "other-ip"];
 
 /// Whether bytes can have a cause of this name.
 pub(crate) fn is_cause(name: &str) -> bool {
-    let of_protocols =
+    let is_protocol_cause =
         wire_bytes_by_cause(&TrafficCounters::default(), IpVersion::V4).any(|(cause, _)| cause == name);
-    of_protocols || OF_PROGRAMS.contains(&name)
+    is_protocol_cause || PROGRAM_CAUSES.contains(&name)
 }
 
 /// The bytes on the wire for each cause, or for each transport protocol if external programs sent them. The
@@ -253,25 +253,26 @@ pub fn wire_bytes_by_cause(
         let rest = i128::from(traffic_counters.wire_bytes(ip)) - tcp;
         let udp = i128::from(traffic_counters.udp_wire_bytes).min(rest);
         let other = rest - udp;
-        return OF_PROGRAMS.into_iter().zip([udp, tcp, other]).collect::<Vec<_>>().into_iter();
+        return PROGRAM_CAUSES.into_iter().zip([udp, tcp, other]).collect::<Vec<_>>().into_iter();
     }
     let messages =
         Cause::ALL.map(|cause| (cause.name(), i128::from(traffic_counters.compressed[cause.index()])));
-    let of_transport = [
+    let transport = [
         (HANDSHAKE, i128::from(traffic_counters.handshake_bytes)),
         ("quic-ack", i128::from(traffic_counters.ack_bytes)),
         ("quic-close", i128::from(traffic_counters.close_bytes)),
     ];
-    let of_tcp = i128::from(traffic_counters.tcp_overhead_bytes);
-    let known: i128 = messages.iter().chain(&of_transport).map(|&(_, bytes)| bytes).sum::<i128>() + of_tcp;
-    let [packets, segments] = [traffic_counters.packets, traffic_counters.tcp_packets].map(i128::from);
+    let tcp_overhead = i128::from(traffic_counters.tcp_overhead_bytes);
+    let known: i128 = messages.iter().chain(&transport).map(|&(_, bytes)| bytes).sum::<i128>() + tcp_overhead;
+    let packets = i128::from(traffic_counters.packets);
+    let segments = i128::from(traffic_counters.tcp_packets);
     let missing_headers = i128::from(traffic_counters.missing_header_bytes);
     let remainder = [
         ("quic-overhead", i128::from(traffic_counters.quic_bytes) + missing_headers - known),
-        ("tcp-overhead", of_tcp + segments * header),
+        ("tcp-overhead", tcp_overhead + segments * header),
         ("ip-udp-headers", (packets - segments) * header - missing_headers),
     ];
-    messages.into_iter().chain(of_transport).chain(remainder).collect::<Vec<_>>().into_iter()
+    messages.into_iter().chain(transport).chain(remainder).collect::<Vec<_>>().into_iter()
 }
 
 const ROW: MetricGroup = MetricGroup::new(Family::Bandwidth, Basis::Bytes, Cases::None);
@@ -308,7 +309,7 @@ pub const CONTROL_MESSAGES: MetricSpec = ROW.one(field!(bandwidth.control_messag
 pub const DROPPED: MetricSpec = MetricGroup { family: Family::Transport, ..ROW }.one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full);
 /// The row of `checks_per_period`.
 #[rustfmt::skip]
-pub const CHECKS: MetricSpec = MetricGroup { family: Family::Machine, ..ROW }.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
+pub const CHECKS: MetricSpec = ROW.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
 /// The row of `bandwidth.layers_bytes_per_node_per_second.payload`.
 #[rustfmt::skip]
 pub const PAYLOAD: MetricSpec = ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.payload), "payload", "Messages", Rate, Lower, Full);
@@ -362,7 +363,7 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Section {
 const BY_CAUSE: &str = "bandwidth.by_cause_bytes_per_node_per_second";
 
 /// Prefix of the short names of bytes by cause, as in `bandwidth-for-delta`.
-pub(crate) const OF_CAUSE: &str = "bandwidth-for-";
+pub(crate) const CAUSE_PREFIX: &str = "bandwidth-for-";
 
 /// The causes that disseminate writes. Their bytes grow with the number of writes.
 pub(crate) const CAUSES_OF_WRITES: [&str; 3] = ["delta", "announce", "pull"];
@@ -393,7 +394,7 @@ fn shares(variants: &[VariantResult]) -> Vec<(&str, f64)> {
         }
     }
     let mut shares: Vec<_> = shares.into_iter().collect();
-    shares.sort_by(|one, two| two.1.total_cmp(&one.1));
+    shares.sort_by(|left, right| right.1.total_cmp(&left.1));
     shares
 }
 
@@ -407,14 +408,16 @@ pub(crate) fn for_cause(cause: &str, share: f64) -> Metric {
         item: Item::Cause(cause.to_owned()),
         field: BY_CAUSE,
         key: cause.to_owned(),
-        name: format!("{OF_CAUSE}{cause}"),
+        name: format!("{CAUSE_PREFIX}{cause}"),
         label: format!("Sent for {cause}"),
         unit: Rate,
         better: Lower,
         level: if share < SMALL_SHARE { Exported } else { Compared },
     };
     let cause = cause.to_owned();
-    row.metric(ROW, move |of| of.bandwidth.by_cause_bytes_per_node_per_second.get(&cause)?.read(None))
+    row.metric(ROW, move |variant| {
+        variant.bandwidth.by_cause_bytes_per_node_per_second.get(&cause)?.read(None)
+    })
 }
 
 #[cfg(test)]
@@ -423,7 +426,7 @@ mod tests {
 
     use super::*;
 
-    /// A traffic counters with messages of two causes, each 100 B before compression and 80 B after it.
+    /// Traffic counters with messages of two causes, each 100 B before compression and 80 B after it.
     fn sent(probes: usize, deltas: usize) -> TrafficCounters {
         let mut traffic_counters = TrafficCounters::default();
         for _ in 0..probes {
@@ -456,7 +459,7 @@ mod tests {
         let only_tcp = TrafficCounters { quic_bytes: 284, packets: 4, udp_wire_bytes: 0, ..traffic_counters };
         let bandwidth = Bandwidth::from_counters_by_node(&[only_tcp], &[1.0], IpVersion::V4);
         let causes = bandwidth.by_cause_bytes_per_node_per_second;
-        assert_eq!(OF_PROGRAMS.map(|cause| causes[cause]), [0.0, 396.0, 0.0]);
+        assert_eq!(PROGRAM_CAUSES.map(|cause| causes[cause]), [0.0, 396.0, 0.0]);
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub struct BootResult {
 
 /// An interrupted run does not measure the block.
 const ROW: MetricGroup = MetricGroup {
-    is_measured: |of| !of.boot.mode.is_empty(),
+    is_measured: |variant| !variant.boot.mode.is_empty(),
     ..MetricGroup::new(Family::Boot, Basis::Times, Cases::None)
 };
 

@@ -67,18 +67,18 @@ impl Metric {
     /// The metric with this short name or path, for texts from users and files. The name of a median can end in `-p50`. The path of a cause
     /// is also valid if only another version has the cause.
     pub fn find(name_or_path: &str) -> Option<Self> {
-        let is_meant = |one: &&Self| {
-            let is_median =
-                one.statistic == Some(Statistic::P50) && name_or_path.strip_suffix("-p50") == Some(&one.name);
-            one.path == name_or_path || one.name == name_or_path || is_median
+        let is_meant = |metric: &&Self| {
+            let is_median = metric.statistic == Some(Statistic::P50)
+                && name_or_path.strip_suffix("-p50") == Some(&metric.name);
+            metric.path == name_or_path || metric.name == name_or_path || is_median
         };
         if let Some(known) = metrics().iter().find(is_meant) {
             return Some(known.clone());
         }
-        let of_name =
-            name_or_path.strip_prefix(bandwidth::OF_CAUSE).filter(|cause| bandwidth::is_cause(cause));
-        let of_path = name_or_path.strip_prefix(&bandwidth::cause_path(""));
-        Some(bandwidth::for_cause(of_path.or(of_name)?, 1.0))
+        let cause_in_name =
+            name_or_path.strip_prefix(bandwidth::CAUSE_PREFIX).filter(|cause| bandwidth::is_cause(cause));
+        let cause_in_path = name_or_path.strip_prefix(&bandwidth::cause_path(""));
+        Some(bandwidth::for_cause(cause_in_path.or(cause_in_name)?, 1.0))
     }
 
     /// The maximum of the samples whose median this metric is. `None` for other metrics.

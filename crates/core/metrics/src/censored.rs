@@ -102,7 +102,7 @@ mod tests {
         assert_eq!(
             Summary { at_least: None, ..summary },
             came,
-            "the other metrics are those of the kept histogram"
+            "the other values are those of the kept histogram"
         );
     }
 

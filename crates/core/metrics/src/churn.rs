@@ -59,13 +59,16 @@ impl Churn {
 
 /// The times of nodes that join or leave together are not independent.
 const ROW: MetricGroup = MetricGroup::new(Family::Churn, Basis::Times, Cases::One);
-const OF_MOVES: MetricGroup =
-    MetricGroup { is_measured: |of| of.turnover.joined + of.turnover.left > 0, cases: Cases::Itself, ..ROW };
-const OF_RESTARTS: MetricGroup = MetricGroup { is_measured: |of| of.turnover.restarts > 0, ..ROW };
+const JOIN_OR_LEAVE_ROW: MetricGroup = MetricGroup {
+    is_measured: |variant| variant.turnover.joined + variant.turnover.left > 0,
+    cases: Cases::Itself,
+    ..ROW
+};
+const RESTART_ROW: MetricGroup = MetricGroup { is_measured: |variant| variant.turnover.restarts > 0, ..ROW };
 
 /// The row of `turnover.restarts_declared_dead`.
 #[rustfmt::skip]
-pub const RESTARTS_DECLARED_DEAD: MetricSpec = OF_RESTARTS.one(field!(turnover.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
+pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_ROW.one(field!(turnover.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
 /// The row of `turnover.restart_dead_us`.
 #[rustfmt::skip]
 pub const RESTART_DEAD: Percentiles = ROW.times(field!(turnover.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
@@ -89,9 +92,9 @@ pub const MISSED: Percentiles = ROW.times(field!(turnover.missed_us), "leave-kno
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Nodes that came and went")
-        .with(OF_MOVES.one(field!(turnover.joined), "joined", "Nodes that joined", Count, Neither, Subject))
-        .with(OF_MOVES.one(field!(turnover.left), "left", "Nodes that left", Count, Neither, Subject))
-        .with(OF_RESTARTS.one(field!(turnover.restarts), "restarts", "Restarts", Count, Neither, Full))
+        .with(JOIN_OR_LEAVE_ROW.one(field!(turnover.joined), "joined", "Nodes that joined", Count, Neither, Subject))
+        .with(JOIN_OR_LEAVE_ROW.one(field!(turnover.left), "left", "Nodes that left", Count, Neither, Subject))
+        .with(RESTART_ROW.one(field!(turnover.restarts), "restarts", "Restarts", Count, Neither, Full))
         .with(RESTARTS_DECLARED_DEAD)
         .with(RESTART_DEAD)
         .with(RESTART_MISSING)

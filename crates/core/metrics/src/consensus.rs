@@ -65,7 +65,7 @@ pub enum OpenReason {
 const ROW: MetricGroup = MetricGroup::new(
     Family::Consensus,
     Basis::Times,
-    Cases::Counted(|of| Some(of.consensus.as_ref()?.proposals as f64)),
+    Cases::Counted(|variant| Some(variant.consensus.as_ref()?.proposals as f64)),
 );
 
 /// The row of `consensus.agreement_us`.

@@ -202,11 +202,11 @@ pub(crate) fn section() -> Section {
 }
 
 /// The number of writes that nodes made. `None` if they do not report writes.
-fn made_writes(of: &VariantResult) -> Option<f64> {
-    (!WRITES.metric().is_unreported(of)).then_some(of.convergence.writes as f64)
+fn made_writes(variant: &VariantResult) -> Option<f64> {
+    (!WRITES.metric().is_unreported(variant)).then_some(variant.convergence.writes as f64)
 }
 
 /// The number of writes, including those that were never made.
-fn planned_writes(of: &VariantResult) -> Option<f64> {
-    Some(made_writes(of)? + UNMADE.metric().value(of)?)
+fn planned_writes(variant: &VariantResult) -> Option<f64> {
+    Some(made_writes(variant)? + UNMADE.metric().value(variant)?)
 }

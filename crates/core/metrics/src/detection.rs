@@ -187,75 +187,75 @@ pub struct FailureTimes {
     pub all_dead_us: Option<u64>,
 }
 
-const OF_FAILURES: MetricGroup = MetricGroup::new(
+const FAILURE_ROW: MetricGroup = MetricGroup::new(
     Family::Detection,
     Basis::Times,
-    Cases::Counted(|of| Some(of.detection.failures as f64)),
+    Cases::Counted(|variant| Some(variant.detection.failures as f64)),
 );
 /// The times of nodes that notice a partition or recover together are not independent.
-const OF_CLUSTER: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::One);
+const CLUSTER_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::One);
 /// False alarms that count once for each accused node.
-const OF_NODES: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::NodeSeconds);
+const NODE_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::NodeSeconds);
 /// False alarms that count once for each observer.
-const OF_PAIRS: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::PairSeconds);
+const PAIR_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::PairSeconds);
 
 /// The row of `detection.failures`.
 #[rustfmt::skip]
-pub const FAILURES: MetricSpec = OF_FAILURES.one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main).basis(Basis::Facts);
+pub const FAILURES: MetricSpec = FAILURE_ROW.one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main).basis(Basis::Facts);
 /// The row of `detection.first_suspect_us`.
 #[rustfmt::skip]
-pub const FIRST_SUSPECT: Percentiles = OF_FAILURES.times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", Compared, Full).with_histogram();
+pub const FIRST_SUSPECT: Percentiles = FAILURE_ROW.times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", Compared, Full).with_histogram();
 /// The row of `detection.first_dead_us`.
 #[rustfmt::skip]
-pub const FIRST_DEAD: Percentiles = OF_FAILURES.times(field!(detection.first_dead_us), "first-dead", "First node declares it dead", Main, Full).with_histogram();
+pub const FIRST_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.first_dead_us), "first-dead", "First node declares it dead", Main, Full).with_histogram();
 /// The row of `detection.half_dead_us`.
 #[rustfmt::skip]
-pub const HALF_DEAD: Percentiles = OF_FAILURES.times(field!(detection.half_dead_us), "detection-50", "Half of the nodes know that it is dead", Subject, Full);
+pub const HALF_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.half_dead_us), "detection-50", "Half of the nodes know that it is dead", Subject, Full);
 /// The row of `detection.most_dead_us`.
 #[rustfmt::skip]
-pub const MOST_DEAD: Percentiles = OF_FAILURES.times(field!(detection.most_dead_us), "detection-99", "99 % of the nodes know that it is dead", Subject, Full);
+pub const MOST_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.most_dead_us), "detection-99", "99 % of the nodes know that it is dead", Subject, Full);
 /// The row of `detection.all_dead_us`.
 #[rustfmt::skip]
-pub const ALL_DEAD: Percentiles = OF_FAILURES.times(field!(detection.all_dead_us), "detection", "Detection (all nodes know of a death)", Matrix, Full).with_histogram();
+pub const ALL_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.all_dead_us), "detection", "Detection (all nodes know of a death)", Matrix, Full).with_histogram();
 /// The row of `detection.pairs_us`.
 #[rustfmt::skip]
-pub const PAIRS: Percentiles = OF_FAILURES.times(field!(detection.pairs_us), "detection-one", "Detection by one node", Compared, Compared).with_histogram();
+pub const PAIRS: Percentiles = FAILURE_ROW.times(field!(detection.pairs_us), "detection-one", "Detection by one node", Compared, Compared).with_histogram();
 /// The row of `detection.undetected`.
 #[rustfmt::skip]
-pub const UNDETECTED: MetricSpec = OF_FAILURES.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);
+pub const UNDETECTED: MetricSpec = FAILURE_ROW.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);
 /// The row of `detection.partition_50_us`.
 #[rustfmt::skip]
-pub const PARTITION_50: MetricSpec = OF_CLUSTER.one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject);
+pub const PARTITION_50: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject);
 /// The row of `detection.partition_99_us`.
 #[rustfmt::skip]
-pub const PARTITION_99: MetricSpec = OF_CLUSTER.one(field!(detection.partition_99_us), "partition-99", "99 % of the views show a partition", Micros, Lower, Subject);
+pub const PARTITION_99: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_99_us), "partition-99", "99 % of the views show a partition", Micros, Lower, Subject);
 /// The row of `detection.partition_us`.
 #[rustfmt::skip]
-pub const PARTITION: MetricSpec = OF_CLUSTER.one(field!(detection.partition_us), "partition", "All nodes know of a partition", Micros, Lower, Subject);
+pub const PARTITION: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_us), "partition", "All nodes know of a partition", Micros, Lower, Subject);
 /// The row of `detection.false_suspicions`.
 #[rustfmt::skip]
-pub const FALSE_SUSPICIONS: MetricSpec = OF_NODES.one(field!(detection.false_suspicions), "false-suspect", "False suspicions of live nodes", Count, Lower, Main);
+pub const FALSE_SUSPICIONS: MetricSpec = NODE_ROW.one(field!(detection.false_suspicions), "false-suspect", "False suspicions of live nodes", Count, Lower, Main);
 /// The row of `detection.false_positives`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVES: MetricSpec = OF_NODES.one(field!(detection.false_positives), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
+pub const FALSE_POSITIVES: MetricSpec = NODE_ROW.one(field!(detection.false_positives), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
 /// The row of `detection.false_positives_by_majority`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVES_BY_MAJORITY: MetricSpec = OF_NODES.one(field!(detection.false_positives_by_majority), "false-dead-majority", "False deaths of live nodes by a majority", Count, Lower, Subject);
+pub const FALSE_POSITIVES_BY_MAJORITY: MetricSpec = NODE_ROW.one(field!(detection.false_positives_by_majority), "false-dead-majority", "False deaths of live nodes by a majority", Count, Lower, Subject);
 /// The row of `detection.false_positive_observers_max`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVE_OBSERVERS_MAX: MetricSpec = OF_NODES.one(field!(detection.false_positive_observers_max), "false-dead-observers", "Nodes that believed the same false death, max", Count, Lower, Subject);
+pub const FALSE_POSITIVE_OBSERVERS_MAX: MetricSpec = NODE_ROW.one(field!(detection.false_positive_observers_max), "false-dead-observers", "Nodes that believed the same false death, max", Count, Lower, Subject);
 /// The row of `detection.deaths_in_reach.nodes`.
 #[rustfmt::skip]
-pub const DEATHS_IN_REACH: MetricSpec = OF_FAILURES.one(field!(detection.deaths_in_reach?.nodes), "false-dead-in-reach", "False deaths of live nodes, as in the first sentence", Count, Lower, Listed);
+pub const DEATHS_IN_REACH: MetricSpec = FAILURE_ROW.one(field!(detection.deaths_in_reach?.nodes), "false-dead-in-reach", "False deaths of live nodes, as in the first sentence", Count, Lower, Listed);
 /// The row of `detection.false_deaths_of_healthy`.
 #[rustfmt::skip]
-pub const FALSE_DEATHS_OF_HEALTHY: MetricSpec = OF_PAIRS.one(field!(detection.false_deaths_of_healthy), "false-dead-healthy", "False deaths of nodes without a fault, each observer counted", Count, Lower, Main);
+pub const FALSE_DEATHS_OF_HEALTHY: MetricSpec = PAIR_ROW.one(field!(detection.false_deaths_of_healthy), "false-dead-healthy", "False deaths of nodes without a fault, each observer counted", Count, Lower, Main);
 /// The row of `detection.recovery_us`.
 #[rustfmt::skip]
-pub const RECOVERY: MetricSpec = OF_CLUSTER.one(field!(detection.recovery_us), "recovery-100", "Recovery of all views", Micros, Lower, Subject);
+pub const RECOVERY: MetricSpec = CLUSTER_ROW.one(field!(detection.recovery_us), "recovery-100", "Recovery of all views", Micros, Lower, Subject);
 /// The row of `detection.no_false_death_us`.
 #[rustfmt::skip]
-pub const NO_FALSE_DEATH: MetricSpec = OF_CLUSTER.one(field!(detection.no_false_death_us).read_by(|of, _| of.detection.recovery()), "recovery", "Recovery after the end of a fault", Micros, Lower, Matrix);
+pub const NO_FALSE_DEATH: MetricSpec = CLUSTER_ROW.one(field!(detection.no_false_death_us).read_by(|variant, _| variant.detection.recovery()), "recovery", "Recovery after the end of a fault", Micros, Lower, Matrix);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -275,21 +275,21 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
         .with(FALSE_POSITIVES)
-        .with(OF_NODES.one(field!(detection.false_positives_by_several), "false-dead-several", "False deaths of live nodes by several nodes", Count, Lower, Full))
-        .with(OF_NODES.one(field!(detection.false_positives_by_tenth), "false-dead-tenth", "False deaths of live nodes by more than 10 % of the nodes", Count, Lower, Full))
+        .with(NODE_ROW.one(field!(detection.false_positives_by_several), "false-dead-several", "False deaths of live nodes by several nodes", Count, Lower, Full))
+        .with(NODE_ROW.one(field!(detection.false_positives_by_tenth), "false-dead-tenth", "False deaths of live nodes by more than 10 % of the nodes", Count, Lower, Full))
         .with(FALSE_POSITIVES_BY_MAJORITY)
         .with(FALSE_POSITIVE_OBSERVERS_MAX)
         .with(DEATHS_IN_REACH)
         .with(FALSE_DEATHS_OF_HEALTHY)
-        .with(OF_NODES.one(field!(detection.false_deaths_per_outage), "false-dead-per-outage", "False deaths of healthy nodes per outage", Plain, Lower, Subject))
-        .with(OF_CLUSTER.one(field!(detection.recovery_95_us), "recovery-95", "Recovery of 95 % of the views", Micros, Lower, Subject))
-        .with(OF_CLUSTER.one(field!(detection.recovery_99_us), "recovery-99", "Recovery of 99 % of the views", Micros, Lower, Subject))
+        .with(NODE_ROW.one(field!(detection.false_deaths_per_outage), "false-dead-per-outage", "False deaths of healthy nodes per outage", Plain, Lower, Subject))
+        .with(CLUSTER_ROW.one(field!(detection.recovery_95_us), "recovery-95", "Recovery of 95 % of the views", Micros, Lower, Subject))
+        .with(CLUSTER_ROW.one(field!(detection.recovery_99_us), "recovery-99", "Recovery of 99 % of the views", Micros, Lower, Subject))
         .with(RECOVERY)
         .with(NO_FALSE_DEATH)
-        .with(OF_NODES.one(field!(detection.false_positives_per_node_hour), "false-dead-rate", "False deaths of live nodes, per node and hour", Plain, Lower, Full))
-        .with(OF_PAIRS.one(field!(detection.false_dead_pairs), "false-dead-pairs", "Live nodes declared dead, each observer counted", Count, Lower, Full))
-        .with(OF_PAIRS.one(field!(detection.false_dead_pairs_at_healthy), "false-dead-pairs-healthy", "The same, observers without a fault", Count, Lower, Full))
-        .with(OF_PAIRS.one(field!(detection.false_deaths_of_healthy_at_healthy), "false-dead-both-healthy", "The same, at observers without a fault", Count, Lower, Full))
+        .with(NODE_ROW.one(field!(detection.false_positives_per_node_hour), "false-dead-rate", "False deaths of live nodes, per node and hour", Plain, Lower, Full))
+        .with(PAIR_ROW.one(field!(detection.false_dead_pairs), "false-dead-pairs", "Live nodes declared dead, each observer counted", Count, Lower, Full))
+        .with(PAIR_ROW.one(field!(detection.false_dead_pairs_at_healthy), "false-dead-pairs-healthy", "The same, observers without a fault", Count, Lower, Full))
+        .with(PAIR_ROW.one(field!(detection.false_deaths_of_healthy_at_healthy), "false-dead-both-healthy", "The same, at observers without a fault", Count, Lower, Full))
 }
 
 /// Maximum number of failures that the main table lists one by one.
@@ -330,7 +330,7 @@ fn failure_time(
         better: Neither,
         level,
     };
-    row.metric(OF_FAILURES, move |of| time(of.detection.each.get(index)?).read(None))
+    row.metric(FAILURE_ROW, move |variant| time(variant.detection.each.get(index)?).read(None))
 }
 
 impl Detection {

@@ -15,7 +15,7 @@ use crate::{
     Statistic::Mean,
     VariantResult, Verdict,
     field::{Readable, field},
-    metric::{Cases, ErrorEstimate::OfRepetitions},
+    metric::{Cases, ErrorEstimate::Repetitions},
     metric_spec::MetricGroup,
     statistics::BATCHES,
 };
@@ -209,22 +209,22 @@ const ROW: MetricGroup = MetricGroup::new(Family::Epidemic, Basis::Times, Cases:
 
 /// The row of `epidemic.rounds_to_50.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_50: MetricSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_50.error()));
+pub const ROUNDS_TO_50: MetricSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_50.error()));
 /// The row of `epidemic.rounds_to_90.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_90: MetricSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_90.error()));
+pub const ROUNDS_TO_90: MetricSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_90.error()));
 /// The row of `epidemic.rounds_to_99.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_99: MetricSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_99.error()));
+pub const ROUNDS_TO_99: MetricSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_99.error()));
 /// The row of `epidemic.rounds_to_100.mean`.
 #[rustfmt::skip]
-pub const ROUNDS_TO_100: MetricSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_100.error()));
+pub const ROUNDS_TO_100: MetricSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_100.error()));
 /// The row of `epidemic.traffic`.
 #[rustfmt::skip]
-pub const TRAFFIC: MetricSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.traffic)));
+pub const TRAFFIC: MetricSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.traffic)));
 /// The row of `epidemic.residue`.
 #[rustfmt::skip]
-pub const RESIDUE: MetricSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.residue)));
+pub const RESIDUE: MetricSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.residue)));
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -235,18 +235,18 @@ pub(crate) fn section() -> Section {
         .with(ROUNDS_TO_99)
         .with(ROUNDS_TO_100)
         .with(ROW.one(field!(epidemic?.rounds_to_100.reached), "reached", "Repetitions in which all knew", Count, Neither, Full))
-        .with(ROW.one(field!(epidemic?.complete), "complete", "Share of repetitions in which all knew", Share, Higher, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.complete))))
-        .with(ROW.one(field!(epidemic?.rounds_to_learn).at(Mean), "delay", "Rounds until a node knew, mean over nodes", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_learn.error())))
-        .with(ROW.one(field!(epidemic?.rounds_to_last).at(Mean), "delay-last", "Rounds until the last informed node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| of.epidemic.as_ref()?.rounds_to_last.error())))
+        .with(ROW.one(field!(epidemic?.complete), "complete", "Share of repetitions in which all knew", Share, Higher, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.complete))))
+        .with(ROW.one(field!(epidemic?.rounds_to_learn).at(Mean), "delay", "Rounds until a node knew, mean over nodes", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_learn.error())))
+        .with(ROW.one(field!(epidemic?.rounds_to_last).at(Mean), "delay-last", "Rounds until the last informed node knew", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_last.error())))
         .with(ROW.one(field!(epidemic?.repetitions), "repetitions", "Repetitions", Count, Neither, Full))
-        .with(ROW.one(field!(epidemic?.copies_per_node), "copies", "Copies per node until the last node knew", Precise, Lower, Matrix).error(OfRepetitions(|of| error_of_mean(of, |errors| errors.copies_per_node))))
+        .with(ROW.one(field!(epidemic?.copies_per_node), "copies", "Copies per node until the last node knew", Precise, Lower, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.copies_per_node))))
         .with(TRAFFIC)
         .with(RESIDUE)
 }
 
 /// The standard error of a mean over all repetitions.
-fn error_of_mean(of: &VariantResult, error: fn(&StandardErrors) -> f64) -> Option<f64> {
-    let epidemic = of.epidemic.as_ref()?;
+fn error_of_mean(variant: &VariantResult, error: fn(&StandardErrors) -> f64) -> Option<f64> {
+    let epidemic = variant.epidemic.as_ref()?;
     credible(error(&epidemic.standard_errors), epidemic.repetitions)
 }
 

@@ -130,7 +130,7 @@ fn each_fault(variants: &[VariantResult]) -> Vec<Metric> {
             better: Neither,
             level: Full,
         };
-        metrics.push(row.metric(ROW, move |of| of.faults.get(index)?.healed_us.read(None)));
+        metrics.push(row.metric(ROW, move |variant| variant.faults.get(index)?.healed_us.read(None)));
     }
     metrics
 }

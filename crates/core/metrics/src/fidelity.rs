@@ -63,11 +63,15 @@ pub fn differences(variants: &[VariantResult], gossip_interval_us: u64) -> Vec<D
     let mut metrics: Vec<_> = sections(variants).into_iter().flat_map(|section| section.metrics).collect();
     // Percentiles above the median vary too much between runs, and the machine's own costs differ between
     // backends.
-    metrics.retain(|one| one.is_compared() && !one.is_of_machine() && one.statistic != Some(Statistic::P99));
+    metrics.retain(|metric| {
+        metric.is_compared() && !metric.is_of_machine() && metric.statistic != Some(Statistic::P99)
+    });
     let mut all = Vec::new();
     for variant in others {
         all.extend(
-            metrics.iter().filter_map(|one| difference(one, variant, reference, gossip_interval_us as f64)),
+            metrics
+                .iter()
+                .filter_map(|metric| difference(metric, variant, reference, gossip_interval_us as f64)),
         );
     }
     all
@@ -104,9 +108,9 @@ fn difference(
 }
 
 /// Whether the variant has enough cases, and its run did not end before them.
-fn is_known(metric: &Metric, of: &VariantResult) -> bool {
-    metric.cases(of).is_none_or(|cases| cases >= FEW_FAILURES as f64)
-        && !metric.get(of).is_some_and(|measured| measured.is_bound)
+fn is_known(metric: &Metric, variant: &VariantResult) -> bool {
+    metric.cases(variant).is_none_or(|cases| cases >= FEW_FAILURES as f64)
+        && !metric.get(variant).is_some_and(|measured| measured.is_bound)
 }
 
 #[cfg(test)]

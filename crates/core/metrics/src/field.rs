@@ -86,20 +86,20 @@ impl Field {
 /// Names a [`Field`] by its path, as in `field!(detection.undetected)`. A `?` follows a block that may be missing.
 macro_rules! field {
     ($block:ident? $(.$key:ident)+) => {
-        field!(@ [$block $($key)+], |of| of.$block.as_ref()?$(.$key)+)
+        field!(@ [$block $($key)+], |variant| variant.$block.as_ref()?$(.$key)+)
     };
     ($block:ident.$inner:ident? $(.$key:ident)+) => {
-        field!(@ [$block $inner $($key)+], |of| of.$block.$inner.as_ref()?$(.$key)+)
+        field!(@ [$block $inner $($key)+], |variant| variant.$block.$inner.as_ref()?$(.$key)+)
     };
     ($block:ident $(.$key:ident)*) => {
-        field!(@ [$block $($key)*], |of| of.$block$(.$key)*)
+        field!(@ [$block $($key)*], |variant| variant.$block$(.$key)*)
     };
-    (@ [$block:ident $($key:ident)*], |$of:ident| $place:expr) => {
+    (@ [$block:ident $($key:ident)*], |$variant:ident| $place:expr) => {
         $crate::field::Field {
             path: concat!(stringify!($block) $(, ".", stringify!($key))*),
             statistic: None,
-            read: |$of, statistic| $crate::field::Readable::read(&$place, statistic),
-            summary: |$of| $crate::field::Readable::summary(&$place),
+            read: |$variant, statistic| $crate::field::Readable::read(&$place, statistic),
+            summary: |$variant| $crate::field::Readable::summary(&$place),
         }
     };
 }

@@ -74,9 +74,9 @@ mod tests {
     fn empty_distributions_are_not_stored() {
         let mut kept = Histograms::default();
         assert_eq!(kept.keep(detection::FIRST_DEAD, Histogram::default()), Summary::default());
-        let mut one = Histogram::default();
-        one.record(Duration::from_millis(5));
-        assert_eq!(kept.keep(detection::ALL_DEAD, one.clone()), one.summary());
+        let mut times = Histogram::default();
+        times.record(Duration::from_millis(5));
+        assert_eq!(kept.keep(detection::ALL_DEAD, times.clone()), times.summary());
         assert_eq!(kept.iter().map(|(metric, _)| metric).collect::<Vec<_>>(), [detection::ALL_DEAD]);
     }
 }

@@ -104,7 +104,7 @@ pub struct ProbeTimeoutTooShort {
     /// The probe timeout.
     pub timeout_us: u64,
     /// Whether this concerns only probes that first have to open a connection.
-    pub of_strangers: bool,
+    pub needs_handshake: bool,
 }
 
 /// A crash in a young cluster, whose failure detector adapts to the heartbeats that it has seen.
@@ -176,26 +176,26 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     verdict
 }
 
-fn completeness(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let nodes = of.nodes;
-    let interrupted = seen.interrupted;
-    let measuring_began = !interrupted || of.measured_seconds > 0.0;
+fn completeness(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    let nodes = variant.nodes;
+    let interrupted = conditions.interrupted;
+    let measuring_began = !interrupted || variant.measured_seconds > 0.0;
     if interrupted {
         verdict.add(Problem::interrupted());
     }
-    if measuring_began && seen.booted < nodes {
+    if measuring_began && conditions.booted < nodes {
         verdict.add(Problem::invalid(format!(
             "Only {} of {} nodes knew all members and had their connections when the measured phase began, so the metrics include \
              the boot. Make phases.warm_up longer.",
-            count(seen.booted),
+            count(conditions.booted),
             count(nodes)
         )));
     }
-    if seen.lost > 0 {
+    if conditions.lost > 0 {
         verdict.add(Problem::invalid(format!(
             "{} of {} nodes ended without a fault of the scenario, so the metrics describe a smaller cluster. Look for the nodes' \
              errors above, and repeat the run.",
-            count(seen.lost),
+            count(conditions.lost),
             count(nodes)
         )));
     }
@@ -203,12 +203,12 @@ fn completeness(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     if interrupted {
         return;
     }
-    if of.measured_seconds <= 0.0 || of.transport.packets_sent == 0 && !seen.can_be_silent {
+    if variant.measured_seconds <= 0.0 || variant.transport.packets_sent == 0 && !conditions.can_be_silent {
         verdict.add(Problem::nothing_measured());
-    } else if seen.writes_asked && of.lacks(Unreported::Writes) {
+    } else if conditions.writes_asked && variant.lacks(Unreported::Writes) {
         verdict.add(Problem::unsupported(&["writes"]));
-    } else if seen.writes_asked && of.convergence.writes == 0 {
-        verdict.add(Problem::invalid(no_writes(seen.writes_due, seen.refusal)));
+    } else if conditions.writes_asked && variant.convergence.writes == 0 {
+        verdict.add(Problem::invalid(no_writes(conditions.writes_due, conditions.refusal)));
     }
 }
 
@@ -237,12 +237,12 @@ const fn cause(refusal: Refusal) -> &'static str {
     }
 }
 
-fn writes(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let refused = of.convergence.refused_writes;
-    let due = seen.writes_due;
+fn writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    let refused = variant.convergence.refused_writes;
+    let due = conditions.writes_due;
     // Without any writes, the refusals already made the run invalid.
-    if let Some(why) = seen.refusal
-        && of.convergence.writes > 0
+    if let Some(why) = conditions.refusal
+        && variant.convergence.writes > 0
         && refused as f64 > due as f64 * REFUSED_WARNING_SHARE
     {
         let refused = count(refused);
@@ -251,8 +251,8 @@ fn writes(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     }
 }
 
-fn transport(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let transport = &of.transport;
+fn transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    let transport = &variant.transport;
     if transport.crowded_out > 0 {
         verdict.add(Problem::warning(format!(
             "{} packets were dropped because they exceeded network.rate or group.up. Raise it, or reduce the traffic.",
@@ -267,7 +267,7 @@ fn transport(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     }
     if transport.send_refused > 0 {
         let refused = count(transport.send_refused);
-        verdict.add(Problem::warning(if seen.real_time.is_some() {
+        verdict.add(Problem::warning(if conditions.real_time.is_some() {
             format!(
                 "The operating system refused to send {refused} packets, so they are lost. The reason is a full send buffer \
                  (net.core.wmem_max) or a firewall."
@@ -279,11 +279,11 @@ fn transport(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
             )
         }));
     }
-    if let Some(depths) = of.queues {
+    if let Some(depths) = variant.queues {
         queues(verdict, depths);
     }
     if transport.overflows > 0 {
-        let advice = if seen.held_up || seen.cut_off {
+        let advice = if conditions.held_up || conditions.cut_off {
             "Faults paused, blocked or cut off nodes, and such nodes receive nothing."
         } else {
             "Send less state, or send it less often."
@@ -320,32 +320,32 @@ fn queues(verdict: &mut Verdict, QueueDepths { members, intents, writes, warning
     }
 }
 
-fn agreement(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    if let Some(why) = seen.leaderless {
+fn agreement(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    if let Some(why) = conditions.leaderless {
         verdict.add(Problem::warning(why.to_string()));
     }
-    let time_us = of.election.map_or(0, |election| election.two_leaders_us);
+    let time_us = variant.election.map_or(0, |election| election.two_leaders_us);
     if time_us > 0 {
         verdict.add(Problem::warning(format!(
             "There was more than one leader for a total of {}. {}",
             duration_us(time_us),
-            seen.two_leaders
+            conditions.two_leaders
         )));
     }
-    let slots = of.consensus.as_ref().map_or(0, |consensus| consensus.acted_on_two);
+    let slots = variant.consensus.as_ref().map_or(0, |consensus| consensus.acted_on_two);
     if slots > 0 {
         verdict.add(Problem::warning(format!(
             "Nodes acted on different values for {} slots. {}",
             count(slots),
-            seen.acted_on_two
+            conditions.acted_on_two
         )));
     }
 }
 
 /// Conditions under which the metrics describe another cluster than the reader may expect.
-fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    if let Some(change) = of.boot.last_change
-        && !seen.steady
+fn circumstances(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    if let Some(change) = variant.boot.last_change
+        && !conditions.steady
     {
         verdict.add(Problem::warning(format!(
             "Traffic still changed by {} between two windows when the warm-up began, so rates depend on the time of measurement. \
@@ -353,15 +353,15 @@ fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
             percent(change)
         )));
     }
-    if of.lacks(Unreported::Hashes) {
+    if variant.lacks(Unreported::Hashes) {
         let text = "The same seed can give slightly different metrics with this library. To see the difference, run it again, and \
                     compare both directories with rumormill diff.";
         verdict.add(Problem::warning(text.to_owned()));
     }
-    if let Some(ProbeTimeoutTooShort { round_trip_us, timeout_us, of_strangers }) =
-        seen.probe_timeout_too_short
+    if let Some(ProbeTimeoutTooShort { round_trip_us, timeout_us, needs_handshake }) =
+        conditions.probe_timeout_too_short
     {
-        let first = if of_strangers { " that first needs a handshake" } else { "" };
+        let first = if needs_handshake { " that first needs a handshake" } else { "" };
         verdict.add(Problem::warning(format!(
             "The answer to a probe{first} takes at least {}, but node.probe_timeout is {}. This causes false suspicions or indirect \
              probes. Raise node.probe_timeout, or use node.preset=wan.",
@@ -369,7 +369,7 @@ fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
             duration_us(timeout_us)
         )));
     }
-    if let Some(Learning { age_us, needed_us, is_assumed }) = seen.learning {
+    if let Some(Learning { age_us, needed_us, is_assumed }) = conditions.learning {
         let otherwise = if is_assumed {
             ". If the detector has fixed timeouts, set fixed_detector = true in the recipe instead"
         } else {
@@ -382,7 +382,7 @@ fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
             duration_us(needed_us)
         )));
     }
-    if let Some(seeds) = seen.replaced_seeds {
+    if let Some(seeds) = conditions.replaced_seeds {
         let seeds: Vec<_> = (0..seeds).map(|seed| seed.to_string()).collect();
         verdict.add(Problem::warning(format!(
             "A fault stopped all seed nodes together, so restarted nodes joined through others that stayed up. To see whether the \
@@ -392,9 +392,9 @@ fn circumstances(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
     }
 }
 
-fn traffic(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let reported = of.bandwidth.handed_over_wire_bytes;
-    if let Some(kernel) = of.bandwidth.kernel_wire_bytes
+fn traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    let reported = variant.bandwidth.handed_over_wire_bytes;
+    if let Some(kernel) = variant.bandwidth.kernel_wire_bytes
         && kernel.abs_diff(reported) as f64 > reported as f64 * KERNEL_WARNING_SHARE
     {
         verdict.add(Problem::warning(format!(
@@ -405,8 +405,8 @@ fn traffic(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
         )));
     }
     // During a stall, nodes send nothing.
-    let stalled = seen.real_time.as_ref().is_some_and(|real_time| real_time.stall.is_some());
-    if let Some(drift) = seen.drift.filter(|drift| !stalled && drift.abs() > DRIFT_WARNING_SHARE) {
+    let stalled = conditions.real_time.as_ref().is_some_and(|real_time| real_time.stall.is_some());
+    if let Some(drift) = conditions.drift.filter(|drift| !stalled && drift.abs() > DRIFT_WARNING_SHARE) {
         let more = if drift < 0.0 { "fewer" } else { "more" };
         verdict.add(Problem::warning(format!(
             "Nodes sent {} {more} bytes in the second half of the measured phase than in the first, so rates depend on its length. \
@@ -414,8 +414,8 @@ fn traffic(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
             percent(drift.abs())
         )));
     }
-    let share = of.bandwidth.handshake_share();
-    if let Some(cause) = seen.handshakes.filter(|_| share > HANDSHAKES_WARNING_SHARE) {
+    let share = variant.bandwidth.handshake_share();
+    if let Some(cause) = conditions.handshakes.filter(|_| share > HANDSHAKES_WARNING_SHARE) {
         verdict.add(Problem::warning(format!(
             "{} of the bytes set up connections (QUIC handshakes). {cause}",
             percent(share)

@@ -89,6 +89,7 @@ pub(crate) use noise::{Part, alarm_errors, time_errors};
 pub use phase::Phase;
 pub use problem::Problem;
 pub use queues::{QueueDepth, QueueDepths};
+pub use reading::ReadResultError;
 pub use record::Record;
 pub use recorder::{EarlierRuns, Ending, InitialState, Recent, Recorder};
 pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};

@@ -42,7 +42,7 @@ pub struct MembershipResult {
 
 /// An interrupted run does not measure the block.
 const ROW: MetricGroup = MetricGroup {
-    is_measured: |of| of.membership.observers > 0,
+    is_measured: |variant| variant.membership.observers > 0,
     ..MetricGroup::new(Family::Membership, Basis::Times, Cases::None)
 };
 

@@ -108,7 +108,7 @@ pub(crate) enum ErrorEstimate {
     /// [`VariantResult::standard_errors`], if the collector of the family estimates it.
     Recorded,
     /// The function returns the error of a mean over the repetitions of an epidemic.
-    OfRepetitions(fn(&VariantResult) -> Option<f64>),
+    Repetitions(fn(&VariantResult) -> Option<f64>),
 }
 
 /// Metrics under one heading.
@@ -141,14 +141,18 @@ impl PartialEq for Metric {
 
 impl Metric {
     /// Reads the metric. `None` if the variant does not have it.
-    pub fn get(&self, of: &VariantResult) -> Option<MetricValue> {
-        let fits = (self.family == Family::Epidemic) == of.epidemic.is_some();
-        if !fits || self.is_unreported(of) { None } else { (self.read)(of) }
+    pub fn get(&self, variant: &VariantResult) -> Option<MetricValue> {
+        let fits = (self.family == Family::Epidemic) == variant.epidemic.is_some();
+        if !fits || self.is_unreported(variant) {
+            None
+        } else {
+            (self.read)(variant)
+        }
     }
 
     /// The number, if the variant has the metric.
-    pub fn value(&self, of: &VariantResult) -> Option<f64> {
-        self.get(of).map(|measured| measured.value)
+    pub fn value(&self, variant: &VariantResult) -> Option<f64> {
+        self.get(variant).map(|measured| measured.value)
     }
 
     /// The path of the value that includes events which had not happened when the run ended. See [`MetricValue::is_of_all`].
@@ -158,8 +162,8 @@ impl Metric {
     }
 
     /// Whether the nodes of the variant do not report the metric.
-    pub fn is_unreported(&self, of: &VariantResult) -> bool {
-        of.unsupported.iter().any(|gap| match gap {
+    pub fn is_unreported(&self, variant: &VariantResult) -> bool {
+        variant.unsupported.iter().any(|gap| match gap {
             Gap::Family(family) => *family == self.family,
             Gap::Field(field) => field == self.field,
         })
@@ -174,8 +178,8 @@ impl Metric {
     }
 
     /// The value for comparisons. A cause without bytes has the value 0.
-    pub(crate) fn compared(&self, of: &VariantResult) -> Option<f64> {
-        self.value(of).or_else(|| self.cause().map(|_| 0.0))
+    pub(crate) fn compared(&self, variant: &VariantResult) -> Option<f64> {
+        self.value(variant).or_else(|| self.cause().map(|_| 0.0))
     }
 
     /// Whether comparisons judge it.
@@ -195,41 +199,41 @@ impl Metric {
 
     /// The number of cases behind the metric, such as writes or failures. False alarms have as many cases as the run has
     /// node-seconds. `None` for other metrics.
-    pub fn cases(&self, of: &VariantResult) -> Option<f64> {
-        let nodes = of.nodes as f64;
+    pub fn cases(&self, variant: &VariantResult) -> Option<f64> {
+        let nodes = variant.nodes as f64;
         match self.cases {
             Cases::None => None,
             Cases::One => Some(1.0),
-            Cases::Itself => self.value(of),
-            Cases::Counted(count) => count(of),
-            Cases::NodeSeconds => Some((nodes * of.measured_seconds).floor()),
-            Cases::PairSeconds => Some((nodes * (nodes - 1.0) * of.measured_seconds).floor()),
+            Cases::Itself => self.value(variant),
+            Cases::Counted(count) => count(variant),
+            Cases::NodeSeconds => Some((nodes * variant.measured_seconds).floor()),
+            Cases::PairSeconds => Some((nodes * (nodes - 1.0) * variant.measured_seconds).floor()),
         }
     }
 
     /// The standard error, as far as the run itself knows it.
-    pub(crate) fn standard_error(&self, of: &VariantResult) -> Option<f64> {
+    pub(crate) fn standard_error(&self, variant: &VariantResult) -> Option<f64> {
         match self.error {
-            ErrorEstimate::Recorded => of.standard_errors.get(&self.path).copied(),
-            ErrorEstimate::OfRepetitions(error) => error(of),
+            ErrorEstimate::Recorded => variant.standard_errors.get(&self.path).copied(),
+            ErrorEstimate::Repetitions(error) => error(variant),
         }
     }
 
     /// The standard error of a mean over the repetitions of an epidemic. `None` for other metrics, and for fewer than 10
     /// repetitions, because the estimate is then too inaccurate.
-    pub fn error_of_repetitions(&self, of: &VariantResult) -> Option<f64> {
-        self.standard_error(of).filter(|_| self.family == Family::Epidemic)
+    pub fn error_of_repetitions(&self, variant: &VariantResult) -> Option<f64> {
+        self.standard_error(variant).filter(|_| self.family == Family::Epidemic)
     }
 
     /// How much the metric can differ with another seed, as a share of it. `None` if the run does not show it.
-    pub fn seed_difference(&self, of: &VariantResult) -> Option<f64> {
-        if let Some(share) = of.seed_differences.get(&self.path) {
+    pub fn seed_difference(&self, variant: &VariantResult) -> Option<f64> {
+        if let Some(share) = variant.seed_differences.get(&self.path) {
             return Some(*share);
         }
         // The errors of bytes belong to a fixed number of writes.
         let is_time = self.unit == Unit::Micros && self.statistic.is_some();
-        let MetricValue { value, is_bound, .. } = self.get(of)?;
-        let error = self.standard_error(of)?;
+        let MetricValue { value, is_bound, .. } = self.get(variant)?;
+        let error = self.standard_error(variant)?;
         (is_time && !is_bound && value > 0.0).then(|| DIFFERENCE_95 * error / value)
     }
 }

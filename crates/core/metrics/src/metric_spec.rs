@@ -104,7 +104,9 @@ impl MetricSpec {
             cases: group.cases,
             error,
             histogram: None,
-            read: Arc::new(move |of| (field.read)(of, field.statistic).filter(|_| (group.is_measured)(of))),
+            read: Arc::new(move |variant| {
+                (field.read)(variant, field.statistic).filter(|_| (group.is_measured)(variant))
+            }),
         }
     }
 
@@ -176,8 +178,8 @@ impl Percentiles {
     }
 
     /// The summary in a variant. It is empty if the variant lacks the block.
-    pub fn summary(self, of: &VariantResult) -> Summary {
-        (self.median.field.summary)(of).unwrap_or_default()
+    pub fn summary(self, variant: &VariantResult) -> Summary {
+        (self.median.field.summary)(variant).unwrap_or_default()
     }
 
     /// The unit of the samples.

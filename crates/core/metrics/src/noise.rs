@@ -45,18 +45,18 @@ pub(crate) fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion)
         let writes = part.applied as f64;
         for (cause, bytes) in wire_bytes_by_cause(&part.traffic_counters, ip) {
             let amount = bytes as f64;
-            let of_writes = if CAUSES_OF_WRITES.contains(&cause) { amount } else { 0.0 };
-            batches.entry(cause_path(cause)).or_default().push(Batch { amount, of_writes, writes });
+            let for_writes = if CAUSES_OF_WRITES.contains(&cause) { amount } else { 0.0 };
+            batches.entry(cause_path(cause)).or_default().push(Batch { amount, for_writes, writes });
         }
-        let packets = Batch { amount: part.traffic_counters.packets as f64, of_writes: 0.0, writes };
+        let packets = Batch { amount: part.traffic_counters.packets as f64, for_writes: 0.0, writes };
         batches.entry(PACKETS.path()).or_default().push(packets);
     }
     batches.retain(|_, batches| batches.iter().any(|batch| batch.amount != 0.0));
-    let of_wire = error_of_sum(&wire_parts(parts, node_seconds, ip)).map(|error| (WIRE.path(), error));
+    let wire_error = error_of_sum(&wire_parts(parts, node_seconds, ip)).map(|error| (WIRE.path(), error));
     let others = batches.into_iter();
     others
         .filter_map(|(path, batches)| Some((path, standard_error(&batches)? / node_seconds)))
-        .chain(of_wire)
+        .chain(wire_error)
         .collect()
 }
 
@@ -68,21 +68,21 @@ pub(crate) fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Ve
             .filter(|(cause, _)| CAUSES_OF_WRITES.contains(cause));
         batches.push(Batch {
             amount: part.traffic_counters.wire_bytes(ip) as f64,
-            of_writes: by_cause.map(|(_, bytes)| bytes as f64).sum(),
+            for_writes: by_cause.map(|(_, bytes)| bytes as f64).sum(),
             writes: part.applied as f64,
         });
     }
     without_writes(&batches).into_iter().map(|bytes| bytes / node_seconds).collect()
 }
 
-/// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `traffic counters` and
-/// `seconds` have a value for each node. `of_suspicions` is the relative standard error of the number of false suspicions, which depends on
+/// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `counters_by_node` and
+/// `seconds` have a value for each node. `suspicions_error` is the relative standard error of the number of false suspicions, which depends on
 /// the seed too.
 pub(crate) fn seed_differences(
     counters_by_node: &[TrafficCounters],
     seconds: &[f64],
     parts: &[Part],
-    of_suspicions: f64,
+    suspicions_error: f64,
     ip: IpVersion,
 ) -> BTreeMap<String, f64> {
     let wire: Vec<f64> =
@@ -91,10 +91,10 @@ pub(crate) fn seed_differences(
         counters_by_node.iter().map(|traffic_counters| traffic_counters.tcp_wire_bytes(ip) as f64).collect();
     let tcp_parts: Vec<f64> =
         parts.iter().map(|part| part.traffic_counters.tcp_wire_bytes(ip) as f64).collect();
-    let of_news = of_suspicions * share_of_causes(counters_by_node, &[Cause::News.name()]);
-    let of_wire = relative_error(&wire, seconds, &wire_parts(parts, 1.0, ip));
-    let of_tcp = relative_error(&tcp, seconds, &tcp_parts);
-    let errors = [(WIRE, of_wire.map(|error| error.hypot(of_news))), (TCP, of_tcp)];
+    let news_error = suspicions_error * share_of_causes(counters_by_node, &[Cause::News.name()]);
+    let wire_error = relative_error(&wire, seconds, &wire_parts(parts, 1.0, ip));
+    let tcp_error = relative_error(&tcp, seconds, &tcp_parts);
+    let errors = [(WIRE, wire_error.map(|error| error.hypot(news_error))), (TCP, tcp_error)];
     errors.into_iter().filter_map(|(row, error)| Some((row.path(), DIFFERENCE_95 * error?))).collect()
 }
 
@@ -139,8 +139,8 @@ fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&str]) -> f64
 pub(crate) fn alarm_errors(parts: &[Part]) -> BTreeMap<String, f64> {
     let suspicions = error_of_counts(parts.iter().map(|part| part.false_suspicions));
     let positives = error_of_counts(parts.iter().map(|part| part.false_positives));
-    let of_healthy = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
-    [(FALSE_SUSPICIONS, suspicions), (FALSE_POSITIVES, positives), (FALSE_DEATHS_OF_HEALTHY, of_healthy)]
+    let healthy_deaths = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
+    [(FALSE_SUSPICIONS, suspicions), (FALSE_POSITIVES, positives), (FALSE_DEATHS_OF_HEALTHY, healthy_deaths)]
         .into_iter()
         .filter_map(|(row, error)| Some((row.path(), error?)))
         .collect()

@@ -3,34 +3,69 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{RunResult, SCHEMA_VERSION, VariantResult, bandwidth::WIRE};
+use crate::{RunResult, SCHEMA_VERSION, bandwidth::WIRE};
+
+/// The reason why JSON is not a result.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum ReadResultError {
+    /// A key is missing, or has the wrong type. The text comes from the parser.
+    #[error("{0}")]
+    Malformed(String),
+    /// The result has this later schema version.
+    #[error(
+        "schema_version is {0}, but this program reads only versions up to {SCHEMA_VERSION}. Use a newer rumormill"
+    )]
+    NewerSchema(u32),
+    /// A metric is below 0.
+    #[error("{path} of \"{variant}\" is {value:e}, below 0")]
+    Negative {
+        /// The name of the variant.
+        variant: String,
+        /// The path of the metric in the variant.
+        path: String,
+        /// Its value.
+        value: f64,
+    },
+    /// A number is far too large.
+    #[error("{path} is {value:e}, which no run can measure")]
+    Huge {
+        /// The path of the number in the result.
+        path: String,
+        /// Its value.
+        value: f64,
+    },
+}
+
+impl From<serde_json::Error> for ReadResultError {
+    fn from(error: serde_json::Error) -> Self {
+        Self::Malformed(error.to_string())
+    }
+}
 
 impl RunResult {
     /// Reads the content of `result.json`.
     ///
     /// # Errors
-    /// If the input is no result, has a later schema version, or contains an impossible metric.
-    pub fn read(json: &Value) -> Result<Self, String> {
-        let result = Self::deserialize(json).map_err(|error| error.to_string())?;
+    /// If the input is no result, has a later schema version, or contains an impossible value.
+    pub fn read(json: &Value) -> Result<Self, ReadResultError> {
+        let result = Self::deserialize(json)?;
         if result.schema_version > SCHEMA_VERSION {
-            return Err(format!(
-                "schema_version is {}, but this program reads only versions up to {SCHEMA_VERSION}. Use a newer rumormill",
-                result.schema_version
-            ));
+            return Err(ReadResultError::NewerSchema(result.schema_version));
         }
-        for &VariantResult { ref name, measured_seconds, ref bandwidth, .. } in &result.variants {
-            let wire = bandwidth.wire_bytes_per_node_per_second.mean;
-            for (path, metric) in [("measured_seconds", measured_seconds), (&WIRE.path(), wire)] {
-                if metric < 0.0 {
-                    return Err(format!("{path} of \"{name}\" is {metric:e}, below 0"));
+        for variant in &result.variants {
+            for (path, value) in [
+                ("measured_seconds".to_owned(), variant.measured_seconds),
+                (WIRE.path(), variant.wire_rate()),
+            ] {
+                if value < 0.0 {
+                    return Err(ReadResultError::Negative { variant: variant.name.clone(), path, value });
                 }
             }
         }
-        let written = serde_json::to_value(&result).map_err(|error| error.to_string())?;
-        match huge_number(&written, "") {
-            Some((path, metric)) => Err(format!("{path} is {metric:e}, which no run can measure")),
-            None => Ok(result),
+        if let Some((path, value)) = huge_number(&serde_json::to_value(&result)?, "") {
+            return Err(ReadResultError::Huge { path, value });
         }
+        Ok(result)
     }
 }
 
@@ -41,13 +76,15 @@ const FRACTION_MAX: f64 = 1e18;
 fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
     match json {
         Value::Number(number) => {
-            let metric = number.as_f64().filter(|metric| number.is_f64() && metric.abs() > FRACTION_MAX)?;
-            Some((path.trim_start_matches('.').to_owned(), metric))
+            let value = number.as_f64().filter(|value| number.is_f64() && value.abs() > FRACTION_MAX)?;
+            Some((path.trim_start_matches('.').to_owned(), value))
         }
         Value::Array(all) => {
-            all.iter().enumerate().find_map(|(index, one)| huge_number(one, &format!("{path}.{index}")))
+            all.iter().enumerate().find_map(|(index, inner)| huge_number(inner, &format!("{path}.{index}")))
         }
-        Value::Object(all) => all.iter().find_map(|(key, one)| huge_number(one, &format!("{path}.{key}"))),
+        Value::Object(all) => {
+            all.iter().find_map(|(key, inner)| huge_number(inner, &format!("{path}.{key}")))
+        }
         _ => None,
     }
 }

@@ -6,6 +6,7 @@
 
 mod comparable;
 mod metric;
+mod sides;
 mod versions;
 
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ use crate::{
     statistics::{Moderated, fisher, holm, mann_whitney, median, repetitions_needed, smallest},
 };
 use metric::{Kind, OWN_FREEDOM, SampleValue, Samples, is_bound};
+use sides::Sides;
 
 /// The default for the smallest relative change that counts.
 const MIN_EFFECT: f64 = 0.05;
@@ -90,7 +92,7 @@ pub struct Diff {
     pub method: Method,
     /// Repetitions on the old and the new side. If cells have different numbers, this is the smallest.
     pub repetitions: [usize; 2],
-    /// The smallest change that counts, relative to the old metric.
+    /// The smallest change that counts, relative to the old value.
     pub min_effect: f64,
     /// The probability that a comparison of equal programs finds at least one change.
     pub family_level: f64,
@@ -130,7 +132,7 @@ pub struct ComparedMetric {
     pub old_is_bound: bool,
     /// Whether `new` is a lower bound, because the runs ended first.
     pub new_is_bound: bool,
-    /// The change relative to the old metric. `None` if the old metric is 0.
+    /// The change relative to the old value. `None` if the old value is 0.
     pub change: Option<f64>,
     /// The half-width of the 95 % confidence interval of `change`. Two results of the same program differ by
     /// less in 95 of 100 comparisons.
@@ -194,7 +196,7 @@ impl Diff {
     }
 }
 
-/// Compares two results. `min_effect` is the smallest change that counts, relative to the old metric. The
+/// Compares two results. `min_effect` is the smallest change that counts, relative to the old value. The
 /// default is 0 for simulations with the same messages, and 5 % otherwise.
 pub fn diff(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Compared {
     let incomparable = comparable::incomparable(old, new);
@@ -220,11 +222,18 @@ fn judge(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) ->
     let (method, usual) = if exact { (Method::Exact, 0.0) } else { (Method::Statistical, MIN_EFFECT) };
     let min_effect = min_effect.unwrap_or(usual);
     let tests = pairs.iter().flat_map(|(old, new)| cell_tests(old, new)).collect();
-    let repetitions = [old, new].map(|cells| cells.iter().map(|cell| cell.runs.len()).min().unwrap_or(0));
+    let repetitions =
+        Sides { old, new }.map(|cells| cells.iter().map(|cell| cell.runs.len()).min().unwrap_or(0));
     let rules = Rules { method, level: FAMILY_LEVEL, min_effect: &|_| min_effect };
     let mut rows = rows(tests, &rules, repetitions);
     outweigh(&mut rows);
-    Diff { method, repetitions, min_effect, family_level: FAMILY_LEVEL, rows }
+    Diff {
+        method,
+        repetitions: [repetitions.old, repetitions.new],
+        min_effect,
+        family_level: FAMILY_LEVEL,
+        rows,
+    }
 }
 
 /// Whether each run has a counterpart on the other side that simulated the same messages with the same
@@ -252,11 +261,11 @@ fn cell_tests(old: &ComparedCell, new: &ComparedCell) -> Vec<Test> {
     let mut tests = Vec::new();
     for VariantResult { name, .. } in old.runs.first().into_iter().flat_map(|run| &run.variants) {
         let all = [old.variants(name), new.variants(name)].concat();
-        let sides = [old, new].map(|cell| side(&cell.runs, name));
+        let sides = Sides { old, new }.map(|cell| side(&cell.runs, name));
         for metric in sections(&all).into_iter().flat_map(|section| section.metrics) {
             let samples =
-                metric.is_compared().then(|| Samples::new(metric, sides.each_ref().map(Vec::as_slice)));
-            tests.extend(samples.flatten().map(|samples| Test::new([&old.name, name], samples)));
+                metric.is_compared().then(|| Samples::new(metric, sides.as_ref().map(Vec::as_slice)));
+            tests.extend(samples.flatten().map(|samples| Test::new(&old.name, name, samples)));
         }
     }
     tests
@@ -274,7 +283,7 @@ struct Test {
     variant: String,
     samples: Samples,
     /// The middle of the values of each side.
-    middles: [SampleValue; 2],
+    middles: Sides<SampleValue>,
     /// The half-width of the confidence interval of the change.
     noise: Option<f64>,
     /// The p-value of the rank test.
@@ -296,12 +305,12 @@ struct Decision {
 }
 
 impl Test {
-    fn new([cell, variant]: [&str; 2], samples: Samples) -> Self {
-        let Samples { metric, values, kind, of_parts, in_pairs } = &samples;
-        let [olds, news] =
-            values.each_ref().map(|side| side.iter().map(|value| value.adjusted).collect::<Vec<_>>());
+    fn new(cell: &str, variant: &str, samples: Samples) -> Self {
+        let Samples { metric, values, kind, parts_variance, in_pairs } = &samples;
+        let Sides { old: olds, new: news } =
+            values.as_ref().map(|side| side.iter().map(|value| value.adjusted).collect::<Vec<_>>());
         let repeated = olds.len() > 1 && news.len() > 1 && !in_pairs;
-        let noise = of_parts.or_else(|| own_noise(&samples)).or_else(|| assumed_noise(&olds, &news));
+        let noise = parts_variance.or_else(|| own_noise(&samples)).or_else(|| assumed_noise(&olds, &news));
         let moderated = if *in_pairs {
             Moderated::from_pairs(&olds, &news)
         } else {
@@ -331,9 +340,9 @@ impl Test {
             _ if is_once_per_run(metric) => turned(&unreached(values), metric.better),
             _ => Finding::NotJudged,
         };
-        let middles = values.each_ref().map(|side| middle(kind, side));
+        let middles = values.as_ref().map(|side| middle(kind, side));
         let sized = *kind == Kind::Size;
-        let noise = moderated.and_then(|moderated| share(moderated.noise(), middles[0].adjusted));
+        let noise = moderated.and_then(|moderated| share(moderated.noise(), middles.old.adjusted));
         Self {
             cell: cell.to_owned(),
             variant: variant.to_owned(),
@@ -347,9 +356,9 @@ impl Test {
         }
     }
 
-    /// The change relative to the old metric. `None` if the old metric is 0.
+    /// The change relative to the old value. `None` if the old value is 0.
     fn change(&self) -> Option<f64> {
-        let [old, new] = self.middles.map(|middle| middle.adjusted);
+        let Sides { old, new } = self.middles.map(|middle| middle.adjusted);
         share(new - old, old)
     }
 
@@ -360,7 +369,7 @@ impl Test {
         let min_effect = (rules.min_effect)(metric);
         let sign = if metric.better == Better::Higher { -1.0 } else { 1.0 };
         // Each run has a counterpart. An improvement in one run does not offset a regression in another.
-        let pairs = values[0].iter().zip(&values[1]);
+        let pairs = values.old.iter().zip(&values.new);
         let pairs: Vec<_> =
             pairs.map(|(old, new)| (sign * (new.measured - old.measured), old, new)).collect();
         let mut large =
@@ -372,12 +381,13 @@ impl Test {
             _ if large.any(|(growth, ..)| *growth < 0.0) => Finding::Better,
             _ => Finding::Small,
         };
-        let [old, new] = self.middles;
+        let Sides { old, new } = self.middles;
         if finding == Finding::Worse
             && sign * (new.adjusted - old.adjusted) <= 0.0
-            && let Some((_, old, new)) = pairs.iter().max_by(|one, other| one.0.total_cmp(&other.0))
+            && let Some((_, old, new)) = pairs.iter().max_by(|left, right| left.0.total_cmp(&right.0))
         {
-            self.middles = [old, new].map(|value| SampleValue { adjusted: value.measured, ..**value });
+            self.middles =
+                Sides { old, new }.map(|value| SampleValue { adjusted: value.measured, ..**value });
         }
         let reason = self.reason.take().filter(|_| finding == Finding::NotJudged);
         let decision = Decision { probability: None, corrected: None, finding, repetitions_needed: None };
@@ -386,7 +396,7 @@ impl Test {
 
     fn row(self, decision: Decision) -> ComparedMetric {
         let change = self.change();
-        let [old, new] = self.middles;
+        let Sides { old, new } = self.middles;
         ComparedMetric {
             cell: self.cell,
             variant: self.variant,
@@ -411,7 +421,7 @@ impl Test {
 
 /// Decides about all metrics together. Bytes on the wire are a family of their own, because most users care about
 /// them. Otherwise the large number of other metrics could hide their change.
-fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<ComparedMetric> {
+fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: Sides<usize>) -> Vec<ComparedMetric> {
     if rules.method == Method::Exact {
         return tests.into_iter().map(|test| test.exactly(rules)).collect();
     }
@@ -438,12 +448,12 @@ fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: [usize; 2]) -> Vec<Com
 
 /// Judges one family of metrics. If there are enough repetitions for the rank test, it replaces the other
 /// tests, because it does not assume a distribution.
-fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<Decision> {
-    let can_rank = FAMILIES * smallest(olds, news) * family.len() as f64 <= rules.level;
+fn decide(family: &[&Test], rules: &Rules<'_>, repetitions: Sides<usize>) -> Vec<Decision> {
+    let can_rank = FAMILIES * smallest(repetitions.old, repetitions.new) * family.len() as f64 <= rules.level;
     let mut probabilities = Vec::new();
     for test in family {
-        let of_ranks = test.rank_probability.filter(|_| can_rank);
-        probabilities.push(of_ranks.or(test.probability).unwrap_or(1.0));
+        let rank_probability = test.rank_probability.filter(|_| can_rank);
+        probabilities.push(rank_probability.or(test.probability).unwrap_or(1.0));
     }
     let mut decisions = Vec::new();
     for ((test, &probability), corrected) in family.iter().zip(&probabilities).zip(holm(&probabilities)) {
@@ -455,7 +465,7 @@ fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<
             // Counts, and metrics that were 0, have no confidence interval.
             None => probability <= SINGLE_LEVEL,
         };
-        let [old, new] = test.middles;
+        let Sides { old, new } = test.middles;
         let finding = match (corrected <= rules.level, enough) {
             _ if test.finding != Finding::NotJudged => test.finding,
             (false, _) if !beyond_noise => Finding::Chance,
@@ -464,7 +474,8 @@ fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<
             (true, true) => changed(new.adjusted > old.adjusted, metric.better),
         };
         let level = rules.level / FAMILIES / family.len() as f64;
-        let needed = || repetitions_needed(olds.min(news), probability.min(SINGLE_LEVEL), level);
+        let needed =
+            || repetitions_needed(repetitions.old.min(repetitions.new), probability.min(SINGLE_LEVEL), level);
         decisions.push(Decision {
             probability: Some(probability),
             corrected: Some(corrected),
@@ -476,25 +487,28 @@ fn decide(family: &[&Test], rules: &Rules<'_>, [olds, news]: [usize; 2]) -> Vec<
 }
 
 /// The p-value of two numbers of events, if all events are independent.
-fn independent(sides: &[Vec<(u64, u64)>; 2]) -> f64 {
-    let [old, new] =
-        sides.each_ref().map(|side| side.iter().fold((0, 0), |sum, (hits, of)| (sum.0 + hits, sum.1 + of)));
+fn independent(sides: &Sides<Vec<(u64, u64)>>) -> f64 {
+    let Sides { old, new } = sides
+        .as_ref()
+        .map(|side| side.iter().fold((0, 0), |sum, (hits, cases)| (sum.0 + hits, sum.1 + cases)));
     fisher(old, new)
 }
 
 /// The middle of the values of one side. If fewer than half of the runs have a count above 0, the median would hide them.
 fn middle(kind: &Kind, side: &[SampleValue]) -> SampleValue {
-    let of = |value: fn(&SampleValue) -> f64| {
-        let values: Vec<f64> = side.iter().map(value).collect();
-        if matches!(kind, Kind::Count(_)) { mean(&values).0 } else { median(&values).unwrap_or(0.0) }
-    };
-    let adjusted = of(|value| value.adjusted);
+    let adjusted = average(kind, side.iter().map(|value| value.adjusted));
     SampleValue {
-        measured: of(|value| value.measured),
+        measured: average(kind, side.iter().map(|value| value.measured)),
         adjusted,
         error: None,
         is_bound: is_bound(side, adjusted),
     }
+}
+
+/// The mean of counts, and the median of other values.
+fn average(kind: &Kind, values: impl Iterator<Item = f64>) -> f64 {
+    let values: Vec<f64> = values.collect();
+    if matches!(kind, Kind::Count(_)) { mean(&values).0 } else { median(&values).unwrap_or(0.0) }
 }
 
 /// A distance as a share of the old value. `None` if the old value is 0.
@@ -504,10 +518,10 @@ fn share(distance: f64, old: f64) -> Option<f64> {
 
 /// Finds a change from no hits to hits in all cases, or back. It counts even with few cases, because many
 /// runs have only one failure.
-fn turned(sides: &[Vec<(u64, u64)>; 2], better: Better) -> Finding {
-    let [no_old, no_new] = sides.each_ref().map(|side| side.iter().all(|&(hits, of)| hits == 0 && of > 0));
-    let [all_old, all_new] = sides.each_ref().map(|side| side.iter().all(|&(hits, of)| hits == of && of > 0));
-    match (no_old && all_new, all_old && no_new) {
+fn turned(sides: &Sides<Vec<(u64, u64)>>, better: Better) -> Finding {
+    let no_hits = sides.as_ref().map(|side| side.iter().all(|&(hits, cases)| hits == 0 && cases > 0));
+    let all_hits = sides.as_ref().map(|side| side.iter().all(|&(hits, cases)| hits == cases && cases > 0));
+    match (no_hits.old && all_hits.new, all_hits.old && no_hits.new) {
         (true, _) => changed(true, better),
         (_, true) => changed(false, better),
         _ => Finding::NotJudged,
@@ -515,8 +529,8 @@ fn turned(sides: &[Vec<(u64, u64)>; 2], better: Better) -> Finding {
 }
 
 /// For each run, whether it ended before this time was over.
-fn unreached(values: &[Vec<SampleValue>; 2]) -> [Vec<(u64, u64)>; 2] {
-    values.each_ref().map(|side| side.iter().map(|value| (u64::from(value.is_bound), 1)).collect())
+fn unreached(values: &Sides<Vec<SampleValue>>) -> Sides<Vec<(u64, u64)>> {
+    values.as_ref().map(|side| side.iter().map(|value| (u64::from(value.is_bound), 1)).collect())
 }
 
 /// The finding for a metric that grew or shrank.
@@ -531,10 +545,11 @@ fn own_noise(samples: &Samples) -> Option<(f64, f64)> {
     Some((mean(&squares).0, OWN_FREEDOM))
 }
 
-/// An assumed variance for single runs without their own estimate. It is based on the smaller metric, so that
+/// An assumed variance for single runs without their own estimate. It is based on the smaller value, so that
 /// a large increase does not hide itself.
 fn assumed_noise(olds: &[f64], news: &[f64]) -> Option<(f64, f64)> {
-    let ([old], [new]) = (olds, news) else { return None };
+    let [old] = olds else { return None };
+    let [new] = news else { return None };
     let smaller = old.min(*new);
     (smaller > 0.0).then(|| ((ASSUMED_ERROR * smaller).powi(2), OWN_FREEDOM))
 }

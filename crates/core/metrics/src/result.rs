@@ -299,7 +299,7 @@ mod tests {
         let refusal = |path: &str, value: f64| {
             let mut json = json();
             *json.pointer_mut(path).expect("the field exists") = value.into();
-            RunResult::read(&json).expect_err("an impossible metric")
+            RunResult::read(&json).expect_err("an impossible value").to_string()
         };
         let wire = "/variants/0/bandwidth/wire_bytes_per_node_per_second/mean";
         assert_eq!(
@@ -308,6 +308,8 @@ mod tests {
         );
         let mut later = json();
         later["schema_version"] = 99.into();
-        assert!(RunResult::read(&later).is_err_and(|why| why.starts_with("schema_version is 99, ")));
+        assert!(
+            RunResult::read(&later).is_err_and(|why| why.to_string().starts_with("schema_version is 99, "))
+        );
     }
 }

@@ -1,4 +1,4 @@
-/// The JSON Schema (builder 2020-12) of `result.json`. It allows additional keys, because later versions may add some.
+/// The JSON Schema (draft 2020-12) of `result.json`. It allows additional keys, because later versions may add some.
 pub const RESULT_SCHEMA: &str = include_str!("../../../../docs/reference/result.schema.json");
 
 #[cfg(test)]

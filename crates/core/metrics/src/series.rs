@@ -61,7 +61,8 @@ impl TimeSeries {
             return;
         }
         sample.lag_p99_us = self.lag_p99_us;
-        (self.looks, self.lag_p99_us) = (0, 0);
+        self.looks = 0;
+        self.lag_p99_us = 0;
         self.samples.push(sample);
         if self.samples.len() == SAMPLES_MAX {
             self.thin();
@@ -187,7 +188,7 @@ mod tests {
         (1..=10_000).for_each(|second| series.look(sample(second)));
         let spans = series.spans();
         assert!((SAMPLES_MAX / 2..SAMPLES_MAX).contains(&spans.len()), "{}", spans.len());
-        assert!(spans.windows(2).all(|two| two[1].run_seconds - two[0].run_seconds == 16.0));
+        assert!(spans.windows(2).all(|pair| pair[1].run_seconds - pair[0].run_seconds == 16.0));
         assert!(spans.iter().all(|span| span.lag_p99_us == span.run_seconds as u64 && span.nodes_up == 3));
     }
 }

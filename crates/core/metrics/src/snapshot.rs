@@ -10,7 +10,7 @@ use crate::{Histogram, Stall};
 /// The counters of a cluster at one moment.
 #[derive(Clone, Debug, Default)]
 pub struct CounterSnapshot {
-    /// By node number. The traffic counters of a crashed node does not change.
+    /// By node number. The traffic counters of a crashed node do not change.
     pub nodes: Vec<NodeSnapshot>,
     /// How late nodes woke up for their timeouts, for all nodes since the run began.
     pub lag: Histogram,

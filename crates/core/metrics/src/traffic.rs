@@ -104,12 +104,12 @@ impl<'a> Traffic<'a> {
         let length_us = micros(self.scenario.phases.measure) / BATCHES as u64;
         for (index, part) in (0..).zip(&self.parts) {
             let tenth = index * length_us..(index + 1) * length_us;
-            let of_tenth = |writes: &WritesAt| tenth.contains(&writes.from_us);
-            let writes: u64 = over_time.iter().filter(|at| of_tenth(at)).map(|at| at.writes).sum();
+            let is_in_tenth = |writes: &WritesAt| tenth.contains(&writes.from_us);
+            let writes: u64 = over_time.iter().filter(|at| is_in_tenth(at)).map(|at| at.writes).sum();
             let control: u64 =
                 CONTROL.iter().map(|cause| part.traffic_counters.messages[cause.index()]).sum();
             let duplicates = self.duplicates(&part.traffic_counters, part.applied);
-            for at in over_time.iter_mut().filter(|at| of_tenth(at)) {
+            for at in over_time.iter_mut().filter(|at| is_in_tenth(at)) {
                 at.control_messages_per_write = Some(control as f64 / writes as f64);
                 at.duplicates_per_write = duplicates;
             }

@@ -17,5 +17,6 @@ mod simulated;
 mod sockets;
 mod streams;
 mod support;
+mod throughput;
 mod utilization;
 mod zones;

@@ -48,7 +48,7 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
     }
     match kernel_wire_bytes(&traffic.before.snapshot, &traffic.after.snapshot, end.capabilities.real_time) {
         Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes),
-        Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why),
+        Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why.to_string()),
     }
     bandwidth.writes_applied = traffic.parts.iter().map(|part| part.applied).sum();
     bandwidth.control_messages_per_write = (writes > 0).then(|| {
@@ -151,25 +151,31 @@ pub(crate) fn seed_differences(traffic: &Traffic<'_>, false_suspicions: u64) -> 
     )
 }
 
+/// The reason why the kernel has no count of the nodes' bytes.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum NoKernelCount {
+    #[error("the kernel has no counter for these nodes alone")]
+    NoInterface,
+    #[error("simulated nodes use no kernel")]
+    Simulated,
+    #[error(
+        "{0} may have used the nodes' interface too; run rumormill in its own network namespace to get this count"
+    )]
+    SharedInterface(String),
+}
+
 /// The bytes that the kernel counted between two snapshots, or the reason why there is no such count.
 fn kernel_wire_bytes(
     before: &CounterSnapshot,
     after: &CounterSnapshot,
     real_time: bool,
-) -> Result<u64, String> {
-    let (Some(before), Some(after)) = (&before.interface, &after.interface) else {
-        let why = if real_time {
-            "the kernel has no counter for these nodes alone"
-        } else {
-            "simulated nodes use no kernel"
-        };
-        return Err(why.to_owned());
+) -> Result<u64, NoKernelCount> {
+    let Some((before, after)) = before.interface.as_ref().zip(after.interface.as_ref()) else {
+        return Err(if real_time { NoKernelCount::NoInterface } else { NoKernelCount::Simulated });
     };
     match &after.others {
         None => Ok(after.wire_bytes.saturating_sub(before.wire_bytes)),
-        Some(others) => Err(format!(
-            "{others} may have used the nodes' interface too; run rumormill in its own network namespace to get this count"
-        )),
+        Some(others) => Err(NoKernelCount::SharedInterface(others.clone())),
     }
 }
 
@@ -193,8 +199,12 @@ mod tests {
         };
         assert_eq!(kernel_wire_bytes(&snapshot(100, None), &snapshot(350, None), true), Ok(250));
         let why = kernel_wire_bytes(&snapshot(100, None), &snapshot(350, Some("2 sockets")), true);
-        assert!(why.is_err_and(|why| why.starts_with("2 sockets may have used the nodes' interface too")));
+        assert!(why.is_err_and(|why| {
+            why.to_string().starts_with("2 sockets may have used the nodes' interface too")
+        }));
         let none = CounterSnapshot::default();
-        assert!(kernel_wire_bytes(&none, &none, false).is_err_and(|why| why.contains("no kernel")));
+        assert!(
+            kernel_wire_bytes(&none, &none, false).is_err_and(|why| why.to_string().contains("no kernel"))
+        );
     }
 }

@@ -33,8 +33,8 @@ struct NodeStop {
 }
 
 impl Restarts {
-    /// A node stops, and will start again. `buried_by` are the live nodes that already consider it dead.
-    pub(super) fn stopped(&mut self, at: Time, node: NodeId, buried_by: &[NodeId]) {
+    /// A node stops, and will start again. `declared_dead_by` are the live nodes that already consider it dead.
+    pub(super) fn stopped(&mut self, at: Time, node: NodeId, declared_dead_by: &[NodeId]) {
         self.count += 1;
         let stops = self.stops.entry(node).or_default();
         match stops.last_mut().filter(|stop| stop.missed_by.1 > 0) {
@@ -49,7 +49,7 @@ impl Restarts {
                 last: node,
             }),
         }
-        buried_by.iter().for_each(|&observer| self.declared_dead(at, observer, node));
+        declared_dead_by.iter().for_each(|&observer| self.declared_dead(at, observer, node));
     }
 
     /// A node starts again. Ignored if it never stopped.

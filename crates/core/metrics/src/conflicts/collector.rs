@@ -22,7 +22,7 @@ pub(crate) struct ConflictsCollector {
     /// By node, the writes that it applied or made since it started.
     known: Vec<Bits>,
     /// Restarted nodes that lost their writes and have not written since.
-    forgetful: BTreeSet<NodeId>,
+    restarted: BTreeSet<NodeId>,
     /// Writes that a restarted writer did not get back before it wrote again. All nodes drop them.
     disowned: Bits,
     reported: BTreeSet<(Dot, Dot)>,
@@ -79,7 +79,7 @@ impl ConflictsCollector {
             numbers: BTreeMap::new(),
             writes: Vec::new(),
             known: vec![Bits::default(); nodes],
-            forgetful: BTreeSet::new(),
+            restarted: BTreeSet::new(),
             disowned: Bits::default(),
             reported: BTreeSet::new(),
         }
@@ -100,14 +100,14 @@ impl ConflictsCollector {
     /// A node makes a write. If it is the first one after a restart, the node's old writes that it did not
     /// get back are dropped.
     fn writes(&mut self, node: NodeId) {
-        if !self.forgetful.remove(&node) {
+        if !self.restarted.remove(&node) {
             return;
         }
         let first = Dot { writer: node, counter: 0 };
         let last = Dot { writer: node, counter: u64::MAX };
         let known = &self.known[node.index()];
-        let untold = self.numbers.range(first..=last).filter(|(_, number)| !known.contains(**number));
-        untold.for_each(|(_, &number)| self.disowned.insert(number));
+        let not_restored = self.numbers.range(first..=last).filter(|(_, number)| !known.contains(**number));
+        not_restored.for_each(|(_, &number)| self.disowned.insert(number));
     }
 
     fn wrote(&mut self, at: Time, dot: Dot, key: Key, counts: bool) {
@@ -120,7 +120,7 @@ impl ConflictsCollector {
     /// A node restarted without its data.
     fn forgot(&mut self, node: NodeId) {
         self.known[node.index()] = Bits::default();
-        self.forgetful.insert(node);
+        self.restarted.insert(node);
     }
 
     /// Writes that live nodes have at the end, without dropped ones.
@@ -158,15 +158,15 @@ impl ConflictsCollector {
             writes.iter().enumerate().map(|(index, (_, write))| (write.dot, index)).collect();
         let mut covered = vec![Bits::default(); writes.len()];
         let mut judged = 0;
-        for (one, two) in &self.reported {
-            let (Some(&one), Some(&two)) = (places.get(one), places.get(two)) else { continue };
+        for (first, second) in &self.reported {
+            let Some((&first, &second)) = places.get(first).zip(places.get(second)) else { continue };
             judged += 1;
-            if !are_concurrent(&histories, one, two) {
+            if !are_concurrent(&histories, first, second) {
                 report.invented_pairs += 1;
                 continue;
             }
-            let left = histories[one].without(&histories[two]);
-            let right = histories[two].without(&histories[one]);
+            let left = histories[first].without(&histories[second]);
+            let right = histories[second].without(&histories[first]);
             left.iter().for_each(|write| covered[write].add(&right));
             right.iter().for_each(|write| covered[write].add(&left));
         }
@@ -176,10 +176,10 @@ impl ConflictsCollector {
         places_held.for_each(|index| living.add(&histories[index]));
         let counted: Vec<usize> = living.iter().filter(|&index| writes[index].1.counts).collect();
         report.writes += counted.len() as u64;
-        for (at, &two) in counted.iter().enumerate() {
-            for &one in counted[..at].iter().filter(|&&one| are_concurrent(&histories, one, two)) {
+        for (at, &second) in counted.iter().enumerate() {
+            for &first in counted[..at].iter().filter(|&&first| are_concurrent(&histories, first, second)) {
                 report.concurrent_pairs += 1;
-                let is_reported = covered[two].contains(one);
+                let is_reported = covered[second].contains(first);
                 report.reported_pairs += u64::from(is_reported);
                 report.missed_pairs += u64::from(!is_reported);
             }
@@ -189,8 +189,8 @@ impl ConflictsCollector {
 }
 
 /// Whether neither write had seen the other.
-fn are_concurrent(histories: &[Bits], one: usize, two: usize) -> bool {
-    !histories[one.max(two)].contains(one.min(two))
+fn are_concurrent(histories: &[Bits], first: usize, second: usize) -> bool {
+    !histories[first.max(second)].contains(first.min(second))
 }
 
 /// Sorts writes so that each comes after all writes that it had seen. Times alone are not enough, because the

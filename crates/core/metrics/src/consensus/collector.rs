@@ -53,7 +53,8 @@ impl Collector for ConsensusCollector {
 impl ConsensusCollector {
     fn intend(&mut self, slot: u64, at: Time, proposers: Vec<NodeId>) {
         let slot = self.slots.entry(slot).or_default();
-        (slot.intended, slot.proposers) = (Some(at), proposers);
+        slot.intended = Some(at);
+        slot.proposers = proposers;
     }
 
     fn settled(&mut self, at: Time, node: NodeId, slot: u64, value: u64) {
@@ -130,9 +131,9 @@ impl Slot {
         if wanted == 0 {
             return self.first();
         }
-        let of_these = self.acted.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
-        let nodes: BTreeSet<NodeId> = of_these.clone().map(|(node, _)| *node).collect();
-        of_these.map(|(_, at)| *at).max().filter(|_| nodes.len() == wanted)
+        let decisions = self.acted.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
+        let nodes: BTreeSet<NodeId> = decisions.clone().map(|(node, _)| *node).collect();
+        decisions.map(|(_, at)| *at).max().filter(|_| nodes.len() == wanted)
     }
 }
 

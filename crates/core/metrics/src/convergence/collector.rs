@@ -24,13 +24,13 @@ const COMPLETIONS_MAX: usize = 10_000;
 #[derive(Debug)]
 pub(crate) struct ConvergenceCollector {
     /// These cover the finished writes. The ground truth has the open ones.
-    totals: Totals,
+    totals: ConvergenceTotals,
     clock_effects: ClockEffects,
 }
 
 /// The sums over counted writes.
 #[derive(Clone, Debug)]
-struct Totals {
+struct ConvergenceTotals {
     writes: u64,
     unconverged_writes: u64,
     /// Pairs of a write and a node that started before it during the run, but lacked it at the end.
@@ -107,7 +107,7 @@ impl Collector for ConvergenceCollector {
 
 impl ConvergenceCollector {
     pub(crate) fn new(truth: &GroundTruth) -> Self {
-        let totals = Totals {
+        let totals = ConvergenceTotals {
             writes: 0,
             unconverged_writes: 0,
             missed_by_new_nodes: 0,
@@ -135,7 +135,7 @@ impl ConvergenceCollector {
     }
 }
 
-impl Totals {
+impl ConvergenceTotals {
     /// Adds a counted write. Nodes that lack it have waited until `now`.
     fn add(&mut self, reach: &Reach<'_>, is_lacked: bool, now: Time, truth: &GroundTruth) {
         self.writes += 1;

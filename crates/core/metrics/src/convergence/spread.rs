@@ -13,16 +13,35 @@ use crate::{
     zone_times::ZoneTimes,
 };
 
-/// The shares of the live nodes for which the result has the time until a write reached them, in percent.
-const SHARES: [usize; 5] = [50, 90, 95, 99, 100];
+/// For each write, the time until it reached a share of the live nodes.
+#[derive(Clone, Debug, Default)]
+struct ShareTimes {
+    t50: CensoredHistogram,
+    t90: CensoredHistogram,
+    t95: CensoredHistogram,
+    t99: CensoredHistogram,
+    t100: CensoredHistogram,
+}
+
+impl ShareTimes {
+    /// Each histogram with its share in percent.
+    const fn by_percent(&mut self) -> [(usize, &mut CensoredHistogram); 5] {
+        [
+            (50, &mut self.t50),
+            (90, &mut self.t90),
+            (95, &mut self.t95),
+            (99, &mut self.t99),
+            (100, &mut self.t100),
+        ]
+    }
+}
 
 /// How fast writes reached the nodes.
 #[derive(Clone, Debug)]
 pub(super) struct WriteSpread {
     awaited_pairs: u64,
     pairs: CensoredHistogram,
-    /// In the order of [`SHARES`].
-    shares: [CensoredHistogram; 5],
+    shares: ShareTimes,
     last: LastDeliveries,
     over_time: OverTime,
     by_zone: ZoneTimes,
@@ -33,7 +52,7 @@ impl WriteSpread {
         Self {
             awaited_pairs: 0,
             pairs: CensoredHistogram::default(),
-            shares: SHARES.map(|_| CensoredHistogram::default()),
+            shares: ShareTimes::default(),
             last: LastDeliveries::default(),
             over_time: OverTime::new(truth.writes.counted()),
             by_zone: ZoneTimes::new(&truth.zones),
@@ -59,13 +78,15 @@ impl WriteSpread {
         let awaited = times.len() + missing;
         self.awaited_pairs += awaited as u64;
         let route = last.and_then(|(at, node)| Route::trace_back(reach, node, at));
-        if let (Some(route), Some(time), 0) = (&route, times.last(), missing) {
+        if let Some((route, time)) = route.as_ref().zip(times.last())
+            && missing == 0
+        {
             self.last.add(*time, route);
         }
         self.over_time.add(reach.number(), reach.intended, &times, awaited, route.map(|route| route.hops));
         times.iter().for_each(|&time| self.pairs.came(time));
         (0..missing).for_each(|_| self.pairs.missing(waited));
-        for (percent, share) in SHARES.into_iter().zip(&mut self.shares) {
+        for (percent, share) in self.shares.by_percent() {
             let rank = (awaited * percent).div_ceil(100);
             match times.get(rank.wrapping_sub(1)) {
                 Some(&time) => share.came(time),
@@ -78,25 +99,25 @@ impl WriteSpread {
     /// Adds the standard errors of the times of this number of writes.
     pub(super) fn add_errors(&self, writes: u64, errors: &mut BTreeMap<String, f64>) {
         errors.extend(time_errors(DELIVERY, &self.pairs.at_least(), writes));
-        for (row, share) in [(T99, &self.shares[3]), (T100, &self.shares[4])] {
+        for (row, share) in [(T99, &self.shares.t99), (T100, &self.shares.t100)] {
             let times = share.at_least();
             errors.extend(time_errors(row, &times, times.count()));
         }
     }
 
-    /// Stores histograms in `kept`.
-    pub(super) fn into_report(self, kept: &mut Histograms) -> Convergence {
-        let [t50, t90, t95, t99, t100] = self.shares;
+    /// Stores histograms in `histograms`.
+    pub(super) fn into_report(self, histograms: &mut Histograms) -> Convergence {
+        let ShareTimes { t50, t90, t95, t99, t100 } = self.shares;
         let reliability = self.over_time.reliability();
         let over_time = self.over_time.report();
         Convergence {
             awaited_pairs: self.awaited_pairs,
-            pairs_us: kept.keep(DELIVERY, self.pairs),
-            t50_us: kept.keep(T50, t50),
-            t90_us: kept.keep(T90, t90),
-            t95_us: kept.keep(T95, t95),
-            t99_us: kept.keep(T99, t99),
-            t100_us: kept.keep(T100, t100),
+            pairs_us: histograms.keep(DELIVERY, self.pairs),
+            t50_us: histograms.keep(T50, t50),
+            t90_us: histograms.keep(T90, t90),
+            t95_us: histograms.keep(T95, t95),
+            t99_us: histograms.keep(T99, t99),
+            t100_us: histograms.keep(T100, t100),
             last_hops: self.last.hops(),
             last_times: self.last.times(),
             reliability,

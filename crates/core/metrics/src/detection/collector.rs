@@ -181,16 +181,16 @@ impl DetectionCollector {
 impl Detection {
     /// Adds the longest times in which nodes noticed these faults and recovered from them.
     pub(crate) fn with_recovery(self, faults: &[FaultReport], end: &End<'_>) -> Self {
-        let of_partitions =
+        let longest_partition =
             |time| FaultReport::longest(faults, |fault| fault.kind == FaultKind::Partition, time);
-        let of_ended = |time| FaultReport::longest(faults, FaultReport::has_ended, time);
+        let longest_ended = |time| FaultReport::longest(faults, FaultReport::has_ended, time);
         Self {
-            partition_50_us: of_partitions(|fault| fault.noticed_50_us),
-            partition_99_us: of_partitions(|fault| fault.noticed_99_us),
-            partition_us: of_partitions(|fault| fault.noticed_us),
-            no_false_death_us: of_ended(|fault| fault.no_false_death_us),
-            recovery_95_us: of_ended(|fault| fault.healed_95_us),
-            recovery_99_us: of_ended(|fault| fault.healed_99_us),
+            partition_50_us: longest_partition(|fault| fault.noticed_50_us),
+            partition_99_us: longest_partition(|fault| fault.noticed_99_us),
+            partition_us: longest_partition(|fault| fault.noticed_us),
+            no_false_death_us: longest_ended(|fault| fault.no_false_death_us),
+            recovery_95_us: longest_ended(|fault| fault.healed_95_us),
+            recovery_99_us: longest_ended(|fault| fault.healed_99_us),
             recovery_us: FaultReport::recovery_us(faults),
             at_least: FaultReport::recovery_at_least(faults, micros(end.at - end.traffic.before.at)),
             ..self

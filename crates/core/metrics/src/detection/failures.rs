@@ -97,13 +97,13 @@ impl Failures {
         times
     }
 
-    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in `kept` and
+    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in `histograms` and
     /// standard errors in `errors`.
     pub(super) fn detection(
         &self,
         end: Time,
         live: &[bool],
-        kept: &mut Histograms,
+        histograms: &mut Histograms,
         errors: &mut BTreeMap<String, f64>,
     ) -> Detection {
         let nodes = live.iter().filter(|&&live| live).count();
@@ -163,12 +163,12 @@ impl Failures {
         }
         Detection {
             failures,
-            first_suspect_us: kept.keep(FIRST_SUSPECT, first_suspect),
-            first_dead_us: kept.keep(FIRST_DEAD, first_dead),
+            first_suspect_us: histograms.keep(FIRST_SUSPECT, first_suspect),
+            first_dead_us: histograms.keep(FIRST_DEAD, first_dead),
             half_dead_us: half_dead.summary(),
             most_dead_us: most_dead.summary(),
-            all_dead_us: kept.keep(ALL_DEAD, all_dead),
-            pairs_us: kept.keep(PAIRS, pairs),
+            all_dead_us: histograms.keep(ALL_DEAD, all_dead),
+            pairs_us: histograms.keep(PAIRS, pairs),
             undetected: self.crashes.values().filter(|crash| crash.missed).count() as u64,
             each: if failures < FEW_FAILURES { each } else { Vec::new() },
             ..Detection::default()

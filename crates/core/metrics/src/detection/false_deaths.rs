@@ -22,7 +22,7 @@ pub(super) struct FalseDeaths {
     /// The part of these by observers that no fault hits either.
     unprovoked_at_healthy: u64,
     /// False deaths between nodes that no partition separates, by the zones of observer and member.
-    spans: BTreeMap<[Option<u8>; 2], DeadSpan>,
+    spans: BTreeMap<(Option<u8>, Option<u8>), DeadSpan>,
 }
 
 /// The false death of a member at one observer.
@@ -99,7 +99,7 @@ impl FalseDeaths {
     ) -> Option<&mut DeadSpan> {
         self.pairs.get(&(observer, member)).filter(|death| death.is_in_reach)?;
         let new = DeadSpan { from: at, until: at, persists: false, members: BTreeSet::new() };
-        let span = self.spans.entry([observer, member].map(|node| zones.number(node))).or_insert(new);
+        let span = self.spans.entry((zones.number(observer), zones.number(member))).or_insert(new);
         span.from = span.from.min(at);
         span.until = span.until.max(at);
         span.members.insert(member);
@@ -118,16 +118,15 @@ impl FalseDeaths {
         for (&(observer, member), death) in &self.pairs {
             detection.false_dead_pairs += 1;
             detection.false_dead_pairs_at_healthy += u64::from(death.at_healthy);
-            let of_observer = zones.name(observer).and_then(|name| detection.by_zone.get_mut(name));
-            if let Some((zone, member)) = of_observer.zip(zones.name(member)) {
+            let observer_zone = zones.name(observer).and_then(|name| detection.by_zone.get_mut(name));
+            if let Some((zone, member)) = observer_zone.zip(zones.name(member)) {
                 *zone.false_dead_pairs.entry(member.to_owned()).or_default() += 1;
             }
         }
-        for (numbers, span) in &self.spans {
-            let [by_zone, of_zone] = numbers.map(|number| Some(zones.names()[usize::from(number?)].clone()));
+        for (&(observer_zone, member_zone), span) in &self.spans {
             detection.false_death_spans.push(FalseDeathSpan {
-                by_zone,
-                of_zone,
+                by_zone: observer_zone.map(|zone| zones.names()[usize::from(zone)].clone()),
+                of_zone: member_zone.map(|zone| zones.names()[usize::from(zone)].clone()),
                 nodes: span.members.len() as u64,
                 from_us: micros(span.from - self.start),
                 until_us: (!span.persists).then(|| micros(span.until - self.start)),

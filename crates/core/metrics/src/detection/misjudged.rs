@@ -54,20 +54,20 @@ impl Misjudged {
             longest: Duration::ZERO,
             observers_max: 0,
         };
-        let of_member = self.declared.entry(member).or_insert_with(new);
-        of_member.is_healthy |= is_healthy;
-        if of_member.observers.is_empty() {
-            of_member.since = at;
+        let record = self.declared.entry(member).or_insert_with(new);
+        record.is_healthy |= is_healthy;
+        if record.observers.is_empty() {
+            record.since = at;
         }
-        of_member.observers.insert(observer);
-        of_member.observers_max = of_member.observers_max.max(of_member.observers.len());
+        record.observers.insert(observer);
+        record.observers_max = record.observers_max.max(record.observers.len());
     }
 
     /// An observer does not consider a member dead any more, or one of them goes down.
     pub(super) fn ended(&mut self, at: Time, Pair { observer, member }: Pair) {
-        let Some(of_member) = self.declared.get_mut(&member) else { return };
-        if of_member.observers.remove(&observer) && of_member.observers.is_empty() {
-            of_member.longest = of_member.longest.max(at - of_member.since);
+        let Some(record) = self.declared.get_mut(&member) else { return };
+        if record.observers.remove(&observer) && record.observers.is_empty() {
+            record.longest = record.longest.max(at - record.since);
         }
     }
 
@@ -88,7 +88,7 @@ impl Misjudged {
 
     /// Fills in the metrics of a run that ended at `end` with `up` live nodes, and whose measured phase began at `start`.
     pub(super) fn detection(&self, start: Time, end: Time, up: usize, detection: &mut Detection) {
-        let declared = self.declared.iter().map(|(member, of_member)| (member, of_member.observers_max));
+        let declared = self.declared.iter().map(|(member, record)| (member, record.observers_max));
         let mut observers: BTreeMap<_, _> =
             self.at_end.iter().map(|(member, count)| (member, *count)).collect();
         for (member, count) in declared {
@@ -101,7 +101,8 @@ impl Misjudged {
         detection.false_positives_by_majority = more_than((up / 2).max(1));
         detection.false_positive_observers_max = observers.values().max().map_or(0, |most| *most as u64);
         let report = self.report(start, end);
-        (detection.false_positives, detection.deaths_in_reach) = (report.nodes, Some(report));
+        detection.false_positives = report.nodes;
+        detection.deaths_in_reach = Some(report);
     }
 
     fn report(&self, start: Time, end: Time) -> DeathsInReach {
@@ -115,7 +116,8 @@ impl Misjudged {
         };
         let shown = if healthy.is_empty() { hit } else { healthy };
         let first = shown.iter().map(|member| micros(member.first - start));
-        (report.from_us, report.to_us) = (first.clone().min().unwrap_or(0), first.max().unwrap_or(0));
+        report.from_us = first.clone().min().unwrap_or(0);
+        report.to_us = first.max().unwrap_or(0);
         let lasts = shown.iter().map(|member| {
             let until_end = if member.observers.is_empty() { Duration::ZERO } else { end - member.since };
             micros(member.longest.max(until_end))

@@ -33,7 +33,7 @@ pub(crate) struct ElectionCollector {
     /// Nodes that consider themselves the leader.
     leading: BTreeSet<NodeId>,
     /// Paused nodes. A paused leader does not act, so it does not count.
-    still: BTreeSet<NodeId>,
+    paused: BTreeSet<NodeId>,
     /// The last leader that all nodes followed.
     agreed: Option<Term>,
     /// Whether this leader has gone down since. If it leads again after a restart, that is another election.
@@ -91,7 +91,7 @@ impl ElectionCollector {
             live: residents,
             fresh: BTreeSet::new(),
             leading: BTreeSet::new(),
-            still: BTreeSet::new(),
+            paused: BTreeSet::new(),
             agreed: None,
             agreed_ended: false,
             broken_at: None,
@@ -115,7 +115,7 @@ impl ElectionCollector {
     fn gone(&mut self, at: Time, node: NodeId) {
         self.pass(at);
         self.set(node, None);
-        self.still.remove(&node);
+        self.paused.remove(&node);
         self.fresh.remove(&node);
         self.agreed_ended |= self.agreed.is_some_and(|(leader, _)| leader == node);
         self.live -= 1;
@@ -134,13 +134,13 @@ impl ElectionCollector {
     /// A pause of a node begins.
     fn pause(&mut self, at: Time, node: NodeId) {
         self.pass(at);
-        self.still.insert(node);
+        self.paused.insert(node);
     }
 
     /// A pause of a node ends.
     fn resume(&mut self, at: Time, node: NodeId) {
         self.pass(at);
-        self.still.remove(&node);
+        self.paused.remove(&node);
     }
 
     /// Whether all live nodes follow the same live leader.
@@ -197,7 +197,7 @@ impl ElectionCollector {
         let from = self.last.max(self.start);
         let passed = now.since(from);
         self.last = self.last.max(now);
-        let leading = self.leading.difference(&self.still).count();
+        let leading = self.leading.difference(&self.paused).count();
         if leading > 0 && passed > Duration::ZERO {
             self.first_led.get_or_insert(from);
         }

@@ -49,20 +49,20 @@ struct Recovery {
     /// first.
     awaited: Vec<NodeId>,
     /// Covers the finished writes.
-    agreement: Agreement,
+    agreement: WritesAgreed,
 }
 
 /// The time at which all nodes had all counted writes that were scheduled before the end of a fault. `None` if a node lacks one.
 #[derive(Clone, Copy, Debug)]
-struct Agreement(Option<Time>);
+struct WritesAgreed(Option<Time>);
 
-impl Default for Agreement {
+impl Default for WritesAgreed {
     fn default() -> Self {
         Self(Some(Time::ZERO))
     }
 }
 
-impl Agreement {
+impl WritesAgreed {
     /// Adds a write. Ignores writes that were lost with their writer.
     fn add(&mut self, reach: &Reach<'_>, fault: &ActiveFault) {
         let is_before_end = fault.ended.is_none_or(|ended| reach.intended < ended);

@@ -42,31 +42,31 @@ const STRANGE_PACKETS_LEAST: f64 = 100.0;
 /// Relative change of a percentile by stalls above which there is a warning.
 const STALLS_WARNING_SHARE: f64 = 0.10;
 
-pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &RealTime, held_up: bool) {
-    let load = &of.load;
-    let fits = fitting_by_cpu(of.nodes, load);
+pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: &RealTime, held_up: bool) {
+    let load = &variant.load;
+    let fits = fitting_by_cpu(variant.nodes, load);
     let relief = relief(load, fits);
-    match seen.stall {
+    match conditions.stall {
         Some(stall) => verdict.add(Problem::saturated(format!(
             "A process of this run {stall}. The measured times include this stall, and it may have caused false suspicions. Repeat \
              the run, and do not pause its processes or suspend the machine."
         ))),
         // A stall delays all nodes, and is already named.
-        None => delays(verdict, of.scheduler_lag_us.p99, &seen.stall_effects, &relief),
+        None => delays(verdict, variant.scheduler_lag_us.p99, &conditions.stall_effects, &relief),
     }
-    if let Some(stall) = seen.boot_stall {
+    if let Some(stall) = conditions.boot_stall {
         verdict.add(Problem::warning(format!(
             "A process of this run {stall}. The boot times include this stall."
         )));
     }
     // A run that was interrupted before the measured phase has no load report.
-    if of.measured_seconds > 0.0 || load.machine_busy_share.is_some() {
+    if variant.measured_seconds > 0.0 || load.machine_busy_share.is_some() {
         cpu(verdict, load, &relief);
     }
-    memory(verdict, load, of.nodes);
-    packets(verdict, of, seen.strange_packets, held_up, fits);
+    memory(verdict, load, variant.nodes);
+    packets(verdict, variant, conditions.strange_packets, held_up, fits);
     // This lag alone only causes a warning. But a run that is saturated for another reason must not vouch for its bytes.
-    verdict.only_times &= of.scheduler_lag_us.p99 <= LAG_OF_BYTES_US;
+    verdict.only_times &= variant.scheduler_lag_us.p99 <= LAG_OF_BYTES_US;
 }
 
 fn delays(verdict: &mut Verdict, p99_us: u64, stalls: &[StallEffect], relief: &str) {
@@ -153,9 +153,9 @@ fn memory(verdict: &mut Verdict, load: &LoadReport, nodes: u64) {
     }
 }
 
-fn packets(verdict: &mut Verdict, of: &VariantResult, strange: u64, held_up: bool, fits: Option<u64>) {
-    let dropped = of.transport.kernel_drops;
-    let packets = of.transport.packets_sent;
+fn packets(verdict: &mut Verdict, variant: &VariantResult, strange: u64, held_up: bool, fits: Option<u64>) {
+    let dropped = variant.transport.kernel_drops;
+    let packets = variant.transport.packets_sent;
     let full = format!(
         "The kernel dropped {} of {} packets because socket buffers were full.",
         count(dropped),

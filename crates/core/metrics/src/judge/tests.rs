@@ -19,7 +19,7 @@ fn calm() -> (VariantResult, Conditions) {
         memory_available_bytes: Some(1 << 30),
         peak_rss_bytes: 1 << 28,
     };
-    let seen = Conditions {
+    let conditions = Conditions {
         booted: 100,
         writes_asked: true,
         writes_due: 60,
@@ -29,21 +29,21 @@ fn calm() -> (VariantResult, Conditions) {
         real_time: Some(RealTime::default()),
         ..Conditions::default()
     };
-    (variant, seen)
+    (variant, conditions)
 }
 
 /// The verdict on a calm run after a change.
 fn with(change: impl FnOnce(&mut VariantResult, &mut Conditions)) -> Verdict {
-    let (mut variant, mut seen) = calm();
-    change(&mut variant, &mut seen);
-    judge(&variant, &seen)
+    let (mut variant, mut conditions) = calm();
+    change(&mut variant, &mut conditions);
+    judge(&variant, &conditions)
 }
 
 fn on_machine(disturb: impl FnOnce(&mut RealTime)) -> Verdict {
-    with(|_, seen| disturb(seen.real_time.get_or_insert_default()))
+    with(|_, conditions| disturb(conditions.real_time.get_or_insert_default()))
 }
 
-fn said(verdict: &Verdict) -> (VerdictStatus, usize, usize) {
+fn outcome(verdict: &Verdict) -> (VerdictStatus, usize, usize) {
     (verdict.status, verdict.reasons.len(), verdict.warnings.len())
 }
 
@@ -54,13 +54,13 @@ const INVALID: (VerdictStatus, usize, usize) = (VerdictStatus::Invalid, 1, 0);
 
 #[test]
 fn a_calm_run_is_valid_without_warnings() {
-    assert_eq!(said(&with(|_, _| {})), VALID);
+    assert_eq!(outcome(&with(|_, _| {})), VALID);
 }
 
 #[test]
 fn lag_warns_above_25_ms_and_saturates_above_100_ms() {
     for (p99, expected) in [(25_000, VALID), (25_001, WARNED), (100_000, WARNED), (100_001, SATURATED)] {
-        assert_eq!(said(&with(|of, _| of.scheduler_lag_us.p99 = p99)), expected);
+        assert_eq!(outcome(&with(|variant, _| variant.scheduler_lag_us.p99 = p99)), expected);
     }
 }
 
@@ -72,30 +72,30 @@ fn short_stalls_warn_if_they_change_a_percentile() {
     };
     // Two stalls of 0.44 s among 20 writes.
     let warned = changed(297_000, 1_300);
-    assert_eq!(said(&warned), WARNED);
+    assert_eq!(outcome(&warned), WARNED);
     assert!(warned.warnings[0].contains("would be 1.30 ms instead of 297 ms"), "{warned:?}");
-    assert_eq!(said(&changed(1_300, 1_300)), VALID);
+    assert_eq!(outcome(&changed(1_300, 1_300)), VALID);
     // A failure that takes 9 s to detect hardly depends on them.
-    assert_eq!(said(&changed(9_440_000, 9_000_000)), VALID);
+    assert_eq!(outcome(&changed(9_440_000, 9_000_000)), VALID);
 }
 
 #[test]
 fn one_stall_makes_a_run_saturated() {
     let stall = LongestStall { lasted_us: 5_020_000, phase: "measure", into_phase_us: 7_200_000, others: 0 };
     let stalled = on_machine(|machine| machine.stall = Some(stall));
-    assert_eq!(said(&stalled), SATURATED);
+    assert_eq!(outcome(&stalled), SATURATED);
     let reason = &stalled.reasons[0];
     assert!(reason.contains("5.02 s") && reason.contains("7.20 s into the measure phase"), "{reason}");
-    assert_eq!(said(&on_machine(|machine| machine.boot_stall = Some(stall))), WARNED);
+    assert_eq!(outcome(&on_machine(|machine| machine.boot_stall = Some(stall))), WARNED);
 }
 
 #[test]
 fn a_busy_machine_warns_above_65_percent_and_saturates_above_90() {
     for (share, expected) in [(0.65, VALID), (0.66, WARNED), (0.90, WARNED), (0.91, SATURATED)] {
-        assert_eq!(said(&with(|of, _| of.load.machine_busy_share = Some(share))), expected);
+        assert_eq!(outcome(&with(|variant, _| variant.load.machine_busy_share = Some(share))), expected);
     }
-    assert_eq!(said(&with(|of, _| of.load.machine_busy_share = None)), WARNED);
-    assert_eq!(said(&with(|of, _| of.load.foreign_share = Some(0.11))), WARNED);
+    assert_eq!(outcome(&with(|variant, _| variant.load.machine_busy_share = None)), WARNED);
+    assert_eq!(outcome(&with(|variant, _| variant.load.foreign_share = Some(0.11))), WARNED);
 }
 
 #[test]
@@ -103,45 +103,45 @@ fn the_advice_names_the_cause_of_the_load() {
     for (foreign_share, culprit) in
         [(Some(0.75), "other programs, which used 75.0 %"), (Some(0.05), "Run fewer nodes")]
     {
-        let verdict = with(|of, _| {
-            of.load.machine_busy_share = Some(0.95);
-            of.load.foreign_share = foreign_share;
-            of.scheduler_lag_us.p99 = 200_000;
+        let verdict = with(|variant, _| {
+            variant.load.machine_busy_share = Some(0.95);
+            variant.load.foreign_share = foreign_share;
+            variant.scheduler_lag_us.p99 = 200_000;
         });
         assert!(verdict.reasons.iter().all(|reason| reason.contains(culprit)), "{:?}", verdict.reasons);
     }
-    let unknown = with(|of, _| {
-        of.load.machine_busy_share = Some(0.95);
-        of.load.foreign_share = None;
+    let unknown = with(|variant, _| {
+        variant.load.machine_busy_share = Some(0.95);
+        variant.load.foreign_share = None;
     });
-    assert_eq!(said(&unknown), SATURATED);
+    assert_eq!(outcome(&unknown), SATURATED);
 }
 
 #[test]
 fn any_page_from_swap_saturates() {
-    assert_eq!(said(&with(|of, _| of.load.swapped_in_pages = Some(1))), SATURATED);
-    assert_eq!(said(&with(|of, _| of.load.swapped_in_pages = None)), VALID);
+    assert_eq!(outcome(&with(|variant, _| variant.load.swapped_in_pages = Some(1))), SATURATED);
+    assert_eq!(outcome(&with(|variant, _| variant.load.swapped_in_pages = None)), VALID);
 }
 
 #[test]
 fn waiting_for_memory_warns_above_1_percent_and_saturates_above_5() {
     for (share, expected) in [(0.01, VALID), (0.02, WARNED), (0.05, WARNED), (0.06, SATURATED)] {
-        assert_eq!(said(&with(|of, _| of.load.memory_stalled_share = Some(share))), expected);
+        assert_eq!(outcome(&with(|variant, _| variant.load.memory_stalled_share = Some(share))), expected);
     }
-    assert_eq!(said(&with(|of, _| of.load.memory_stalled_share = None)), VALID);
-    let left = |bytes| with(|of, _| of.load.memory_available_bytes = bytes);
-    assert_eq!(said(&left(Some(1 << 24))), WARNED, "1/16 of the run's memory");
-    assert_eq!([said(&left(Some(1 << 26))), said(&left(None))], [VALID; 2]);
+    assert_eq!(outcome(&with(|variant, _| variant.load.memory_stalled_share = None)), VALID);
+    let left = |bytes| with(|variant, _| variant.load.memory_available_bytes = bytes);
+    assert_eq!(outcome(&left(Some(1 << 24))), WARNED, "1/16 of the run's memory");
+    assert_eq!([outcome(&left(Some(1 << 26))), outcome(&left(None))], [VALID; 2]);
 }
 
 #[test]
 fn a_saturated_run_estimates_how_many_nodes_fit() {
     // Other programs use 0.05 of the CPU. The 100 nodes use 0.90, and may use 0.60. So two thirds of them fit.
     let busy = |foreign| {
-        with(|of, _| {
-            of.load.machine_busy_share = Some(0.95);
-            of.load.foreign_share = Some(foreign);
-            of.scheduler_lag_us.p99 = 200_000;
+        with(|variant, _| {
+            variant.load.machine_busy_share = Some(0.95);
+            variant.load.foreign_share = Some(foreign);
+            variant.scheduler_lag_us.p99 = 200_000;
         })
     };
     let verdict = busy(0.05);
@@ -151,9 +151,9 @@ fn a_saturated_run_estimates_how_many_nodes_fit() {
     );
     assert!(busy(0.6).reasons.iter().all(|reason| !reason.contains("fit on")), "other programs used the CPU");
     // The run used 256 MiB and nothing was left. It should use 80 % of that.
-    let swapping = with(|of, _| {
-        of.load.swapped_in_pages = Some(1);
-        of.load.memory_available_bytes = Some(0);
+    let swapping = with(|variant, _| {
+        variant.load.swapped_in_pages = Some(1);
+        variant.load.memory_available_bytes = Some(0);
     });
     assert!(swapping.reasons[0].contains("about 80 fit on this machine"), "{swapping:?}");
     assert_eq!([0.9, 9.9, 99.9, 1_239.0].map(rounded_down), [0, 9, 99, 1_200]);
@@ -162,67 +162,73 @@ fn a_saturated_run_estimates_how_many_nodes_fit() {
 #[test]
 fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
     for (kernel_drops, expected) in [(0, VALID), (1, WARNED), (100, WARNED), (101, SATURATED)] {
-        assert_eq!(said(&with(|of, _| of.transport.kernel_drops = kernel_drops)), expected);
+        assert_eq!(outcome(&with(|variant, _| variant.transport.kernel_drops = kernel_drops)), expected);
     }
 }
 
 #[test]
 fn many_packets_from_other_programs_cause_a_warning() {
-    assert_eq!(said(&on_machine(|machine| machine.strange_packets = 1_000)), VALID);
-    assert_eq!(said(&on_machine(|machine| machine.strange_packets = 1_001)), WARNED);
+    assert_eq!(outcome(&on_machine(|machine| machine.strange_packets = 1_000)), VALID);
+    assert_eq!(outcome(&on_machine(|machine| machine.strange_packets = 1_001)), WARNED);
 }
 
 #[test]
 fn a_run_with_missing_data_is_invalid() {
     let broken: [fn(&mut VariantResult, &mut Conditions); 7] = [
-        |_, seen| seen.interrupted = true,
-        |of, seen| (seen.interrupted, seen.booted, of.measured_seconds) = (true, 0, 0.0),
-        |_, seen| seen.booted = 99,
-        |_, seen| seen.lost = 1,
-        |of, _| of.measured_seconds = 0.0,
-        |of, _| of.transport.packets_sent = 0,
-        |of, _| of.convergence.writes = 0,
+        |_, conditions| conditions.interrupted = true,
+        |variant, conditions| {
+            (conditions.interrupted, conditions.booted, variant.measured_seconds) = (true, 0, 0.0)
+        },
+        |_, conditions| conditions.booted = 99,
+        |_, conditions| conditions.lost = 1,
+        |variant, _| variant.measured_seconds = 0.0,
+        |variant, _| variant.transport.packets_sent = 0,
+        |variant, _| variant.convergence.writes = 0,
     ];
     for (case, change) in broken.into_iter().enumerate() {
-        assert_eq!(said(&with(change)), INVALID, "case {case}");
+        assert_eq!(outcome(&with(change)), INVALID, "case {case}");
     }
-    let idle = with(|of, seen| (of.convergence.writes, seen.writes_asked) = (0, false));
-    assert_eq!(said(&idle), VALID);
+    let idle = with(|variant, conditions| (variant.convergence.writes, conditions.writes_asked) = (0, false));
+    assert_eq!(outcome(&idle), VALID);
 }
 
 #[test]
 fn each_quality_problem_causes_one_warning() {
     let doubtful: [fn(&mut VariantResult, &mut Conditions); 14] = [
-        |of, _| of.transport.crowded_out = 1,
-        |of, _| of.transport.downlink_drops = 1,
-        |of, _| of.transport.send_refused = 1,
-        |of, _| of.transport.overflows = 1,
-        |_, seen| seen.leaderless = Some(Leaderless::Unexplained),
-        |of, _| of.election = Some(ElectionResult { two_leaders_us: 1, ..ElectionResult::default() }),
-        |of, _| of.consensus = Some(ConsensusResult { acted_on_two: 1, ..ConsensusResult::default() }),
-        |_, seen| seen.drift = Some(-0.3),
-        |of, _| of.convergence.unconverged_writes = 1,
-        |of, seen| (of.boot.last_change, seen.steady) = (Some(0.2), false),
-        |of, _| connect_often(of, 51.0),
-        |_, seen| {
-            seen.probe_timeout_too_short = Some(ProbeTimeoutTooShort {
+        |variant, _| variant.transport.crowded_out = 1,
+        |variant, _| variant.transport.downlink_drops = 1,
+        |variant, _| variant.transport.send_refused = 1,
+        |variant, _| variant.transport.overflows = 1,
+        |_, conditions| conditions.leaderless = Some(Leaderless::Unexplained),
+        |variant, _| {
+            variant.election = Some(ElectionResult { two_leaders_us: 1, ..ElectionResult::default() })
+        },
+        |variant, _| {
+            variant.consensus = Some(ConsensusResult { acted_on_two: 1, ..ConsensusResult::default() })
+        },
+        |_, conditions| conditions.drift = Some(-0.3),
+        |variant, _| variant.convergence.unconverged_writes = 1,
+        |variant, conditions| (variant.boot.last_change, conditions.steady) = (Some(0.2), false),
+        |variant, _| connect_often(variant, 51.0),
+        |_, conditions| {
+            conditions.probe_timeout_too_short = Some(ProbeTimeoutTooShort {
                 round_trip_us: 600_000,
                 timeout_us: 500_000,
-                of_strangers: false,
+                needs_handshake: false,
             });
         },
-        |of, _| of.bandwidth.kernel_wire_bytes = Some(10_101),
-        |of, _| of.bandwidth.kernel_wire_bytes = Some(9_899),
+        |variant, _| variant.bandwidth.kernel_wire_bytes = Some(10_101),
+        |variant, _| variant.bandwidth.kernel_wire_bytes = Some(9_899),
     ];
     for (case, change) in doubtful.into_iter().enumerate() {
-        assert_eq!(said(&with(change)), WARNED, "case {case}");
+        assert_eq!(outcome(&with(change)), WARNED, "case {case}");
     }
-    assert_eq!(said(&with(|of, _| of.bandwidth.kernel_wire_bytes = Some(10_100))), VALID);
+    assert_eq!(outcome(&with(|variant, _| variant.bandwidth.kernel_wire_bytes = Some(10_100))), VALID);
 }
 
 /// Sets the bytes of handshakes, of 100 in all.
-fn connect_often(of: &mut VariantResult, bytes: f64) {
-    of.bandwidth.by_cause_bytes_per_node_per_second.insert("quic-handshake".into(), bytes);
+fn connect_often(variant: &mut VariantResult, bytes: f64) {
+    variant.bandwidth.by_cause_bytes_per_node_per_second.insert("quic-handshake".into(), bytes);
 }
 
 /// The only reason or warning after a change.
@@ -235,44 +241,51 @@ fn hint(change: impl FnOnce(&mut VariantResult, &mut Conditions)) -> String {
 
 #[test]
 fn the_advice_to_send_less_state_needs_nodes_that_can_receive() {
-    let advice = |cut_off| hint(|of, seen| (of.transport.overflows, seen.cut_off) = (1, cut_off));
+    let advice = |cut_off| {
+        hint(|variant, conditions| (variant.transport.overflows, conditions.cut_off) = (1, cut_off))
+    };
     assert!(advice(false).contains("Send less state") && !advice(true).contains("Send less state"));
 }
 
 #[test]
 fn many_refused_writes_cause_a_warning_with_their_reason() {
     let refused = |refused, writes| {
-        move |of: &mut VariantResult, seen: &mut Conditions| {
-            (of.convergence.refused_writes, of.convergence.writes) = (refused, writes);
-            (seen.writes_due, seen.refusal) = (380, (refused > 0).then_some(Refusal::Unsupported));
+        move |variant: &mut VariantResult, conditions: &mut Conditions| {
+            variant.convergence.refused_writes = refused;
+            variant.convergence.writes = writes;
+            conditions.writes_due = 380;
+            conditions.refusal = (refused > 0).then_some(Refusal::Unsupported);
         }
     };
     assert_eq!(
-        [(0, 380), (3, 377), (4, 376)].map(|(no, yes)| said(&with(refused(no, yes)))),
+        [(0, 380), (3, 377), (4, 376)].map(|(no, yes)| outcome(&with(refused(no, yes)))),
         [VALID, VALID, WARNED]
     );
     let most = hint(refused(353, 27));
     assert!(most.contains("353 of 380") && most.contains("workload.deletes"), "{most}");
-    assert_eq!(said(&with(refused(380, 0))), INVALID, "a run without writes needs no second sentence");
+    assert_eq!(outcome(&with(refused(380, 0))), INVALID, "a run without writes needs no second sentence");
 }
 
 #[test]
 fn the_advice_to_write_more_often_needs_a_missing_schedule() {
-    let none_due = hint(|of, seen| (of.convergence.writes, seen.writes_due) = (0, 0));
+    let none_due = hint(|variant, conditions| (variant.convergence.writes, conditions.writes_due) = (0, 0));
     assert!(none_due.contains("write more often"), "{none_due}");
-    let refused = hint(|of, seen| (of.convergence.writes, seen.refusal) = (0, Some(Refusal::ValueLength)));
+    let refused = hint(|variant, conditions| {
+        (variant.convergence.writes, conditions.refusal) = (0, Some(Refusal::ValueLength))
+    });
     assert!(refused.contains("value is too long") && !refused.contains("more often"), "{refused}");
-    let unknown = hint(|of, _| of.convergence.writes = 0);
+    let unknown = hint(|variant, _| variant.convergence.writes = 0);
     assert!(unknown.contains("60 writes were scheduled") && !unknown.contains("more often"), "{unknown}");
 }
 
 #[test]
 fn the_advice_to_wait_longer_needs_events_that_can_still_arrive() {
     let advice = |writes, failures, unmade_writes, may_lose_writes| {
-        hint(|of, seen| {
-            (of.convergence.unconverged_writes, of.convergence.unmade_writes) = (writes, unmade_writes);
-            of.detection.undetected = failures;
-            seen.may_lose_writes = may_lose_writes;
+        hint(|variant, conditions| {
+            variant.convergence.unconverged_writes = writes;
+            variant.convergence.unmade_writes = unmade_writes;
+            variant.detection.undetected = failures;
+            conditions.may_lose_writes = may_lose_writes;
         })
     };
     assert!(advice(3, 0, 0, false).contains("phases.cool_down longer"));
@@ -285,9 +298,9 @@ fn the_advice_to_wait_longer_needs_events_that_can_still_arrive() {
 #[test]
 fn the_advice_to_warm_up_longer_needs_first_contacts() {
     let advice = |cause| {
-        hint(|of, seen| {
-            connect_often(of, 80.0);
-            seen.handshakes = Some(cause);
+        hint(|variant, conditions| {
+            connect_often(variant, 80.0);
+            conditions.handshakes = Some(cause);
         })
     };
     assert!(advice(Handshaking::FirstContacts).contains("phases.warm_up longer"));
@@ -298,27 +311,28 @@ fn the_advice_to_warm_up_longer_needs_first_contacts() {
 
 #[test]
 fn the_warning_explains_two_leaders() {
-    let said = |why| {
-        hint(|of, seen| {
-            of.election = Some(ElectionResult { two_leaders_us: 9_000_000, ..ElectionResult::default() });
-            seen.two_leaders = why;
+    let outcome = |why| {
+        hint(|variant, conditions| {
+            variant.election =
+                Some(ElectionResult { two_leaders_us: 9_000_000, ..ElectionResult::default() });
+            conditions.two_leaders = why;
         })
     };
-    let skewed = said(Split { skewed: true, grew_apart: false });
+    let skewed = outcome(Split { skewed: true, grew_apart: false });
     assert!(skewed.contains("clocks") && !skewed.contains("joined"), "{skewed}");
-    let grew_apart = said(Split { skewed: false, grew_apart: true });
+    let grew_apart = outcome(Split { skewed: false, grew_apart: true });
     assert!(grew_apart.contains("joined") && !grew_apart.contains("clocks"), "{grew_apart}");
-    assert!(said(Split::default()).contains("report it"));
+    assert!(outcome(Split::default()).contains("report it"));
 }
 
 #[test]
 fn the_machine_does_not_matter_in_virtual_time() {
-    assert_eq!(said(&with(|_, seen| seen.real_time = None)), VALID);
+    assert_eq!(outcome(&with(|_, conditions| conditions.real_time = None)), VALID);
 }
 
 #[test]
 fn messages_have_metrics_and_advice() {
-    let verdict = with(|of, _| of.transport.kernel_drops = 1_234);
+    let verdict = with(|variant, _| variant.transport.kernel_drops = 1_234);
     assert!(verdict.reasons[0].contains("1,234 of 100,000 packets"), "{:?}", verdict.reasons);
     assert!(verdict.reasons[0].contains("net.core.rmem_max"), "{:?}", verdict.reasons);
 }
@@ -333,7 +347,7 @@ fn long_queues_are_explained() {
             warnings,
             ..QueueDepths::default()
         };
-        let verdict = with(|of, _| of.queues = Some(queues));
+        let verdict = with(|variant, _| variant.queues = Some(queues));
         assert_eq!(verdict.status, VerdictStatus::Valid);
         verdict.warnings
     };

@@ -5,20 +5,20 @@ use rumormill_protocol::units::count;
 use super::Conditions;
 use crate::{ConsensusResult, OpenReason, Problem, Summary, VariantResult, Verdict};
 
-pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions) {
-    let VariantResult { turnover: churn, election, consensus, .. } = of;
-    let writes = of.convergence.unconverged_writes;
-    let unmade = of.convergence.unmade_writes;
-    let failures = of.detection.undetected;
+pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    let VariantResult { turnover: churn, election, consensus, .. } = variant;
+    let writes = variant.convergence.unconverged_writes;
+    let unmade = variant.convergence.unmade_writes;
+    let failures = variant.detection.undetected;
     // A join also counts if the new node did not know all nodes.
     let passages = missing(&churn.known_us).max(missing(&churn.knows_us)) + missing(&churn.missed_us);
     let absent = missing(&churn.restart_missing_us);
     let without_data = missing(&churn.data_us);
     let slots = consensus.as_ref().map_or(0, |consensus| missing(&consensus.agreement_us));
     // Without any leader, no node could follow one.
-    let has_led = seen.leaderless.is_none();
+    let has_led = conditions.leaderless.is_none();
     let not_following = election.filter(|_| has_led).map_or(0, |election| election.not_following);
-    let wrongly_gone = of.membership.wrongly_gone_pairs;
+    let wrongly_gone = variant.membership.wrongly_gone_pairs;
     #[rustfmt::skip]
     let left = [
         (writes, "write had not reached all nodes", "writes had not reached all nodes"),
@@ -31,15 +31,15 @@ pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions
         (not_following, "live node followed no leader", "live nodes followed no leader"),
         (wrongly_gone, "live node was considered dead by another", "pairs of live nodes had one that considered the other dead"),
     ];
-    let mut said = Vec::new();
-    for (number, one, many) in left {
+    let mut phrases = Vec::new();
+    for (number, singular, plural) in left {
         match number {
             0 => {}
-            1 => said.push(format!("one {one}")),
-            _ => said.push(format!("{} {many}", count(number))),
+            1 => phrases.push(format!("one {singular}")),
+            _ => phrases.push(format!("{} {plural}", count(number))),
         }
     }
-    if said.is_empty() {
+    if phrases.is_empty() {
         return;
     }
     let timed = failures + passages + absent + without_data;
@@ -48,7 +48,7 @@ pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions
     } else {
         ""
     };
-    let lost_writes = if seen.may_lose_writes { writes } else { 0 };
+    let lost_writes = if conditions.may_lose_writes { writes } else { 0 };
     let without_majority = consensus.as_ref().map_or(0, without_majority);
     let open_slots = if slots == without_majority { 0 } else { slots };
     let can_arrive = writes - lost_writes + open_slots + timed + not_following + wrongly_gone;
@@ -70,12 +70,12 @@ pub(super) fn judge(verdict: &mut Verdict, of: &VariantResult, seen: &Conditions
         });
     }
     // So many primaries are gone that the others cannot agree on anything.
-    if of.shards.as_ref().is_some_and(|shards| 2 * shards.unserved_at_end >= shards.shards) {
+    if variant.shards.as_ref().is_some_and(|shards| 2 * shards.unserved_at_end >= shards.shards) {
         advice = vec!["A failover needs the votes of most primaries, so a longer run does not help."];
     }
     verdict.add(Problem::warning(format!(
         "When the run ended, {}. {bounds}{}",
-        said.join(", "),
+        phrases.join(", "),
         advice.join(" ")
     )));
 }

@@ -20,11 +20,11 @@ use crate::{
 const LEASE_LATENCIES: u32 = 40;
 
 /// If handshakes make up at least this share of the bytes, nodes keep opening connections to new peers.
-const HANDSHAKES_OF_STRANGERS: f64 = 0.1;
+const NEW_PEERS_HANDSHAKE_SHARE: f64 = 0.1;
 
 /// Handshakes fall if their share in the second half of the measured phase is below this fraction of the
 /// first half. They do so while nodes connect for the first time.
-const MEETING_FALL: f64 = 0.8;
+const FIRST_CONTACTS_FALL: f64 = 0.8;
 
 /// If at least this share of the attempts to connect fails after crashes, attempts to reach dead nodes cause most handshake bytes. A
 /// failed attempt sends its first packet several times.
@@ -145,8 +145,8 @@ fn split(faults: &[PlannedFault], churn: &Churn, at: Duration) -> Split {
 fn complete(snapshot: &CounterSnapshot, scenario: &Scenario) -> u64 {
     let nodes = scenario.cluster.nodes;
     let traits = &scenario.node.traits;
-    let of_boot = snapshot.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
-    of_boot.filter(|node| is_member(traits, node.alive, nodes)).count() as u64
+    let booted = snapshot.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
+    booted.filter(|node| is_member(traits, node.alive, nodes)).count() as u64
 }
 
 /// The relative change from the first half of the phase to the second, if nothing but crashes can cause it.
@@ -167,7 +167,9 @@ fn handshaking(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64
     let second = handshakes(&traffic.after.snapshot.counters_by_node_since(half));
     Some(if failures > 0 && failed as f64 >= dials as f64 * DIALS_TO_THE_DEAD {
         Handshaking::ToTheDead { dials, failed }
-    } else if second < first * MEETING_FALL || keeps_new_connections(traffic, dials.saturating_sub(failed)) {
+    } else if second < first * FIRST_CONTACTS_FALL
+        || keeps_new_connections(traffic, dials.saturating_sub(failed))
+    {
         Handshaking::FirstContacts
     } else {
         Handshaking::Repeated
@@ -201,19 +203,19 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
     let timeout = traffic.scenario.node.traits.probe_timeout?;
     let probes = traffic.messages(Cause::Probe);
     let indirect = traffic.messages(Cause::Indirect);
-    let of_strangers = round_trip < timeout;
+    let needs_handshake = round_trip < timeout;
     // Heartbeats get no answers, so their protocols have no probe timeout.
     if probes == 0
-        || of_strangers
-            && (2 * round_trip < timeout || handshakes(&traffic.counters_by_node) < HANDSHAKES_OF_STRANGERS)
+        || needs_handshake
+            && (2 * round_trip < timeout || handshakes(&traffic.counters_by_node) < NEW_PEERS_HANDSHAKE_SHARE)
     {
         return None;
     }
-    let answered = if of_strangers { 2 * round_trip } else { round_trip };
+    let answered = if needs_handshake { 2 * round_trip } else { round_trip };
     (false_suspicions > 0 || indirect > probes / 2).then(|| ProbeTimeoutTooShort {
         round_trip_us: micros(answered),
         timeout_us: micros(timeout),
-        of_strangers,
+        needs_handshake,
     })
 }
 

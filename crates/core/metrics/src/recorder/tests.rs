@@ -2,8 +2,10 @@ mod churn;
 mod conflicts;
 mod detection;
 mod faults;
+mod folding;
 mod restarts;
 mod staleness;
+mod throughput;
 mod writes;
 
 use std::{sync::LazyLock, time::Duration};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::ComparedCell;
+use super::{ComparedCell, sides::Sides};
 use crate::{RunResult, VariantResult, Verdict};
 
 /// Lists the results that are not valid, one line each.
@@ -31,8 +31,8 @@ pub(super) fn incomparable(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<St
     lines.extend(news.difference(&olds).map(|name| format!("only NEW has the cell {}", shown(name))));
     for cell in old {
         let Some(other) = new.iter().find(|other| other.name == cell.name) else { continue };
-        if let (Some(one), Some(two)) = (cell.runs.first(), other.runs.first()) {
-            lines.extend(unlike(one, two).into_iter().map(|line| match cell.name.as_str() {
+        if let Some((old_run, new_run)) = cell.runs.first().zip(other.runs.first()) {
+            lines.extend(unlike(old_run, new_run).into_iter().map(|line| match cell.name.as_str() {
                 "" => line,
                 name => format!("{name}: {line}"),
             }));
@@ -56,18 +56,19 @@ fn run_name(cell: &ComparedCell, at: usize) -> String {
 
 fn unlike(old: &RunResult, new: &RunResult) -> Vec<String> {
     let mut facts = vec![
-        ("schema_version".to_owned(), [old, new].map(|run| run.schema_version.to_string())),
-        ("method_version".to_owned(), [old, new].map(|run| run.method_version.to_string())),
-        ("the backend".to_owned(), [old, new].map(|run| run.backend.to_string())),
+        ("schema_version".to_owned(), Sides { old, new }.map(|run| run.schema_version.to_string())),
+        ("method_version".to_owned(), Sides { old, new }.map(|run| run.method_version.to_string())),
+        ("the backend".to_owned(), Sides { old, new }.map(|run| run.backend.to_string())),
     ];
     for variant in &old.variants {
         let Some(other) = new.variants.iter().find(|other| other.name == variant.name) else { continue };
         for ((what, old), (_, new)) in conditions(variant).into_iter().zip(conditions(other)) {
-            facts.push((format!("{what} of \"{}\"", variant.name), [old, new]));
+            facts.push((format!("{what} of \"{}\"", variant.name), Sides { old, new }));
         }
     }
-    facts.retain(|(_, [old, new])| old != new);
-    let lines = facts.iter().map(|(what, [old, new])| format!("{what} is {old} in OLD and {new} in NEW"));
+    facts.retain(|(_, Sides { old, new })| old != new);
+    let lines =
+        facts.iter().map(|(what, Sides { old, new })| format!("{what} is {old} in OLD and {new} in NEW"));
     lines.chain(only(old, new, "OLD")).chain(only(new, old, "NEW")).collect()
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rumormill_protocol::Unit;
 use rumormill_scenario::BackendKind;
 
+use super::sides::Sides;
 use crate::{
     FEW_FAILURES, Family, Metric, RunResult, Statistic, VariantResult,
     bandwidth::{CAUSES_OF_WRITES, WIRE},
@@ -28,10 +29,10 @@ pub(super) const OWN_FREEDOM: f64 = (BATCHES - 1) as f64;
 pub(super) struct Samples {
     pub(super) metric: Metric,
     /// The values of the metric, by side (old and new) and run.
-    pub(super) values: [Vec<SampleValue>; 2],
+    pub(super) values: Sides<Vec<SampleValue>>,
     pub(super) kind: Kind,
     /// The variance of one run and its degrees of freedom, if the parts of the measured phase are known.
-    pub(super) of_parts: Option<(f64, f64)>,
+    pub(super) parts_variance: Option<(f64, f64)>,
     /// Whether each run has a counterpart on the other side with the same writes and faults.
     pub(super) in_pairs: bool,
 }
@@ -54,7 +55,7 @@ pub(super) enum Kind {
     /// Compares sizes.
     Size,
     /// Compares shares. Each run of both sides has a number of hits and a number of cases.
-    Count([Vec<(u64, u64)>; 2]),
+    Count(Sides<Vec<(u64, u64)>>),
     /// No statistical test, because there are too few independent events. The text is the reason.
     Few(String),
     /// No comparison, because the runs ended before the events. The text is the reason.
@@ -68,27 +69,25 @@ pub(super) type Side<'a> = [(&'a RunResult, &'a VariantResult)];
 
 impl Samples {
     /// Collects a metric from the runs of both sides. `None` if a run lacks it.
-    pub(super) fn new(metric: Metric, runs: [&Side<'_>; 2]) -> Option<Self> {
+    pub(super) fn new(metric: Metric, runs: Sides<&Side<'_>>) -> Option<Self> {
         let sides = runs.map(|side| side.iter().map(|(_, variant)| *variant).collect::<Vec<_>>());
-        let sides = sides.each_ref().map(Vec::as_slice);
-        let all = sides.concat();
-        let usual_writes = all.iter().map(|of| writes_per_node(of)).sum::<f64>() / all.len().max(1) as f64;
-        let [Some(olds), Some(news)] = sides.map(|side| values(&metric, side, usual_writes)) else {
-            return None;
-        };
-        let mut values = [olds, news];
-        let kind = match not_of_machines(runs) {
+        let sides = sides.as_ref().map(Vec::as_slice);
+        let all = [sides.old, sides.new].concat();
+        let usual_writes =
+            all.iter().map(|variant| writes_per_node(variant)).sum::<f64>() / all.len().max(1) as f64;
+        let mut values = sides.map(|side| values(&metric, side, usual_writes)).transpose()?;
+        let kind = match machine_obstacle(runs) {
             Some(why) if metric.is_of_machine() => Kind::Machine(why.to_owned()),
             _ => kind(&metric, sides, &mut values),
         };
-        let of_parts = if metric.is(WIRE) { variance_of_parts(sides) } else { None };
-        Some(Self { metric, values, kind, of_parts, in_pairs: are_pairs(runs) })
+        let parts_variance = if metric.is(WIRE) { variance_of_parts(sides) } else { None };
+        Some(Self { metric, values, kind, parts_variance, in_pairs: are_pairs(runs) })
     }
 }
 
 /// Whether there are enough runs with different seeds, and each has a counterpart with the same seed. Both then have the same writes
 /// and faults.
-fn are_pairs([olds, news]: [&Side<'_>; 2]) -> bool {
+fn are_pairs(Sides { old: olds, new: news }: Sides<&Side<'_>>) -> bool {
     let seeds = |side: &Side<'_>| side.iter().map(|(run, _)| run.seed).collect::<Vec<_>>();
     let olds = seeds(olds);
     olds.len() >= PAIRS_LEAST
@@ -97,46 +96,47 @@ fn are_pairs([olds, news]: [&Side<'_>; 2]) -> bool {
 }
 
 /// In a larger cluster, more nodes apply each write, but the bytes of a node stay the same.
-fn writes_per_node(of: &VariantResult) -> f64 {
-    of.bandwidth.writes_applied as f64 / of.nodes.max(1) as f64
+fn writes_per_node(variant: &VariantResult) -> f64 {
+    variant.bandwidth.writes_applied as f64 / variant.nodes.max(1) as f64
 }
 
 /// The values of a metric in all runs of one side. `None` if a run lacks it.
 fn values(metric: &Metric, side: &[&VariantResult], usual_writes: f64) -> Option<Vec<SampleValue>> {
-    side.iter().map(|of| value(metric, of, usual_writes)).collect()
+    side.iter().map(|variant| value(metric, variant, usual_writes)).collect()
 }
 
-fn value(metric: &Metric, of: &VariantResult, usual_writes: f64) -> Option<SampleValue> {
-    let measured = metric.compared(of)?;
-    let mut of_writes = 0.0;
+fn value(metric: &Metric, variant: &VariantResult, usual_writes: f64) -> Option<SampleValue> {
+    let measured = metric.compared(variant)?;
+    let mut write_bytes = 0.0;
     for cause in CAUSES_OF_WRITES {
         if metric.is(WIRE) || metric.cause() == Some(cause) {
-            of_writes += of.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);
+            write_bytes += variant.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);
         }
     }
     // Bytes that are never sent have the error 0. A run that is too short has no errors at all.
-    let never = measured == 0.0 && metric.family == Family::Bandwidth && !of.standard_errors.is_empty();
+    let never = measured == 0.0 && metric.family == Family::Bandwidth && !variant.standard_errors.is_empty();
     Some(SampleValue {
         measured,
-        adjusted: total_without(measured, of_writes, writes_per_node(of), usual_writes),
-        error: metric.standard_error(of).or(never.then_some(0.0)),
-        is_bound: metric.get(of).is_some_and(|measured| measured.is_bound),
+        adjusted: total_without(measured, write_bytes, writes_per_node(variant), usual_writes),
+        error: metric.standard_error(variant).or(never.then_some(0.0)),
+        is_bound: metric.get(variant).is_some_and(|measured| measured.is_bound),
     })
 }
 
 /// Estimates the variance of one run from the differences between the sides in each part of the measured
 /// phase. Bursts that happen in the same part of every run, such as handshakes, cancel out.
-fn variance_of_parts([olds, news]: [&[&VariantResult]; 2]) -> Option<(f64, f64)> {
+fn variance_of_parts(Sides { old: olds, new: news }: Sides<&[&VariantResult]>) -> Option<(f64, f64)> {
     let count = olds.first()?.wire_parts.len();
     if count < 2 || olds.iter().chain(news).any(|run| run.wire_parts.len() != count) {
         return None;
     }
-    let [old, new] = [olds, news].map(|side| mean_parts(side, count));
+    let old = mean_parts(olds, count);
+    let new = mean_parts(news, count);
     // A change can add the same amount to all parts, or scale all parts. The better fit of the two counts.
     let growth = new.iter().sum::<f64>() / old.iter().sum::<f64>();
-    let of_difference = error_of_growth(&old, &new, 1.0)?.min(error_of_growth(&old, &new, growth)?).powi(2);
+    let variance = error_of_growth(&old, &new, 1.0)?.min(error_of_growth(&old, &new, growth)?).powi(2);
     let runs = 1.0 / olds.len() as f64 + 1.0 / news.len() as f64;
-    Some((of_difference / runs, (count - 1) as f64))
+    Some((variance / runs, (count - 1) as f64))
 }
 
 /// The mean of each part over these runs.
@@ -150,20 +150,20 @@ fn error_of_growth(old: &[f64], new: &[f64], growth: f64) -> Option<f64> {
     error_of_sum(&old.iter().zip(new).map(|(old, new)| new - growth * old).collect::<Vec<_>>())
 }
 
-fn kind(metric: &Metric, sides: [&[&VariantResult]; 2], values: &mut [Vec<SampleValue>; 2]) -> Kind {
-    let cases = sides.map(|side| side.iter().map(|of| metric.cases(of)).collect::<Option<Vec<f64>>>());
-    let [Some(olds), Some(news)] = cases else { return Kind::Size };
+fn kind(metric: &Metric, sides: Sides<&[&VariantResult]>, values: &mut Sides<Vec<SampleValue>>) -> Kind {
+    let cases =
+        sides.map(|side| side.iter().map(|variant| metric.cases(variant)).collect::<Option<Vec<f64>>>());
+    let Some(cases) = cases.transpose() else { return Kind::Size };
     if metric.unit == Unit::Count {
-        return Kind::Count([hits(&values[0], &olds), hits(&values[1], &news)]);
+        return Kind::Count(Sides { old: hits(&values.old, &cases.old), new: hits(&values.new, &cases.new) });
     }
     // The 99th percentile depends only on the slowest cases. Medians and means depend on all.
     let share = if metric.statistic == Some(Statistic::P99) { 0.02 } else { 1.0 };
     // Writes that wait for the same new nodes have dependent times.
     let waits = metric.family == Family::Convergence
-        && sides.iter().copied().flatten().any(|of| of.turnover.joined > 0);
-    let few =
-        waits || [olds, news].iter().any(|cases| cases.iter().sum::<f64>() * share < FEW_FAILURES as f64);
-    for value in values.iter_mut().flatten() {
+        && sides.iter().copied().flatten().any(|variant| variant.turnover.joined > 0);
+    let few = waits || cases.iter().any(|cases| cases.iter().sum::<f64>() * share < FEW_FAILURES as f64);
+    for value in values.old.iter_mut().chain(&mut values.new) {
         let known = value.error.filter(|_| !few);
         value.error = known.map(|error| error.max(TIMES_ERROR_LEAST * value.measured));
     }
@@ -180,16 +180,16 @@ fn kind(metric: &Metric, sides: [&[&VariantResult]; 2], values: &mut [Vec<Sample
 
 /// The number of hits and of cases of each run.
 fn hits(side: &[SampleValue], cases: &[f64]) -> Vec<(u64, u64)> {
-    side.iter().zip(cases).map(|(value, of)| (value.measured.min(*of) as u64, *of as u64)).collect()
+    side.iter().zip(cases).map(|(value, &cases)| (value.measured.min(cases) as u64, cases as u64)).collect()
 }
 
 /// The reason why metrics about the machine, such as CPU time, are not compared. Returns `None` if both sides ran
 /// real nodes on equal machines, with enough repetitions.
-fn not_of_machines(sides: [&Side<'_>; 2]) -> Option<&'static str> {
-    let runs = || sides.into_iter().flatten();
+fn machine_obstacle(sides: Sides<&Side<'_>>) -> Option<&'static str> {
+    let runs = || sides.old.iter().chain(sides.new);
     let mut machines = runs().map(|(run, _)| machine(run));
     let first = machines.next();
-    if runs().any(|(_, of)| of.backend.is_some_and(BackendKind::has_virtual_time)) {
+    if runs().any(|(_, variant)| variant.backend.is_some_and(BackendKind::has_virtual_time)) {
         Some("is a cost of the simulator, not of the nodes")
     } else if machines.any(|other| Some(other) != first) {
         Some("comes from different machines or builds")
@@ -207,15 +207,15 @@ fn machine(result: &RunResult) -> (&str, u32, bool) {
 
 /// Whether lower bounds hide which side has the longer times. A lower bound only tells that the true time is
 /// longer.
-fn hides_behind_the_end(sides: &[Vec<SampleValue>; 2]) -> bool {
-    let [old, new] = sides
-        .each_ref()
+fn hides_behind_the_end(sides: &Sides<Vec<SampleValue>>) -> bool {
+    let Sides { old, new } = sides
+        .as_ref()
         .map(|side| median(&side.iter().map(|value| value.adjusted).collect::<Vec<_>>()).unwrap_or(0.0));
-    match [is_bound(&sides[0], old), is_bound(&sides[1], new)] {
-        [false, false] => false,
-        [true, true] => true,
-        [true, false] => old < new,
-        [false, true] => new < old,
+    match (is_bound(&sides.old, old), is_bound(&sides.new, new)) {
+        (false, false) => false,
+        (true, true) => true,
+        (true, false) => old < new,
+        (false, true) => new < old,
     }
 }
 

@@ -117,7 +117,7 @@ fn a_larger_cluster_applies_more_writes_and_needs_no_correction() {
 
 #[test]
 fn bursts_at_the_same_time_in_both_runs_do_not_hide_a_change() {
-    let of = |seed, factor: f64| {
+    let measured_run = |seed, factor: f64| {
         let mut result = run(seed, 500.0 * factor, 100.0 * factor, 60.0, 900);
         // Most bytes are sent in the third part, and the runs differ by 1 B/s there.
         let burst = 330.0 + seed as f64;
@@ -125,7 +125,9 @@ fn bursts_at_the_same_time_in_both_runs_do_not_hide_a_change() {
         result.variants[0].wire_parts = parts.map(|part| part * factor).into();
         result
     };
-    let finding = |factor| find(&done(vec![of(1, 1.0)], vec![of(2, factor)], None), &WIRE.path()).finding;
+    let finding = |factor| {
+        find(&done(vec![measured_run(1, 1.0)], vec![measured_run(2, factor)], None), &WIRE.path()).finding
+    };
     assert_eq!(finding(1.0), Finding::Same);
     assert_eq!(finding(1.1), Finding::Worse);
     assert_eq!(finding(1.06), Finding::Worse);
@@ -155,7 +157,7 @@ fn without_a_known_error_only_a_large_factor_is_a_regression() {
 
 #[test]
 fn repetitions_make_up_for_few_failures_per_run() {
-    let of = |seed, first_dead: u64| {
+    let measured_run = |seed, first_dead: u64| {
         let mut result = run(seed, 500.0, 100.0, 2.0, 900);
         let detection = &mut result.variants[0].detection;
         detection.failures = 1;
@@ -164,8 +166,8 @@ fn repetitions_make_up_for_few_failures_per_run() {
         result
     };
     let finding = |repetitions: u64, time| {
-        let old = (0..repetitions).map(|seed| of(seed, 10)).collect();
-        let new = (0..repetitions).map(|seed| of(seed + 1, time)).collect();
+        let old = (0..repetitions).map(|seed| measured_run(seed, 10)).collect();
+        let new = (0..repetitions).map(|seed| measured_run(seed + 1, time)).collect();
         find(&done(old, new, None), "detection.first_dead_us.p50").finding
     };
     assert_eq!(finding(4, 20), Finding::Worse);
@@ -175,46 +177,48 @@ fn repetitions_make_up_for_few_failures_per_run() {
 
 #[test]
 fn undetected_failures_are_a_regression() {
-    let of = |seed, undetected| {
+    let measured_run = |seed, undetected| {
         let mut result = run(seed, 500.0, 100.0, 2.0, 900);
         let detection = &mut result.variants[0].detection;
-        (detection.failures, detection.undetected) = (10, undetected);
+        detection.failures = 10;
+        detection.undetected = undetected;
         detection.all_dead_us = Summary { count: 10 - undetected, p50: 9, ..Summary::default() };
         result
     };
-    let diff = done(vec![of(1, 0)], vec![of(2, 9)], None);
+    let diff = done(vec![measured_run(1, 0)], vec![measured_run(2, 9)], None);
     let row = find(&diff, "detection.undetected");
     assert_eq!((row.finding, row.change), (Finding::Worse, None));
     let few = find(&diff, "detection.all_dead_us.p50");
     assert!(few.reason.as_deref().is_some_and(|reason| reason.contains("fewer than 20")));
-    let one = done(vec![of(1, 0)], vec![of(2, 1)], None);
+    let one = done(vec![measured_run(1, 0)], vec![measured_run(2, 1)], None);
     assert_eq!(find(&one, "detection.undetected").finding, Finding::Chance);
     // Fewer than half of the runs have undetected failures, so the median would be 0.
-    let at_times = (20..40).map(|seed| of(seed, if seed % 20 < 9 { 10 } else { 0 })).collect();
-    let diff = done((0..20).map(|seed| of(seed, 0)).collect(), at_times, None);
+    let at_times = (20..40).map(|seed| measured_run(seed, if seed % 20 < 9 { 10 } else { 0 })).collect();
+    let diff = done((0..20).map(|seed| measured_run(seed, 0)).collect(), at_times, None);
     let row = find(&diff, "detection.undetected");
     assert_eq!((row.finding, row.new), (Finding::Worse, 4.5));
 }
 
 #[test]
 fn a_count_that_is_significant_only_by_itself_is_unclear() {
-    let of = |seed, false_positives| {
+    let measured_run = |seed, false_positives| {
         let mut result = run(seed, 500.0, 100.0, 2.0, 900);
         result.variants[0].detection.false_positives = false_positives;
         result
     };
     let finding = |new| {
-        let diff = done(vec![of(1, 0)], vec![of(2, new)], None);
+        let diff = done(vec![measured_run(1, 0)], vec![measured_run(2, new)], None);
         find(&diff, "detection.false_positives").finding
     };
     // By chance, 5 false alarms are all on one side in 6 % of comparisons, and 6 false alarms in 3 %.
     assert_eq!([5, 6].map(finding), [Finding::Chance, Finding::CannotTell]);
     // With the advised number of repetitions, the same change is significant.
-    let once = done(vec![of(1, 0)], vec![of(2, 6)], None);
+    let once = done(vec![measured_run(1, 0)], vec![measured_run(2, 6)], None);
     let needed = find(&once, "detection.false_positives").repetitions_needed;
     let needed = needed.expect("diff cannot tell") as u64;
-    let repeated =
-        |first, false_positives| (first..first + needed).map(|seed| of(seed, false_positives)).collect();
+    let repeated = |first, false_positives| {
+        (first..first + needed).map(|seed| measured_run(seed, false_positives)).collect()
+    };
     let diff = done(repeated(1, 0), repeated(100, 6), None);
     let row = find(&diff, "detection.false_positives");
     assert_eq!((row.finding, row.repetitions_needed), (Finding::Worse, None));
@@ -246,7 +250,7 @@ fn different_experiments_and_invalid_results_are_not_compared() {
 
 #[test]
 fn one_slow_write_of_thirty_is_no_regression_of_the_99th_percentile() {
-    let of = |seed, writes, p99| {
+    let measured_run = |seed, writes, p99| {
         let mut result = run(seed, 500.0, 100.0, 2.0, 900);
         let convergence = &mut result.variants[0].convergence;
         convergence.writes = writes;
@@ -254,7 +258,7 @@ fn one_slow_write_of_thirty_is_no_regression_of_the_99th_percentile() {
         result
     };
     let finding = |writes| {
-        let diff = done(vec![of(1, writes, 7_000)], vec![of(2, writes, 1_600_000)], None);
+        let diff = done(vec![measured_run(1, writes, 7_000)], vec![measured_run(2, writes, 1_600_000)], None);
         ["p50", "p99"].map(|which| find(&diff, &format!("convergence.t100_us.{which}")).finding)
     };
     assert_eq!(finding(30), [Finding::Same, Finding::NotJudged]);
@@ -263,14 +267,14 @@ fn one_slow_write_of_thirty_is_no_regression_of_the_99th_percentile() {
 
 #[test]
 fn stale_reads_are_judged_from_20_writes() {
-    let of = |seed, writes, share| {
+    let measured_run = |seed, writes, share| {
         let mut result = run(seed, 500.0, 100.0, 2.0, 900);
         result.variants[0].convergence.writes = writes;
         result.variants[0].staleness = Some(Staleness { share });
         result
     };
     let finding = |writes| {
-        let diff = done(vec![of(1, writes, 0.01)], vec![of(2, writes, 0.1)], None);
+        let diff = done(vec![measured_run(1, writes, 0.01)], vec![measured_run(2, writes, 0.1)], None);
         find(&diff, "staleness.share").finding
     };
     assert_eq!([19, 20].map(finding), [Finding::NotJudged, Finding::Worse]);
@@ -341,7 +345,7 @@ fn a_lower_bound_is_compared_only_with_shorter_times() {
 
 #[test]
 fn a_fault_that_does_not_heal_is_a_regression() {
-    let of = |seed, healed_us| {
+    let measured_run = |seed, healed_us| {
         let mut result = run(seed, 500.0, 100.0, 5.0, 900);
         let faults = [FaultReport { until_us: Some(10_000_000), healed_us, ..FaultReport::default() }];
         let detection = &mut result.variants[0].detection;
@@ -349,7 +353,7 @@ fn a_fault_that_does_not_heal_is_a_regression() {
         detection.at_least = FaultReport::recovery_at_least(&faults, 70_000_000);
         result
     };
-    let side = |from: u64, healed_us| (from..from + 8).map(|seed| of(seed, healed_us)).collect();
+    let side = |from: u64, healed_us| (from..from + 8).map(|seed| measured_run(seed, healed_us)).collect();
     let diff = done(side(0, Some(5_000_000)), side(10, None), None);
     let row = find(&diff, "detection.no_false_death_us");
     assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60e6, true));

@@ -7,7 +7,7 @@ use rumormill_protocol::Unit;
 
 use super::{
     ComparedMetric, FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, Rules, Samples, Test, independent,
-    is_once_per_run, rows, same_course,
+    is_once_per_run, rows, same_course, sides::Sides,
 };
 use crate::{
     LAG_SATURATED_US, Limit, Metric, MetricSpec, MetricValue, RunResult, Statistic::P50, VariantResult,
@@ -38,7 +38,7 @@ const GROWTH_OF_ONE_NOTICED: f64 = 1.0;
 /// The p-value up to which more events in the new version, such as false deaths, need more runs. It assumes independent events.
 const SUSPICIOUS: f64 = 0.2;
 
-/// The metrics that count, with their limits.
+/// A metric that counts, with its limit.
 #[derive(Clone, Debug)]
 pub struct CountedRuns {
     metric: Metric,
@@ -116,7 +116,7 @@ impl CountedRuns {
 pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], look: usize) -> Vec<Growth> {
     let method = if same_course(old, new) { Method::Exact } else { Method::Statistical };
     let allowed = |metric: &Metric| {
-        let limits = counted.iter().filter(|one| one.metric == *metric).filter_map(|one| one.limit);
+        let limits = counted.iter().filter(|entry| entry.metric == *metric).filter_map(|entry| entry.limit);
         limits.min_by(f64::total_cmp).unwrap_or(MIN_EFFECT)
     };
     let mut growths = Vec::new();
@@ -126,9 +126,9 @@ pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], lo
         if !old.iter().chain(new).any(|run| with_metric(metric, run).is_some()) {
             continue;
         }
-        let sides = usable(metric, [old, new]);
+        let sides = usable(metric, Sides { old, new });
         let has_runs = sides.iter().all(|side| !side.is_empty());
-        let samples = has_runs.then(|| Samples::new(metric.clone(), sides.each_ref().map(Vec::as_slice)));
+        let samples = has_runs.then(|| Samples::new(metric.clone(), sides.as_ref().map(Vec::as_slice)));
         if let Some(samples) = samples.flatten() {
             let is_suspicious =
                 matches!(&samples.kind, Kind::Count(cases) if independent(cases) <= SUSPICIOUS);
@@ -146,10 +146,10 @@ pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], lo
     }
     // The shares of all looks add up to 1.
     let rules = Rules { method, level: FAMILY_LEVEL / (look * (look + 1)) as f64, min_effect: &allowed };
-    let rows = rows(tests, &rules, [old.len(), new.len()]);
+    let rows = rows(tests, &rules, Sides { old: old.len(), new: new.len() });
     for ((place, is_suspicious), row) in places.into_iter().zip(rows) {
         let noticed =
-            counted.iter().find(|one| one.metric == row.metric).map_or(MIN_EFFECT, CountedRuns::noticed);
+            counted.iter().find(|entry| entry.metric == row.metric).map_or(MIN_EFFECT, CountedRuns::noticed);
         growths[place].fill(&row, noticed, is_suspicious);
     }
     growths
@@ -169,7 +169,8 @@ impl Growth {
     fn fill(&mut self, row: &ComparedMetric, noticed: f64, is_suspicious: bool) {
         let value = |value, is_bound| Some(MetricValue { value, is_bound, is_of_all: false });
         self.values = [value(row.old, row.old_is_bound), value(row.new, row.new_is_bound)];
-        (self.growth, self.noise) = (row.change, row.noise);
+        self.growth = row.change;
+        self.noise = row.noise;
         let would_be_noticed = match row.change.zip(row.noise) {
             Some((change, noise)) => change + noise <= noticed,
             None => row.new <= row.old || self.metric.unit == Unit::Count && !is_suspicious,
@@ -186,10 +187,13 @@ impl Growth {
 }
 
 /// The runs that count for a metric. If all runs have different seeds, a run counts only with its counterpart.
-fn usable<'a>(metric: &Metric, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResult, &'a VariantResult)>; 2] {
-    let in_pairs = runs[0].windows(2).any(|runs| runs[0].seed != runs[1].seed);
-    let mut sides = [Vec::new(), Vec::new()];
-    for index in 0..runs[0].len().max(runs[1].len()) {
+fn usable<'a>(
+    metric: &Metric,
+    runs: Sides<&'a [RunResult]>,
+) -> Sides<Vec<(&'a RunResult, &'a VariantResult)>> {
+    let in_pairs = runs.old.windows(2).any(|runs| runs[0].seed != runs[1].seed);
+    let mut sides = Sides { old: Vec::new(), new: Vec::new() };
+    for index in 0..runs.old.len().max(runs.new.len()) {
         let pair = runs.map(|runs| {
             let run = runs.get(index)?;
             Some((run, with_metric(metric, run).filter(|variant| !is_disturbed(metric, variant))?))
@@ -197,9 +201,8 @@ fn usable<'a>(metric: &Metric, runs: [&'a [RunResult]; 2]) -> [Vec<(&'a RunResul
         if in_pairs && pair.iter().any(Option::is_none) {
             continue;
         }
-        for (side, run) in sides.iter_mut().zip(pair) {
-            side.extend(run);
-        }
+        sides.old.extend(pair.old);
+        sides.new.extend(pair.new);
     }
     sides
 }

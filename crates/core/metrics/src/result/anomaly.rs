@@ -17,7 +17,7 @@ pub struct Anomaly {
     pub first: u32,
     /// How many nodes believe it, or lack the write.
     pub nodes: u64,
-    /// The number of the write in this run, counted from 1. Missing if it is not about a write.
+    /// The number of the write in this run, counted from 1. Missing if it is not about a write, or if a long run has forgotten it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write: Option<u64>,
 }
@@ -68,7 +68,7 @@ impl AnomalyKind {
 impl fmt::Display for Anomaly {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let &Self { kind, node, first, nodes, write, .. } = self;
-        let write = write.unwrap_or_default();
+        let write = write.map_or_else(|| "a write".to_owned(), |number| format!("write {number}"));
         let who = match nodes {
             1 => format!("n{first}"),
             _ => format!("{} live nodes such as n{first}", units::count(nodes)),
@@ -87,8 +87,8 @@ impl fmt::Display for Anomaly {
             AnomalyKind::DeathByPartition => {
                 write!(out, "n{node} was up, and {who} declared it dead during a partition")
             }
-            AnomalyKind::MissingWrite => write!(out, "write {write} of n{node} never reached {who}"),
-            AnomalyKind::LostWrite => write!(out, "write {write} of n{node} disappeared from {who}"),
+            AnomalyKind::MissingWrite => write!(out, "{write} of n{node} never reached {who}"),
+            AnomalyKind::LostWrite => write!(out, "{write} of n{node} disappeared from {who}"),
             AnomalyKind::CrashUnnoticed => {
                 write!(out, "n{node} crashed, and {who} did not know it until the end")
             }
@@ -96,7 +96,7 @@ impl fmt::Display for Anomaly {
                 write!(out, "n{node} restarted, and was missing until n{first} knew it again")
             }
             AnomalyKind::SlowestWrite => {
-                write!(out, "write {write} of n{node} took longest, until n{first} had it")
+                write!(out, "{write} of n{node} took longest, until n{first} had it")
             }
         }
     }

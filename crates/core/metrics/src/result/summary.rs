@@ -62,8 +62,8 @@ impl Summary {
     }
 
     /// Whether this percentile is only a lower bound.
-    pub fn is_bound(&self, metric_us: u64) -> bool {
-        self.at_least.is_some_and(|all| metric_us >= all.from)
+    pub fn is_bound(&self, percentile_us: u64) -> bool {
+        self.at_least.is_some_and(|all| percentile_us >= all.from)
     }
 }
 
@@ -126,8 +126,8 @@ mod tests {
         let us = 7_654_321;
         let Summary { count, min, mean, p50, p90, p99, p999, max, .. } = recorded([us]).summary();
         assert_eq!(count, 1);
-        for metric in [min, mean, p50, p90, p99, p999, max] {
-            assert!(metric.abs_diff(us) * 1_000 <= us, "{metric} is not {us} to 3 digits");
+        for value in [min, mean, p50, p90, p99, p999, max] {
+            assert!(value.abs_diff(us) * 1_000 <= us, "{value} is not {us} to 3 digits");
         }
         assert!(min <= us && us <= p50 && p50 == max);
     }

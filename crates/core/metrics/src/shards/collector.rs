@@ -23,7 +23,7 @@ pub(crate) struct ShardsCollector {
     start: Time,
     shards: BTreeMap<u32, Shard>,
     /// Paused nodes, and those that refuse all queries.
-    still: BTreeSet<NodeId>,
+    paused: BTreeSet<NodeId>,
     refusing: BTreeSet<NodeId>,
     cut_off: CutOff,
     /// Number of shards without a primary, and of those whose primary answers queries.
@@ -72,7 +72,7 @@ impl Collector for ShardsCollector {
             Observation::FaultBegan(number) | Observation::FaultEnded(number)
                 if truth.faults.all()[number].planned.kind.cuts_off() =>
             {
-                self.divided(at, |one, other| truth.faults.separate_now(one, other));
+                self.divided(at, |node, other| truth.faults.separate_now(node, other));
             }
             _ => {}
         }
@@ -92,7 +92,7 @@ impl ShardsCollector {
         Self {
             start,
             shards: BTreeMap::new(),
-            still: BTreeSet::new(),
+            paused: BTreeSet::new(),
             refusing: BTreeSet::new(),
             cut_off: CutOff::default(),
             unserved: 0,
@@ -163,7 +163,7 @@ impl ShardsCollector {
 
     /// A node went down.
     fn gone(&mut self, at: Time, node: NodeId) {
-        self.still.remove(&node);
+        self.paused.remove(&node);
         self.refusing.remove(&node);
         self.cut_off.stops(at, node);
         for shard in self.shards_served_by(node) {
@@ -175,11 +175,11 @@ impl ShardsCollector {
     }
 
     /// A pause of a node begins or ends.
-    fn set_paused(&mut self, at: Time, node: NodeId, still: bool) {
-        if still {
-            self.still.insert(node)
+    fn set_paused(&mut self, at: Time, node: NodeId, is_paused: bool) {
+        if is_paused {
+            self.paused.insert(node)
         } else {
-            self.still.remove(&node)
+            self.paused.remove(&node)
         };
         for shard in self.shards_served_by(node) {
             self.compare(at, shard);
@@ -246,7 +246,7 @@ impl ShardsCollector {
     /// Checks whether a shard has gained or lost its last primary.
     fn compare(&mut self, at: Time, number: u32) {
         let Some(shard) = self.shards.get_mut(&number) else { return };
-        let is_reached = |node: &NodeId| !self.still.contains(node) && !self.cut_off.contains(*node);
+        let is_reached = |node: &NodeId| !self.paused.contains(node) && !self.cut_off.contains(*node);
         let mut reached = shard.primaries.iter().copied().filter(is_reached);
         // An earlier primary that returns does not know its successor yet.
         let primary = reached.clone().find(|node| shard.last == Some(*node)).or_else(|| reached.next());
@@ -373,7 +373,7 @@ mod tests {
             let mut shards = ShardsCollector::new(s(10));
             (0..3).for_each(|node| shards.serves(s(5), NodeId(node), node));
             shards.yields(s(5), NodeId(3), 0);
-            let separates = |one: NodeId, other: NodeId| (one == NodeId(0)) != (other == NodeId(0));
+            let separates = |node: NodeId, other: NodeId| (node == NodeId(0)) != (other == NodeId(0));
             shards.divided(s(20), separates);
             if is_replaced {
                 shards.serves(s(26), NodeId(3), 0);

@@ -9,7 +9,7 @@ pub struct Batch {
     /// The total amount, for example of bytes.
     pub amount: f64,
     /// The part of `amount` that was caused by writes.
-    pub of_writes: f64,
+    pub for_writes: f64,
     /// The number of applied writes.
     pub writes: f64,
 }
@@ -25,10 +25,10 @@ pub fn standard_error(batches: &[Batch]) -> Option<f64> {
 /// The amounts corrected for the number of writes. Each write counts with the same mean amount (ratio
 /// estimator; Cochran, Sampling Techniques, section 6.4).
 pub fn without_writes(batches: &[Batch]) -> Vec<f64> {
-    let sum = |of: fn(&Batch) -> f64| batches.iter().map(of).sum::<f64>();
+    let sum = |variant: fn(&Batch) -> f64| batches.iter().map(variant).sum::<f64>();
     let writes = sum(|b| b.writes);
-    let of_writes = sum(|b| b.of_writes);
-    let each = if writes > 0.0 { of_writes / writes } else { 0.0 };
+    let for_writes = sum(|b| b.for_writes);
+    let each = if writes > 0.0 { for_writes / writes } else { 0.0 };
     batches.iter().map(|batch| batch.amount - each * batch.writes).collect()
 }
 
@@ -40,10 +40,10 @@ pub fn error_of_sum(parts: &[f64]) -> Option<f64> {
     (parts.len() > 1).then(|| (n * variance).sqrt())
 }
 
-/// The rate that is expected for `usual` writes instead of `writes`. `of_writes` is the part of the rate that
+/// The rate that is expected for `usual` writes instead of `writes`. `for_writes` is the part of the rate that
 /// was caused by writes.
-pub fn total_without(rate: f64, of_writes: f64, writes: f64, usual: f64) -> f64 {
-    if writes > 0.0 && usual > 0.0 { rate + of_writes * (usual / writes - 1.0) } else { rate }
+pub fn total_without(rate: f64, for_writes: f64, writes: f64, usual: f64) -> f64 {
+    if writes > 0.0 && usual > 0.0 { rate + for_writes * (usual / writes - 1.0) } else { rate }
 }
 
 #[cfg(test)]
@@ -62,8 +62,8 @@ mod tests {
     #[test]
     fn variation_that_follows_from_the_number_of_writes_is_no_noise() {
         let batches = [3.0, 1.0, 5.0, 2.0].map(|writes| {
-            let of_writes = writes * 700.0;
-            Batch { amount: of_writes + 50.0, of_writes, writes }
+            let for_writes = writes * 700.0;
+            Batch { amount: for_writes + 50.0, for_writes, writes }
         });
         assert!(standard_error(&batches).is_some_and(|error| error < 1e-9));
         assert_eq!(total_without(1_150.0, 1_100.0, 11.0, 10.0), 1_050.0);

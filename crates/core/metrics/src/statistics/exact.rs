@@ -4,9 +4,9 @@ use statrs::function::factorial::ln_binomial;
 
 /// The two-sided p-value of Fisher's exact test. Each side has a number of hits and a number of cases. The
 /// p-value is twice the smaller tail.
-pub fn fisher(one: (u64, u64), two: (u64, u64)) -> f64 {
-    let (a, m) = one;
-    let (b, n) = two;
+pub fn fisher(first: (u64, u64), second: (u64, u64)) -> f64 {
+    let (a, m) = first;
+    let (b, n) = second;
     let a = a.min(m);
     let b = b.min(n);
     let hits = a + b;

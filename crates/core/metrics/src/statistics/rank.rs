@@ -12,18 +12,20 @@ const EXACT_RUNS_MAX: usize = 60;
 /// Without equal values and with few runs, the test is exact. It counts the arrangements with each U (Mann
 /// and Whitney 1947, Annals of Mathematical Statistics 18, section 2). Otherwise it uses the normal
 /// approximation with corrections for ties and continuity (Lehmann, Nonparametrics, section 1.4).
-pub fn mann_whitney(one: &[f64], two: &[f64]) -> f64 {
-    let m = one.len();
-    let n = two.len();
+pub fn mann_whitney(first: &[f64], second: &[f64]) -> f64 {
+    let m = first.len();
+    let n = second.len();
     if m == 0 || n == 0 {
         return 1.0;
     }
-    let mut all: Vec<f64> = one.iter().chain(two).copied().collect();
+    let mut all: Vec<f64> = first.iter().chain(second).copied().collect();
     all.sort_by(f64::total_cmp);
     let tied = all.windows(2).any(|pair| pair[0] == pair[1]);
     // Twice U, because a pair of equal values counts one half.
-    let twice_u: usize =
-        one.iter().flat_map(|a| two.iter().map(move |b| if a > b { 2 } else { usize::from(a == b) })).sum();
+    let twice_u: usize = first
+        .iter()
+        .flat_map(|a| second.iter().map(move |b| if a > b { 2 } else { usize::from(a == b) }))
+        .sum();
     if !tied && m + n <= EXACT_RUNS_MAX {
         let u = twice_u / 2;
         let counts = arrangements(m, n);
@@ -31,7 +33,9 @@ pub fn mann_whitney(one: &[f64], two: &[f64]) -> f64 {
         let all: f64 = counts.iter().sum();
         return (2.0 * counts[..=low].iter().sum::<f64>() / all).min(1.0);
     }
-    let (m, n, total) = (m as f64, n as f64, (m + n) as f64);
+    let total = (m + n) as f64;
+    let m = m as f64;
+    let n = n as f64;
     let ties: f64 = all
         .chunk_by(|a, b| a == b)
         .map(|equal| {
@@ -49,8 +53,8 @@ pub fn mann_whitney(one: &[f64], two: &[f64]) -> f64 {
 
 /// The smallest p-value that the test can give for these numbers of runs. It occurs if the sides do not
 /// overlap.
-pub fn smallest(one: usize, two: usize) -> f64 {
-    let arrangements: f64 = (1..=one).map(|k| (two + k) as f64 / k as f64).product();
+pub fn smallest(first: usize, second: usize) -> f64 {
+    let arrangements: f64 = (1..=first).map(|k| (second + k) as f64 / k as f64).product();
     (2.0 / arrangements).min(1.0)
 }
 
@@ -104,17 +108,17 @@ mod tests {
     #[test]
     fn the_exact_test_equals_counting_all_arrangements() {
         // All ways to assign 4 of 9 ranks to one side.
-        let one = [1.0, 2.5, 3.5, 9.0];
-        let two = [2.0, 4.0, 5.0, 6.0, 7.0];
+        let first = [1.0, 2.5, 3.5, 9.0];
+        let second = [2.0, 4.0, 5.0, 6.0, 7.0];
         let u_of = |places: u32| {
             let is = |index: u32| places >> index & 1 == 1;
             (0..9).map(|a| (0..a).filter(|&b| is(a) && !is(b)).count()).sum::<usize>()
         };
         let choices: Vec<usize> = (0..512_u32).filter(|c| c.count_ones() == 4).map(u_of).collect();
-        let observed = one.iter().map(|a| two.iter().filter(|b| a > *b).count()).sum::<usize>();
+        let observed = first.iter().map(|a| second.iter().filter(|b| a > *b).count()).sum::<usize>();
         let low = observed.min(20 - observed);
         let share = choices.iter().filter(|&&u| u <= low).count() as f64 / choices.len() as f64;
-        assert!((mann_whitney(&one, &two) - (2.0 * share).min(1.0)).abs() < 1e-12);
+        assert!((mann_whitney(&first, &second) - (2.0 * share).min(1.0)).abs() < 1e-12);
     }
 
     #[test]

@@ -27,7 +27,8 @@ pub struct Moderated {
     pub deviation: f64,
     /// The degrees of freedom of `deviation`.
     pub freedom: f64,
-    runs: [usize; 2],
+    first_runs: usize,
+    second_runs: usize,
 }
 
 impl Moderated {
@@ -43,25 +44,30 @@ impl Moderated {
         (freedom > 0.0 && !empty).then(|| Self {
             deviation: ((own_freedom * own_variance + between) / freedom).sqrt(),
             freedom,
-            runs: sides.map(<[f64]>::len),
+            first_runs: sides[0].len(),
+            second_runs: sides[1].len(),
         })
     }
 
     /// Like [`new`](Self::new), for runs of which each has a counterpart with the same writes and faults. Only the differences between
     /// the counterparts count, so `deviation` excludes what both have in common. `None` with fewer than two pairs.
-    pub fn from_pairs(one: &[f64], two: &[f64]) -> Option<Self> {
-        let differences: Vec<f64> = one.iter().zip(two).map(|(one, two)| two - one).collect();
+    pub fn from_pairs(first: &[f64], second: &[f64]) -> Option<Self> {
+        let differences: Vec<f64> = first.iter().zip(second).map(|(first, second)| second - first).collect();
         let pairs = differences.len();
         (pairs > 1).then(|| {
             let freedom = (pairs - 1) as f64;
-            Self { deviation: (squares(&differences) / freedom / 2.0).sqrt(), freedom, runs: [pairs; 2] }
+            Self {
+                deviation: (squares(&differences) / freedom / 2.0).sqrt(),
+                freedom,
+                first_runs: pairs,
+                second_runs: pairs,
+            }
         })
     }
 
     /// The standard error of the difference between the means of both sides.
     pub fn error(&self) -> f64 {
-        let [one, two] = self.runs.map(|runs| 1.0 / runs as f64);
-        self.deviation * (one + two).sqrt()
+        self.deviation * (1.0 / self.first_runs as f64 + 1.0 / self.second_runs as f64).sqrt()
     }
 
     /// The p-value of a difference between the means.
@@ -98,9 +104,9 @@ mod tests {
             (30.0, 2.042, 2.750),
             (120.0, 1.980, 2.617),
         ];
-        for (freedom, five, one) in table {
-            assert!((student_quantile(0.05, freedom) - five).abs() < 6e-4, "{freedom}");
-            assert!((student_quantile(0.01, freedom) - one).abs() < 6e-4, "{freedom}");
+        for (freedom, five_percent, one_percent) in table {
+            assert!((student_quantile(0.05, freedom) - five_percent).abs() < 6e-4, "{freedom}");
+            assert!((student_quantile(0.01, freedom) - one_percent).abs() < 6e-4, "{freedom}");
         }
     }
 
@@ -108,9 +114,9 @@ mod tests {
     fn tails_have_closed_forms_for_one_and_two_degrees() {
         for t in [0.1, 1.0, 3.0, 20.0, 1_000.0] {
             let cauchy = 1.0 - 2.0 / PI * f64::atan(t);
-            let two = 1.0 - t / (2.0 + t * t).sqrt();
+            let two_degrees = 1.0 - t / (2.0 + t * t).sqrt();
             assert!((student_tail(t, 1.0) - cauchy).abs() < 1e-12, "{t}");
-            assert!((student_tail(t, 2.0) - two).abs() < 1e-12, "{t}");
+            assert!((student_tail(t, 2.0) - two_degrees).abs() < 1e-12, "{t}");
         }
         assert_eq!(student_tail(0.0, 5.0), 1.0);
     }
@@ -119,10 +125,10 @@ mod tests {
     /// two drugs. R's `t.test(var.equal = TRUE)` gives t = −1.8608 and p = 0.0792 for 18 degrees of freedom.
     #[test]
     fn without_own_estimates_it_is_the_two_sample_t_test() {
-        let one = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
-        let two = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
-        let moderated = Moderated::new([&one, &two], None).expect("enough runs");
-        let difference = (two.iter().sum::<f64>() - one.iter().sum::<f64>()) / 10.0;
+        let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
+        let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
+        let moderated = Moderated::new([&first, &second], None).expect("enough runs");
+        let difference = (second.iter().sum::<f64>() - first.iter().sum::<f64>()) / 10.0;
         assert!((difference / moderated.error() - 1.8608).abs() < 1e-4);
         assert!((moderated.tail(difference) - 0.07919).abs() < 1e-5);
     }
@@ -130,12 +136,12 @@ mod tests {
     /// Student gave both drugs to the same people. R's `t.test(paired = TRUE)` gives t = −4.0621 and p = 0.002833 for 9 degrees of freedom.
     #[test]
     fn pairs_are_tested_by_their_differences() {
-        let one = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
-        let two = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
-        let paired = Moderated::from_pairs(&one, &two).expect("enough pairs");
+        let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
+        let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
+        let paired = Moderated::from_pairs(&first, &second).expect("enough pairs");
         assert!((1.58 / paired.error() - 4.0621).abs() < 1e-4);
         assert!((paired.tail(1.58) - 0.002_833).abs() < 1e-6);
-        assert_eq!(Moderated::from_pairs(&one[..1], &two[..1]), None);
+        assert_eq!(Moderated::from_pairs(&first[..1], &second[..1]), None);
     }
 
     #[test]

@@ -31,12 +31,12 @@ pub(crate) struct ThroughputCollector {
     late_writes: u64,
     dropped_writes: u64,
     /// Covers the finished writes. The ground truth has the open ones.
-    totals: Totals,
+    totals: ThroughputTotals,
 }
 
 /// The sums over writes. Unless a field states otherwise, only those of the measured phase count.
 #[derive(Clone, Debug, Default)]
-struct Totals {
+struct ThroughputTotals {
     writes: u64,
     awaited_pairs: u64,
     deliveries: u64,
@@ -100,7 +100,7 @@ impl Collector for ThroughputCollector {
     }
 }
 
-impl Totals {
+impl ThroughputTotals {
     /// Adds a write of the warm-up or the measured phase.
     fn add(&mut self, reach: &Reach<'_>, measured: &Range<Time>) {
         if reach.was_lost_with_writer() {

@@ -91,10 +91,10 @@ impl Faults {
 
     /// Whether a partition separates two nodes at this moment. Nodes with different keys count as connected, because users change
     /// keys on purpose, and expect no false deaths.
-    pub(crate) fn separate_now(&self, one: NodeId, other: NodeId) -> bool {
+    pub(crate) fn separate_now(&self, node: NodeId, other: NodeId) -> bool {
         let active = self.all.iter().filter(|fault| fault.is_active());
         let mut partitions = active.filter(|fault| fault.planned.kind == FaultKind::Partition);
-        partitions.any(|fault| fault.planned.separates(one, other))
+        partitions.any(|fault| fault.planned.separates(node, other))
     }
 }
 

@@ -11,7 +11,7 @@ use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, Topics, is_sh
 use super::receivers::Receivers;
 use crate::bits::Bits;
 pub(crate) use arrivals::Arrival;
-use arrivals::Arrivals;
+use arrivals::WriteArrivals;
 use forgotten::ForgottenWrites;
 pub(crate) use reach::Reach;
 
@@ -78,7 +78,7 @@ struct OpenWrite {
     /// Numbers of the nodes that applied it during the warm-up.
     early: Bits,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
-    arrivals: Arrivals,
+    arrivals: WriteArrivals,
     /// Whether a live node had it at the end.
     held: bool,
     /// Whether a live node lacked it at the end.

@@ -6,7 +6,7 @@ use rumormill_scenario::Scenario;
 pub(crate) struct ZoneMap {
     names: Vec<String>,
     /// The index of the zone in `names`, by node number.
-    of: Vec<u8>,
+    by_node: Vec<u8>,
     /// The number of nodes that start with the run. Others join later.
     pub(crate) residents: usize,
 }
@@ -15,7 +15,7 @@ impl ZoneMap {
     pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
         Self {
             names: scenario.zones.iter().map(|zone| zone.name.clone()).collect(),
-            of: scenario.zone_of_nodes(),
+            by_node: scenario.zone_of_nodes(),
             residents: scenario.cluster.nodes,
         }
     }
@@ -27,7 +27,7 @@ impl ZoneMap {
 
     /// The position of a node's zone in [`ZoneMap::names`]. `None` without zones.
     pub(crate) fn number(&self, node: NodeId) -> Option<u8> {
-        self.of.get(node.index()).copied().filter(|&number| usize::from(number) < self.names.len())
+        self.by_node.get(node.index()).copied().filter(|&number| usize::from(number) < self.names.len())
     }
 
     pub(crate) fn names(&self) -> &[String] {

@@ -93,11 +93,11 @@ fn a_lost_write_is_in_no_conflict() {
     );
     // The writer restarts, and writes again before or after it gets its old write back.
     let again = [(FaultKind::Restart, 0)];
-    for (told, expected) in [(false, (1, 0)), (true, (2, 1))] {
+    for (is_restored, expected) in [(false, (1, 0)), (true, (2, 1))] {
         let restart = |recorder: &mut Recorder| {
             recorder.begin(0, ms(2_200));
             recorder.end(0, ms(3_200));
-            if told {
+            if is_restored {
                 feed(recorder, &[(3_300, 0, Event::Applied(a))]);
             }
             feed(recorder, &[(3_400, 0, wrote(3, dot(0, 1 << 32)))]);

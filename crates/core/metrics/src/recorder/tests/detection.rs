@@ -64,7 +64,7 @@ fn a_refuted_suspicion_and_a_false_death_count_separately() {
 
 #[test]
 fn a_false_death_after_the_measured_phase_counts_too() {
-    let of = |first: u64, until: Option<u64>| {
+    let false_deaths = |first: u64, until: Option<u64>| {
         let mut events = vec![(first, 0, Event::DeclaredDead(NodeId(1)))];
         events.extend(until.map(|until| (until, 0, Event::Alive(NodeId(1)))));
         let (early, late): (Vec<_>, Vec<_>) = events.into_iter().partition(|(at, ..)| *at < 1_000);
@@ -75,14 +75,23 @@ fn a_false_death_after_the_measured_phase_counts_too() {
         inspect(&mut recorder, 0, [Status::Alive, held, Status::Alive], 0);
         let detection = detected(&recorder);
         // The sentence, the table and `explain` have the same cases.
-        let anomalies =
-            result(&recorder).anomalies.iter().filter(|one| one.kind == AnomalyKind::FalseDeath).count();
+        let anomalies = result(&recorder)
+            .anomalies
+            .iter()
+            .filter(|anomaly| anomaly.kind == AnomalyKind::FalseDeath)
+            .count();
         let counts = [detection.deaths_in_reach.map_or(0, |deaths| deaths.nodes), anomalies as u64];
         assert_eq!(counts, [detection.false_positives; 2]);
         detection.false_positives
     };
-    assert_eq!([of(12_000, Some(13_000)), of(12_000, None), of(500, None)], [1, 1, 1]);
-    assert_eq!([of(5_000, Some(13_000)), of(5_000, None), of(500, Some(900))], [1, 1, 0]);
+    assert_eq!(
+        [false_deaths(12_000, Some(13_000)), false_deaths(12_000, None), false_deaths(500, None)],
+        [1, 1, 1]
+    );
+    assert_eq!(
+        [false_deaths(5_000, Some(13_000)), false_deaths(5_000, None), false_deaths(500, Some(900))],
+        [1, 1, 0]
+    );
 }
 
 #[test]

@@ -142,9 +142,9 @@ fn runs_with_the_same_seed_are_compared_in_pairs() {
     let mut new = Vec::new();
     for seed in 1..=5 {
         // Each seed has its own number of writes, which changes the bytes of both versions.
-        let of_seed = 1.0 + 0.2 * seed as f64;
+        let seed_factor = 1.0 + 0.2 * seed as f64;
         for (side, growth) in [(&mut old, 1.0), (&mut new, 1.1)] {
-            let mut run = run(of_seed * growth, 1.0, &mut chance);
+            let mut run = run(seed_factor * growth, 1.0, &mut chance);
             run.seed = seed;
             side.push(run);
         }

@@ -16,7 +16,7 @@ pub(crate) struct Arrival {
 
 /// The arrivals of one write. Each takes 16 B, or 32 B if the backend knows its transit times.
 #[derive(Debug, Default)]
-pub(super) struct Arrivals {
+pub(super) struct WriteArrivals {
     hops: Vec<Hop>,
     /// In the order of `hops`. Ends with the last hop that has transit times.
     transit_times: Vec<TransitTimes>,
@@ -29,7 +29,7 @@ struct Hop {
     to: NodeId,
 }
 
-impl Arrivals {
+impl WriteArrivals {
     pub(super) fn push(&mut self, Arrival { node, at, delivery }: Arrival) {
         if let Some(delivery) = delivery.filter(|delivery| delivery.times != TransitTimes::default()) {
             self.transit_times.resize(self.hops.len(), TransitTimes::default());

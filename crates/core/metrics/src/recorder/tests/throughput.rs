@@ -1,0 +1,127 @@
+use super::*;
+use crate::{Recent, Throughput};
+
+fn throughput(recorder: &Recorder) -> Throughput {
+    result(recorder).throughput.expect("there are writes")
+}
+
+/// Node 0 writes every 10 ms from the start until the end of the measured phase. `arrival` maps the time of a write to the time at which both
+/// other nodes apply it, in ms.
+fn steady_load(arrival: impl Fn(u64) -> u64) -> Recorder {
+    let mut recorder = recorder(&[]);
+    for at in (0..11_000).step_by(10) {
+        let number = recorder.intend(NodeId(0), ms(at), &format!("k{at}").into());
+        feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
+        if ms(arrival(at)) < END {
+            feed(&mut recorder, &[1, 2].map(|node| (arrival(at), node, Event::Applied(dot(0, number)))));
+        }
+    }
+    recorder
+}
+
+#[test]
+fn a_steady_cluster_delivers_the_offered_rate() {
+    let found = throughput(&steady_load(|at| at + 5));
+    let expected = Throughput {
+        offered_per_second: 100.0,
+        delivered_per_second: 100.0,
+        deliveries: 2_000,
+        arrived_share: 1.0,
+        recovery_us: Some(0),
+        ..Throughput::default()
+    };
+    assert_eq!(found, expected);
+    assert!(found.has_kept_up(10.0));
+}
+
+#[test]
+fn an_overloaded_cluster_delivers_its_capacity() {
+    // With 20 times the capacity, only writes of the warm-up arrive.
+    for factor in [2, 20] {
+        let found = throughput(&steady_load(|at| at * factor));
+        assert_eq!(found.delivered_per_second, 100.0 / factor as f64);
+        assert!(
+            found.backlog_grows && (found.backlog_growth - (factor - 1) as f64).abs() < 1e-6,
+            "{found:?}"
+        );
+        assert_eq!(found.recovery_us, None);
+    }
+}
+
+#[test]
+fn a_latency_of_seconds_is_no_backlog() {
+    let found = throughput(&steady_load(|at| at + 6_000));
+    assert!(!found.backlog_grows && found.arrived_share == 0.4, "{found:?}");
+}
+
+#[test]
+fn only_a_replaced_write_that_never_arrived_is_skipped() {
+    let mut recorder = recorder(&[]);
+    for (at, key) in [(2_000, "k0"), (2_010, "k1"), (2_020, "k0")] {
+        let number = recorder.intend(NodeId(0), ms(at), &key.into());
+        feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
+    }
+    feed(&mut recorder, &[1, 2, 3].map(|number| (2_100, 1, Event::Applied(dot(0, number)))));
+    // This node reports only its version.
+    feed(&mut recorder, &[(11_500, 2, Event::Applied(dot(0, 3)))]);
+    let found = throughput(&recorder);
+    assert_eq!((found.deliveries, found.skipped_share, found.arrived_share), (5, 1.0 / 6.0, 1.0));
+    assert_eq!((found.delivered_per_second, found.recovery_us), (0.15, Some(500_000)));
+}
+
+#[test]
+fn a_write_is_late_unless_a_fault_explains_it() {
+    let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
+    recorder.begin(0, ms(2_000));
+    for (writer, taken) in [(0, 2_100), (0, 2_101), (1, 2_900)] {
+        let number = recorder.intend(NodeId(writer), ms(2_000), &"k0".into());
+        feed(&mut recorder, &[(taken, writer, wrote(number, dot(writer, number)))]);
+    }
+    assert_eq!(throughput(&recorder).late_writes, 1);
+    recorder.intend(NodeId(2), ms(3_000), &"k0".into());
+    assert_eq!(throughput(&recorder).late_writes, 2, "its node never took it");
+}
+
+#[test]
+fn dropped_writes_count_after_the_warm_up() {
+    let mut recorder = recorder(&[]);
+    recorder.drop_write();
+    assert_eq!(result(&recorder).throughput, None);
+    recorder.begin_measured(TimedSnapshot::default());
+    recorder.drop_write();
+    assert!(throughput(&recorder).dropped_writes == 1 && !throughput(&recorder).has_kept_up(10.0));
+}
+
+#[test]
+fn recent_writes_are_taken_once() {
+    let mut recorder = steady_load(|at| at + 2);
+    let time = Some(2_000);
+    let expected = Recent {
+        offered: 1_100,
+        delivered_writes: 1_100.0,
+        convergence_p50_us: time,
+        convergence_p99_us: time,
+    };
+    assert_eq!(recorder.take_recent(), expected);
+    assert_eq!(recorder.take_recent(), Recent::default());
+}
+
+#[test]
+fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
+    let earlier = steady_load(|at| at + 5).continued_state(END).earlier_runs;
+    let mut recorder = recorder(&[]);
+    recorder.continue_after(&earlier);
+    let number = recorder.intend(NodeId(0), ms(2_000), &"k0".into());
+    assert_eq!(number, 1_101);
+    feed(
+        &mut recorder,
+        &[(1_500, 1, Event::Applied(dot(0, 1_100))), (2_000, 0, wrote(number, dot(0, number)))],
+    );
+    feed(&mut recorder, &[(2_000, 1, Event::Conflict(dot(0, 1), dot(0, 2)))]);
+    assert!(!recorder.settled());
+    feed(&mut recorder, &[1, 2].map(|node| (2_010, node, Event::Applied(dot(0, number)))));
+    assert!(recorder.settled());
+    let result = result(&recorder);
+    assert_eq!((result.convergence.writes, result.convergence.pairs_us.count), (1, 2));
+    assert_eq!(result.conflicts.map(|conflicts| conflicts.invented_pairs), Some(0));
+}
