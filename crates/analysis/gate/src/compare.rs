@@ -7,7 +7,7 @@ use std::{
 
 use humantime::format_duration;
 use rumormill_harness::Error;
-use rumormill_metrics::{CountedRuns, Growth, RunResult, VersionAnswer, can_answer, growths};
+use rumormill_metrics::{CountedMetric, Growth, RunResult, VersionAnswer, can_answer, growths};
 use rumormill_report::{Index, Versions};
 use rumormill_sweep::files::{NewDirectory, RunDirectory};
 use tracing::info;
@@ -121,7 +121,7 @@ fn repeat(
     within: Duration,
     say: &mut dyn FnMut(&str),
 ) -> Result<Vec<Growth>, Error> {
-    let counted = CountedRuns::new(&gate.limits, &gate.only);
+    let counted = CountedMetric::new(&gate.limits, &gate.only);
     let is_simulated = gate.is_simulated();
     let began = Instant::now();
     let least = if is_simulated { SIMULATED_LEAST } else { RUNS_LEAST };

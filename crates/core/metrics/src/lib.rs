@@ -89,12 +89,12 @@ pub(crate) use noise::{Part, alarm_errors, time_errors};
 pub use phase::Phase;
 pub use problem::Problem;
 pub use queues::{QueueDepth, QueueDepths};
-pub use reading::ReadResultError;
+pub use reading::ParseResultError;
 pub use record::Record;
 pub use recorder::{EarlierRuns, Ending, InitialState, Recent, Recorder};
 pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
 pub use regression::{
-    Compared, ComparedCell, ComparedMetric, CountedRuns, Diff, Finding, Growth, Method, VersionAnswer,
+    Compared, ComparedCell, ComparedMetric, CountedMetric, Diff, Finding, Growth, Method, VersionAnswer,
     across, can_answer, diff, growths,
 };
 pub use result::*;

@@ -7,7 +7,7 @@ use crate::{RunResult, SCHEMA_VERSION, bandwidth::WIRE};
 
 /// The reason why JSON is not a result.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub enum ReadResultError {
+pub enum ParseResultError {
     /// A key is missing, or has the wrong type. The text comes from the parser.
     #[error("{0}")]
     Malformed(String),
@@ -36,7 +36,7 @@ pub enum ReadResultError {
     },
 }
 
-impl From<serde_json::Error> for ReadResultError {
+impl From<serde_json::Error> for ParseResultError {
     fn from(error: serde_json::Error) -> Self {
         Self::Malformed(error.to_string())
     }
@@ -47,10 +47,10 @@ impl RunResult {
     ///
     /// # Errors
     /// If the input is no result, has a later schema version, or contains an impossible value.
-    pub fn read(json: &Value) -> Result<Self, ReadResultError> {
+    pub fn read(json: &Value) -> Result<Self, ParseResultError> {
         let result = Self::deserialize(json)?;
         if result.schema_version > SCHEMA_VERSION {
-            return Err(ReadResultError::NewerSchema(result.schema_version));
+            return Err(ParseResultError::NewerSchema(result.schema_version));
         }
         for variant in &result.variants {
             for (path, value) in [
@@ -58,12 +58,12 @@ impl RunResult {
                 (WIRE.path(), variant.wire_rate()),
             ] {
                 if value < 0.0 {
-                    return Err(ReadResultError::Negative { variant: variant.name.clone(), path, value });
+                    return Err(ParseResultError::Negative { variant: variant.name.clone(), path, value });
                 }
             }
         }
         if let Some((path, value)) = huge_number(&serde_json::to_value(&result)?, "") {
-            return Err(ReadResultError::Huge { path, value });
+            return Err(ParseResultError::Huge { path, value });
         }
         Ok(result)
     }

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-pub use versions::{CountedRuns, Growth, VersionAnswer, can_answer, growths};
+pub use versions::{CountedMetric, Growth, VersionAnswer, can_answer, growths};
 
 use crate::{
     Better, Metric, RunResult, Statistic, VariantResult,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{
-    Compared, ComparedCell, CountedRuns, Limit, Metric, MetricValue, RunResult, VariantResult, diff,
+    Compared, ComparedCell, CountedMetric, Limit, Metric, MetricValue, RunResult, VariantResult, diff,
     statistics::{Interval, median},
 };
 use rumormill_protocol::{Unit, parse_share, printable};
@@ -109,7 +109,7 @@ pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     // Without limits, each regression counts.
     let broken = (!limits.is_empty() || !only.is_empty()).then(|| {
         let mut all: Vec<_> = limits.iter().flat_map(|limit| broken(limit, &found, &sides)).collect();
-        all.extend(without_limit(&CountedRuns::new(&limits, &only), &found));
+        all.extend(without_limit(&CountedMetric::new(&limits, &only), &found));
         all
     });
     // Other settings often make one metric better and another one worse. Only the user knows what that is worth.
@@ -189,9 +189,9 @@ fn print_json(
 }
 
 /// Explains the regressions of metrics that count although the user set no limit for them.
-fn without_limit(counted: &[CountedRuns], found: &rumormill_metrics::Diff) -> Vec<String> {
+fn without_limit(counted: &[CountedMetric], found: &rumormill_metrics::Diff) -> Vec<String> {
     let mut worse = Vec::new();
-    for metric in counted.iter().filter_map(CountedRuns::without_limit) {
+    for metric in counted.iter().filter_map(CountedMetric::without_limit) {
         for row in found.regressions().filter(|row| row.metric == *metric) {
             let old = metric.unit.show(row.old);
             let new = metric.unit.show(row.new);

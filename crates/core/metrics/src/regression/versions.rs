@@ -40,7 +40,7 @@ const SUSPICIOUS: f64 = 0.2;
 
 /// A metric that counts, with its limit.
 #[derive(Clone, Debug)]
-pub struct CountedRuns {
+pub struct CountedMetric {
     metric: Metric,
     /// The growth that the user allows.
     limit: Option<f64>,
@@ -78,7 +78,7 @@ pub enum VersionAnswer {
     NotMeasured,
 }
 
-impl CountedRuns {
+impl CountedMetric {
     /// The metrics that count. Without `only`, these are the usual ones and those of `limits`.
     pub fn new(limits: &[Limit], only: &[Metric]) -> Vec<Self> {
         let usual = COUNTED.into_iter().map(MetricSpec::metric);
@@ -113,7 +113,7 @@ impl CountedRuns {
 
 /// Compares all runs so far, each with one variant. `look` counts the calls for these versions, from 1. Leaves out metrics that no
 /// run has.
-pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], look: usize) -> Vec<Growth> {
+pub fn growths(counted: &[CountedMetric], old: &[RunResult], new: &[RunResult], look: usize) -> Vec<Growth> {
     let method = if same_course(old, new) { Method::Exact } else { Method::Statistical };
     let allowed = |metric: &Metric| {
         let limits = counted.iter().filter(|entry| entry.metric == *metric).filter_map(|entry| entry.limit);
@@ -122,7 +122,7 @@ pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], lo
     let mut growths = Vec::new();
     let mut places = Vec::new();
     let mut tests = Vec::new();
-    for CountedRuns { metric, .. } in counted {
+    for CountedMetric { metric, .. } in counted {
         if !old.iter().chain(new).any(|run| with_metric(metric, run).is_some()) {
             continue;
         }
@@ -149,7 +149,7 @@ pub fn growths(counted: &[CountedRuns], old: &[RunResult], new: &[RunResult], lo
     let rows = rows(tests, &rules, Sides { old: old.len(), new: new.len() });
     for ((place, is_suspicious), row) in places.into_iter().zip(rows) {
         let noticed =
-            counted.iter().find(|entry| entry.metric == row.metric).map_or(MIN_EFFECT, CountedRuns::noticed);
+            counted.iter().find(|entry| entry.metric == row.metric).map_or(MIN_EFFECT, CountedMetric::noticed);
         growths[place].fill(&row, noticed, is_suspicious);
     }
     growths

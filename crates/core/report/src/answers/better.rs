@@ -1,6 +1,6 @@
 //! Which of two versions of a library is better.
 
-use rumormill_metrics::{CountedRuns, RunResult, VariantResult, VersionAnswer, growths};
+use rumormill_metrics::{CountedMetric, RunResult, VariantResult, VersionAnswer, growths};
 use rumormill_protocol::text::list;
 
 use crate::versions::labels;
@@ -21,7 +21,7 @@ pub fn better(results: &[RunResult]) -> Option<String> {
         both.map(|result| RunResult { variants: vec![result.variants[number].clone()], ..result.clone() })
             .collect()
     };
-    let growths = growths(&CountedRuns::new(&[], &[]), &side(0), &side(1), 1);
+    let growths = growths(&CountedMetric::new(&[], &[]), &side(0), &side(1), 1);
     if growths.iter().all(|growth| growth.answer == VersionAnswer::NotMeasured) {
         return None;
     }

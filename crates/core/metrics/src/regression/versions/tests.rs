@@ -40,7 +40,7 @@ fn normal(chance: &mut Random) -> f64 {
 }
 
 /// Repeats both versions until all metrics are decided, at most 10 times. Returns the answers and the number of runs.
-fn decide(wire: f64, detect: f64, counted: &[CountedRuns], seed: u64) -> (Vec<VersionAnswer>, usize) {
+fn decide(wire: f64, detect: f64, counted: &[CountedMetric], seed: u64) -> (Vec<VersionAnswer>, usize) {
     let mut chance = generator(seed);
     let mut old = Vec::new();
     let mut new = Vec::new();
@@ -61,8 +61,8 @@ fn decide(wire: f64, detect: f64, counted: &[CountedRuns], seed: u64) -> (Vec<Ve
     }
 }
 
-fn usual() -> Vec<CountedRuns> {
-    CountedRuns::new(&[], &[])
+fn usual() -> Vec<CountedMetric> {
+    CountedMetric::new(&[], &[])
 }
 
 fn limit(text: &str) -> Limit {
@@ -106,10 +106,10 @@ fn fewer_bytes_are_better() {
 
 #[test]
 fn a_limit_excuses_only_its_own_metric() {
-    let counted = CountedRuns::new(&[limit("bandwidth <= +30%")], &[]);
+    let counted = CountedMetric::new(&[limit("bandwidth <= +30%")], &[]);
     assert!(!decide(1.1, 1.0, &counted, 1).0.contains(&VersionAnswer::Worse));
     assert!(decide(1.1, 2.0, &counted, 1).0.contains(&VersionAnswer::Worse));
-    let only = CountedRuns::new(&[], &[Metric::find("bandwidth").expect("a metric")]);
+    let only = CountedMetric::new(&[], &[Metric::find("bandwidth").expect("a metric")]);
     assert_eq!(decide(1.0, 2.0, &only, 1).0, [VersionAnswer::Fine]);
 }
 
