@@ -229,7 +229,7 @@ impl StoredRun {
         let text =
             String::from_utf8(read(path, RESULT)?.context("it is not there; give the directory of a run")?)?;
         let json: Value = serde_json::from_str(&text)?;
-        Ok((RunResult::read(&json).map_err(anyhow::Error::msg)?, text))
+        Ok((RunResult::read(&json)?, text))
     }
 
     /// Writes the files. Returns their names, and a list of missing data.

@@ -133,7 +133,7 @@ pub fn growths(counted: &[CountedMetric], old: &[RunResult], new: &[RunResult], 
             let is_suspicious =
                 matches!(&samples.kind, Kind::Count(cases) if independent(cases) <= SUSPICIOUS);
             places.push((growths.len(), is_suspicious));
-            tests.push(Test::new(["", ""], samples));
+            tests.push(Test::new("", "", samples));
         }
         growths.push(Growth {
             metric: metric.clone(),
@@ -148,8 +148,10 @@ pub fn growths(counted: &[CountedMetric], old: &[RunResult], new: &[RunResult], 
     let rules = Rules { method, level: FAMILY_LEVEL / (look * (look + 1)) as f64, min_effect: &allowed };
     let rows = rows(tests, &rules, Sides { old: old.len(), new: new.len() });
     for ((place, is_suspicious), row) in places.into_iter().zip(rows) {
-        let noticed =
-            counted.iter().find(|entry| entry.metric == row.metric).map_or(MIN_EFFECT, CountedMetric::noticed);
+        let noticed = counted
+            .iter()
+            .find(|entry| entry.metric == row.metric)
+            .map_or(MIN_EFFECT, CountedMetric::noticed);
         growths[place].fill(&row, noticed, is_suspicious);
     }
     growths
