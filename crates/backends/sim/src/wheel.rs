@@ -12,7 +12,7 @@ use crate::simulated::Load;
 const BUCKET_BITS: u32 = 19;
 /// 2¹² buckets cover 2.1 s. This is longer than a protocol period, so nearly all timers are in buckets.
 const BUCKETS: usize = 1 << 12;
-/// An empty bucket keeps the memory for up to this many events.
+/// The memory of a bucket is used again if it has room for up to this many events.
 const KEPT_MAX: usize = 1 << 10;
 
 /// An event at a node: an incoming packet or a timeout.
@@ -78,6 +78,8 @@ impl<P> Ord for QueuedEvent<P> {
 pub(crate) struct Wheel<P> {
     /// Bucket `n` is at position `n % BUCKETS`. All buckets up to the open one are empty.
     buckets: Vec<Vec<QueuedEvent<P>>>,
+    /// The memory of emptied buckets. If each bucket kept its own, all would slowly grow to the size of the largest burst.
+    spare: Vec<Vec<QueuedEvent<P>>>,
     /// Number of events in buckets.
     in_buckets: usize,
     /// Number of the open bucket.
@@ -93,6 +95,7 @@ impl<P> Wheel<P> {
     pub(crate) fn new() -> Self {
         Self {
             buckets: (0..BUCKETS).map(|_| Vec::new()).collect(),
+            spare: Vec::new(),
             in_buckets: 0,
             open: 0,
             sorted: Vec::new(),
@@ -106,11 +109,20 @@ impl<P> Wheel<P> {
         if bucket <= self.open {
             self.late.push(Reverse(entry));
         } else if bucket - self.open < BUCKETS as u64 {
-            self.buckets[bucket as usize % BUCKETS].push(entry);
-            self.in_buckets += 1;
+            self.push_to_bucket(entry);
         } else {
             self.beyond.push(Reverse(entry));
         }
+    }
+
+    #[inline]
+    fn push_to_bucket(&mut self, entry: QueuedEvent<P>) {
+        let bucket = &mut self.buckets[bucket_of(entry.at) as usize % BUCKETS];
+        if bucket.capacity() == 0 {
+            *bucket = self.spare.pop().unwrap_or_default();
+        }
+        bucket.push(entry);
+        self.in_buckets += 1;
     }
 
     /// Removes all events, in any order.
@@ -204,11 +216,11 @@ impl<P> Wheel<P> {
                 continue;
             }
             self.in_buckets -= bucket.len();
+            let emptied = std::mem::replace(&mut self.sorted, std::mem::take(bucket));
             // After a burst, thousands of buckets must not keep the memory for it.
-            if self.sorted.capacity() > KEPT_MAX {
-                self.sorted = Vec::new();
+            if emptied.capacity() <= KEPT_MAX {
+                self.spare.push(emptied);
             }
-            std::mem::swap(bucket, &mut self.sorted);
             self.sorted.sort_unstable_by(|left, right| right.cmp(left));
             return true;
         }
@@ -220,8 +232,7 @@ impl<P> Wheel<P> {
         let end = self.open + BUCKETS as u64;
         while self.beyond.peek().is_some_and(|Reverse(entry)| bucket_of(entry.at) < end) {
             let Some(Reverse(entry)) = self.beyond.pop() else { return };
-            self.buckets[bucket_of(entry.at) as usize % BUCKETS].push(entry);
-            self.in_buckets += 1;
+            self.push_to_bucket(entry);
         }
     }
 }
