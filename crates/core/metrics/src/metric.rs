@@ -143,11 +143,7 @@ impl Metric {
     /// Reads the metric. `None` if the variant does not have it.
     pub fn get(&self, variant: &VariantResult) -> Option<MetricValue> {
         let fits = (self.family == Family::Epidemic) == variant.epidemic.is_some();
-        if !fits || self.is_unreported(variant) {
-            None
-        } else {
-            (self.read)(variant)
-        }
+        if !fits || self.is_unreported(variant) { None } else { (self.read)(variant) }
     }
 
     /// The number, if the variant has the metric.
