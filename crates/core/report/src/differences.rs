@@ -40,6 +40,14 @@ pub(crate) fn differences(result: &RunResult) -> String {
 }
 
 fn cell(result: &RunResult, metric: &Metric, difference: &Difference) -> String {
+    let mut compared = result
+        .variants
+        .iter()
+        .filter(|variant| variant.name == difference.variant || variant.name == difference.reference);
+    // A variant that was interrupted before its measured phase has no ratio.
+    if compared.clone().any(|variant| variant.measured_seconds == 0.0) {
+        return "–".to_owned();
+    }
     let distance = difference
         .share()
         .map_or_else(|| format!("{} for 0", metric.unit.show(difference.value)), units::change);
@@ -49,10 +57,6 @@ fn cell(result: &RunResult, metric: &Metric, difference: &Difference) -> String 
         (None, Some(_)) => " (few)",
         (None, None) => "",
     };
-    let valid = result
-        .variants
-        .iter()
-        .filter(|variant| variant.name == difference.variant || variant.name == difference.reference)
-        .all(|variant| variant.verdict.status.is_valid());
+    let valid = compared.all(|variant| variant.verdict.status.is_valid());
     distance + judged + if valid { "" } else { MARK }
 }
