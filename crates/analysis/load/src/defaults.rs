@@ -18,10 +18,10 @@ pub(crate) const FIRST_RATE: f64 = 10.0;
 
 /// The long step in virtual time, and with real nodes, whose users have to wait for it.
 const SIMULATED_LONG_STEP: &str = "30s";
-const REAL_LONG_STEP: &str = "20s";
+const REAL_LONG_STEP: &str = "15s";
 
 /// The uplink of simulated nodes. A faster one needs more writes until it is full, and so a longer simulation.
-const SIMULATED_UPLINK: &str = "50mbit";
+const SIMULATED_UPLINK: &str = "10mbit";
 
 /// Sets the keys that a load test needs and that no layer has set. Returns a sentence for each default that decides the answer.
 ///

@@ -25,7 +25,7 @@ pub(crate) fn judge(trial: Trial, boot: u32, result: &VariantResult, limits: &[L
         delivered_per_second: throughput.delivered_per_second,
         kept: problems.is_empty(),
         problems,
-        long: trial.is_long,
+        long: trial.is_long(),
         seconds: result.measured_seconds,
         boot,
         convergence_p50: percentile(convergence, |summary| summary.p50),
@@ -51,7 +51,7 @@ fn problems(trial: Trial, result: &VariantResult, limits: &[Limit]) -> Vec<Strin
     let mut problems = Vec::new();
     for limit in limits {
         // Only the long step has faults, and so only it has metrics such as detection.
-        if trial.is_long || limit.metric().get(result).is_some() {
+        if trial.is_long() || limit.metric().get(result).is_some() {
             problems.extend(limit.problem_with(result));
         }
     }

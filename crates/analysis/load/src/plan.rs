@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use rumormill_scenario::{FaultPlan, Scenario, Stage};
 
-use crate::{defaults::FIRST_RATE, search::Trial};
+use crate::{
+    defaults::FIRST_RATE,
+    search::{StepLength, Trial},
+};
 
 /// The bounds for the warm-up of a step. Between them, it lasts as long as a write needs to reach all nodes.
 const WARM_UP_MIN: Duration = Duration::from_secs(1);
@@ -39,15 +42,17 @@ impl StepPlan {
     /// The step with this number, counted from 1. `latency` is the time that a write needs to reach all nodes if the cluster keeps up.
     pub(crate) fn step(&self, number: usize, trial: Trial, latency: Duration) -> Scenario {
         let latency = Duration::from_secs_f64(latency.as_secs_f64().ceil()).clamp(WARM_UP_MIN, WARM_UP_MAX);
-        let mut step = if trial.is_long { self.scenario.clone() } else { without_events(&self.scenario) };
+        let mut step = if trial.is_long() { self.scenario.clone() } else { without_events(&self.scenario) };
         // Each step has other writes.
         step.run.seed = step.run.seed.wrapping_add((number as u64) << 32);
         step.workload.writes_per_second = trial.rate;
         step.phases.warm_up = latency.max(step.phases.head_start);
-        if !trial.is_long {
+        if !trial.is_long() {
             let for_writes = Duration::from_secs_f64((WRITES_MIN / trial.rate).ceil().min(1e6));
-            step.phases.measure =
-                MEASURE_MIN.max(for_writes).max(latency * LATENCIES_MIN).min(step.phases.measure);
+            let long = step.phases.measure;
+            let least =
+                if trial.length == StepLength::Medium { MEASURE_MIN.max(long / 2) } else { MEASURE_MIN };
+            step.phases.measure = least.max(for_writes).max(latency * LATENCIES_MIN).min(long);
         }
         if !has_events(&step) {
             step.phases.cool_down = RECOVERY.max(latency * LATENCIES_MIN).min(step.phases.cool_down);

@@ -1,7 +1,7 @@
 //! Chooses the rate of the next step from the steps so far.
 //!
-//! Short steps raise the rate until one is broken, and then halve the gap. A long step confirms the result. If it is broken, long steps
-//! continue the search, because short steps have been too optimistic.
+//! Short steps raise the rate until one is broken. Steps of medium length then halve the gap, and a long step confirms the result. If it is
+//! broken, long steps continue the search, because the shorter ones have been too optimistic.
 
 use rumormill_report::load_test::LoadStep;
 
@@ -21,6 +21,9 @@ const RISE_USUAL: f64 = 2.0;
 /// A rising step aims at this use of the busiest resource. A larger overload takes longer to simulate, and to recover from.
 const AIMED_USE: f64 = 1.15;
 
+/// A short step does not show whether a resource with this use or more holds out.
+const DOUBTFUL_USE: f64 = 0.9;
+
 /// The search ends if more than this share of a kept step's deliveries were skipped.
 pub(crate) const SKIPPED_MAX: f64 = 0.5;
 
@@ -29,7 +32,18 @@ pub(crate) const SKIPPED_MAX: f64 = 0.5;
 pub(crate) struct Trial {
     /// Writes per second.
     pub(crate) rate: f64,
-    pub(crate) is_long: bool,
+    pub(crate) length: StepLength,
+}
+
+/// The duration of a step depends on its purpose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StepLength {
+    /// The rate rises, and no step is broken yet.
+    Short,
+    /// The step narrows the gap between a kept rate and a broken one.
+    Medium,
+    /// The step confirms an answer.
+    Long,
 }
 
 /// The range of a search, in writes per second.
@@ -51,29 +65,58 @@ impl RateSearch {
         }
         let failed_confirmations = steps.iter().filter(|step| step.long).count() as i32;
         if failed_confirmations > 0 {
-            // The distance doubles after each failure.
-            let factor = PRECISION.powi(1 << (failed_confirmations - 1).min(8));
+            // The first two failures lower the rate by the precision, which needs no further step. Then the distance doubles.
+            let factor = PRECISION.powi(1 << (failed_confirmations - 2).clamp(0, 8));
             return below(broken?, factor).map(Trial::long);
         }
-        let Some(kept) = highest_kept(steps, false) else {
-            return broken.map_or(Some(self.first_rate), |broken| below(broken, RISE_MAX)).map(Trial::short);
+        match broken {
+            Some(broken) => narrow(steps, broken),
+            None => Some(self.rise(steps.last())),
+        }
+    }
+
+    /// The step after the last one, while all are kept.
+    fn rise(self, last: Option<&LoadStep>) -> Trial {
+        let rate = match last {
+            None => self.first_rate,
+            Some(last) if last.offered_per_second >= self.max_rate => return Trial::long(self.max_rate),
+            Some(last) => {
+                let factor = busiest_use(last)
+                    .map_or(RISE_USUAL, |share| (AIMED_USE / share).clamp(RISE_MIN, RISE_MAX));
+                rounded(last.offered_per_second * factor).min(self.max_rate)
+            }
         };
-        let rate = kept.offered_per_second;
-        let higher = match broken {
-            Some(broken) => between(rate, broken),
-            None => (rate < self.max_rate).then(|| rounded(rate * rise(kept)).min(self.max_rate)),
-        };
-        Some(higher.map_or(Trial::long(rate), Trial::short))
+        Trial { rate, length: StepLength::Short }
+    }
+}
+
+/// The next step below the lowest broken rate, before any long step. `None` if no rate is kept.
+fn narrow(steps: &[LoadStep], broken: f64) -> Option<Trial> {
+    let short_steps = steps.iter().take_while(|step| step.kept).count();
+    let mut trusted = Vec::new();
+    for (index, step) in steps.iter().enumerate() {
+        let is_doubtful = index < short_steps && busiest_use(step).is_some_and(|share| share >= DOUBTFUL_USE);
+        if step.kept && step.offered_per_second < broken && !is_doubtful {
+            trusted.push(step.offered_per_second);
+        }
+    }
+    match trusted.into_iter().reduce(f64::max) {
+        Some(kept) => Some(between(kept, broken).map_or(Trial::long(kept), Trial::medium)),
+        None => below(broken, RISE_MAX).map(Trial::medium),
     }
 }
 
 impl Trial {
-    const fn short(rate: f64) -> Self {
-        Self { rate, is_long: false }
+    const fn medium(rate: f64) -> Self {
+        Self { rate, length: StepLength::Medium }
     }
 
-    const fn long(rate: f64) -> Self {
-        Self { rate, is_long: true }
+    pub(crate) const fn long(rate: f64) -> Self {
+        Self { rate, length: StepLength::Long }
+    }
+
+    pub(crate) fn is_long(self) -> bool {
+        self.length == StepLength::Long
     }
 }
 
@@ -98,10 +141,9 @@ pub(crate) fn mostly_skipped(steps: &[LoadStep]) -> Option<&LoadStep> {
     steps.iter().find(|step| step.kept && step.skipped_share > SKIPPED_MAX)
 }
 
-/// The factor from a kept step to the next higher one.
-fn rise(step: &LoadStep) -> f64 {
-    let busiest = step.link_share.into_iter().chain(step.cpu_share).reduce(f64::max);
-    busiest.map_or(RISE_USUAL, |share| (AIMED_USE / share).clamp(RISE_MIN, RISE_MAX))
+/// The use of the busiest link or CPU in a step, from 0 to 1. `None` if neither has a limit.
+fn busiest_use(step: &LoadStep) -> Option<f64> {
+    step.link_share.into_iter().chain(step.cpu_share).reduce(f64::max)
 }
 
 /// The rate in the middle of a kept and a broken one. `None` if they are close enough.
@@ -137,9 +179,17 @@ mod tests {
     /// Searches a cluster that keeps short steps up to one rate, and long steps up to another.
     fn steps(search: RateSearch, short_limit: f64, long_limit: f64) -> Vec<LoadStep> {
         let mut steps = Vec::new();
-        while let Some(Trial { rate, is_long }) = search.next(&steps) {
+        while let Some(trial) = search.next(&steps) {
+            let rate = trial.rate;
+            let is_long = trial.is_long();
             let kept = rate <= if is_long { long_limit } else { short_limit };
-            steps.push(LoadStep { offered_per_second: rate, kept, long: is_long, ..LoadStep::default() });
+            steps.push(LoadStep {
+                offered_per_second: rate,
+                kept,
+                long: is_long,
+                link_share: Some((rate / short_limit).min(1.0)),
+                ..LoadStep::default()
+            });
             assert!(steps.len() < 40, "the search ends: {steps:?}");
         }
         steps

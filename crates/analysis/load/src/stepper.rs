@@ -89,10 +89,10 @@ impl Stepper {
     fn begin(&mut self, trial: Option<Trial>, scenario: Scenario, progress: &mut dyn Progress) -> Scenario {
         let label = match trial {
             None => format!("{}, first writes", self.name),
-            Some(Trial { rate, is_long: false }) => format!("{} at {}", self.name, writes_per_second(rate)),
-            Some(Trial { rate, is_long: true }) => {
-                format!("{} confirms {}", self.name, writes_per_second(rate))
+            Some(trial) if trial.is_long() => {
+                format!("{} confirms {}", self.name, writes_per_second(trial.rate))
             }
+            Some(trial) => format!("{} at {}", self.name, writes_per_second(trial.rate)),
         };
         progress.begin(&label, 1, 1);
         self.running = Some(RunningStep { trial, scenario: scenario.clone() });
@@ -157,8 +157,7 @@ impl Steps for Stepper {
     }
 
     fn duration_max(&self) -> Duration {
-        let phases =
-            &self.plan.step(0, Trial { rate: 1.0, is_long: true }, Duration::from_secs(3_600)).phases;
+        let phases = &self.plan.step(0, Trial::long(1.0), Duration::from_secs(3_600)).phases;
         (phases.warm_up + phases.measure + phases.cool_down) * STEPS_MAX
     }
 }

@@ -58,7 +58,7 @@ const NOT_REPEATED: [&str; 4] = ["--require", "--out", "--output", "-o"];
 #[derive(Debug, Args)]
 #[command(
     mut_arg("rate", |arg| arg.help("First rate, in writes per second in the whole cluster [default: 10]")),
-    mut_arg("duration", |arg| arg.help("Length of the long step that confirms the answer [default: 20s, simulated 30s]")),
+    mut_arg("duration", |arg| arg.help("Length of the long step that confirms the answer [default: 15s, simulated 30s]")),
     mut_arg("require", |arg| arg.help(
         "Limit that each step must keep, or a limit of the answer such as 'sustained >= 200'; may be repeated \
          [default: 'convergence-p99 <= 1s']"

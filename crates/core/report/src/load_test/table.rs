@@ -140,7 +140,7 @@ impl LoadStep {
     fn outcome(&self) -> String {
         match (self.kept, self.recovery_us) {
             (true, _) if self.long => format!("kept, confirmed for {:.0} s", self.seconds),
-            (true, _) => "kept".to_owned(),
+            (true, _) => format!("kept for {:.0} s", self.seconds),
             (false, Some(us)) => format!("broken, recovers after {:.1} s", us as f64 / 1e6),
             (false, None) => "broken, does not recover".to_owned(),
         }
