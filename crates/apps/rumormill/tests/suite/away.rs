@@ -46,7 +46,8 @@ phases = { measure = "60s", cool_down = "10s" }
     // With about one seed in 50, such as 3, a write misses some uniform peers. They then wait for the next comparison of states.
     for result in results(ASLEEP, &[], 7..10).into_iter().chain(results(SPLIT, &[], 4..11)) {
         let fault = &result["faults"][0];
-        let [healed_us, agreed_us] = ["healed_us", "agreed_us"].map(|of| count(&fault[of]));
+        let healed_us = count(&fault["healed_us"]);
+        let agreed_us = count(&fault["agreed_us"]);
         assert!(healed_us < 10_000_000 && agreed_us < 10_000_000, "{healed_us}, {agreed_us}");
     }
 }
@@ -93,8 +94,9 @@ cluster = { nodes = 20 }
 workload = { writes_per_second = 5.0 }
 phases = { measure = \"60s\" }
 ";
-    let [paused, running] = [PAUSED, RUNNING].map(|text| results(text, &[], 1..2).remove(0));
-    let writes = |result: &Value, of: &str| count(&result["convergence"][of]);
+    let paused = results(PAUSED, &[], 1..2).remove(0);
+    let running = results(RUNNING, &[], 1..2).remove(0);
+    let writes = |result: &Value, key: &str| count(&result["convergence"][key]);
     let made = writes(&paused, "writes");
     let unmade = writes(&paused, "unmade_writes");
     assert_eq!(made + unmade, writes(&running, "writes"));
@@ -169,7 +171,8 @@ workload = { proposals_per_second = 1.0 }
 phases = { measure = "80s", cool_down = "1m" }
 "#;
     for result in results(PROPOSALS, &[], 1..5) {
-        let [settled, proposals] = ["settled", "proposals"].map(|of| count(&result["consensus"][of]));
+        let settled = count(&result["consensus"]["settled"]);
+        let proposals = count(&result["consensus"]["proposals"]);
         assert!(proposals > 25 && settled == proposals, "{settled} of {proposals}");
     }
 }
@@ -218,13 +221,13 @@ cluster = { nodes = 50, keys_per_node = 1 }
 node = { preset = "memberlist-lan", suspicion_mult = 5 }
 phases = { measure = "100s", cool_down = "30s" }
 "#;
-    let of = |lifeguard: &str| {
+    let false_deaths = |lifeguard: &str| {
         let setting = format!("node.lifeguard={lifeguard}");
         let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["detection"].clone();
         ["false_positives", "false_deaths_of_healthy"].map(|metric| count(&detection[metric]))
     };
-    let [swim, swim_healthy] = of("off");
-    let [guarded, guarded_healthy] = of("all");
+    let [swim, swim_healthy] = false_deaths("off");
+    let [guarded, guarded_healthy] = false_deaths("all");
     assert!(swim_healthy > 10 * guarded_healthy, "{swim_healthy}, {guarded_healthy}");
     assert!(swim >= 16 && guarded >= 16, "{swim}, {guarded}");
 }
@@ -254,7 +257,7 @@ phases = { measure = "30s", cool_down = "30s" }
 "#;
     for result in results(LATE, &["--protocol", "all-to-all"], 1..4) {
         let detection = &result["detection"];
-        let false_alarms = ["false_suspicions", "false_positives"].map(|of| count(&detection[of]));
+        let false_alarms = ["false_suspicions", "false_positives"].map(|key| count(&detection[key]));
         assert_eq!((false_alarms, count(&detection["undetected"])), ([0, 0], 0));
     }
 }

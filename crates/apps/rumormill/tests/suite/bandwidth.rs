@@ -50,8 +50,8 @@ fn samples_and_nodes_add_up_to_the_bytes_of_the_run_and_all_bytes_arrive() {
         let bytes = variant["bandwidth"]["reported_wire_bytes"].as_f64().expect("a number");
         let samples = &variant["bandwidth"]["sent_bytes_per_second"];
         assert_eq!(samples["count"], 12 * 21, "{options}");
-        let of_samples = 12.0 * 21.0 * samples["mean"].as_f64().expect("a number");
-        assert!((of_samples / bytes - 1.0).abs() < 0.01, "{options}: {of_samples} and {bytes}");
+        let sampled_bytes = 12.0 * 21.0 * samples["mean"].as_f64().expect("a number");
+        assert!((sampled_bytes / bytes - 1.0).abs() < 0.01, "{options}: {sampled_bytes} and {bytes}");
         assert_eq!(nodes.iter().map(|node| node.sent_bytes).sum::<f64>(), bytes, "{options}");
         let received: f64 = nodes.iter().map(|node| node.received_bytes).sum();
         assert!((received / bytes - 1.0).abs() < 0.01, "{options}: {received} and {bytes}");

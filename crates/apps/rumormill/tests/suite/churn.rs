@@ -282,7 +282,8 @@ nodes = [7]
     let home = tempfile::tempdir().expect("a temporary directory");
     let variant = run(home.path(), SCENARIO, &[]);
     // The node can join only after the partition, which ends 40 s after the restart.
-    let [partition, restart] = [0, 1].map(|fault| count(&variant["faults"][fault]["healed_us"]));
+    let partition = count(&variant["faults"][0]["healed_us"]);
+    let restart = count(&variant["faults"][1]["healed_us"]);
     assert!(partition > 0 && restart == partition + 40_000_000, "{}", variant["faults"]);
 }
 
@@ -305,14 +306,18 @@ nodes = 4
     let home = tempfile::tempdir().expect("a temporary directory");
     for protocol in ["consul", "rumormill", "foca", "chitchat", "all-to-all"] {
         let churn = run(home.path(), SCENARIO, &["--protocol", protocol])["turnover"].clone();
-        let of = |path: &str| count(churn.pointer(path).expect("a metric"));
-        assert_eq!((of("/restarts"), of("/restarts_declared_dead")), (4, 4), "{protocol}: {churn}");
-        let first = of("/restart_dead_us/min");
-        let last = of("/restart_dead_us/max");
+        let count_at = |path: &str| count(churn.pointer(path).expect("a metric"));
+        assert_eq!(
+            (count_at("/restarts"), count_at("/restarts_declared_dead")),
+            (4, 4),
+            "{protocol}: {churn}"
+        );
+        let first = count_at("/restart_dead_us/min");
+        let last = count_at("/restart_dead_us/max");
         assert!(first > 500_000 && last < 60_000_000, "{protocol}: {churn}");
         // Both times add up to the 2 minutes, and some seconds until all know the node again.
-        let least = of("/restart_missing_us/min") + last;
-        let most = of("/restart_missing_us/max") + first;
+        let least = count_at("/restart_missing_us/min") + last;
+        let most = count_at("/restart_missing_us/max") + first;
         assert!(least >= 119_900_000 && most < 130_000_000, "{protocol}: {churn}");
     }
     let leave = ["--protocol", "consul", "--set", "fault.kind=leave"];
@@ -373,8 +378,8 @@ nodes = [0, 1, 2, 3]
     for seed in 1..=10 {
         let election = run(home.path(), SCENARIO, &["--seed", &seed.to_string()])["election"].clone();
         assert_eq!(count(&election["elections"]), 1, "seed {seed}: {election}");
-        let [without, until_all] =
-            [&election["without_leader_us"], &election["agreement_us"]["max"]].map(count);
+        let without = count(&election["without_leader_us"]);
+        let until_all = count(&election["agreement_us"]["max"]);
         // The new leader asks the others again after a quarter of its lease of 4 s.
         assert!(until_all < without + 1_200_000, "seed {seed}: {election}");
     }

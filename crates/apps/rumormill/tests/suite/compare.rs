@@ -36,8 +36,11 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
         assert_eq!(variant["detection"]["failures"], 3);
         assert_eq!(variant["convergence"]["writes"], 30);
         let samples = &variant["bandwidth"]["sent_bytes_per_second"];
-        let of_samples = number(&samples["count"]) * number(&samples["mean"]);
-        assert!(is_near(of_samples, number(&variant["bandwidth"]["reported_wire_bytes"]), 0.01), "{samples}");
+        let sampled_bytes = number(&samples["count"]) * number(&samples["mean"]);
+        assert!(
+            is_near(sampled_bytes, number(&variant["bandwidth"]["reported_wire_bytes"]), 0.01),
+            "{samples}"
+        );
         let layers = &variant["bandwidth"]["layers_bytes_per_node_per_second"];
         let layer = |name: &str| layers[name].as_f64().expect("a number");
         assert!(

@@ -123,8 +123,8 @@ impl Coordinator {
         let mut process =
             command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
         let (says, lines) = mpsc::channel();
-        let said = BufReader::new(process.stderr.take().expect("it is piped"));
-        thread::spawn(move || said.lines().map_while(Result::ok).try_for_each(|line| says.send(line)));
+        let printed = BufReader::new(process.stderr.take().expect("it is piped"));
+        thread::spawn(move || printed.lines().map_while(Result::ok).try_for_each(|line| says.send(line)));
         Self { process, lines, home }
     }
 
@@ -184,9 +184,9 @@ fn agents_work_over_ipv6() {
         return;
     }
     let mut coordinator = Coordinator::begin("::1", &["--seconds", "3", "--set", "network.ip=6"]);
-    let (code, said) = coordinator.end();
-    assert!(matches!(code, Some(0 | 3)), "{said}");
-    assert!(said.contains("a: Welcome to a"), "what a host prints is shown: {said}");
+    let (code, printed) = coordinator.end();
+    assert!(matches!(code, Some(0 | 3)), "{printed}");
+    assert!(printed.contains("a: Welcome to a"), "what a host prints is shown: {printed}");
     let result = result(coordinator.home.path());
     assert_ne!(result["verdict"]["status"], "invalid", "{}", result["verdict"]);
     let variant = &result["variants"][0];
@@ -236,9 +236,9 @@ fn a_killed_agent_ends_the_run() {
     let mut coordinator = Coordinator::begin("127.0.0.1", &LONG);
     coordinator.wait_for(": boot");
     signal("-KILL", &coordinator.agent("b"));
-    let (code, said) = coordinator.end();
-    assert_eq!(code, Some(5), "{said}");
-    assert!(said.contains("lost agent 2 (b)"), "{said}");
+    let (code, printed) = coordinator.end();
+    assert_eq!(code, Some(5), "{printed}");
+    assert!(printed.contains("lost agent 2 (b)"), "{printed}");
     assert!(!fs::exists(coordinator.home.path().join("result/result.json")).expect("it can be asked"));
 }
 
@@ -249,8 +249,8 @@ fn a_run_can_continue_without_a_killed_agent() {
     signal("-KILL", &coordinator.agent("a"));
     coordinator.wait_for(", 3 nodes, ");
     signal("-INT", &coordinator.process.id().to_string());
-    let (code, said) = coordinator.end();
-    assert_eq!(code, Some(3), "{said}");
+    let (code, printed) = coordinator.end();
+    assert_eq!(code, Some(3), "{printed}");
     let result = result(coordinator.home.path());
     assert_eq!((&result["world"], &result["verdict"]["status"]), (&"fleet".into(), &"invalid".into()));
     let reasons = result["verdict"]["reasons"].to_string();
@@ -290,7 +290,7 @@ fn the_description_of_a_pod_is_valid() {
 #[test]
 fn invalid_fleet_options_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    for (arguments, said) in [
+    for (arguments, printed) in [
         ("run --preset idle --engine ssh", "--engine is an option of the backend fleet"),
         ("run --preset idle --on fleet", "--hosts is missing"),
         ("run --preset idle --on fleet --engine ssh", "--hosts is missing"),
@@ -305,6 +305,6 @@ fn invalid_fleet_options_are_refused() {
         let output = command(home.path(), &words).output().expect("the binary runs");
         let complaint = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{arguments}: {complaint}");
-        assert!(complaint.contains(said) && complaint.lines().count() == 1, "{arguments}: {complaint}");
+        assert!(complaint.contains(printed) && complaint.lines().count() == 1, "{arguments}: {complaint}");
     }
 }

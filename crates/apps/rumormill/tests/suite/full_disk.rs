@@ -26,9 +26,10 @@ fn check(home: &Path, script: &str, kept: &str) {
         eprintln!("not checked: no file system can be mounted here");
         return;
     };
-    let [files, said] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).expect("text"));
-    assert!(said.trim_end().ends_with(": the disk is full"), "{said}");
-    assert_eq!((output.status.code(), files.as_str()), (Some(5), kept), "{said}");
+    let files = String::from_utf8(output.stdout).expect("text");
+    let printed = String::from_utf8(output.stderr).expect("text");
+    assert!(printed.trim_end().ends_with(": the disk is full"), "{printed}");
+    assert_eq!((output.status.code(), files.as_str()), (Some(5), kept), "{printed}");
 }
 
 #[test]

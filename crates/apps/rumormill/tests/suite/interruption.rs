@@ -58,8 +58,8 @@ fn interrupt_in(phase: &str, signals: &[&str]) -> (Option<i32>, Value) {
 fn assert_interrupted(verdict: &Value) {
     assert_eq!(verdict["status"], "invalid");
     let reasons = verdict["reasons"].as_array().expect("a list");
-    let said = |reason: &Value| reason.as_str().is_some_and(|text| text.contains("interrupted"));
-    assert!(reasons.iter().any(said), "{reasons:?}");
+    let printed = |reason: &Value| reason.as_str().is_some_and(|text| text.contains("interrupted"));
+    assert!(reasons.iter().any(printed), "{reasons:?}");
 }
 
 #[test]
@@ -118,10 +118,10 @@ fn end_without_files(line: &str, text: Option<&str>) -> (Option<i32>, String) {
         None => wait_for_handler(&command),
     }
     send("-TERM", &command);
-    let said = lines.map(|line| line.expect("text") + "\n").collect();
+    let printed = lines.map(|line| line.expect("text") + "\n").collect();
     let code = command.wait().expect("it was begun").code();
     assert!(!home.path().join("answer").exists(), "{line} left files");
-    (code, said)
+    (code, printed)
 }
 
 /// A cut after which healthy nodes are declared dead.
@@ -144,10 +144,10 @@ fn a_search_ends_without_an_answer() {
             Some("false deaths per incident"),
         ),
     ] {
-        let (code, said) = end_without_files(line, text);
+        let (code, printed) = end_without_files(line, text);
         assert!(
-            code == Some(3) && said.contains("interrupted, so there is no result"),
-            "{line}: {code:?} {said}"
+            code == Some(3) && printed.contains("interrupted, so there is no result"),
+            "{line}: {code:?} {printed}"
         );
     }
 }

@@ -117,8 +117,8 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     };
     let variant = result(&home.path().join("result"))["variants"][0].take();
     assert_eq!(variant["ip"], 6);
-    let [kernel, own] = ["/bandwidth/kernel_wire_bytes", "/bandwidth/handed_over_wire_bytes"]
-        .map(|pointer| number(&variant, pointer));
+    let kernel = number(&variant, "/bandwidth/kernel_wire_bytes");
+    let own = number(&variant, "/bandwidth/handed_over_wire_bytes");
     // With IPv4 headers the difference would be about 15 %. The counters of all nodes are not read at exactly
     // the same time.
     assert!((own / kernel - 1.0).abs() < 0.05, "{own} B, and the kernel counted {kernel} B");

@@ -147,8 +147,22 @@ fn a_crash_while_the_failure_detector_learns_gives_a_warning() {
     }
 }
 
+/// Texts without line breaks.
+struct Printed {
+    /// The standard output of `run`.
+    text: String,
+    /// The standard error of `run`, which names broken limits.
+    broken: String,
+    /// The output of `explain`.
+    explained: String,
+}
+
+fn one_line(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// Runs a scenario file in virtual time. Returns its text on one line, the complaints, and what `explain` says about it.
-fn told(home: &Path, scenario: &str, options: &str) -> [String; 3] {
+fn run_and_explain(home: &Path, scenario: &str, options: &str) -> Printed {
     let file = home.join("scenario.toml");
     let out = home.join("told");
     fs::write(&file, scenario).expect("writable");
@@ -158,8 +172,7 @@ fn told(home: &Path, scenario: &str, options: &str) -> [String; 3] {
     let run = run.args(options.split_whitespace()).output().expect("the binary runs");
     let explained = program().arg("explain").arg(&out).output().expect("the binary runs");
     let explained = [explained.stdout, explained.stderr].concat();
-    [run.stdout, run.stderr, explained]
-        .map(|text| String::from_utf8_lossy(&text).split_whitespace().collect::<Vec<_>>().join(" "))
+    Printed { text: one_line(&run.stdout), broken: one_line(&run.stderr), explained: one_line(&explained) }
 }
 
 #[test]
@@ -172,13 +185,13 @@ fn a_lower_bound_is_never_told_as_an_event_that_happened() {
         phases = { measure = "1m56s", cool_down = "5m" }
         fault = [{ at = "5s", kind = "partition", nodes = 1, for = "11s" }]
     "#;
-    let [text, ..] = told(home.path(), cut, "");
+    let Printed { text, .. } = run_and_explain(home.path(), cut, "");
     assert!(
         text.starts_with("Live nodes were still considered dead at the end, 400 s after the fault."),
         "{text}"
     );
     assert!(text.contains("False deaths of live nodes 3 "), "{text}");
-    let [text, ..] = told(home.path(), cut, "--set node.rejoin_interval=30s");
+    let Printed { text, .. } = run_and_explain(home.path(), cut, "--set node.rejoin_interval=30s");
     assert!(text.contains("The cluster had healed ") && !text.contains("considered dead"), "{text}");
     // Two of five nodes cannot decide anything.
     let crash = r#"
@@ -187,7 +200,7 @@ fn a_lower_bound_is_never_told_as_an_event_that_happened() {
         workload.proposals_per_second = 1
         fault = [{ at = "5s", kind = "crash", nodes = 3 }]
     "#;
-    let [text, ..] = told(home.path(), crash, "");
+    let Printed { text, .. } = run_and_explain(home.path(), crash, "");
     let sentence = "No value was agreed on after the crash: 2 of 5 nodes are no majority.";
     assert!(text.contains(sentence) && !text.contains("act on a proposed value after"), "{text}");
 }
@@ -197,7 +210,7 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
     let home = tempfile::tempdir().expect("a temporary directory");
     // gossipsub sends nothing between two messages.
     let silent = "protocol = \"gossipsub\"\ncluster.nodes = 10\nwrite = [{ at = \"1s\" }]";
-    let [text, _, explained] = told(home.path(), silent, "");
+    let Printed { text, explained, .. } = run_and_explain(home.path(), silent, "");
     assert!(
         text.starts_with("Each node sends ") && !explained.contains("sends messages"),
         "{text}{explained}"
@@ -210,7 +223,7 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
         phases = { warm_up = "2m", measure = "2m", cool_down = "10s" }
         fault = [{ at = "5s", kind = "crash", nodes = 2 }]
     "#;
-    let [text, broken, _] = told(home.path(), forgotten, "--require unnoticed<=0");
+    let Printed { text, broken, .. } = run_and_explain(home.path(), forgotten, "--require unnoticed<=0");
     assert!(
         text.contains("Zero: Dead nodes that some node missed;") && text.contains("All nodes know"),
         "{text}"
@@ -228,7 +241,8 @@ fn the_sentence_the_table_the_limit_and_explain_have_the_same_false_deaths() {
         phases = { measure = "30s", cool_down = "3m" }
         fault = [{ at = "27s", kind = "partition", nodes = 3, for = "8s" }]
     "#;
-    let [text, broken, explained] = told(home.path(), late, "--set seed=3 --require false-dead<=0");
+    let Printed { text, broken, explained } =
+        run_and_explain(home.path(), late, "--set seed=3 --require false-dead<=0");
     assert!(text.starts_with("2 healthy nodes outside the cut were declared dead, "), "{text}");
     assert!(
         text.contains(" So were 2 nodes of the cut.") && text.contains("False deaths of live nodes 4 "),

@@ -56,7 +56,8 @@ fn results(directory: &Path) -> BTreeMap<String, Vec<u8>> {
 #[test]
 fn only_a_finished_run_replaces_an_earlier_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let (home, out) = (home.path(), home.path().join("out"));
+    let home = home.path();
+    let out = home.join("out");
     done(home, SHORT);
     let earlier = results(&out);
     let is_there = |name: &str| out.join(name).exists();
@@ -106,15 +107,16 @@ fn refused(home: &Path, arguments: &str, file: &str) {
     let output = output(home, arguments);
     let complaint = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{arguments}, {file}: {complaint}");
-    let said = format!("out/{file} is not part of an earlier result");
-    assert!(complaint.contains(&said) && complaint.lines().count() == 1, "{arguments}: {complaint}");
+    let printed = format!("out/{file} is not part of an earlier result");
+    assert!(complaint.contains(&printed) && complaint.lines().count() == 1, "{arguments}: {complaint}");
     assert!(content(&home.join("out")) == before, "{arguments} changed a file");
 }
 
 #[test]
 fn files_of_the_user_are_never_replaced() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let (home, out) = (home.path(), home.path().join("out"));
+    let home = home.path();
+    let out = home.join("out");
     fs::write(home.join("matrix"), "on = \"sim\"\n[matrix]\n\"cluster.nodes\" = [5, 6]\n").expect("writable");
     let one = ["scenario.toml", "result.md", "report.html", "result.json", "metrics.prom"];
     let several = ["scenario.toml", "index.html", "summary.txt", "index.json", "figures.csv"];
@@ -174,7 +176,8 @@ fn files_of_other_programs_survive_overwrite() {
 #[test]
 fn a_matrix_replaces_an_earlier_one_only_when_it_is_complete() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let (home, out) = (home.path(), home.path().join("out"));
+    let home = home.path();
+    let out = home.join("out");
     for (name, last) in [("short", "2s"), ("endless", "1day")] {
         let matrix = format!("name = \"m\"\n[matrix]\n\"phases.measure\" = [\"1s\", \"{last}\"]\n");
         fs::write(home.join(name), matrix).expect("writable");

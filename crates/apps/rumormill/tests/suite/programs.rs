@@ -82,8 +82,8 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
     assert!(convergence["writes"].as_u64() > Some(0), "{convergence:#}");
     assert_eq!(convergence["unconverged_writes"], 0, "{convergence:#}");
     let bandwidth = &serf["bandwidth"];
-    let [reported, kernel] =
-        ["handed_over_wire_bytes", "kernel_wire_bytes"].map(|key| bandwidth[key].as_f64());
+    let reported = bandwidth["handed_over_wire_bytes"].as_f64();
+    let kernel = bandwidth["kernel_wire_bytes"].as_f64();
     let ratio = reported.expect("a number") / kernel.expect("the kernel counts too");
     assert!((0.99..1.01).contains(&ratio), "{bandwidth:#}");
 }
@@ -134,11 +134,14 @@ fn a_check_ends_with_the_first_step_that_fails_and_shows_the_log() {
     "#;
     fs::write(&recipe, text).expect("the directory is writable");
     let output = Command::new(BINARY).arg("check").arg(&recipe).output().expect("the binary runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("n0 starts: waits up to 30 s for ready"), "{said}");
-    assert!(said.contains("n0 did not report events.value about the write of n2"), "{said}");
-    assert!(said.contains("steady_after is missing") && said.contains("fixed_detector is missing"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("n0 starts: waits up to 30 s for ready"), "{printed}");
+    assert!(printed.contains("n0 did not report events.value about the write of n2"), "{printed}");
+    assert!(
+        printed.contains("steady_after is missing") && printed.contains("fixed_detector is missing"),
+        "{printed}"
+    );
     let found = String::from_utf8_lossy(&output.stdout);
     assert!(found.contains("events.value    1 lines matched"), "{found}");
     assert!(!found.contains("events.dead"), "it was not tried");
@@ -179,7 +182,8 @@ fn count(text: &str) -> usize {
 #[ignore = "needs rights and packages: .ci/run runs it"]
 fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let (home, temporary) = (home.path(), home.path().join("tmp"));
+    let home = home.path();
+    let temporary = home.join("tmp");
     fs::create_dir(&temporary).expect("writable");
     // A unique duration, to find these processes.
     let mark = format!("{}.5", 1_000_000 + std::process::id());

@@ -54,10 +54,10 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
         "--protocols",
         "central,all-to-all,rumormill",
     ]);
-    let of = |variant: &Value, block: &str, key: &str| variant[block][key].as_u64().expect("a count");
+    let count_in = |variant: &Value, block: &str, key: &str| variant[block][key].as_u64().expect("a count");
     for variant in &variants {
-        let undetected = of(variant, "detection", "undetected");
-        let unconverged = of(variant, "convergence", "unconverged_writes");
+        let undetected = count_in(variant, "detection", "undetected");
+        let unconverged = count_in(variant, "convergence", "unconverged_writes");
         if variant["name"] == "central" {
             // Each member detects the failure of the coordinator itself, but no later ones.
             assert_eq!(undetected, 3);
@@ -218,11 +218,11 @@ fn each_preset_and_many_faults_fit_each_protocol() {
                 .arg(out.path().join("run"))
                 .output()
                 .expect("the program runs");
-            let said = String::from_utf8_lossy(&run.stderr);
-            let is_refused = run.status.code() == Some(2) && said.lines().count() == 1;
+            let printed = String::from_utf8_lossy(&run.stderr);
+            let is_refused = run.status.code() == Some(2) && printed.lines().count() == 1;
             assert!(
                 run.status.success() || is_refused,
-                "{scenario:?} with {protocol}: {} {said}",
+                "{scenario:?} with {protocol}: {} {printed}",
                 run.status
             );
         }

@@ -8,8 +8,8 @@ use crate::support::BINARY;
 
 fn rumormill(home: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let output = Command::new(BINARY).current_dir(home).args(arguments).output().expect("the binary runs");
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8(said).expect("text"))
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8(printed).expect("text"))
 }
 
 fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
@@ -30,11 +30,11 @@ fn the_chart_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     let kept = root.join("bench-results/2026-12-25-compare-10000-sim");
-    let (code, said) = rumormill(
+    let (code, printed) = rumormill(
         home.path(),
         &["report", &kept.display().to_string(), "--picture", "p.svg", "--chart", "bandwidth"],
     );
-    assert_eq!((code, said.as_str()), (Some(0), "Made p.svg\n"));
+    assert_eq!((code, printed.as_str()), (Some(0), "Made p.svg\n"));
     let drawn = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
     let committed = fs::read_to_string(root.join("docs/images/compare-10000.svg")).expect("it is committed");
     assert!(drawn == committed, "docs/images/compare-10000.svg is not what the kept result gives");
@@ -63,13 +63,13 @@ fn a_run_without_writes_has_a_chart() {
         "idle",
     ];
     assert_eq!(rumormill(home.path(), &run).0, Some(0));
-    let (code, said) = rumormill(home.path(), &["report", "idle", "--picture", "p.svg"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = rumormill(home.path(), &["report", "idle", "--picture", "p.svg"]);
+    assert_eq!(code, Some(0), "{printed}");
     let picture = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
     assert!(picture.contains("sent per node"), "{picture}");
-    let (code, said) = rumormill(home.path(), &["report", "idle", "--picture", "p.gif"]);
+    let (code, printed) = rumormill(home.path(), &["report", "idle", "--picture", "p.gif"]);
     assert_eq!(code, Some(2));
-    assert!(said.contains("must end in .svg, .pdf or .png") && said.lines().count() == 1, "{said}");
+    assert!(printed.contains("must end in .svg, .pdf or .png") && printed.lines().count() == 1, "{printed}");
     // No program is on an empty path.
     let output = Command::new(BINARY)
         .current_dir(home.path())
@@ -77,9 +77,9 @@ fn a_run_without_writes_has_a_chart() {
         .args(["report", "idle", "--picture", "p.pdf"])
         .output()
         .expect("the binary runs");
-    let said = String::from_utf8(output.stderr).expect("text");
+    let printed = String::from_utf8(output.stderr).expect("text");
     assert_eq!(output.status.code(), Some(2));
-    assert!(said.contains("needs the program rsvg-convert") && said.lines().count() == 1, "{said}");
+    assert!(printed.contains("needs the program rsvg-convert") && printed.lines().count() == 1, "{printed}");
 }
 
 /// Inserts a hostile text into all names and sentences of a result.
@@ -89,10 +89,10 @@ fn poison(json: &mut Value, text: &str) {
         Value::Object(all) => {
             for (key, value) in all {
                 match value {
-                    Value::String(said)
+                    Value::String(printed)
                         if ["name", "scenario", "protocol", "commit"].contains(&key.as_str()) =>
                     {
-                        said.push_str(text);
+                        printed.push_str(text);
                     }
                     Value::Array(sentences) if ["reasons", "warnings"].contains(&key.as_str()) => {
                         sentences.push(text.into());
@@ -132,11 +132,11 @@ fn texts_of_a_foreign_result_cannot_control_the_terminal() {
         "diff old new --markdown",
         "diff old/r01 new/r01",
     ] {
-        let (_, said) = rumormill(home, &command.split(' ').collect::<Vec<_>>());
-        assert!(said.contains("title"), "{command}: {said:?}");
+        let (_, printed) = rumormill(home, &command.split(' ').collect::<Vec<_>>());
+        assert!(printed.contains("title"), "{command}: {printed:?}");
         let controls = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
-        assert!(!said.contains(controls), "{command}: {said:?}");
-        assert!(!said.lines().any(|line| line.trim_start().starts_with("FAKE")), "{command}: {said}");
+        assert!(!printed.contains(controls), "{command}: {printed:?}");
+        assert!(!printed.lines().any(|line| line.trim_start().starts_with("FAKE")), "{command}: {printed}");
     }
     let summary = fs::read_to_string(home.join("new/summary.txt")).expect("it is made");
     assert!(!summary.contains('\u{1b}') && !summary.contains("\nFAKE"), "{summary:?}");
@@ -167,8 +167,8 @@ fn report_regenerates_the_files_of_a_run() {
         "--set",
         "node.dissemination=push",
     ];
-    let (code, said) = rumormill(home.path(), &[&run[..], &more[..]].concat());
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = rumormill(home.path(), &[&run[..], &more[..]].concat());
+    assert_eq!(code, Some(0), "{printed}");
     let first = files(&home.path().join("r"));
     let names: Vec<_> = first.keys().map(String::as_str).collect();
     assert_eq!(
@@ -193,8 +193,8 @@ fn report_regenerates_the_files_of_a_run() {
     for name in ["report.html", "result.md", "metrics.prom", "rumormill.convergence.hgrm"] {
         fs::remove_file(home.path().join("r").join(name)).expect("it is there");
     }
-    let (code, said) = rumormill(home.path(), &["report", "r"]);
-    assert!(code == Some(0) && !said.contains("Left out"), "{said}");
+    let (code, printed) = rumormill(home.path(), &["report", "r"]);
+    assert!(code == Some(0) && !printed.contains("Left out"), "{printed}");
     assert!(files(&home.path().join("r")) == first, "the files are not those that the run left");
 }
 
@@ -206,11 +206,11 @@ fn report_writes_what_a_result_without_its_other_files_allows() {
         "/../../../bench-results/2026-12-25-compare-10000-sim/result.json"
     );
     fs::copy(kept, home.path().join("result.json")).expect("a kept result");
-    let (code, said) = rumormill(home.path(), &["report", "."]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = rumormill(home.path(), &["report", "."]);
+    assert_eq!(code, Some(0), "{printed}");
     assert!(
-        said.contains("Left out: full.hlog is missing") && said.contains("series.csv is missing"),
-        "{said}"
+        printed.contains("Left out: full.hlog is missing") && printed.contains("series.csv is missing"),
+        "{printed}"
     );
     let made = files(home.path());
     assert_eq!(made.keys().collect::<Vec<_>>(), ["metrics.prom", "report.html", "result.json", "result.md"]);
@@ -220,8 +220,8 @@ fn report_writes_what_a_result_without_its_other_files_allows() {
 fn unreadable_results_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let refused = |expected: &str| {
-        let (code, said) = rumormill(home.path(), &["report", "r"]);
-        assert!(code == Some(2) && said.contains(expected) && said.lines().count() == 1, "{said}");
+        let (code, printed) = rumormill(home.path(), &["report", "r"]);
+        assert!(code == Some(2) && printed.contains(expected) && printed.lines().count() == 1, "{printed}");
     };
     refused("r does not exist: give report the directory of a run");
     fs::create_dir(home.path().join("r")).expect("writable");
@@ -256,8 +256,8 @@ fn an_index_names_each_directory_once() {
         directory.push("a");
         fs::create_dir(&directory).expect("writable");
     }
-    let (code, said) = rumormill(home.path(), &["report", "."]);
-    assert_eq!((code, said.as_str()), (Some(2), "rumormill: index.json names \"a\" more than once\n"));
+    let (code, printed) = rumormill(home.path(), &["report", "."]);
+    assert_eq!((code, printed.as_str()), (Some(2), "rumormill: index.json names \"a\" more than once\n"));
 }
 
 #[test]
@@ -267,18 +267,21 @@ fn only_results_with_other_settings_share_a_page() {
         let options =
             "run --preset crash --protocol consul --nodes 5 --on sim --quiet --set phases.cool_down=1m";
         let all: Vec<&str> = options.split(' ').chain(["--set", setting, "--out", name]).collect();
-        let (code, said) = rumormill(home.path(), &all);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, printed) = rumormill(home.path(), &all);
+        assert_eq!(code, Some(0), "{printed}");
     };
     run("usual", "node.suspicion_mult=4");
     run("patient", "node.suspicion_mult=5");
     run("longer", "phases.measure=40s");
-    let (code, said) = rumormill(home.path(), &["report", "usual", "patient", "--picture", "p.svg"]);
-    assert_eq!(code, Some(0), "{said}");
-    let (code, said) = rumormill(home.path(), &["report", "usual", "longer", "--picture", "q.svg"]);
-    assert!(code == Some(2) && said.contains("phases.measure is \"30s\" before and \"40s\" after"), "{said}");
+    let (code, printed) = rumormill(home.path(), &["report", "usual", "patient", "--picture", "p.svg"]);
+    assert_eq!(code, Some(0), "{printed}");
+    let (code, printed) = rumormill(home.path(), &["report", "usual", "longer", "--picture", "q.svg"]);
+    assert!(
+        code == Some(2) && printed.contains("phases.measure is \"30s\" before and \"40s\" after"),
+        "{printed}"
+    );
     for (other, is_advised) in [("patient", true), ("longer", false)] {
-        let (code, said) = rumormill(home.path(), &["diff", "usual", other]);
-        assert!(code == Some(4) && said.contains("--picture") == is_advised, "{said}");
+        let (code, printed) = rumormill(home.path(), &["diff", "usual", other]);
+        assert!(code == Some(4) && printed.contains("--picture") == is_advised, "{printed}");
     }
 }

@@ -78,9 +78,9 @@ fn shrunk(text: &str, pace: f64) -> String {
     };
     let mut workload = section(&mut table, "workload");
     for rate in ["joins_per_second", "leaves_per_second"] {
-        if let Some(of_all) = workload.get(rate).and_then(Value::as_float) {
+        if let Some(cluster_rate) = workload.get(rate).and_then(Value::as_float) {
             // Keep the number of joins and leaves per node over the whole run.
-            workload.insert(rate.into(), (of_all * NODES as f64 / nodes as f64 / pace).into());
+            workload.insert(rate.into(), (cluster_rate * NODES as f64 / nodes as f64 / pace).into());
         }
     }
     table.insert("workload".into(), workload.into());
@@ -136,11 +136,11 @@ fn each_scenario_file_runs_in_its_backends() {
                         .args(arguments)
                         .output()
                         .expect("the binary runs");
-                    let said = String::from_utf8_lossy(&run.stderr);
+                    let printed = String::from_utf8_lossy(&run.stderr);
                     // A busy machine may saturate, but there must be a result.
                     let done =
                         run.status.code().is_some_and(|code| code == 0 || (code == 3 && backend == "local"));
-                    assert!(done, "{file}: {:?} {said}", run.status);
+                    assert!(done, "{file}: {:?} {printed}", run.status);
                 }
             });
         });
@@ -154,6 +154,9 @@ fn a_command_in_a_scenario_is_shown_before_it_starts() {
     fs::write(home.path().join("gossip.toml"), text).expect("writable");
     let mut command = Command::new(BINARY);
     let output = command.current_dir(home.path()).args(["run", "gossip.toml", "--print"]).output();
-    let said = String::from_utf8(output.expect("the binary runs").stderr).expect("text");
-    assert_eq!(said, "rumormill: gossip.toml names this command, which runs all nodes: python3 gossip.py\n");
+    let printed = String::from_utf8(output.expect("the binary runs").stderr).expect("text");
+    assert_eq!(
+        printed,
+        "rumormill: gossip.toml names this command, which runs all nodes: python3 gossip.py\n"
+    );
 }

@@ -47,9 +47,9 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
     let run = output(home, "run many.toml --on sim --out out --json --quiet");
     assert_eq!(run.status.code(), Some(0), "{}", String::from_utf8_lossy(&run.stderr));
     let index: Value = serde_json::from_slice(&run.stdout).expect("the index and nothing else");
-    let of = |run: &Value, key: &str| run[key].as_str().expect("a text").to_owned();
+    let text_at = |run: &Value, key: &str| run[key].as_str().expect("a text").to_owned();
     let runs = index["runs"].as_array().expect("a list");
-    let cells: Vec<_> = runs.iter().map(|run| of(run, "cell")).collect();
+    let cells: Vec<_> = runs.iter().map(|run| text_at(run, "cell")).collect();
     assert_eq!(cells[..4], cells[4..], "A B C D, A B C D");
     assert_eq!(cells[1], "cluster.nodes=10, node.dissemination=pull");
     let seeds: Vec<_> = runs.iter().map(|run| run["seed"].as_u64().expect("a number")).collect();
@@ -58,11 +58,11 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
             && seeds[4..].iter().all(|seed| *seed == seeds[4] && *seed != 1)
     );
     for run in runs {
-        let path = home.join("out").join(of(run, "directory"));
+        let path = home.join("out").join(text_at(run, "directory"));
         let result: Value = serde_json::from_slice(&fs::read(path.join("result.json")).expect("it is there"))
             .expect("a result");
         assert_eq!(result["seed"], run["seed"]);
-        let nodes = if of(run, "cell").contains("nodes=10") { 10 } else { 20 };
+        let nodes = if text_at(run, "cell").contains("nodes=10") { 10 } else { 20 };
         assert_eq!(result["variants"][0]["nodes"], nodes);
         let own = path.join("scenario.toml");
         let again = format!("run {} --on sim --json --quiet --out again --overwrite", own.display());
@@ -88,8 +88,8 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
         "simultaneous runs give the same metrics"
     );
 
-    let noted = of(&runs[0], "directory");
-    let whole = of(&runs[3], "directory");
+    let noted = text_at(&runs[0], "directory");
+    let whole = text_at(&runs[3], "directory");
     fs::write(home.join("out").join(&noted).join("notes"), "mine").expect("writable");
     let single = output(home, "run --preset idle --nodes 10 --seconds 2 --on sim --out out --overwrite");
     assert_eq!(single.status.code(), Some(0), "{}", String::from_utf8_lossy(&single.stderr));
@@ -181,9 +181,9 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
 
     let resumed = output(home, "run many.toml --on sim --out out --resume");
     assert_eq!(resumed.status.code(), Some(0), "{}", String::from_utf8_lossy(&resumed.stderr));
-    let said = String::from_utf8_lossy(&resumed.stderr).into_owned();
-    assert_eq!(said.matches("finished before").count(), finished.len(), "{said}");
-    assert!(said.contains("left in all"), "{said}");
+    let printed = String::from_utf8_lossy(&resumed.stderr).into_owned();
+    assert_eq!(printed.matches("finished before").count(), finished.len(), "{printed}");
+    assert!(printed.contains("left in all"), "{printed}");
     let all = results(home);
     assert_eq!(all.len(), 8);
     let metrics = fs::read_to_string(home.join("out/figures.csv")).expect("it is there");
@@ -237,9 +237,9 @@ fn an_exceeded_limit_causes_exit_code_1() {
 fn metrics(directory: &Path) -> Vec<Vec<String>> {
     let table = fs::read_to_string(directory.join("figures.csv")).expect("there are metrics");
     let rows: Vec<Vec<_>> = table.lines().map(|line| line.split(',').map(str::to_owned).collect()).collect();
-    let of_machine = ["cpu_seconds", "peak_rss_bytes"];
+    let machine_columns = ["cpu_seconds", "peak_rss_bytes"];
     let kept: Vec<_> =
-        (0..rows[0].len()).filter(|column| !of_machine.contains(&rows[0][*column].as_str())).collect();
+        (0..rows[0].len()).filter(|column| !machine_columns.contains(&rows[0][*column].as_str())).collect();
     assert!(kept.len() > 10 && kept.len() < rows[0].len());
     rows.iter().map(|row| kept.iter().map(|&column| row[column].clone()).collect()).collect()
 }

@@ -39,9 +39,9 @@ impl Drop for Page {
 impl Page {
     fn open(home: &Path, arguments: &str) -> Self {
         let mut process = command(home, arguments).stdout(Stdio::piped()).spawn().expect("the binary runs");
-        let mut said = String::new();
-        BufReader::new(process.stdout.take().expect("it is piped")).read_line(&mut said).expect("text");
-        let address = said.split('/').nth(2).expect("an address").to_owned();
+        let mut printed = String::new();
+        BufReader::new(process.stdout.take().expect("it is piped")).read_line(&mut printed).expect("text");
+        let address = printed.split('/').nth(2).expect("an address").to_owned();
         Self { process, address }
     }
 
@@ -120,12 +120,12 @@ fn a_watched_run_of_real_nodes_can_be_viewed_again() {
     let watched = "run --preset writes --nodes 5 --seconds 4 --set phases.warm_up=100ms --watch --out kept";
     let mut run =
         command(home.path(), watched).stderr(Stdio::piped()).stdout(Stdio::null()).spawn().expect("it runs");
-    let mut said =
+    let mut printed =
         BufReader::new(run.stderr.take().expect("it is piped")).lines().map(|line| line.expect("text"));
-    let line = said.find(|line| line.contains("http://")).expect("an address");
+    let line = printed.find(|line| line.contains("http://")).expect("an address");
     let address = line.split('/').nth(2).expect("an address").to_owned();
     // A full pipe would block the run.
-    said.for_each(drop);
+    printed.for_each(drop);
     run.wait().expect("it was begun");
     assert!(TcpStream::connect(address).is_err(), "the server ends with the run");
     let page = Page::open(home.path(), "view kept");

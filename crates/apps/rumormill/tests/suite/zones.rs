@@ -9,8 +9,8 @@ use crate::support::{BINARY, count, run};
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in microseconds.
 const LATENCIES_US: [(&str, &str, u64); 3] = [("a", "b", 16_000), ("b", "c", 49_000), ("a", "c", 61_500)];
 
-fn all(of: &Value) -> impl Iterator<Item = u64> {
-    of.as_object().into_iter().flat_map(|row| row.values()).map(count)
+fn all(value: &Value) -> impl Iterator<Item = u64> {
+    value.as_object().into_iter().flat_map(|row| row.values()).map(count)
 }
 
 #[test]

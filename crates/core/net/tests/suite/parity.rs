@@ -112,6 +112,7 @@ fn all_packets_are_the_same_with_loss() {
 
 #[test]
 fn different_seeds_give_different_packets() {
-    let [one, other] = [1, 2].map(|seed| record(Crypto::null(), seed, 0));
+    let one = record(Crypto::null(), 1, 0);
+    let other = record(Crypto::null(), 2, 0);
     assert_ne!(one.packets, other.packets);
 }
