@@ -118,6 +118,7 @@ pub struct ComparedMetric {
     /// Name of the variant.
     pub variant: String,
     /// The metric. Files contain its path in a variant of `result.json`.
+    #[serde(rename = "figure")]
     pub metric: Metric,
     /// The median of the old repetitions, or the mean for counts. Bytes for writes are corrected to the mean
     /// number of writes of both sides.
