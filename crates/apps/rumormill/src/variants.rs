@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use clap::Args;
 use rumormill_harness::{Error, Registry, Variant};
 use rumormill_metrics::Strategy;
-use rumormill_scenario::{BackendKind, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Scenario, ScenarioBuilder};
 
 use crate::{
     backends::{BackendChoice, Backends, programs},
@@ -75,7 +75,7 @@ impl VariantOptions {
         }
         // With --backends, the scenario gets the default latency of virtual time, which then applies in all of them.
         if !self.backends.is_empty() || !self.libraries.is_empty() {
-            options.backend.on = Some(BackendKind::Sim.to_string());
+            options.backend.on = Some(BackendChoice::Sim.name().to_owned());
         }
         let mut names = self.protocol_names(registry);
         if !self.programs.is_empty() {

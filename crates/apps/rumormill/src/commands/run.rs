@@ -3,12 +3,12 @@
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_protocol::LIBRARY;
-use rumormill_scenario::{BackendKind, Matrix, Scenario, import};
+use rumormill_scenario::{Matrix, Scenario, import};
 use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
-    backends::{self, Backends, fleet::FleetOptions, programs},
+    backends::{self, BackendChoice, Backends, fleet::FleetOptions, programs},
     exit_code::DONE,
     options::RunOptions,
     sweep,
@@ -109,7 +109,7 @@ impl RunArgs {
         }
         if self.library.is_some() {
             self.protocol = Some(LIBRARY.to_owned());
-            self.options.backend.on.get_or_insert_with(|| BackendKind::Sim.to_string());
+            self.options.backend.on.get_or_insert_with(|| BackendChoice::Sim.name().to_owned());
         }
         self.options.matrix(self.protocol.as_slice(), registry)
     }
