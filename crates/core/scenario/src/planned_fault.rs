@@ -98,6 +98,7 @@ impl PlannedFault {
     }
 
     /// The end of a fault that does not recur. `None` if it does not end.
+    #[inline]
     pub fn end(&self) -> Option<Duration> {
         self.lasts.map(|lasts| self.at + lasts)
     }
@@ -108,6 +109,7 @@ impl PlannedFault {
     }
 
     /// Whether the fault keeps nodes down at some moment of this time.
+    #[inline]
     pub(crate) fn keeps_down(&self, span: &Range<Duration>) -> bool {
         self.kind.ends_life() && self.at < span.end && self.end().is_none_or(|end| span.start < end)
     }
@@ -118,12 +120,14 @@ impl PlannedFault {
     }
 
     /// Whether the fault keeps this node down at this time.
+    #[inline]
     pub fn is_down(&self, node: NodeId, at: Duration) -> bool {
         self.keeps_down(&(at..at + Duration::from_nanos(1))) && self.nodes.binary_search(&node).is_ok()
     }
 
     /// Whether the fault hits a node in the view of `observer`. A fault between two groups hits their nodes only
     /// in the view of the other group. A partition also hits all nodes that `observer` cannot reach.
+    #[inline]
     pub fn hits(&self, node: NodeId, observer: NodeId) -> bool {
         let is_listed = self.apart.is_none() && self.nodes.binary_search(&node).is_ok();
         let disturbs_link = self.apart.is_some() || self.kind.cuts_off();
@@ -131,11 +135,13 @@ impl PlannedFault {
     }
 
     /// Whether the fault is a partition that separates two nodes.
+    #[inline]
     pub fn separates(&self, node: NodeId, other: NodeId) -> bool {
         self.kind.cuts_off() && self.is_across(node, other)
     }
 
     /// Whether a fault of the network affects packets between two nodes.
+    #[inline]
     fn is_across(&self, node: NodeId, other: NodeId) -> bool {
         let side = self.apart.as_ref().unwrap_or(&self.nodes);
         let is_apart = side.binary_search(&node).is_ok() != side.binary_search(&other).is_ok();
@@ -146,6 +152,7 @@ impl PlannedFault {
 
     /// Whether the fault disturbs a node at the time `since` after its start. A disturbance that ended less
     /// than `before` ago also counts.
+    #[inline]
     pub fn disturbs(&self, node: NodeId, since: Duration, before: Duration) -> bool {
         let Ok(index) = self.nodes.binary_search(&node) else { return false };
         let period = match (self.lasts, &self.recurrence) {

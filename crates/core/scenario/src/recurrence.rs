@@ -42,6 +42,7 @@ impl Recurrence {
     }
 
     /// The last period that began at or before `at`.
+    #[inline]
     pub fn period_before(&self, index: usize, lasts: Duration, at: Duration) -> Option<Range<Duration>> {
         let &Self { every, during, .. } = self;
         let phase = self.phases[index];
