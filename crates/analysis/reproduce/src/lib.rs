@@ -9,6 +9,7 @@
 
 pub mod found;
 pub mod league;
+mod libraries;
 pub mod papers;
 mod published;
 mod ranking;

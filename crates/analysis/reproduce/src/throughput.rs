@@ -12,11 +12,14 @@ use rumormill_sweep::{SweepProgress, files::result::SCENARIO};
 
 use crate::{
     Store,
-    league::{self, LeagueLibrary},
+    libraries::{LeagueLibrary, libraries},
 };
 
 /// The name of the question.
 pub const NAME: &str = "throughput";
+
+/// The directory of the result in a store.
+const PLACE: &str = "league/throughput";
 
 const TITLE: &str = "Which one sustains the most writes?";
 
@@ -47,10 +50,9 @@ pub fn rank(
     registry: &Registry,
     progress: &mut dyn SweepProgress,
 ) -> Result<ThroughputRanking, Error> {
-    let place = format!("{}/{NAME}", league::NAME);
-    let directory = store.directories(std::slice::from_ref(&place))?.remove(0);
+    let directory = store.directories(&[PLACE.to_owned()])?.remove(0);
     let source = format!("{THROUGHPUT}\n{LIBRARIES}");
-    let mut result = match store.kept_load_test(&place, &source)? {
+    let mut result = match store.kept_load_test(PLACE, &source)? {
         Some(result) => result,
         None => {
             let outcome = load_test(registry)?.run(registry, progress);
@@ -81,7 +83,7 @@ fn load_test(registry: &Registry) -> Result<LoadTest, Error> {
     let scenario = builder.finish()?;
     let mut variants = Vec::new();
     let mut notes = Vec::new();
-    for library in league::libraries()?.into_iter().chain(BASELINES.map(LeagueLibrary::with_defaults)) {
+    for library in libraries()?.into_iter().chain(BASELINES.map(LeagueLibrary::with_defaults)) {
         match library.scenario(&text, scenario.cluster.nodes, registry) {
             Ok(scenario) => {
                 let mut variant = rumormill_sim::simulated(scenario, registry)?.variants.remove(0);

@@ -63,7 +63,7 @@ pub(crate) fn section() -> Section {
         .with(ROW.one(field!(utilization.cpu?.share), "node-cpu", "Busiest simulated CPU", Share, Lower, Full))
         .with(ROW.one(field!(utilization.cpu?.times_mean), "node-cpu-times-mean", "Busiest simulated CPU, as a multiple of the mean", Plain, Lower, Full))
         .with(ROW.one(field!(@ [utilization dropped_by_cpu], |variant| variant.utilization.cpu.map(|_| variant.utilization.dropped_by_cpu)), "dropped-by-cpu", "Packets dropped by busy CPUs", Count, Lower, Full))
-        .with(ROW.one(field!(utilization.packets_per_second_max), "packets-node-max", "Packets sent and received per second, busiest node", Plain, Lower, Full))
+        .with(ROW.one(field!(@ [utilization packets_per_second_max], |variant| Some(variant.utilization.packets_per_second_max).filter(|packets| *packets > 0.0)), "packets-node-max", "Packets sent and received per second, busiest node", Plain, Lower, Full))
 }
 
 impl Utilization {
