@@ -18,7 +18,7 @@ const NAMED_MAX: usize = 3;
 
 /// Adds the proven causes of an anomaly. Without a proven fault, adds those that hit nodes of the story.
 pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomaly: &Anomaly) {
-    let otherwise = otherwise(anomaly);
+    let otherwise = describe_opposite(anomaly);
     for cause in &causes.all {
         let mut proof = Proof::default();
         let (step, change) = match cause {
@@ -27,7 +27,7 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomal
             ProvenCause::Lost(messages) => {
                 proof.messages = messages.iter().map(|message| steps.arrow(message)).collect();
                 let change = if messages.len() > 1 { "if one of them arrives" } else { "if it arrives" };
-                (steps.add_message(messages[0].sent, &messages[0], lost(messages)), change.to_owned())
+                (steps.add_message(messages[0].sent, &messages[0], describe_losses(messages)), change.to_owned())
             }
             ProvenCause::Apart(span, [node, peer]) => {
                 let message = Transfer { from: *node, to: *peer, sent: span.start, arrives: None };
@@ -95,7 +95,7 @@ fn add_put<'a>(steps: &'a mut Steps, put: &Put) -> &'a mut crate::Step {
 }
 
 /// Lost messages as a sentence.
-fn lost(messages: &[Transfer]) -> String {
+fn describe_losses(messages: &[Transfer]) -> String {
     if let [Transfer { from, to, .. }] = messages {
         return format!("{from}'s message to {to} is lost");
     }
@@ -119,7 +119,7 @@ fn lost(messages: &[Transfer]) -> String {
 }
 
 /// The opposite of the anomaly. It happens if a cause is removed.
-fn otherwise(anomaly: &Anomaly) -> String {
+fn describe_opposite(anomaly: &Anomaly) -> String {
     let Anomaly { kind, node, first, nodes, write, .. } = anomaly;
     let write = write.unwrap_or_default();
     match kind {

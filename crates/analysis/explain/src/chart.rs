@@ -5,13 +5,13 @@ use crate::{Step, Story};
 /// Maximum number of nodes in the chart. Steps of other nodes are left out.
 const NODES_MAX: usize = 8;
 
-const LINE: f64 = 15.0;
+const LINE_HEIGHT: f64 = 15.0;
 /// Width of a letter, as a mean, and the same for bold ones.
-const LETTER: f64 = 6.3;
-const BOLD_LETTER: f64 = 7.4;
+const LETTER_WIDTH: f64 = 6.3;
+const BOLD_LETTER_WIDTH: f64 = 7.4;
 /// Width of the column with the texts. The lines of the nodes are at its right.
-const WIDTH_OF_TEXT: f64 = 250.0;
-const WIDTH_OF_NODE: f64 = 40.0;
+const TEXT_WIDTH: f64 = 250.0;
+const NODE_WIDTH: f64 = 40.0;
 
 /// Draws the story as a message diagram in SVG: one vertical line for each node, and an arrow for each message.
 /// It needs no colours.
@@ -19,10 +19,10 @@ pub fn chart(story: &Story) -> String {
     let mut nodes = story.nodes();
     nodes.truncate(NODES_MAX);
     nodes.sort_unstable();
-    let width = WIDTH_OF_TEXT + WIDTH_OF_NODE * nodes.len().max(2) as f64;
+    let width = TEXT_WIDTH + NODE_WIDTH * nodes.len().max(2) as f64;
     let column = |node: u32| {
         let index = nodes.iter().position(|shown| *shown == node)?;
-        Some(WIDTH_OF_TEXT + WIDTH_OF_NODE * (index as f64 + 0.5))
+        Some(TEXT_WIDTH + NODE_WIDTH * (index as f64 + 0.5))
     };
     let mut body = String::new();
     let mut y = 0.0;
@@ -30,23 +30,23 @@ pub fn chart(story: &Story) -> String {
     y += 20.0;
     let top = y + 6.0;
     for &node in &nodes {
-        let x = column(node).unwrap_or(WIDTH_OF_TEXT);
+        let x = column(node).unwrap_or(TEXT_WIDTH);
         text(&mut body, (x, y), "text-anchor=\"middle\"", &format!("n{node}"));
     }
     y = top;
     for step in &story.steps {
         let Some(x) = column(step.node) else { continue };
         y += 6.0;
-        draw(&mut body, step, (x, y + LINE - 4.0), column);
+        draw(&mut body, step, (x, y + LINE_HEIGHT - 4.0), column);
         let line = format!("{:.3} s  {}", step.at_us as f64 / 1e6, step.text);
-        paragraph(&mut body, &mut y, WIDTH_OF_TEXT, false, &line);
+        paragraph(&mut body, &mut y, TEXT_WIDTH, false, &line);
         if let Some(proof) = &step.proof {
-            paragraph(&mut body, &mut y, WIDTH_OF_TEXT, true, &format!("→ {}", proof.text));
+            paragraph(&mut body, &mut y, TEXT_WIDTH, true, &format!("→ {}", proof.text));
         }
     }
     let mut lines = String::new();
     for &node in &nodes {
-        let x = column(node).unwrap_or(WIDTH_OF_TEXT);
+        let x = column(node).unwrap_or(TEXT_WIDTH);
         let bottom = y + 6.0;
         let _ = write!(lines, "<line x1=\"{x}\" y1=\"{top}\" x2=\"{x}\" y2=\"{bottom}\" stroke=\"#888\"/>");
     }
@@ -63,9 +63,9 @@ pub fn chart(story: &Story) -> String {
 
 /// Writes a text below `y` in lines of this width, and moves `y` to the last one.
 fn paragraph(body: &mut String, y: &mut f64, width: f64, is_bold: bool, words: &str) {
-    let (letter, style) = if is_bold { (BOLD_LETTER, "font-weight=\"bold\"") } else { (LETTER, "") };
-    for line in wrapped(words, ((width - 8.0) / letter) as usize) {
-        *y += LINE;
+    let (letter, style) = if is_bold { (BOLD_LETTER_WIDTH, "font-weight=\"bold\"") } else { (LETTER_WIDTH, "") };
+    for line in wrap_text(words, ((width - 8.0) / letter) as usize) {
+        *y += LINE_HEIGHT;
         text(body, (4.0, *y), style, &line);
     }
 }
@@ -96,7 +96,7 @@ fn text(body: &mut String, (x, y): (f64, f64), style: &str, text: &str) {
 }
 
 /// Breaks a text into lines of this many letters.
-fn wrapped(text: &str, letters: usize) -> Vec<String> {
+fn wrap_text(text: &str, letters: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
         let last = lines.len() - 1;

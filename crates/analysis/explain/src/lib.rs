@@ -56,7 +56,7 @@ pub fn explain(
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
     let (result, _) = experiment.measure_variants(registry, &mut Noted { progress, trace: &trace })?;
-    let seen = trace.seen(&variant.scenario);
+    let seen = trace.to_recorded_run(&variant.scenario);
     let metrics = result.variants.into_iter().next().unwrap_or_default();
     let (headline, nodes) = match subject {
         Subject::Node(node) => (format!("The life of {node}"), vec![node.0]),
@@ -71,7 +71,7 @@ pub fn explain(
         return Err(Error::BadInput(format!("\"{anomaly}\" {problem}")));
     }
     let causes = match subject {
-        Subject::Anomaly(_) if !tests.is_zero() && differs(variant, &metrics, registry, progress)? => {
+        Subject::Anomaly(_) if !tests.is_zero() && is_nondeterministic(variant, &metrics, registry, progress)? => {
             Causes { differs: true, ..Causes::default() }
         }
         Subject::Anomaly(anomaly) if !tests.is_zero() => {
@@ -99,8 +99,8 @@ pub fn explain(
                     members::false_death(&mut steps, &seen, anomaly);
                 }
                 AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &seen, anomaly),
-                AnomalyKind::MissingWrite => writes::missing(&mut steps, &seen, anomaly),
-                AnomalyKind::LostWrite => writes::lost(&mut steps, &seen, anomaly),
+                AnomalyKind::MissingWrite => writes::tell_missing_write(&mut steps, &seen, anomaly),
+                AnomalyKind::LostWrite => writes::tell_lost_write(&mut steps, &seen, anomaly),
                 AnomalyKind::SlowestWrite => {
                     writes::slowest(&mut steps, &seen, anomaly.write.unwrap_or_default());
                 }
@@ -112,7 +112,7 @@ pub fn explain(
 }
 
 /// Whether a variant runs differently each time. Only a library can do that, and a changed run then proves nothing.
-fn differs(
+fn is_nondeterministic(
     variant: &Variant,
     metrics: &VariantResult,
     registry: &Registry,

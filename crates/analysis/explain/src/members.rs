@@ -8,13 +8,13 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
     story::{Steps, opinion},
-    trace::{NodeStart, RecordedRun, StartKind, about, is_bad},
+    trace::{NodeStart, RecordedRun, StartKind, event_subject, is_bad},
 };
 
 /// Maximum number of messages over which a story follows a death.
 const HOPS_MAX: usize = 6;
 /// The time before a silence that its story covers.
-const BEFORE_SILENCE: Duration = Duration::from_secs(10);
+const SILENCE_LOOKBACK: Duration = Duration::from_secs(10);
 /// The number of pairs of nodes whose last message before a silence its story names.
 const LAST_MESSAGES: usize = 6;
 /// Nodes that heard of a restarted member without an effect, and that the story names.
@@ -82,7 +82,7 @@ pub(crate) fn crash(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     } else {
         steps.add(seen.end, unaware, format!("no node has declared {member} dead until the end"));
     }
-    let text = match seen.between(unaware, member, crashed.at).count() {
+    let text = match seen.packets_between(unaware, member, crashed.at).count() {
         0 => format!("{unaware} sends nothing to {member} after the crash"),
         count => format!("{unaware} sends {member} {count} messages after the crash, which nobody answers"),
     };
@@ -93,8 +93,8 @@ pub(crate) fn crash(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
 /// No node sends anything any more. Tells what the nodes believed before, and their last messages.
 pub(crate) fn silence(steps: &mut Steps, seen: &RecordedRun) {
     let Some(last) = seen.transfers.last() else { return };
-    let from = Time(last.sent.0.saturating_sub(BEFORE_SILENCE.as_nanos() as u64));
-    for event in seen.events.iter().filter(|event| event.at >= from && about(event.event).is_some()) {
+    let from = Time(last.sent.0.saturating_sub(SILENCE_LOOKBACK.as_nanos() as u64));
+    for event in seen.events.iter().filter(|event| event.at >= from && event_subject(event.event).is_some()) {
         steps.add_opinion(seen, event);
     }
     let mut pairs = BTreeSet::new();
@@ -149,7 +149,7 @@ pub(crate) fn causes<'a>(seen: &'a RecordedRun, member: NodeId, last: &'a TimedE
     while causes.len() < 2 * HOPS_MAX {
         let before = match &current.delivery {
             Some(delivery) if delivery.from != member => {
-                seen.opinion(delivery.from, member, seen.left(current))
+                seen.opinion(delivery.from, member, seen.departure_time(current))
             }
             Some(_) => None,
             None => seen.opinion(current.node, member, Time(current.at.0.saturating_sub(1))),
@@ -262,7 +262,7 @@ fn tell_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death: &T
         seen.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
     let ends = hit.filter_map(|fault| Some(seen.time_of(fault.end()?))).max();
     let since = ends.map_or(death.at, |ends| ends.max(death.at));
-    let arrived = seen.between(member, first, since).filter(|message| message.arrives.is_some()).count();
+    let arrived = seen.packets_between(member, first, since).filter(|message| message.arrives.is_some()).count();
     if arrived == 0 {
         let text =
             format!("{first} gets no message of {member} from now on, and considers it dead until the end");

@@ -9,15 +9,15 @@ use web_time::Instant;
 
 use crate::{
     members,
-    trace::{Put, RecordedRun, about},
+    trace::{Put, RecordedRun, event_subject},
     trials::Trials,
     trouble::Trouble,
 };
 
 /// The number of similar runs. In each, one other message is lost.
-const SIMILAR: usize = 6;
+const SIMILAR_RUNS: usize = 6;
 /// The number of harmless changes of the same kind with which an important one must still prevent the anomaly.
-const HARMLESS: usize = 8;
+const HARMLESS_CHANGES: usize = 8;
 /// The largest number of faults, nodes of a fault, pairs of nodes and writes that are tested one by one.
 const SINGLES_MAX: usize = 20;
 /// The same for lost messages, and for messages with news.
@@ -26,13 +26,13 @@ const NEWS_MAX: usize = 40;
 /// If more pairs of nodes prevent the anomaly, no single one is the cause.
 const PAIRS_MAX: usize = 3;
 /// If the loss of more than one in this number of news prevents the anomaly, it is chance.
-const COMMON: usize = 3;
+const CHANCE_DIVISOR: usize = 3;
 /// A faster write needs no cause.
-const SLOW: Duration = Duration::from_secs(1);
+const SLOW_WRITE: Duration = Duration::from_secs(1);
 /// The time after which TCP has given up a message.
 const TCP: Duration = Duration::from_secs(10);
 /// How much later a write could be made.
-const LATER: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(10), Duration::from_secs(60)];
+const WRITE_DELAYS: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(10), Duration::from_secs(60)];
 
 /// Something without which the anomaly does not happen.
 #[derive(Clone, Debug, PartialEq)]
@@ -78,7 +78,7 @@ pub(crate) fn causes(
     interrupted: Interrupted,
 ) -> Result<Causes, Error> {
     let trouble = Trouble::new(anomaly, seen);
-    let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && trouble.took() < SLOW;
+    let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && trouble.duration() < SLOW_WRITE;
     if is_fast || trouble.is_prevented(seen, metrics) {
         return Ok(Causes::default());
     }
@@ -89,16 +89,16 @@ pub(crate) fn causes(
     let span = begin..death.map_or(seen.end, |death| death.at);
     let trials = Trials::new(with_writers(variant, seen), anomaly, trouble, until, interrupted);
     let mut search = CauseSearch { seen, anomaly, span, trials };
-    let others = search.others();
+    let others = search.unrelated_losses();
     let all = others.len();
     let similar = (search.trials.compare(others)?, all);
-    let faults = search.faults()?;
+    let faults = search.prove_faults()?;
     // If few similar runs have the anomaly, a single run without it proves nothing.
-    let messages = if 2 * similar.0 > all { search.messages(&faults)? } else { Vec::new() };
-    let mut causes = search.likelier(faults, &messages)?;
+    let messages = if 2 * similar.0 > all { search.prove_messages(&faults)? } else { Vec::new() };
+    let mut causes = search.prove_statistically(faults, &messages)?;
     causes.extend(messages);
-    let writes = search.writes(variant)?;
-    causes.extend(search.likelier(writes, &[])?);
+    let writes = search.prove_writes(variant)?;
+    causes.extend(search.prove_statistically(writes, &[])?);
     let CauseSearch { trials, .. } = search;
     Ok(Causes { all: causes, similar, seeds: trials.seeds(), is_short: trials.is_short, differs: false })
 }
@@ -137,21 +137,21 @@ struct CauseSearch<'a> {
 
 impl CauseSearch<'_> {
     /// Faults that prevent the anomaly when they are left out.
-    fn faults(&mut self) -> Result<Vec<ProvenCause>, Error> {
+    fn prove_faults(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let earlier = |number: &usize| self.seen.time_of(self.seen.faults[*number].at) < self.span.end;
         let numbers: Vec<usize> = (0..self.seen.faults.len()).filter(earlier).take(SINGLES_MAX).collect();
         let mut found = Vec::new();
-        for number in self.trials.preventing(numbers, |number| vec![without(*number, None)])? {
+        for number in self.trials.find_preventing(numbers, |number| vec![omit_fault(*number, None)])? {
             let nodes = &self.seen.faults[number].nodes;
             let singles = if (2..=SINGLES_MAX).contains(&nodes.len()) { nodes.clone() } else { Vec::new() };
-            let enough = self.trials.preventing(singles, |node| vec![without(number, Some(*node))])?;
+            let enough = self.trials.find_preventing(singles, |node| vec![omit_fault(number, Some(*node))])?;
             found.push(ProvenCause::Fault(number, enough));
         }
         Ok(found)
     }
 
     /// Messages that matter. If faults matter, these are only messages that they disturb.
-    fn messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
+    fn prove_messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
         let all = self
             .seen
             .transfers
@@ -160,20 +160,20 @@ impl CauseSearch<'_> {
         let (by_fault, by_chance): (Vec<Transfer>, Vec<Transfer>) =
             all.partition(|transfer| faults.iter().any(|fault| self.disturbs(fault, transfer)));
         let lost = if by_fault.is_empty() { by_chance } else { by_fault };
-        let enough = self.single(&lost)?;
+        let enough = self.prove_single_losses(&lost)?;
         let mut found = match enough.is_empty() {
-            true => self.pairs(&lost)?,
+            true => self.prove_pairs(&lost)?,
             false => vec![ProvenCause::Lost(enough)],
         };
-        found.extend(self.news()?);
+        found.extend(self.prove_news()?);
         Ok(found)
     }
 
     /// The lost messages that prevent the anomaly if they arrive alone.
-    fn single(&mut self, lost: &[Transfer]) -> Result<Vec<Transfer>, Error> {
+    fn prove_single_losses(&mut self, lost: &[Transfer]) -> Result<Vec<Transfer>, Error> {
         let arrive = |group: &Vec<Transfer>| group.iter().map(|transfer| packet(transfer, true)).collect();
         let all = if (1..=LOST_MAX).contains(&lost.len()) { vec![lost.to_vec()] } else { Vec::new() };
-        let mut groups = self.trials.preventing(all, arrive)?;
+        let mut groups = self.trials.find_preventing(all, arrive)?;
         let mut single = Vec::new();
         while !groups.is_empty() {
             let mut halves = Vec::new();
@@ -183,7 +183,7 @@ impl CauseSearch<'_> {
                     (left, right) => halves.extend([left.to_vec(), right.to_vec()]),
                 }
             }
-            groups = self.trials.preventing(halves, arrive)?;
+            groups = self.trials.find_preventing(halves, arrive)?;
         }
         single.sort_by_key(|transfer| (transfer.sent, transfer.to));
         let found = single.len();
@@ -191,28 +191,28 @@ impl CauseSearch<'_> {
         if lost.len() > SINGLES_MAX && 2 * found > lost.len() {
             return Ok(Vec::new());
         }
-        let sure = self.sure(lost, single, |transfer| vec![packet(transfer, true)])?;
+        let sure = self.confirm_important(lost, single, |transfer| vec![packet(transfer, true)])?;
         // If most of them helped only by chance, the others may have done so too.
         Ok(if 2 * sure.len() > found { sure } else { Vec::new() })
     }
 
     /// The important ones of these things: their changes also prevent the anomaly beside harmless changes, and in similar runs.
-    fn sure<T: Clone + PartialEq>(
+    fn confirm_important<T: Clone + PartialEq>(
         &mut self,
         all: &[T],
         mut important: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
         let harmless: Vec<_> = all.iter().filter(|candidate| !important.contains(candidate)).collect();
-        for other in harmless.iter().step_by(harmless.len().div_ceil(HARMLESS).max(1)) {
+        for other in harmless.iter().step_by(harmless.len().div_ceil(HARMLESS_CHANGES).max(1)) {
             important =
-                self.trials.preventing(important, |candidate| [change(candidate), change(other)].concat())?;
+                self.trials.find_preventing(important, |candidate| [change(candidate), change(other)].concat())?;
         }
-        self.trials.confirmed(important, change)
+        self.trials.confirm(important, change)
     }
 
     /// Pairs of nodes that prevent the anomaly if they reach each other. A single message is not enough if its answer is lost.
-    fn pairs(&mut self, lost: &[Transfer]) -> Result<Vec<ProvenCause>, Error> {
+    fn prove_pairs(&mut self, lost: &[Transfer]) -> Result<Vec<ProvenCause>, Error> {
         let mut pairs = BTreeMap::new();
         for transfer in lost {
             pairs
@@ -227,20 +227,20 @@ impl CauseSearch<'_> {
             let open = [(node, peer), (peer, node)];
             open.map(|(from, to)| Change::Packets { from, to, sent: since..end, arrive: true }).into()
         };
-        let enough = self.trials.preventing(pairs.clone(), open)?;
+        let enough = self.trials.find_preventing(pairs.clone(), open)?;
         if enough.len() > PAIRS_MAX {
             return Ok(Vec::new());
         }
-        let sure = self.sure(&pairs, enough, open)?;
+        let sure = self.confirm_important(&pairs, enough, open)?;
         Ok(sure.into_iter().map(|(pair, since)| ProvenCause::Apart(since..end, pair)).collect())
     }
 
     /// Messages that changed an opinion, and that prevent the anomaly if they are lost.
-    fn news(&mut self) -> Result<Vec<ProvenCause>, Error> {
+    fn prove_news(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let nodes = members::involved(self.seen, self.anomaly);
         let mut news: Vec<TimedEvent> = Vec::new();
         for event in self.seen.events.iter().filter(|event| self.span.contains(&event.at)) {
-            let Some(delivery) = event.delivery.filter(|_| about(event.event).is_some()) else { continue };
+            let Some(delivery) = event.delivery.filter(|_| event_subject(event.event).is_some()) else { continue };
             let is_known = news.iter().any(|known| (known.at, known.node) == (event.at, event.node));
             if !is_known && (nodes.contains(&delivery.from) || nodes.contains(&event.node)) {
                 news.push(*event);
@@ -254,16 +254,16 @@ impl CauseSearch<'_> {
             let lose = |event: &TimedEvent| {
                 let from = event.delivery.map_or(event.node, |delivery| delivery.from);
                 // The times of a delivery are rounded.
-                let left = Time(seen.left(event).0.saturating_sub(5_000));
+                let left = Time(seen.departure_time(event).0.saturating_sub(5_000));
                 let sent = left..left + Duration::from_micros(10) + lasts;
                 vec![Change::Packets { from, to: event.node, sent, arrive: false }]
             };
-            let enough = self.trials.preventing(news.clone(), lose)?;
+            let enough = self.trials.find_preventing(news.clone(), lose)?;
             // If many such changes prevent the anomaly, it is only chance.
-            if COMMON * enough.len() > news.len() {
+            if CHANCE_DIVISOR * enough.len() > news.len() {
                 continue;
             }
-            let sure = self.sure(&news, enough.clone(), lose)?;
+            let sure = self.confirm_important(&news, enough.clone(), lose)?;
             news.retain(|event| !enough.contains(event));
             found.extend(sure.into_iter().map(|event| ProvenCause::News(event, lasts)));
         }
@@ -271,7 +271,7 @@ impl CauseSearch<'_> {
     }
 
     /// Other writes that prevent the anomaly when they are left out, and the moment of the lost write itself.
-    fn writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
+    fn prove_writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
         let mut own = Vec::new();
         let mut others = Vec::new();
         for (number, made) in puts(variant, self.seen).into_iter().enumerate().take(SINGLES_MAX) {
@@ -281,7 +281,7 @@ impl CauseSearch<'_> {
             }
         }
         let never = |(number, _): &(usize, Put)| vec![Change::Write { number: *number, later: None }];
-        let others = self.trials.preventing(others, never)?;
+        let others = self.trials.find_preventing(others, never)?;
         let mut found: Vec<ProvenCause> =
             others.into_iter().map(|(number, put)| ProvenCause::Write(number, put)).collect();
         if let [(number, put)] = own[..]
@@ -289,15 +289,15 @@ impl CauseSearch<'_> {
         {
             let later = |later: &Duration| vec![Change::Write { number, later: Some(*later) }];
             let left = variant.scenario.phases.measure.saturating_sub(variant.scenario.writes[number].at);
-            let possible = LATER.into_iter().filter(|later| *later < left).collect();
-            let enough = self.trials.preventing(possible, later)?;
+            let possible = WRITE_DELAYS.into_iter().filter(|later| *later < left).collect();
+            let enough = self.trials.find_preventing(possible, later)?;
             found.extend(enough.first().map(|later| ProvenCause::Moment(number, put, *later)));
         }
         Ok(found)
     }
 
     /// The faults and writes without which similar trouble is less likely. A proven message also proves the fault that lost it.
-    fn likelier(
+    fn prove_statistically(
         &mut self,
         causes: Vec<ProvenCause>,
         messages: &[ProvenCause],
@@ -310,7 +310,7 @@ impl CauseSearch<'_> {
             });
             let change = match cause {
                 // Its other nodes can have similar trouble.
-                ProvenCause::Fault(number, _) => without(number, None),
+                ProvenCause::Fault(number, _) => omit_fault(number, None),
                 ProvenCause::Write(number, _) => Change::Write { number, later: None },
                 ProvenCause::Moment(number, _, later) => Change::Write { number, later: Some(later) },
                 _ => continue,
@@ -323,7 +323,7 @@ impl CauseSearch<'_> {
     }
 
     /// Losses of single messages between the first fault and the anomaly. If possible, nodes sent them that the anomaly does not name.
-    fn others(&self) -> Vec<Change> {
+    fn unrelated_losses(&self) -> Vec<Change> {
         let all = self
             .seen
             .transfers
@@ -335,7 +335,7 @@ impl CauseSearch<'_> {
         let least = all.clone().map(named).min();
         let others: Vec<_> = all.filter(|transfer| Some(named(transfer)) == least).collect();
         // Losses at the same time would change the same things.
-        let step = others.len().div_ceil(SIMILAR).max(1);
+        let step = others.len().div_ceil(SIMILAR_RUNS).max(1);
         others.into_iter().step_by(step).map(|transfer| packet(transfer, false)).collect()
     }
 
@@ -354,7 +354,7 @@ impl CauseSearch<'_> {
 }
 
 /// Leaves out a fault, or only one of its nodes.
-const fn without(number: usize, spares: Option<NodeId>) -> Change {
+const fn omit_fault(number: usize, spares: Option<NodeId>) -> Change {
     Change::Fault { number, spares }
 }
 

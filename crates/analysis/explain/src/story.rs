@@ -6,7 +6,7 @@ use rumormill_harness::{TimedEvent, Transfer};
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::Serialize;
 
-use crate::trace::{RecordedRun, about, is_bad};
+use crate::trace::{RecordedRun, event_subject, is_bad};
 
 /// Maximum number of steps. A longer story loses steps of its middle.
 const STEPS_MAX: usize = 18;
@@ -153,14 +153,14 @@ impl Steps {
 
     /// Adds a step, unless it is known. Returns it.
     pub(crate) fn add(&mut self, at: Time, node: NodeId, text: String) -> &mut Step {
-        self.push(Step { at_us: self.since(at), node: node.0, text, message: None, proof: None })
+        self.push(Step { at_us: self.offset_us(at), node: node.0, text, message: None, proof: None })
     }
 
     /// Adds a step that a message causes.
     pub(crate) fn add_message(&mut self, at: Time, message: &Transfer, text: String) -> &mut Step {
         let arrow = self.arrow(message);
         let node = if arrow.is_lost { arrow.from } else { arrow.to };
-        self.push(Step { at_us: self.since(at), node, text, message: Some(arrow), proof: None })
+        self.push(Step { at_us: self.offset_us(at), node, text, message: Some(arrow), proof: None })
     }
 
     /// Adds an event, with the message that caused it. `what` completes the sentence.
@@ -170,7 +170,7 @@ impl Steps {
             return self.add(event.at, node, format!("{node} {what}"));
         };
         let from = delivery.from;
-        let message = Transfer { from, to: node, sent: seen.left(event), arrives: Some(event.at) };
+        let message = Transfer { from, to: node, sent: seen.departure_time(event), arrives: Some(event.at) };
         self.add_message(event.at, &message, format!("{node} receives a message of {from}, and {what}"))
     }
 
@@ -181,11 +181,11 @@ impl Steps {
 
     pub(crate) fn arrow(&self, message: &Transfer) -> Arrow {
         let Transfer { from, to, sent, arrives } = *message;
-        Arrow { from: from.0, to: to.0, sent_us: self.since(sent), is_lost: arrives.is_none() }
+        Arrow { from: from.0, to: to.0, sent_us: self.offset_us(sent), is_lost: arrives.is_none() }
     }
 
     /// The time since the start of the measured phase, in microseconds.
-    pub(crate) const fn since(&self, at: Time) -> i64 {
+    pub(crate) const fn offset_us(&self, at: Time) -> i64 {
         (at.0 as i64 - self.measured.0 as i64) / 1_000
     }
 
@@ -206,7 +206,7 @@ impl Steps {
 
 /// A node's new opinion of a member, as the end of a sentence.
 pub(crate) fn opinion(seen: &RecordedRun, event: &TimedEvent) -> String {
-    let member = about(event.event).unwrap_or(event.node);
+    let member = event_subject(event.event).unwrap_or(event.node);
     let too = if seen.has_precedent(event) { " too" } else { "" };
     let before = Time(event.at.0.saturating_sub(1));
     let was_bad = seen.opinion(event.node, member, before).is_some_and(|before| is_bad(before.event));

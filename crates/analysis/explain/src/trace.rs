@@ -115,14 +115,14 @@ impl Trace {
             | Event::Dropped(dot)
             | Event::Lost(dot)
             | Event::Wrote { dot, .. } => writes(dot),
-            other => about(other).is_some_and(|member| {
+            other => event_subject(other).is_some_and(|member| {
                 self.is_small || self.subjects.contains(&member) || self.subjects.contains(&event.node)
             }),
         }
     }
 
     /// Everything that was recorded, in the order of time.
-    pub(crate) fn seen(&self, scenario: &Scenario) -> RecordedRun {
+    pub(crate) fn to_recorded_run(&self, scenario: &Scenario) -> RecordedRun {
         let mut recorded = std::mem::take(&mut *self.lock());
         // A stable sort keeps the order of each node.
         recorded.events.sort_by_key(|event| event.at);
@@ -228,7 +228,7 @@ impl RecordedRun {
     }
 
     /// When the message left that caused an event.
-    pub(crate) fn left(&self, event: &TimedEvent) -> Time {
+    pub(crate) fn departure_time(&self, event: &TimedEvent) -> Time {
         let Some(delivery) = &event.delivery else { return event.at };
         let TransitTimes { distance_us, links_us, windows_us, losses_us } = delivery.times;
         let took_us: u64 = [distance_us, links_us, windows_us, losses_us].map(u64::from).iter().sum();
@@ -237,12 +237,12 @@ impl RecordedRun {
 
     /// All changes of opinions about a member.
     pub(crate) fn opinions(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
-        self.events.iter().filter(move |event| about(event.event) == Some(member))
+        self.events.iter().filter(move |event| event_subject(event.event) == Some(member))
     }
 
     /// Whether other nodes had this opinion of a member before.
     pub(crate) fn has_precedent(&self, event: &TimedEvent) -> bool {
-        let Some(member) = about(event.event) else { return false };
+        let Some(member) = event_subject(event.event) else { return false };
         let mut holders = BTreeSet::new();
         for before in self.opinions(member).take_while(|before| *before != event) {
             let is_same = before.event == event.event
@@ -271,7 +271,7 @@ impl RecordedRun {
     }
 
     /// The time and the ID of the write with this number.
-    pub(crate) fn made(&self, wanted: u64) -> Option<(Time, Dot)> {
+    pub(crate) fn find_write(&self, wanted: u64) -> Option<(Time, Dot)> {
         self.events.iter().find_map(|event| match event.event {
             Event::Wrote { number, dot } if number == wanted => Some((event.at, dot)),
             _ => None,
@@ -299,14 +299,14 @@ impl RecordedRun {
     }
 
     /// The packets from one node to another after a time.
-    pub(crate) fn between(&self, from: NodeId, to: NodeId, since: Time) -> impl Iterator<Item = &Transfer> {
+    pub(crate) fn packets_between(&self, from: NodeId, to: NodeId, since: Time) -> impl Iterator<Item = &Transfer> {
         let begin = self.transfers.partition_point(|transfer| transfer.sent < since);
         self.transfers[begin..].iter().filter(move |transfer| transfer.from == from && transfer.to == to)
     }
 }
 
 /// The member that an event is about.
-pub(crate) const fn about(event: Event) -> Option<NodeId> {
+pub(crate) const fn event_subject(event: Event) -> Option<NodeId> {
     match event {
         Event::Suspected(member)
         | Event::DeclaredDead(member)

@@ -13,11 +13,11 @@ use crate::{
 };
 
 /// If all similar runs have the anomaly, this number of them confirms that a message matters.
-const CONFIRMED: usize = 4;
+const CONFIRMING_RUNS: usize = 4;
 /// A run without a fault has other random choices. So it is compared with this number of other seeds, until chance is excluded.
 const SEEDS: [u64; 3] = [5, 10, 20];
 /// The probability of chance above which a difference proves nothing.
-const CHANCE: f64 = 0.05;
+const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
 pub(crate) struct Trials<'a> {
     variant: Variant,
@@ -50,24 +50,24 @@ impl<'a> Trials<'a> {
 
     /// Finds similar runs: each has one of these changes, which have nothing to do with the anomaly. Returns how many have it too.
     pub(crate) fn compare(&mut self, others: Vec<Change>) -> Result<usize, Error> {
-        let prevented = self.preventing(others.clone(), |other| vec![other.clone()])?;
+        let prevented = self.find_preventing(others.clone(), |other| vec![other.clone()])?;
         self.similar = others.into_iter().filter(|other| !prevented.contains(other)).collect();
         let same = self.similar.len();
         if prevented.is_empty() {
-            self.similar.truncate(CONFIRMED);
+            self.similar.truncate(CONFIRMING_RUNS);
         }
         Ok(same)
     }
 
     /// Those of these things whose changes prevent the anomaly.
-    pub(crate) fn preventing<T>(
+    pub(crate) fn find_preventing<T>(
         &mut self,
         all: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
         let changes: Vec<_> = all.iter().map(change).collect();
         let runs = at_once(self.threads, all.len(), |number| self.repeat(&changes[number], 0));
-        let prevented = self.finished(runs)?;
+        let prevented = self.collect_outcomes(runs)?;
         Ok(all
             .into_iter()
             .zip(prevented)
@@ -77,14 +77,14 @@ impl<'a> Trials<'a> {
     }
 
     /// Those of these things whose small changes also prevent the anomaly in similar runs.
-    pub(crate) fn confirmed<T>(
+    pub(crate) fn confirm<T>(
         &mut self,
         all: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
         let mut sure = all;
         for other in self.similar.clone() {
-            sure = self.preventing(sure, |candidate| [change(candidate), vec![other.clone()]].concat())?;
+            sure = self.find_preventing(sure, |candidate| [change(candidate), vec![other.clone()]].concat())?;
         }
         Ok(sure)
     }
@@ -94,12 +94,12 @@ impl<'a> Trials<'a> {
         let changes = std::slice::from_ref(change);
         let mut changed = Vec::new();
         for seeds in SEEDS {
-            let usual = self.troubled(&[], self.usual.len() as u64..seeds)?;
+            let usual = self.test_seeds(&[], self.usual.len() as u64..seeds)?;
             self.usual.extend(usual);
-            changed.extend(self.troubled(changes, changed.len() as u64..seeds)?);
+            changed.extend(self.test_seeds(changes, changed.len() as u64..seeds)?);
             let with = hits(&self.usual);
             let without = hits(&changed);
-            if fisher(with, without) < CHANCE {
+            if fisher(with, without) < SIGNIFICANCE_LEVEL {
                 return Ok(with.0 * without.1 > without.0 * with.1);
             }
         }
@@ -115,14 +115,14 @@ impl<'a> Trials<'a> {
     }
 
     /// For each of these other seeds, whether the run with changes has a similar anomaly.
-    fn troubled(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<bool>, Error> {
+    fn test_seeds(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<bool>, Error> {
         let seeds: Vec<u64> = seeds.collect();
         let runs = at_once(self.threads, seeds.len(), |number| self.repeat(changes, seeds[number] + 1));
-        Ok(self.finished(runs)?.into_iter().flatten().collect())
+        Ok(self.collect_outcomes(runs)?.into_iter().flatten().collect())
     }
 
     /// The answers of these runs. `None` if a run did not finish.
-    fn finished(&mut self, runs: Vec<Result<Option<bool>, Error>>) -> Result<Vec<Option<bool>>, Error> {
+    fn collect_outcomes(&mut self, runs: Vec<Result<Option<bool>, Error>>) -> Result<Vec<Option<bool>>, Error> {
         let runs = runs.into_iter().collect::<Result<Vec<_>, Error>>()?;
         self.is_short |= runs.contains(&None);
         Ok(runs)
@@ -150,8 +150,8 @@ impl<'a> Trials<'a> {
         if metrics.verdict.unfinished {
             return Ok(None);
         }
-        let seen = trace.seen(&variant.scenario);
-        let trouble = self.trouble.after(changes);
+        let seen = trace.to_recorded_run(&variant.scenario);
+        let trouble = self.trouble.with_changes(changes);
         Ok(Some(match seed {
             0 => trouble.is_prevented(&seen, &metrics),
             _ => trouble.is_similar(&seen, &metrics),

@@ -47,12 +47,12 @@ impl<'a> Trouble<'a> {
     }
 
     /// How long the last node waited for the write.
-    pub(crate) fn took(&self) -> Duration {
+    pub(crate) fn duration(&self) -> Duration {
         self.reached.took.unwrap_or_default()
     }
 
     /// The same anomaly in a run with these changes. A write can be made later.
-    pub(crate) fn after(&self, changes: &[Change]) -> Self {
+    pub(crate) fn with_changes(&self, changes: &[Change]) -> Self {
         let later = changes.iter().find_map(|change| match change {
             Change::Write { later, .. } => *later,
             _ => None,
@@ -139,7 +139,7 @@ impl<'a> Trouble<'a> {
     /// The write of the anomaly in a run. Its number can differ.
     fn write<'b>(&self, seen: &'b RecordedRun) -> Option<RepeatedWrite<'b>> {
         let put = seen.puts_at(self.anomaly.node, self.at_us).nth(self.place)?;
-        seen.made(put.number).map(|(made, dot)| RepeatedWrite { made, dot, arrivals: seen.arrivals(dot) })
+        seen.find_write(put.number).map(|(made, dot)| RepeatedWrite { made, dot, arrivals: seen.arrivals(dot) })
     }
 }
 

@@ -16,9 +16,9 @@ use crate::{
 const DROPPED_MAX: usize = 3;
 
 /// A write does not reach a node.
-pub(crate) fn missing(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn tell_missing_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
-    let Some((made, write)) = seen.made(number) else { return };
+    let Some((made, write)) = seen.find_write(number) else { return };
     let writer = write.writer;
     let lacking = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
@@ -46,9 +46,9 @@ pub(crate) fn missing(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) 
 }
 
 /// A node loses a write again.
-pub(crate) fn lost(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn tell_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
-    let Some((made, write)) = seen.made(number) else { return };
+    let Some((made, write)) = seen.find_write(number) else { return };
     let writer = write.writer;
     let first = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
@@ -115,7 +115,7 @@ fn tell_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot, l
     let mut messages = 0;
     let mut arrived = 0;
     for (node, since) in holders.chain([(write.writer, made)]) {
-        for message in seen.between(node, lacking, since) {
+        for message in seen.packets_between(node, lacking, since) {
             messages += 1;
             arrived += usize::from(message.arrives.is_some());
         }
@@ -173,7 +173,7 @@ fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], nu
 
 /// The way of a write to the last node.
 pub(crate) fn slowest(steps: &mut Steps, seen: &RecordedRun, number: u64) {
-    let Some((made, write)) = seen.made(number) else { return };
+    let Some((made, write)) = seen.find_write(number) else { return };
     let arrivals = seen.arrivals(write);
     steps.add(made, write.writer, format!("{} makes write {number}", write.writer));
     let mut next = arrivals.last();
@@ -199,6 +199,6 @@ fn tell_arrival(steps: &mut Steps, seen: &RecordedRun, arrival: &TimedEvent, num
     let wait = longest.map_or(String::new(), |(us, what)| {
         format!(". It has waited {} for {what}", units::duration_us(us.into()))
     });
-    let message = Transfer { from, to: node, sent: seen.left(arrival), arrives: Some(arrival.at) };
+    let message = Transfer { from, to: node, sent: seen.departure_time(arrival), arrives: Some(arrival.at) };
     steps.add_message(arrival.at, &message, format!("{node} receives write {number} from {from}{wait}"));
 }

@@ -18,7 +18,7 @@ use crate::copy::is_recipe;
 const SUFFIX: &str = ".rumormill-gate";
 
 /// The file that says which commit was built, and how. It lies in the directory `.git` of the copy.
-const BUILT: &str = ".git/rumormill-built";
+const BUILD_STAMP_FILE: &str = ".git/rumormill-built";
 
 /// Builds the working tree and the commit `base`. Returns the program in the commit. It stays there, so the next call only
 /// builds what has changed.
@@ -35,7 +35,7 @@ pub(crate) fn build(base: &str, command: &str, program: &Path) -> Result<PathBuf
     let name = repository.file_name().unwrap_or_default().to_string_lossy();
     let home = repository.with_file_name(format!(".{name}{SUFFIX}"));
     let directory = home.join(git(&["rev-parse", "--show-prefix"])?);
-    let built = home.join(BUILT);
+    let built = home.join(BUILD_STAMP_FILE);
     let wanted = format!("{commit} {command}");
     if fs::read_to_string(&built).ok().as_ref() != Some(&wanted) {
         // A clone leaves the user's repository as it is. Both share the objects.

@@ -27,7 +27,7 @@ const RUNS_LEAST: usize = 3;
 const SIMULATED_LEAST: usize = 5;
 
 /// With `--hunt`, the runs without faults get this part of the time.
-const PART_OF_RUNS: u32 = 3;
+const RUN_BUDGET_DIVISOR: u32 = 3;
 
 /// The comparison of both versions.
 #[derive(Clone, Debug)]
@@ -90,10 +90,10 @@ impl Gate {
         let mut new = Version::new("new", &programs.new, protocol, &copies)?;
         let began = Instant::now();
         let within = self.duration_max();
-        let runs_within = if self.hunt { within / PART_OF_RUNS } else { within };
+        let runs_within = if self.hunt { within / RUN_BUDGET_DIVISOR } else { within };
         let growths = repeat(self, &home.builder, &mut old, &mut new, runs_within, say)?;
         let obstacle = obstacle(&growths, &old, &new);
-        let mut findings = Findings { growths, broken: broken(self, &new.runs), obstacle };
+        let mut findings = Findings { growths, broken: describe_exceeded_limits(self, &new.runs), obstacle };
         if self.hunt {
             let faults::ComparedFaults { worse, tested, all } =
                 faults::compare(self, &old, &new, &home, began + within)?;
@@ -176,7 +176,7 @@ fn repeat(
 }
 
 /// Explains the limits for values, such as `detection <= 15s`, that more than half of the runs exceed.
-fn broken(gate: &Gate, runs: &[RunResult]) -> Vec<String> {
+fn describe_exceeded_limits(gate: &Gate, runs: &[RunResult]) -> Vec<String> {
     let mut sentences = Vec::new();
     for limit in gate.value_limits() {
         let variants = runs.iter().flat_map(|run| &run.variants);

@@ -27,26 +27,26 @@ pub(crate) fn is_recipe(program: &Path) -> bool {
 impl Copies {
     /// Creates an empty directory for copies below that of the results.
     pub(crate) fn new(results: &Path) -> Result<Self, Error> {
-        let results = results.canonicalize().map_err(|error| failed(results, &error))?;
+        let results = results.canonicalize().map_err(|error| io_error(results, &error))?;
         let directory =
-            TempDir::with_prefix_in("programs-", &results).map_err(|error| failed(&results, &error))?;
+            TempDir::with_prefix_in("programs-", &results).map_err(|error| io_error(&results, &error))?;
         Ok(Self { directory, results })
     }
 
     /// Writes a program of this name, and returns its path. It has the command line of rumormill, and its nodes are the library in this
     /// directory.
     pub(crate) fn starter(&self, name: &str, library: &str, directory: &Path) -> Result<PathBuf, Error> {
-        let own = env::current_exe().map_err(|error| failed(Path::new("rumormill"), &error))?;
+        let own = env::current_exe().map_err(|error| io_error(Path::new("rumormill"), &error))?;
         let own = quoted(&own.to_string_lossy());
-        let directory = directory.canonicalize().map_err(|error| failed(directory, &error))?;
+        let directory = directory.canonicalize().map_err(|error| io_error(directory, &error))?;
         let inside = format!("cd {} && exec {library}", quoted(&directory.to_string_lossy()));
         let command = quoted(&format!("sh -c {}", quoted(&inside)));
         let script =
             format!("#!/bin/sh\n[ \"$1\" != run ] || set -- \"$@\" --library {command}\nexec {own} \"$@\"\n");
         let starter = self.directory.path().join(name);
-        fs::write(&starter, script).map_err(|error| failed(&starter, &error))?;
+        fs::write(&starter, script).map_err(|error| io_error(&starter, &error))?;
         fs::set_permissions(&starter, fs::Permissions::from_mode(0o755))
-            .map_err(|error| failed(&starter, &error))?;
+            .map_err(|error| io_error(&starter, &error))?;
         Ok(starter)
     }
 
@@ -58,7 +58,7 @@ impl Copies {
             return Err(Error::BadInput(format!("{} is no file", program.display())));
         };
         let to = self.directory.path().join(version);
-        fs::create_dir(&to).map_err(|error| failed(&to, &error))?;
+        fs::create_dir(&to).map_err(|error| io_error(&to, &error))?;
         let copied = if is_recipe(&program) {
             RecipeDirectory::new(here, &program, &self.results).and_then(|tree| tree.copy(Path::new(""), &to))
         } else {
@@ -138,6 +138,6 @@ fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-fn failed(path: &Path, error: &io::Error) -> Error {
+fn io_error(path: &Path, error: &io::Error) -> Error {
     files::failed(&path.display().to_string(), error)
 }

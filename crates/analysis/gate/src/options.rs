@@ -6,11 +6,11 @@ use rumormill_harness::{Error, Interrupted, Registry};
 use rumormill_metrics::{Limit, Metric};
 
 /// The default of `--budget` for real programs and nodes.
-const WITHIN: Duration = Duration::from_secs(7 * 60);
+const DEFAULT_BUDGET: Duration = Duration::from_secs(7 * 60);
 
 /// The default of `--budget` in virtual time, and with `--hunt`.
-const SIMULATED_WITHIN: Duration = Duration::from_secs(50);
-const HUNT_WITHIN: Duration = Duration::from_secs(5 * 60);
+const SIMULATED_BUDGET: Duration = Duration::from_secs(50);
+const HUNT_BUDGET: Duration = Duration::from_secs(5 * 60);
 
 /// The name of the simulator on the command line of a version.
 const SIM: &str = "sim";
@@ -88,9 +88,9 @@ impl Gate {
     /// The longest duration of all runs.
     pub(crate) fn duration_max(&self) -> Duration {
         let usual = match self.is_simulated() {
-            _ if self.hunt => HUNT_WITHIN,
-            true => SIMULATED_WITHIN,
-            false => WITHIN,
+            _ if self.hunt => HUNT_BUDGET,
+            true => SIMULATED_BUDGET,
+            false => DEFAULT_BUDGET,
         };
         self.within.unwrap_or(usual)
     }

@@ -131,14 +131,14 @@ impl Attempt {
     }
 
     /// The end of the last fault.
-    fn over(&self) -> Duration {
+    fn faults_end(&self) -> Duration {
         let ends =
             self.faults.iter().map(|fault| fault.at + fault.over + fault.ends_after().unwrap_or_default());
         self.age.unwrap_or_default() + ends.max().unwrap_or(BEGIN)
     }
 
     /// The times of the writes that all nodes must get. Only some protocols repair a write that was lost during a fault.
-    fn writes(&self, traits: &ProtocolTraits) -> Vec<Duration> {
+    fn write_times(&self, traits: &ProtocolTraits) -> Vec<Duration> {
         let mut writes = Vec::new();
         let longest = self.faults.iter().max_by_key(|fault| fault.lasts);
         if let Some((at, lasts)) = longest.and_then(|fault| Some((fault.at, fault.lasts?)))
@@ -148,15 +148,15 @@ impl Attempt {
             writes.push(self.age.unwrap_or_default() + at + lasts / 2);
         }
         if self.checks.write_after {
-            writes.push(self.over() + WRITE * period(traits));
+            writes.push(self.faults_end() + WRITE * period(traits));
         }
         writes
     }
 
     pub(crate) fn written(&self, traits: &ProtocolTraits) -> Written {
-        let writes = self.writes(traits);
+        let writes = self.write_times(traits);
         let from = writes.first().copied().unwrap_or_default();
-        Written { from, after_faults: (from > self.over()).then_some(writes.len() as u64) }
+        Written { from, after_faults: (from > self.faults_end()).then_some(writes.len() as u64) }
     }
 
     /// Lays the attempt on top of the conditions in `base`.
@@ -166,13 +166,13 @@ impl Attempt {
         traits: &ProtocolTraits,
     ) -> Result<ScenarioBuilder, ScenarioError> {
         let mut builder = base.clone();
-        let over = self.over();
+        let over = self.faults_end();
         let period = period(traits);
         let heal = if self.age.is_some() { Duration::ZERO } else { HEAL * period };
         builder.set(&format!("cluster.nodes={}", self.nodes))?;
         builder.set(&format!("phases.measure={}s", (over + END * period).as_secs_f64()))?;
         builder.set(&format!("phases.cool_down={}s", heal.as_secs_f64()))?;
-        self.writes(traits).into_iter().for_each(|at| builder.add_write(at));
+        self.write_times(traits).into_iter().for_each(|at| builder.add_write(at));
         let mut faults = self.faults.clone();
         faults.iter_mut().for_each(|fault| fault.at += self.age.unwrap_or_default());
         if self.checks.crash {

@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// The number of parts in `over_time` of the convergence.
-const PARTS: u64 = 50;
+const CONVERGENCE_PARTS: u64 = 50;
 
 /// Something that users expect from a cluster, even if a few of its nodes have a fault.
 #[derive(Clone, Debug)]
@@ -72,7 +72,7 @@ impl Invariant {
                 Self::Values => run.convergence.disappeared_of_healthy > Some(0),
                 Self::Writes => {
                     // Protocols without repair lose writes during a fault, so earlier parts of the run do not count.
-                    let part_us = (run.measured_seconds * 1e6) as u64 / PARTS;
+                    let part_us = (run.measured_seconds * 1e6) as u64 / CONVERGENCE_PARTS;
                     let later = |from_us| from_us + part_us > written.from.as_micros() as u64;
                     let mut parts = run.convergence.over_time.iter();
                     // The scenario can have other writes, which a node may miss because it has just started.
@@ -113,7 +113,7 @@ impl Invariant {
     }
 
     /// The consequence of an attempt that breaks the invariant.
-    pub(crate) fn broken(&self, attempt: &Attempt) -> String {
+    pub(crate) fn describe_violation(&self, attempt: &Attempt) -> String {
         match self {
             Self::Messages => "all nodes fall silent for good".to_owned(),
             Self::NoFalseDeaths => "healthy nodes declare a healthy node dead".to_owned(),

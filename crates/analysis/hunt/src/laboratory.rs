@@ -14,13 +14,13 @@ pub(crate) const SEEDS: u64 = 20;
 
 /// If at least one of this number of runs breaks an invariant without any fault, the search reports that, and does not test the invariant
 /// any more.
-const OFTEN: u64 = 4;
+const BASELINE_FAILURE_DIVISOR: u64 = 4;
 
 /// If so few runs would break an invariant as often by chance, the attempt is the cause.
-const CHANCE: f64 = 0.05;
+const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
 /// With a larger probability, more runs are unlikely to show that the attempt is the cause.
-const HOPELESS: f64 = 0.3;
+const HOPELESS_P_VALUE: f64 = 0.3;
 
 /// The first repetition that the search does not use.
 pub(crate) const NEW_SEEDS: u64 = 1_000;
@@ -99,7 +99,7 @@ impl FromIterator<bool> for BreakRate {
 impl Laboratory<'_> {
     /// Whether no more runs may begin.
     pub(crate) fn is_over(&self) -> bool {
-        until(self.stage.deadline, &self.interrupted)()
+        interrupt_at(self.stage.deadline, &self.interrupted)()
     }
 
     /// Tests each attempt with this number of seeds. After an interruption, some have fewer.
@@ -119,7 +119,7 @@ impl Laboratory<'_> {
                 variants.extend(experiment.repetition(self.stage.first + number)?.variants);
             }
         }
-        let interrupted = until(self.stage.deadline, &self.interrupted);
+        let interrupted = interrupt_at(self.stage.deadline, &self.interrupted);
         simulate_all(&variants, &interrupted, |number, run| {
             let (place, repetition) = places[number];
             let written = self.tested[place].attempt.written(&self.traits);
@@ -138,17 +138,17 @@ impl Laboratory<'_> {
 
     /// Logs the runs of an attempt so far.
     fn log(&self, attempt: &Attempt) {
-        info!(nodes = attempt.nodes, runs = self.hits(attempt, 0).runs, broken = ?self.broken(attempt), "tested: {}", words::faults(attempt, &self.special));
+        info!(nodes = attempt.nodes, runs = self.hits(attempt, 0).runs, broken = ?self.describe_violations(attempt), "tested: {}", words::describe_faults(attempt, &self.special));
         debug!(?attempt.checks, ?attempt.age, "further events of these runs");
     }
 
     /// The consequence of each invariant that an attempt broke, with the number of such runs.
-    fn broken(&self, attempt: &Attempt) -> Vec<String> {
+    fn describe_violations(&self, attempt: &Attempt) -> Vec<String> {
         let mut broken = Vec::new();
         for (number, invariant) in self.invariants.iter().enumerate() {
             let hits = self.hits(attempt, number).hits;
             if hits > 0 {
-                broken.push(format!("{}: {hits}", invariant.broken(attempt)));
+                broken.push(format!("{}: {hits}", invariant.describe_violation(attempt)));
             }
         }
         broken
@@ -176,26 +176,26 @@ impl Laboratory<'_> {
 
     fn hits_in_first(&self, attempt: &Attempt, invariant: usize, most: u64) -> BreakRate {
         let tested = self.tested.iter().find(|tested| tested.attempt == *attempt);
-        let runs = tested.into_iter().flat_map(|tested| tested.since(self.stage.first)).take(most as usize);
+        let runs = tested.into_iter().flat_map(|tested| tested.runs_from(self.stage.first)).take(most as usize);
         runs.map(|run| run.broken[invariant]).collect()
     }
 
     /// The first repetition that broke an invariant.
     pub(crate) fn example(&self, attempt: &Attempt, invariant: usize) -> Option<u64> {
         let tested = self.tested.iter().find(|tested| tested.attempt == *attempt)?;
-        tested.since(self.stage.first).iter().find(|run| run.broken[invariant]).map(|run| run.repetition)
+        tested.runs_from(self.stage.first).iter().find(|run| run.broken[invariant]).map(|run| run.repetition)
     }
 
     /// Whether an attempt breaks an invariant in significantly more runs than its baseline does.
     pub(crate) fn breaks(&self, attempt: &Attempt, invariant: usize) -> bool {
-        self.chance(attempt, invariant) < CHANCE
+        self.chance(attempt, invariant) < SIGNIFICANCE_LEVEL
     }
 
     /// The probability that chance alone explains why an attempt breaks an invariant more often than its baseline.
     fn chance(&self, attempt: &Attempt, invariant: usize) -> f64 {
         let rate = self.hits(attempt, invariant);
         let Some(baseline) = attempt.baseline() else {
-            return if rate.runs >= SEEDS && rate.hits * OFTEN >= rate.runs { 0.0 } else { 1.0 };
+            return if rate.runs >= SEEDS && rate.hits * BASELINE_FAILURE_DIVISOR >= rate.runs { 0.0 } else { 1.0 };
         };
         let usual = self.hits(&baseline, invariant);
         if rate.hits * usual.runs > usual.hits * rate.runs { rate.fisher(usual) } else { 1.0 }
@@ -208,7 +208,7 @@ impl Laboratory<'_> {
             self.test(&both, seeds)?;
             let BreakRate { hits, runs } = self.hits(attempt, invariant);
             let chance = self.chance(attempt, invariant);
-            if runs < seeds || hits == 0 || chance < CHANCE || seeds >= SEEDS && chance > HOPELESS {
+            if runs < seeds || hits == 0 || chance < SIGNIFICANCE_LEVEL || seeds >= SEEDS && chance > HOPELESS_P_VALUE {
                 break;
             }
         }
@@ -216,7 +216,7 @@ impl Laboratory<'_> {
     }
 
     /// Whether an attempt also breaks the invariant with new seeds.
-    pub(crate) fn repeats(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
+    pub(crate) fn reproduces(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
         let both: Vec<_> = [attempt.clone()].into_iter().chain(attempt.baseline()).collect();
         self.test(&both, SEEDS)?;
         // At the end of the time, fewer seeds must be enough.
@@ -228,14 +228,14 @@ impl Laboratory<'_> {
 
 impl TestedFault {
     /// The runs from this repetition on. If the time was too short for them, all runs.
-    fn since(&self, first: u64) -> &[TestedRun] {
+    fn runs_from(&self, first: u64) -> &[TestedRun] {
         let old = self.runs.iter().take_while(|run| run.repetition < first).count();
         if old == self.runs.len() { &self.runs } else { &self.runs[old..] }
     }
 }
 
 /// An interruption by the user, or by the end of the time.
-pub(crate) fn until(deadline: Instant, interrupted: &Interrupted) -> Interrupted {
+pub(crate) fn interrupt_at(deadline: Instant, interrupted: &Interrupted) -> Interrupted {
     let interrupted = Arc::clone(interrupted);
     Arc::new(move || interrupted() || Instant::now() > deadline)
 }

@@ -25,13 +25,13 @@ const DELAY: Duration = Duration::from_secs(2);
 const OFFLINE: Duration = Duration::from_secs(30);
 
 /// The share of faults in random combinations that hit special nodes.
-const SPECIAL: f64 = 0.3;
+const SPECIAL_NODE_SHARE: f64 = 0.3;
 
 /// In random combinations, a later fault can begin this long after the end of the first one.
 const PAUSE_SECONDS: u64 = 10;
 
 /// The age of a cluster whose nodes restart. Some protocols ignore a restarted node for as long as it was up before.
-const OLD: Duration = Duration::from_secs(20 * 60);
+const OLD_CLUSTER_AGE: Duration = Duration::from_secs(20 * 60);
 
 /// The largest size of this cluster. Valkey needs 6 nodes.
 const OLD_NODES: usize = 6;
@@ -109,7 +109,7 @@ impl Ladder {
         let restart =
             |seconds| faults(&[FaultKind::Restart], &Victims::Count(1), Duration::from_secs(seconds));
         let faults = DOWN_SECONDS.map(restart).concat();
-        vec![Attempt { age: Some(OLD), ..Attempt::new(nodes.min(OLD_NODES), faults) }]
+        vec![Attempt { age: Some(OLD_CLUSTER_AGE), ..Attempt::new(nodes.min(OLD_NODES), faults) }]
     }
 
     /// Two or three random faults. Most of them overlap.
@@ -117,7 +117,7 @@ impl Ladder {
         let count = if random.random_bool(0.75) { 2 } else { 3 };
         let mut combined: Vec<Fault> = Vec::new();
         while combined.len() < count {
-            let special = self.special.choose(random).filter(|_| random.random_bool(SPECIAL));
+            let special = self.special.choose(random).filter(|_| random.random_bool(SPECIAL_NODE_SHARE));
             let victims = match special {
                 Some(special) => Victims::Nodes(special.nodes.clone()),
                 None => Victims::Count(random.random_range(1..=(nodes / 4).max(1))),

@@ -199,7 +199,7 @@ impl HuntReport {
         let mut text =
             if kept.is_empty() { String::new() } else { format!("In all runs, {}. ", list(&kept)) };
         for (invariant, runs) in &self.rarely_broken {
-            let broken = invariant.broken(&Attempt::new(0, Vec::new()));
+            let broken = invariant.describe_violation(&Attempt::new(0, Vec::new()));
             let runs = units::count(*runs);
             text += &format!("In {runs} runs, {broken}. Too few of them show which fault is the cause. ");
         }

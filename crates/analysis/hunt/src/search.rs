@@ -14,15 +14,15 @@ use tracing::info;
 use crate::{
     HuntReport, Invariant,
     attempt::{Attempt, AttemptSize, Checks},
-    laboratory::{BreakRate, Laboratory, NEW_SEEDS, SEEDS, SearchStage, until},
+    laboratory::{BreakRate, Laboratory, NEW_SEEDS, SEEDS, SearchStage, interrupt_at},
     ladder::Ladder,
 };
 
 /// The number of runs that decide whether an attempt deserves more of them.
-const FIRST: u64 = 3;
+const SCREENING_RUNS: u64 = 3;
 
 /// The number of random combinations that are tested together.
-const COMBINED: usize = 16;
+const COMBINATIONS_PER_BATCH: usize = 16;
 
 /// The sizes of clusters if the user does not choose one. The second one follows if nothing breaks the first one.
 const NODES: [usize; 2] = [3, 8];
@@ -34,12 +34,12 @@ const MORE_NODES: usize = 32;
 const SCOUTED_NODES: usize = 50;
 
 /// The time of a write that can disappear.
-const EARLY: Duration = Duration::from_secs(1);
+const EARLY_WRITE_TIME: Duration = Duration::from_secs(1);
 
 /// The shares of the budget after which a search stops to look for more faults, and to make its finds smaller. The rest of the time shows how
 /// often new seeds break the cluster.
-const SEARCHING: f64 = 0.7;
-const SHRINKING: f64 = 0.85;
+const SEARCH_BUDGET_SHARE: f64 = 0.7;
+const SHRINK_BUDGET_SHARE: f64 = 0.85;
 
 /// A search for faults that break a cluster.
 pub struct Hunt<'a> {
@@ -107,14 +107,14 @@ impl Hunt<'_> {
         }
         if invariants.iter().any(|invariant| matches!(invariant, Invariant::Values)) {
             // This write exists when the faults begin.
-            base.add_write(EARLY);
+            base.add_write(EARLY_WRITE_TIME);
         }
         let special = self.registry.special_nodes(&base.clone().finish()?);
         let mut ladder = Ladder { kinds: self.kinds.clone(), special: special.clone(), is_slow: false };
-        let runs = FIRST * ladder.singles(sizes[0], 1).iter().flatten().count() as u64;
+        let runs = SCREENING_RUNS * ladder.singles(sizes[0], 1).iter().flatten().count() as u64;
         let needed = begun.elapsed().mul_f64(runs as f64 / cores() as f64);
         // The finds need as much time again.
-        ladder.is_slow = 2 * needed > budget.mul_f64(SEARCHING);
+        ladder.is_slow = 2 * needed > budget.mul_f64(SEARCH_BUDGET_SHARE);
         info!(?sizes, invariants = invariants.len(), is_slow = ladder.is_slow, "the search begins");
         let laboratory = Laboratory {
             registry: self.registry,
@@ -123,7 +123,7 @@ impl Hunt<'_> {
             special,
             invariants,
             interrupted: Arc::clone(&self.interrupted),
-            stage: SearchStage { first: 0, deadline: begun + budget.mul_f64(SHRINKING) },
+            stage: SearchStage { first: 0, deadline: begun + budget.mul_f64(SHRINK_BUDGET_SHARE) },
             tested: Vec::new(),
         };
         let mut search = FaultSearch {
@@ -143,9 +143,9 @@ impl Hunt<'_> {
             if self.goes_on || search.found.is_empty() {
                 search.climb(self, &sizes)?;
             }
-            smallest = search.smallest(self.nodes.is_some())?;
+            smallest = search.shrink_finds(self.nodes.is_some())?;
         }
-        let others = search.others(smallest.first())?;
+        let others = search.find_other_faults(smallest.first())?;
         let report = HuntReport::new(&search.laboratory, &smallest, &others, self.nodes)?;
         if report.finds.is_empty() && report.tested.faults == 0 {
             let seconds = begun.elapsed().as_secs();
@@ -174,7 +174,7 @@ impl Hunt<'_> {
             };
         };
         let begun = Instant::now();
-        let interrupted = until(deadline, &self.interrupted);
+        let interrupted = interrupt_at(deadline, &self.interrupted);
         let mut quiet = None;
         simulate_all(&experiment.variants, &interrupted, |_, run| quiet = Some(run.variant))?;
         match quiet {
@@ -240,7 +240,7 @@ impl FaultSearch<'_, '_> {
         let mut larger = larger.into_iter();
         let mut random = generator(stream(1, Purpose::Faults, None));
         while !self.is_done(hunt) {
-            let combined = (0..COMBINED).map(|_| self.ladder.combination(nodes, &mut random)).collect();
+            let combined = (0..COMBINATIONS_PER_BATCH).map(|_| self.ladder.combination(nodes, &mut random)).collect();
             self.test_steps(larger.next().into_iter().chain([combined]).collect())?;
         }
         Ok(())
@@ -276,7 +276,7 @@ impl FaultSearch<'_, '_> {
 
     /// Whether the rest of the time is needed to make the finds smaller.
     fn is_over(&self) -> bool {
-        let is_late = self.begun.elapsed() > self.budget.mul_f64(SEARCHING);
+        let is_late = self.begun.elapsed() > self.budget.mul_f64(SEARCH_BUDGET_SHARE);
         self.laboratory.is_over() || is_late && !self.found.is_empty()
     }
 
@@ -292,7 +292,7 @@ impl FaultSearch<'_, '_> {
         }
         // The runs of an old cluster take long, and its mistakes do not depend on chance.
         let is_old = attempts.iter().any(|attempt| attempt.age.is_some());
-        self.laboratory.test(&screened, if is_old { 1 } else { FIRST })?;
+        self.laboratory.test(&screened, if is_old { 1 } else { SCREENING_RUNS })?;
         for attempt in &screened {
             for invariant in 0..self.laboratory.invariants.len() {
                 if self.laboratory.hits(attempt, invariant).hits > 0 && !self.is_known(attempt, invariant) {
@@ -341,7 +341,7 @@ impl FaultSearch<'_, '_> {
 
     /// For each broken invariant, the smallest attempt that breaks it, also with new seeds. The smallest ones come first. Drops finds that new
     /// seeds refute.
-    fn smallest(&mut self, is_fixed: bool) -> Result<Vec<Counterexample>, Error> {
+    fn shrink_finds(&mut self, is_fixed: bool) -> Result<Vec<Counterexample>, Error> {
         let mut shrunk = Vec::new();
         for invariant in 0..self.laboratory.invariants.len() {
             let own = self.found.iter().filter(|found| found.invariant == invariant);
@@ -358,7 +358,7 @@ impl FaultSearch<'_, '_> {
         for (invariant, steps) in shrunk {
             let mut repeated = None;
             for attempt in steps.iter().rev() {
-                if repeated.is_none() && self.laboratory.repeats(attempt, invariant)? {
+                if repeated.is_none() && self.laboratory.reproduces(attempt, invariant)? {
                     repeated = Some(Counterexample { invariant, attempt: attempt.clone() });
                 }
             }
@@ -378,7 +378,7 @@ impl FaultSearch<'_, '_> {
     }
 
     /// Other single faults that clearly break the same invariant as the smallest find, with new seeds. Also tests the find with other durations.
-    fn others(&mut self, smallest: Option<&Counterexample>) -> Result<Vec<Attempt>, Error> {
+    fn find_other_faults(&mut self, smallest: Option<&Counterexample>) -> Result<Vec<Attempt>, Error> {
         let Some(Counterexample { invariant, attempt: first }) = smallest else { return Ok(Vec::new()) };
         self.laboratory.test(&first.durations(), SEEDS)?;
         let mut others: Vec<Attempt> = Vec::new();

@@ -23,7 +23,7 @@ impl Laboratory<'_> {
         let mut steps = vec![attempt];
         'smaller: loop {
             let smallest = &steps[steps.len() - 1];
-            for simpler in simpler(smallest, &self.special) {
+            for simpler in simplifications(smallest, &self.special) {
                 if self.confirm(&simpler, invariant)? {
                     steps.push(simpler);
                     continue 'smaller;
@@ -45,7 +45,7 @@ impl Laboratory<'_> {
 
 /// Attempts that are a little simpler: one fault less, fewer nodes, a shorter time, both directions, faults that begin together, or a younger
 /// cluster.
-fn simpler(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> {
+fn simplifications(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> {
     let mut all = Vec::new();
     for (index, fault) in attempt.faults.iter().enumerate() {
         let with = |fault: Option<Fault>| {

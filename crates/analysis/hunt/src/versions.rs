@@ -16,7 +16,7 @@ const NODES: usize = 8;
 const SECONDS: [u64; 3] = [2, 8, 30];
 
 /// If chance explains a difference with a smaller probability, the new version is worse.
-const CHANCE: f64 = 0.05;
+const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
 /// A scenario with one fault of one node.
 pub struct Trial {
@@ -28,7 +28,7 @@ pub struct Trial {
 /// The fault, such as `one node is offline for 8 s`.
 impl fmt::Display for Trial {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&words::faults(&self.attempt, &[]))
+        out.write_str(&words::describe_faults(&self.attempt, &[]))
     }
 }
 
@@ -89,7 +89,7 @@ pub fn regressions(tried: &[VersionTrial]) -> Vec<Regression<'_>> {
         }
     }
     let corrected = holm(&compared.iter().map(|(chance, _)| *chance).collect::<Vec<_>>());
-    let worse = compared.into_iter().zip(corrected).filter(|(_, chance)| *chance < CHANCE);
+    let worse = compared.into_iter().zip(corrected).filter(|(_, chance)| *chance < SIGNIFICANCE_LEVEL);
     worse.filter_map(|((_, regression), _)| regression).collect()
 }
 

@@ -14,7 +14,7 @@ use crate::{
 
 /// An attempt and an invariant that it breaks, as a sentence without a full stop.
 pub(crate) fn sentence(attempt: &Attempt, invariant: &Invariant, special: &[SpecialNodes]) -> String {
-    let broken = invariant.broken(attempt);
+    let broken = invariant.describe_violation(attempt);
     match condition(attempt, invariant, special) {
         condition if condition.is_empty() => format!("Without any fault, {broken}"),
         condition => format!("If {condition}, {broken}"),
@@ -44,7 +44,7 @@ pub(crate) fn condition(attempt: &Attempt, invariant: &Invariant, special: &[Spe
 }
 
 /// The faults of an attempt, for the log.
-pub(crate) fn faults(attempt: &Attempt, special: &[SpecialNodes]) -> String {
+pub(crate) fn describe_faults(attempt: &Attempt, special: &[SpecialNodes]) -> String {
     if attempt.faults.is_empty() { "no fault".to_owned() } else { clauses(attempt, special).join(", ") }
 }
 

@@ -21,7 +21,7 @@ const TITLE: &str = "Which one survives short faults?";
 
 /// The file with the kept answer for a library, and the scenario of its smallest fault.
 const ANSWER: &str = "found.json";
-const SMALLEST: &str = "smallest.toml";
+const SMALLEST_FILE: &str = "smallest.toml";
 
 /// The size of the clusters.
 const NODES: usize = 10;
@@ -108,7 +108,7 @@ pub fn search(
     }
     let mut chosen = Vec::new();
     for library in all {
-        match library.missing(registry) {
+        match library.unavailable_reason(registry) {
             _ if !names.is_empty() && !names.contains(&library.name) => {}
             Some(problem) if store.kept.is_none() && !names.is_empty() => {
                 return Err(Error::BadInput(problem));
@@ -120,14 +120,14 @@ pub fn search(
     let places: Vec<_> = chosen.iter().map(|library| format!("{NAME}/{}", library.name)).collect();
     let mut findings = Vec::new();
     for (library, directory) in chosen.into_iter().zip(store.directories(&places)?) {
-        let answer = match library.kept(store)? {
+        let answer = match library.load_answer(store)? {
             Some(answer) => answer,
             None => {
                 let (answer, scenario) = library.search(registry, progress)?;
                 if let Some(directory) = directory {
                     directory.write(ANSWER, format!("{:#}\n", json!(answer)).as_bytes())?;
                     if !scenario.is_empty() {
-                        directory.write(SMALLEST, scenario.as_bytes())?;
+                        directory.write(SMALLEST_FILE, scenario.as_bytes())?;
                     }
                 }
                 answer
@@ -141,10 +141,10 @@ pub fn search(
 }
 
 /// The findings that the store has kept.
-pub(crate) fn kept(store: &Store) -> Result<Vec<LibraryFinding>, Error> {
+pub(crate) fn load_findings(store: &Store) -> Result<Vec<LibraryFinding>, Error> {
     let mut findings = Vec::new();
     for library in libraries()? {
-        if let Some(answer) = library.kept(store)? {
+        if let Some(answer) = library.load_answer(store)? {
             findings.push(LibraryFinding { library, answer });
         }
     }
@@ -152,7 +152,7 @@ pub(crate) fn kept(store: &Store) -> Result<Vec<LibraryFinding>, Error> {
 }
 
 /// A row of a Markdown table with the libraries that nothing breaks. If there are none, it names the first one.
-pub(crate) fn in_short(findings: &[LibraryFinding]) -> String {
+pub(crate) fn summary_row(findings: &[LibraryFinding]) -> String {
     let robust: Vec<_> = findings.iter().filter(|finding| finding.answer.own.fault.is_none()).collect();
     let best = if robust.is_empty() { findings.iter().take(1).collect() } else { robust };
     let best: Vec<_> = best.iter().map(|finding| finding.library.name.as_str()).collect();
@@ -167,7 +167,7 @@ fn libraries() -> Result<Vec<HuntedLibrary>, Error> {
 
 impl HuntedLibrary {
     /// Why this library cannot run here.
-    fn missing(&self, registry: &Registry) -> Option<String> {
+    fn unavailable_reason(&self, registry: &Registry) -> Option<String> {
         let Self { name, protocol, needs, build, .. } = self;
         if registry.protocols().find(protocol).is_err() {
             return Some(format!("{name} needs a program that was built with --features {protocol}"));
@@ -176,7 +176,7 @@ impl HuntedLibrary {
         is_missing.then(|| format!("{name} needs {needs}: build it with {build}"))
     }
 
-    fn kept(&self, store: &Store) -> Result<Option<KeptAnswer>, Error> {
+    fn load_answer(&self, store: &Store) -> Result<Option<KeptAnswer>, Error> {
         let Some(home) = &store.kept else { return Ok(None) };
         if !home.join(NAME).join(&self.name).exists() {
             return Ok(None);

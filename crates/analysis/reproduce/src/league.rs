@@ -91,7 +91,7 @@ pub fn rank(
             toml::from_str(&text).map_err(|error| Error::BadInput(format!("{name}: {}", error.message())))?;
         let source = format!("{text}\n{LIBRARIES}");
         let kept_reasons = store.kept_text(&format!("{place}/{LEFT_OUT}"))?;
-        let (index, left_out) = match (store.kept(place, &source)?, kept_reasons) {
+        let (index, left_out) = match (store.load_kept(place, &source)?, kept_reasons) {
             (Some(index), Some(left_out)) => (index, left_out.lines().map(str::to_owned).collect()),
             _ => {
                 let sizes = question.sizes.iter().copied();
@@ -125,16 +125,16 @@ pub fn page(
     let mut in_short = String::new();
     let mut sections = String::new();
     for ranking in rankings {
-        in_short += &ranking.in_short();
+        in_short += &ranking.summary_row();
         sections += &format!("\n{}", ranking.section());
     }
     if let Some(throughput) = throughput {
-        in_short += &throughput.in_short();
+        in_short += &throughput.summary_row();
         sections += &format!("\n{}", throughput.section());
     }
-    let findings = found::kept(store)?;
+    let findings = found::load_findings(store)?;
     if !findings.is_empty() {
-        in_short += &found::in_short(&findings);
+        in_short += &found::summary_row(&findings);
         sections += &format!("\n{}", found::section(&findings));
     }
     let head =

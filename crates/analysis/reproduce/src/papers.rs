@@ -156,7 +156,7 @@ fn metrics(
     progress: &mut dyn SweepProgress,
 ) -> Result<Option<Index>, Error> {
     let name = &source.name;
-    if let Some(index) = store.kept(name, &source.text)? {
+    if let Some(index) = store.load_kept(name, &source.text)? {
         return Ok(Some(index));
     }
     if let Some(feature) = source.missing_feature(registry) {

@@ -22,7 +22,7 @@ use serde_json::Value;
 const TOLERANCE: f64 = 0.1;
 
 /// Shown if there is no value.
-const NOTHING: &str = "–";
+const NO_VALUE: &str = "–";
 
 /// The table `[paper]` of a scenario file. It says what a publication reports about this scenario.
 #[derive(Clone, Debug, Deserialize)]
@@ -136,7 +136,7 @@ impl Published {
     }
 
     /// The metric in a cell, or its multiple of the metric in another cell.
-    fn measured(&self, cells: &[Vec<VariantRuns<'_>>], metric: &Metric) -> Option<Estimate> {
+    fn measured_estimate(&self, cells: &[Vec<VariantRuns<'_>>], metric: &Metric) -> Option<Estimate> {
         let own = estimate(cells, &self.cell, metric)?;
         match &self.relative_to {
             Some(base) => own.relative_to(&estimate(cells, base, metric)?),
@@ -148,7 +148,7 @@ impl Published {
         let metric = Metric::find(&self.metric).context("there is no such metric")?;
         for wanted in [Some(&self.cell), self.relative_to.as_ref()].into_iter().flatten() {
             if !index.runs.iter().any(|run| fits(run.cell_settings(), wanted)) {
-                bail!("the matrix has no cell {}", named(wanted));
+                bail!("the matrix has no cell {}", cell_label(wanted));
             }
         }
         let unit = if self.relative_to.is_some() { Unit::Share } else { metric.unit };
@@ -161,7 +161,7 @@ impl Published {
         if here.is_some() && self.because.is_none() {
             bail!("another value `here` needs a reason in `because`");
         }
-        let measured = self.measured(cells, &metric);
+        let measured = self.measured_estimate(cells, &metric);
         let meets = |target: Target| measured.is_some_and(|measured| target.is_met_by(&measured, tolerance));
         let agreement = if meets(target) {
             Agreement::Within
@@ -176,9 +176,9 @@ impl Published {
             Target::AtMost(most) => (format!("≤ {}", unit.show(most)), String::new()),
             Target::AtLeast(least) => (format!("≥ {}", unit.show(least)), String::new()),
         };
-        let mut cell = named(&self.cell);
+        let mut cell = cell_label(&self.cell);
         if let Some(base) = &self.relative_to {
-            cell += &format!(", relative to {}", named(base));
+            cell += &format!(", relative to {}", cell_label(base));
         }
         let verdict = match agreement {
             Agreement::Within => format!("within{within}"),
@@ -189,7 +189,7 @@ impl Published {
             cell,
             label: metric.label.clone(),
             published,
-            measured: measured.map_or_else(|| NOTHING.to_owned(), |measured| measured.shown(unit)),
+            measured: measured.map_or_else(|| NO_VALUE.to_owned(), |measured| measured.shown(unit)),
             interval: measured.and_then(|measured| measured.ends(unit)).unwrap_or_default(),
             verdict,
             because: self.because.clone().filter(|_| !is_usual),
@@ -220,7 +220,7 @@ fn fits<'a>(cell: impl Iterator<Item = (&'a str, &'a str)>, wanted: &BTreeMap<St
     })
 }
 
-fn named(cell: &BTreeMap<String, Value>) -> String {
+fn cell_label(cell: &BTreeMap<String, Value>) -> String {
     let pairs: Vec<_> = cell.iter().map(|(key, value)| format!("{} {}", last(key), text(value))).collect();
     pairs.join(", ")
 }

@@ -19,7 +19,7 @@ pub(crate) const LIBRARY: &str = "library";
 pub(crate) const NODES: &str = "nodes";
 
 /// Shown if a library has no such metric.
-const NOTHING: &str = "–";
+const NO_VALUE: &str = "–";
 
 /// The table `[question]` of a scenario file.
 #[derive(Clone, Debug, Deserialize)]
@@ -93,8 +93,8 @@ impl Ranking {
     }
 
     /// The question with the best library, as a line of a Markdown table.
-    pub(crate) fn in_short(&self) -> String {
-        let best = self.lines.first().map_or(NOTHING, |(library, _)| library);
+    pub(crate) fn summary_row(&self) -> String {
+        let best = self.lines.first().map_or(NO_VALUE, |(library, _)| library);
         line(&escape(&self.question.title), vec![escape(best)])
     }
 
@@ -164,7 +164,7 @@ fn by_weight(entrants: &[Entrant], metrics: usize, sizes: usize) -> Vec<usize> {
 }
 
 fn shown(places: Vec<Option<Standing>>) -> Vec<String> {
-    places.into_iter().map(|place| place.map_or_else(|| NOTHING.to_owned(), |place| place.shown)).collect()
+    places.into_iter().map(|place| place.map_or_else(|| NO_VALUE.to_owned(), |place| place.shown)).collect()
 }
 
 /// The metric of a library at one size.

@@ -31,7 +31,7 @@ impl Store {
     }
 
     /// The metrics of --kept for a result with this scenario file. `None` without --kept.
-    pub(crate) fn kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Error> {
+    pub(crate) fn load_kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
         let place = home.join(name);
         let shown = place.display();

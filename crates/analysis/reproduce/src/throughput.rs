@@ -106,7 +106,7 @@ impl ThroughputRanking {
     }
 
     /// The row in the table of all questions. It names the best library that gossips.
-    pub(crate) fn in_short(&self) -> String {
+    pub(crate) fn summary_row(&self) -> String {
         let best = self.result.variants.iter().find(|variant| !BASELINES.contains(&variant.name.as_str()));
         let best = best.map(|variant| {
             format!("{}: {} with {} nodes", variant.name, variant.sustained(), self.result.nodes)

@@ -17,7 +17,7 @@ use crate::{
 const SLOWEST_SHOWN: f64 = 1.5;
 
 /// The page shows slower settings only if they send at most this share of the bytes.
-const CHEAPER: f64 = 0.95;
+const CHEAPER_BYTES_SHARE: f64 = 0.95;
 
 pub(crate) struct SteadyAnswer<'a, 'search> {
     pub(crate) product: Option<&'static Product>,
@@ -105,7 +105,7 @@ impl SteadyAnswer<'_, '_> {
     /// The metrics of settings: simulated, or expected if they were not simulated.
     fn metrics(&self, choice: Choice) -> Expected {
         let expected = self.search.formula.expect(choice);
-        let Some(measured) = self.search.formula.measured(choice) else { return expected };
+        let Some(measured) = self.search.formula.measured_result(choice) else { return expected };
         Expected {
             wire: measured.wire(),
             detection: measured.detection(0.99),
@@ -159,7 +159,7 @@ impl SteadyAnswer<'_, '_> {
 
     /// The number of false deaths per hour. A single one says little about the rate, so it is shown with the simulated time.
     fn deaths(&self, choice: Choice) -> String {
-        match self.search.formula.measured(choice) {
+        match self.search.formula.measured_result(choice) {
             Some(measured) if measured.false_deaths == 1 => {
                 format!("1 in {} h", units::significant(measured.hours()))
             }
@@ -169,7 +169,7 @@ impl SteadyAnswer<'_, '_> {
 
     /// The runs behind the answer, and what happens in worse conditions.
     fn evidence(&self) -> String {
-        let Some(measured) = self.search.formula.measured(self.found.choice) else {
+        let Some(measured) = self.search.formula.measured_result(self.found.choice) else {
             return "These settings were not simulated yet. Their metrics are estimates.".to_owned();
         };
         let mut text = format!(
@@ -228,7 +228,7 @@ impl SteadyAnswer<'_, '_> {
             };
             let is_best = false_deaths <= limits.false_deaths
                 && detection <= limits.detection * SLOWEST_SHOWN
-                && wire < cheapest * CHEAPER;
+                && wire < cheapest * CHEAPER_BYTES_SHARE;
             if is_best {
                 cheapest = wire;
             }
@@ -238,7 +238,7 @@ impl SteadyAnswer<'_, '_> {
                     detection_seconds: detection,
                     wire_bytes_per_second: wire,
                     false_deaths,
-                    is_estimate: formula.measured(choice).is_none(),
+                    is_estimate: formula.measured_result(choice).is_none(),
                     role,
                 });
             }

@@ -17,9 +17,9 @@ use crate::{Recommendation, Tune};
 const RUNS: u64 = 10;
 
 /// The compared values, relative to the current one. With a short timeout, the others are longer.
-const SHORTER: [f64; 3] = [2.0 / 15.0, 1.0 / 3.0, 1.0];
-const LONGER: [f64; 3] = [1.0, 3.0, 7.5];
-const SHORT: Duration = Duration::from_secs(2);
+const SHORTER_FACTORS: [f64; 3] = [2.0 / 15.0, 1.0 / 3.0, 1.0];
+const LONGER_FACTORS: [f64; 3] = [1.0, 3.0, 7.5];
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The runs with one value.
 struct Outage {
@@ -48,7 +48,7 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
     let home = tune.claim_directory()?;
     let now = scenario.node.read::<ValkeySettings>().node_timeout;
     let mut outages = Vec::new();
-    for factor in if now < SHORT { LONGER } else { SHORTER } {
+    for factor in if now < SHORT_TIMEOUT { LONGER_FACTORS } else { SHORTER_FACTORS } {
         // Ten values per second are enough.
         let timeout = ((now.as_secs_f64() * factor * 10.0).round() as u64).max(1) * 100;
         info!(runs = RUNS, "testing a node timeout of {timeout} ms");

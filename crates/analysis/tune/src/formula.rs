@@ -50,7 +50,7 @@ struct Correction {
     choice: Choice,
     measured: TrialResult,
     /// Additional time of detection in seconds: gossip, and nodes that stand still when the news arrives.
-    later: f64,
+    extra_detection_seconds: f64,
     /// Factor for the false deaths.
     more_deaths: f64,
 }
@@ -93,12 +93,12 @@ impl Formula {
         let deaths = measured.false_deaths as f64 - 1.645 * (measured.false_deaths as f64).sqrt();
         let expected_deaths = self.false_deaths(choice, 1.0) * measured.hours();
         let more_deaths = (deaths / expected_deaths.max(1e-9)).max(1.0);
-        self.simulated.push(Correction { choice, measured, later, more_deaths });
+        self.simulated.push(Correction { choice, measured, extra_detection_seconds: later, more_deaths });
         self.first.get_or_insert(choice);
     }
 
     /// The simulated metrics of these settings.
-    pub(crate) fn measured(&self, choice: Choice) -> Option<&TrialResult> {
+    pub(crate) fn measured_result(&self, choice: Choice) -> Option<&TrialResult> {
         self.simulated
             .iter()
             .find(|simulated| simulated.choice == choice)
@@ -122,8 +122,8 @@ impl Formula {
         let correction = own.or(self.simulated.last()).expect("the current settings were simulated");
         let mut expected = self.uncorrected(choice);
         expected.wire *= correction.measured.wire() / self.wire(correction.choice);
-        expected.detection += correction.later;
-        expected.detection_max += correction.later;
+        expected.detection += correction.extra_detection_seconds;
+        expected.detection_max += correction.extra_detection_seconds;
         if let Some(simulated) = own {
             expected.detection_max = expected.detection_max.max(simulated.measured.detection(0.99));
         }

@@ -35,10 +35,10 @@ const CRASH_EVERY: Duration = Duration::from_secs(3);
 const COOL_DOWN: Duration = Duration::from_secs(900);
 
 /// The longest detection in the search for limits that can be kept, relative to the requested one.
-const FARTHEST: f64 = 4.0;
+const DETECTION_FACTOR_MAX: f64 = 4.0;
 
 /// Room for chance in the limits that can be kept.
-const ROOM: f64 = 1.15;
+const LIMIT_MARGIN: f64 = 1.15;
 
 /// The directories of the results with the current and with the proposed settings.
 const NOW: &str = "now";
@@ -92,7 +92,7 @@ pub(crate) fn recommend(
         lines: change.lines,
         applied: change.applied,
         per: Per::Incident,
-        tried: search.tried(&found),
+        tried: search.tested_candidates(&found),
     };
     let keeps_limits = found.nearest.is_empty() && found.fixed.is_none();
     Ok(Recommendation { text, keeps_limits, page, home })
@@ -174,7 +174,7 @@ impl IncidentSearch<'_> {
         }
         let low = if has_few_deaths { 0 } else { current };
         let slowest = self.slowest(&outcome, limits.detection);
-        let found = self.least(low, slowest)?;
+        let found = self.find_shortest_suspicion(low, slowest)?;
         let mut number = found.unwrap_or(slowest);
         let mut proposed = self.keep(number, PROPOSED)?;
         // Other incidents can show that the first ones were lucky.
@@ -185,7 +185,7 @@ impl IncidentSearch<'_> {
             number = slowest.min(number + (number / STEPS).max(1));
             proposed = self.keep(number, PROPOSED)?;
         }
-        let nearest = self.nearest(&outcome, number)?;
+        let nearest = self.find_nearest_limits(&outcome, number)?;
         Ok(IncidentAnswer { number, now, proposed, nearest, fixed: None })
     }
 
@@ -222,20 +222,20 @@ impl IncidentSearch<'_> {
     }
 
     /// The limits that can be kept instead of the requested ones. Empty if these settings keep those.
-    fn nearest(&mut self, now: &IncidentOutcome, number: usize) -> Result<Vec<String>, Error> {
+    fn find_nearest_limits(&mut self, now: &IncidentOutcome, number: usize) -> Result<Vec<String>, Error> {
         let limits = self.limits;
         let reached = self.tested[&number].clone();
-        let within = |seconds: f64| format!("--detect-within {}s", (seconds * ROOM).ceil());
+        let within = |seconds: f64| format!("--detect-within {}s", (seconds * LIMIT_MARGIN).ceil());
         let is_slow = reached.slowest_detection > limits.detection;
         if reached.deaths_per_run() <= limits.false_deaths {
             return Ok(if is_slow { vec![within(reached.slowest_detection)] } else { Vec::new() });
         }
         let mut nearest = Vec::new();
-        let farthest = self.slowest(now, limits.detection * FARTHEST);
-        if let Some(slower) = self.least(number, farthest)? {
+        let farthest = self.slowest(now, limits.detection * DETECTION_FACTOR_MAX);
+        if let Some(slower) = self.find_shortest_suspicion(number, farthest)? {
             nearest.push(within(self.expected_detection(now, slower).slowest));
         }
-        let deaths = reached.deaths.map_or(0.0, |deaths| deaths.high) * ROOM;
+        let deaths = reached.deaths.map_or(0.0, |deaths| deaths.high) * LIMIT_MARGIN;
         let mut fewer = format!("--false-deaths-per-incident {}", (deaths * 10.0).ceil() / 10.0);
         if is_slow {
             fewer = format!("{} {fewer}", within(reached.slowest_detection));
@@ -271,13 +271,13 @@ impl IncidentSearch<'_> {
     }
 
     /// The shortest suspicion above `low` and up to `high` that keeps the limit for false deaths. `None` if `high` breaks it.
-    fn least(&mut self, mut low: usize, mut high: usize) -> Result<Option<usize>, Error> {
-        if high <= low || !self.prevents(high)? {
+    fn find_shortest_suspicion(&mut self, mut low: usize, mut high: usize) -> Result<Option<usize>, Error> {
+        if high <= low || !self.test_false_deaths(high)? {
             return Ok(None);
         }
         while high - low > (high / STEPS).max(1) {
             let middle = usize::midpoint(low, high);
-            if self.prevents(middle)? {
+            if self.test_false_deaths(middle)? {
                 high = middle;
             } else {
                 low = middle;
@@ -288,7 +288,7 @@ impl IncidentSearch<'_> {
 
     /// Whether these settings keep the limit for false deaths in half of the incidents. The kept results confirm the answer of the search
     /// with more.
-    fn prevents(&mut self, number: usize) -> Result<bool, Error> {
+    fn test_false_deaths(&mut self, number: usize) -> Result<bool, Error> {
         info!("testing {}", self.words(number));
         let incidents = self.incidents() / 2;
         let accepted = self.limits.false_deaths * incidents as f64;
@@ -304,7 +304,7 @@ impl IncidentSearch<'_> {
                 break;
             }
         }
-        self.say(number);
+        self.report_progress(number);
         Ok(false_deaths <= accepted)
     }
 
@@ -319,7 +319,7 @@ impl IncidentSearch<'_> {
         let home = self.home.within(name)?;
         let results = self.measure(self.node(number)?, 0, self.incidents(), Some(&home))?;
         self.tested.insert(number, IncidentOutcome::from_results(&results));
-        self.say(number);
+        self.report_progress(number);
         Ok(results)
     }
 
@@ -344,7 +344,7 @@ impl IncidentSearch<'_> {
     }
 
     /// The tested values for the page.
-    fn tried(&self, found: &IncidentAnswer) -> Vec<Candidate> {
+    fn tested_candidates(&self, found: &IncidentAnswer) -> Vec<Candidate> {
         let now = IncidentOutcome::from_results(&found.now);
         let mut tried = Vec::new();
         for (&number, outcome) in &self.tested {
@@ -375,7 +375,7 @@ impl IncidentSearch<'_> {
     }
 
     /// Shows the outcome of tested settings.
-    fn say(&mut self, number: usize) {
+    fn report_progress(&mut self, number: usize) {
         let outcome = &self.tested[&number];
         let text = format!(
             "{}: {} false deaths per incident, in {} incidents",

@@ -66,7 +66,7 @@ impl SteadySearch<'_> {
             Effort { crashes: (200_000 / self.nodes).clamp(1, 420), hours: (700.0 / nodes).min(proof_hours) };
         let measured = self.runner.test(self.current, 1, few)?;
         self.formula.correct(self.current, measured);
-        self.say("now", self.current);
+        self.report_progress("now", self.current);
         let mut found = BestChoice {
             choice: self.current,
             keeps_limits: true,
@@ -76,7 +76,7 @@ impl SteadySearch<'_> {
         };
         for _ in 0..TESTS {
             found.choice = self.best(false);
-            let before = self.formula.measured(found.choice).cloned();
+            let before = self.formula.measured_result(found.choice).cloned();
             let mut effort = match &before {
                 None => few,
                 Some(measured) if measured.detections.count() < (few.crashes + many.crashes) as u64 => many,
@@ -89,7 +89,7 @@ impl SteadySearch<'_> {
                 measured.add(before);
             }
             self.formula.correct(found.choice, measured);
-            self.say("best so far", self.best(true));
+            self.report_progress("best so far", self.best(true));
         }
         found.choice = self.best(true);
         if self.excess(found.choice) > 0.0 {
@@ -117,7 +117,7 @@ impl SteadySearch<'_> {
     fn best(&self, are_simulated: bool) -> Choice {
         let mut best = self.current;
         for &choice in &self.alternatives {
-            let is_candidate = !are_simulated || self.formula.measured(choice).is_some();
+            let is_candidate = !are_simulated || self.formula.measured_result(choice).is_some();
             if is_candidate && self.score(choice) < self.score(best) {
                 best = choice;
             }
@@ -167,7 +167,7 @@ impl SteadySearch<'_> {
         let Expected { detection_max, false_deaths, .. } = self.formula.expect(choice);
         // The true number can be twice the expected one.
         let mut deaths = false_deaths * 2.0;
-        if let Some(measured) = self.formula.measured(choice) {
+        if let Some(measured) = self.formula.measured_result(choice) {
             deaths = deaths.max(measured.certain_deaths_per_hour());
         }
         let Limits { detection: detection_limit, false_deaths: deaths_limit } = self.limits;
@@ -177,8 +177,8 @@ impl SteadySearch<'_> {
     }
 
     /// Shows the metrics of settings, and the limits that they break.
-    fn say(&mut self, what: &str, choice: Choice) {
-        let Some(measured) = self.formula.measured(choice) else { return };
+    fn report_progress(&mut self, what: &str, choice: Choice) {
+        let Some(measured) = self.formula.measured_result(choice) else { return };
         let detection = measured.detection(0.99);
         let hours = measured.hours();
         let mut text = format!(

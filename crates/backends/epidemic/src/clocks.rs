@@ -2,7 +2,7 @@ use rand::Rng;
 use rumormill_protocol::Random;
 use rumormill_scenario::Clock;
 
-use crate::{population::Population, targets::below};
+use crate::{population::Population, targets::random_below};
 
 /// Lets nodes call each other until the epidemic has ended.
 pub(crate) fn run(clock: Clock, population: &mut Population<'_>, random: &mut Random) {
@@ -29,7 +29,7 @@ fn poisson(population: &mut Population<'_>, random: &mut Random) {
     let mut now = 0.0;
     while !population.is_over() {
         now += exponential(random) / f64::from(nodes);
-        let node = below(nodes, random);
+        let node = random_below(nodes, random);
         tick(node, now, population, random);
     }
 }

@@ -54,7 +54,7 @@ impl Arrivals {
 
     /// Records that `count` more nodes know the rumor at this time. `copies` is the number of copies sent so
     /// far.
-    pub(crate) fn note(&mut self, now: f64, count: u32, copies: u64) {
+    pub(crate) fn record_arrivals(&mut self, now: f64, count: u32, copies: u64) {
         let round = now.ceil() as usize;
         while self.by_round.len() < ROUNDS_MAX.min(round + 1) {
             self.by_round.push(self.knew);
@@ -99,10 +99,10 @@ mod tests {
     #[test]
     fn milestones_are_rounded_up_to_whole_nodes() {
         let mut arrivals = Arrivals::new(7);
-        arrivals.note(0.0, 1, 0);
-        arrivals.note(1.0, 2, 3);
-        arrivals.note(2.0, 1, 6);
-        arrivals.note(3.5, 2, 10);
+        arrivals.record_arrivals(0.0, 1, 0);
+        arrivals.record_arrivals(1.0, 2, 3);
+        arrivals.record_arrivals(2.0, 1, 6);
+        arrivals.record_arrivals(3.5, 2, 10);
         let course = arrivals.into_course(17);
         // Half of 7 nodes are 4, and 90 % are 7.
         assert_eq!(course.reached, [Some(2.0), None, None, None]);

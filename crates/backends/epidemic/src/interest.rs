@@ -1,7 +1,7 @@
 use rumormill_protocol::Random;
 use rumormill_scenario::Stop;
 
-use crate::{bits::BitSet, targets::below};
+use crate::{bits::BitSet, targets::random_below};
 
 /// The state for nodes that can stop spreading the rumor.
 pub(crate) struct Interest {
@@ -28,7 +28,7 @@ impl Interest {
     }
 
     /// Records a sent copy, and whether the receiver needed it.
-    pub(crate) fn note(&mut self, sender: u32, needed: bool) {
+    pub(crate) fn record_copy(&mut self, sender: u32, needed: bool) {
         if !self.stop.is_feedback() {
             return;
         }
@@ -51,7 +51,7 @@ impl Interest {
             }
         }
         if !self.stop.is_counter() {
-            return below(self.k, random) == 0;
+            return random_below(self.k, random) == 0;
         }
         let count = &mut self.counts[node as usize];
         *count += 1;

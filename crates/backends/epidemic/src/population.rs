@@ -6,7 +6,7 @@ use crate::{
     bits::BitSet,
     course::Arrivals,
     interest::Interest,
-    targets::{Targets, below},
+    targets::{Targets, random_below},
 };
 
 /// Number of calls between two checks for an interruption. So many calls take some milliseconds.
@@ -53,10 +53,10 @@ impl<'a> Population<'a> {
             calls_until_check: 0,
             is_given_up: false,
         };
-        let source = below(nodes, random);
+        let source = random_below(nodes, random);
         population.knowing.insert(source);
         population.spreading.insert(source);
-        population.arrivals.note(0.0, 1, 0);
+        population.arrivals.record_arrivals(0.0, 1, 0);
         population
     }
 
@@ -132,7 +132,7 @@ impl<'a> Population<'a> {
             self.learning.push(recipient);
         }
         if let Some(interest) = &mut self.interest {
-            interest.note(sender, needed);
+            interest.record_copy(sender, needed);
         }
     }
 
@@ -165,7 +165,7 @@ impl<'a> Population<'a> {
                 self.spreading.insert(node);
             }
         }
-        self.arrivals.note(now, self.knowing.count() - before, self.copies);
+        self.arrivals.record_arrivals(now, self.knowing.count() - before, self.copies);
     }
 
     /// The result. `None` after an interruption.

@@ -8,7 +8,7 @@ pub(crate) struct Targets {
     nodes: u32,
     drawn: Vec<u32>,
     /// The selected nodes as a set, for a fanout above 1. Empty between selections.
-    among: BitSet,
+    drawn_set: BitSet,
 }
 
 impl Targets {
@@ -16,7 +16,7 @@ impl Targets {
         Self {
             nodes,
             drawn: vec![0; fanout as usize],
-            among: BitSet::new(if fanout > 1 { nodes } else { 0 }),
+            drawn_set: BitSet::new(if fanout > 1 { nodes } else { 0 }),
         }
     }
 
@@ -24,7 +24,7 @@ impl Targets {
     #[inline(always)]
     pub(crate) fn draw(&mut self, caller: u32, random: &mut Random) {
         match &mut self.drawn[..] {
-            [target] => *target = other_than(caller, below(self.nodes - 1, random)),
+            [target] => *target = other_than(caller, random_below(self.nodes - 1, random)),
             _ => self.draw_several(caller, random),
         }
     }
@@ -33,12 +33,12 @@ impl Targets {
     fn draw_several(&mut self, caller: u32, random: &mut Random) {
         let first_last = self.nodes - 1 - self.drawn.len() as u32;
         for (target, last) in self.drawn.iter_mut().zip(first_last..) {
-            let drawn = below(last + 1, random);
-            *target = if self.among.contains(drawn) { last } else { drawn };
-            self.among.insert(*target);
+            let drawn = random_below(last + 1, random);
+            *target = if self.drawn_set.contains(drawn) { last } else { drawn };
+            self.drawn_set.insert(*target);
         }
         for target in &mut self.drawn {
-            self.among.remove(*target);
+            self.drawn_set.remove(*target);
             *target = other_than(caller, *target);
         }
     }
@@ -58,7 +58,7 @@ fn other_than(caller: u32, number: u32) -> u32 {
 
 /// A random number below `limit`. For limits up to 24 bits, the probabilities differ by at most 2⁻⁴⁰.
 #[inline(always)]
-pub(crate) fn below(limit: u32, random: &mut Random) -> u32 {
+pub(crate) fn random_below(limit: u32, random: &mut Random) -> u32 {
     ((u128::from(random.next_u64()) * u128::from(limit)) >> 64) as u32
 }
 

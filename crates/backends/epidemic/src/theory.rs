@@ -16,7 +16,7 @@ pub struct Theory {
 }
 
 /// From this number of nodes on, formulas for large clusters apply.
-const CROWD: u32 = 50;
+const LARGE_CLUSTER_NODES: u32 = 50;
 
 impl Epidemic {
     /// The predicted values. The formulas for synchronous rounds and for the residue are limits for many
@@ -35,7 +35,7 @@ impl Epidemic {
     }
 
     fn spreading(&self, theory: &mut Theory) {
-        let is_limit = self.nodes >= CROWD && u64::from(self.fanout).pow(2) <= u64::from(self.nodes);
+        let is_limit = self.nodes >= LARGE_CLUSTER_NODES && u64::from(self.fanout).pow(2) <= u64::from(self.nodes);
         if self.clock == Clock::Rounds && !is_limit {
             return;
         }

@@ -29,7 +29,7 @@ use link::AgentLink;
 use merge::{merge, time_uncertainty_us};
 
 /// Interval at which a waiting cluster checks its agents.
-const WATCH: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest silence of an agent after the user has interrupted the run. A busy agent still answers pings.
 const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
@@ -152,7 +152,7 @@ impl FleetCluster {
         let link = &mut self.agents[number];
         let offset_ns = link.offset_ns(now);
         // 0 means immediately. Real due times are above 0, because the agent's clock started before this run.
-        let due_ns = at.map_or(0, |at| link.in_order(at, at.nanos().saturating_add_signed(offset_ns).max(1)));
+        let due_ns = at.map_or(0, |at| link.schedule_in_order(at, at.nanos().saturating_add_signed(offset_ns).max(1)));
         link.actions.push(due_ns, node, action);
         if link.actions.is_full() { self.flush() } else { Ok(()) }
     }
@@ -179,7 +179,7 @@ impl Cluster for FleetCluster {
             if left.is_zero() {
                 return Ok(());
             }
-            thread::sleep(left.min(WATCH));
+            thread::sleep(left.min(CHECK_INTERVAL));
         }
     }
 
@@ -197,7 +197,7 @@ impl Cluster for FleetCluster {
 
     fn begin_load(&mut self) {
         self.note_clocks();
-        self.tell(|| AgentRequest::BeginLoad);
+        self.broadcast(|| AgentRequest::BeginLoad);
     }
 
     fn load(&mut self, own: LoadReport) -> LoadReport {

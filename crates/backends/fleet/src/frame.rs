@@ -20,10 +20,10 @@ const OPENING: &str = "\0rumormill agent: ";
 const LINE_END: u8 = b'\n';
 
 pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Result<()> {
-    let mut bytes = postcard::to_extend(message, vec![0; 4]).map_err(invalid)?;
+    let mut bytes = postcard::to_extend(message, vec![0; 4]).map_err(invalid_data_error)?;
     let length = bytes.len() - 4;
     if length > BYTES_MAX {
-        return Err(invalid(format!("a message of {length} bytes is too long")));
+        return Err(invalid_data_error(format!("a message of {length} bytes is too long")));
     }
     bytes[..4].copy_from_slice(&(length as u32).to_be_bytes());
     bytes.push(LINE_END);
@@ -33,18 +33,18 @@ pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Re
 
 pub(crate) fn read<T: DeserializeOwned>(stream: &mut impl Read) -> io::Result<T> {
     let mut length = [0; 4];
-    stream.read_exact(&mut length).map_err(|_| ended())?;
+    stream.read_exact(&mut length).map_err(|_| eof_error())?;
     let length = u32::from_be_bytes(length) as usize;
     if length > BYTES_MAX {
-        return Err(invalid("it is not a message"));
+        return Err(invalid_data_error("it is not a message"));
     }
     // The buffer grows with the data, so a wrong length takes no memory.
     let mut bytes = Vec::new();
     stream.by_ref().take(length as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() <= length {
-        return Err(ended());
+        return Err(eof_error());
     }
-    postcard::from_bytes(&bytes[..length]).map_err(invalid)
+    postcard::from_bytes(&bytes[..length]).map_err(invalid_data_error)
 }
 
 /// Writes the line that precedes an agent's messages.
@@ -59,7 +59,7 @@ pub(crate) fn read_opening(stream: &mut impl BufRead, log: impl Fn(&str)) -> io:
         let mut line = Vec::new();
         stream.by_ref().take(LINE_BYTES_MAX).read_until(LINE_END, &mut line)?;
         if line.is_empty() {
-            return Err(ended());
+            return Err(eof_error());
         }
         let line = String::from_utf8_lossy(&line);
         let (text, version) =
@@ -73,11 +73,11 @@ pub(crate) fn read_opening(stream: &mut impl BufRead, log: impl Fn(&str)) -> io:
     }
 }
 
-fn ended() -> io::Error {
+fn eof_error() -> io::Error {
     io::Error::new(ErrorKind::UnexpectedEof, "its connection has ended")
 }
 
-fn invalid(why: impl Display) -> io::Error {
+fn invalid_data_error(why: impl Display) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, format!("a message is not valid: {why}"))
 }
 

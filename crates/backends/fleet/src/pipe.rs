@@ -47,13 +47,13 @@ impl AgentProcess {
     }
 
     /// The exit status, if the process has ended.
-    pub(crate) fn status(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn poll_exit(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
     /// Tells the process to end. `srun` then releases its nodes.
     pub(crate) fn terminate(&mut self) {
-        if self.status().is_none() {
+        if self.poll_exit().is_none() {
             // This fails if the process has just ended.
             let _ = kill_process(Pid::from_child(&self.child), Signal::TERM);
         }
@@ -65,7 +65,7 @@ impl Drop for AgentProcess {
         self.terminate();
         let begun = Instant::now();
         // The last lines can say why the agent has failed.
-        while self.status().is_none() || !self.log.is_finished() {
+        while self.poll_exit().is_none() || !self.log.is_finished() {
             if begun.elapsed() > END_WITHIN {
                 debug!(host = self.host, "killing a process that does not end");
                 let _ = self.child.kill();
@@ -74,7 +74,7 @@ impl Drop for AgentProcess {
             }
             thread::sleep(Duration::from_millis(5));
         }
-        if let Some(status) = self.status() {
+        if let Some(status) = self.poll_exit() {
             debug!(host = self.host, %status, "the process of an agent has ended");
         }
     }

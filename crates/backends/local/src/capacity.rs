@@ -258,7 +258,7 @@ fn memory(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceCh
     }
     // Assumes that memory grows linearly with the number of nodes. If it grows faster, fewer nodes need even less,
     // so the stated number fits.
-    let fits = fewer(scenario.nodes_ever(), usable / needed);
+    let fits = scale_down(scenario.nodes_ever(), usable / needed);
     let fix = format!("--nodes {fits}, or --on sim");
     ResourceCheck {
         verdict: Grade::Lacking,
@@ -295,7 +295,7 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
         return row;
     }
     let nodes = scenario.cluster.nodes;
-    let fitting_nodes = fewer(nodes, BUSY_WARNING_SHARE / share);
+    let fitting_nodes = scale_down(nodes, BUSY_WARNING_SHARE / share);
     let fix = match fitting_rate(scenario, needs, machine.cores as f64 * BUSY_WARNING_SHARE) {
         Some(rate) => format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes, or --on sim"),
         None => format!("--nodes {fitting_nodes}, a longer node.protocol_period, or --on sim"),
@@ -332,7 +332,7 @@ fn fitting_rate(scenario: &Scenario, needs: &Needs, usable_cores: f64) -> Option
         return None;
     }
     let thousandths = (scenario.workload.writes_per_second * 1_000.0) as usize;
-    Some(fewer(thousandths, left / needs.write_cores) as f64 / 1_000.0).filter(|rate| *rate > 0.0)
+    Some(scale_down(thousandths, left / needs.write_cores) as f64 / 1_000.0).filter(|rate| *rate > 0.0)
 }
 
 /// The traffic of full state or digests, if the protocol sends them periodically.
@@ -382,7 +382,7 @@ fn clock(machine: &Resources) -> ResourceCheck {
 }
 
 /// `count` × `share`, rounded down to two significant digits.
-fn fewer(count: usize, share: f64) -> usize {
+fn scale_down(count: usize, share: f64) -> usize {
     let fits = (count as f64 * share) as usize;
     let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
     fits / step * step

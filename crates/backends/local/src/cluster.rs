@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Interval at which a waiting cluster checks its shards.
-const WATCH: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A cluster of nodes in this process. Each node has its own UDP socket, QUIC endpoint and certificate. The
 /// nodes are distributed over threads, called shards.
@@ -133,7 +133,7 @@ impl LocalCluster {
             ready.push(start_result);
         }
         for (shard, ready) in cluster.shards.iter().zip(ready) {
-            let started = ready.recv().map_err(|_| shard.lost())?;
+            let started = ready.recv().map_err(|_| shard.shard_lost_error())?;
             started.map_err(|error| ClusterError::system(format!("start {}", shard.name), error))?;
         }
         tracing::debug!(nodes = spec.nodes, threads = shards, "started the nodes");
@@ -158,13 +158,13 @@ impl LocalCluster {
             })
             .collect();
         let answers = self.shards.iter().zip(receivers?);
-        answers.map(|(shard, answer)| answer.recv().map_err(|_| shard.lost())).collect()
+        answers.map(|(shard, answer)| answer.recv().map_err(|_| shard.shard_lost_error())).collect()
     }
 
     fn check(&self) -> Result<(), ClusterError> {
         for shard in &self.shards {
             if shard.thread.as_ref().is_none_or(JoinHandle::is_finished) {
-                return Err(shard.lost());
+                return Err(shard.shard_lost_error());
             }
         }
         Ok(())
@@ -197,7 +197,7 @@ impl Cluster for LocalCluster {
             if left.is_zero() {
                 return Ok(());
             }
-            thread::sleep(left.min(WATCH));
+            thread::sleep(left.min(CHECK_INTERVAL));
         }
     }
 
@@ -282,11 +282,11 @@ impl ShardThread {
     }
 
     fn send(&self, request: ShardRequest) -> Result<(), ClusterError> {
-        let requests = self.requests.as_ref().ok_or_else(|| self.lost())?;
-        requests.send(request).map_err(|_| self.lost())
+        let requests = self.requests.as_ref().ok_or_else(|| self.shard_lost_error())?;
+        requests.send(request).map_err(|_| self.shard_lost_error())
     }
 
-    fn lost(&self) -> ClusterError {
+    fn shard_lost_error(&self) -> ClusterError {
         ClusterError::Lost(self.name.clone())
     }
 }

@@ -20,7 +20,7 @@ pub(crate) struct KernelWatch {
     host: IpAddr,
     device: Option<String>,
     /// Addresses of the cluster's sockets.
-    ours: BTreeSet<SocketAddr>,
+    cluster_addresses: BTreeSet<SocketAddr>,
     begin: KernelCounters,
 }
 
@@ -58,7 +58,7 @@ struct KernelCounters {
 impl KernelWatch {
     pub(crate) fn begin(host: IpAddr, ours: BTreeSet<SocketAddr>) -> Self {
         let device = find_device(host, &table("route"), &table("if_inet6"));
-        let mut watch = Self { host, device, ours, begin: KernelCounters::default() };
+        let mut watch = Self { host, device, cluster_addresses: ours, begin: KernelCounters::default() };
         watch.begin = watch.state(&Tables::read());
         watch
     }
@@ -74,7 +74,7 @@ impl KernelWatch {
         let interface = self.device(tables).map(|device| Interface {
             wire_bytes: device.sent_bytes,
             packets: device.sent_packets,
-            others: self.begin.others(&now),
+            others: self.begin.foreign_senders(&now),
         });
         KernelReport { drops: now.drops().saturating_sub(self.begin.drops()), interface }
     }
@@ -84,12 +84,12 @@ impl KernelWatch {
     fn device(&self, tables: &Tables) -> Option<Device> {
         let name = self.device.as_ref()?;
         let device = Device::parse(name, &tables.dev)?;
-        if name == LOOPBACK { Some(device) } else { Some(device.and(&Device::parse(LOOPBACK, &tables.dev)?)) }
+        if name == LOOPBACK { Some(device) } else { Some(device.plus(&Device::parse(LOOPBACK, &tables.dev)?)) }
     }
 
     fn state(&self, tables: &Tables) -> KernelCounters {
         KernelCounters {
-            sockets: Sockets::parse(self.host, &tables.udp, &tables.udp6, &self.ours),
+            sockets: Sockets::parse(self.host, &tables.udp, &tables.udp6, &self.cluster_addresses),
             dropped_before: self.device(tables).map_or(0, |device| device.dropped),
             raw_sockets: tables.raw.lines().skip(1).chain(tables.raw6.lines().skip(1)).count(),
             tcp_segments: counter(&tables.snmp, "Tcp:", "OutSegs"),
@@ -106,7 +106,7 @@ impl KernelCounters {
 
     /// Names other programs that may have sent packets between this moment and `now`. A short-lived program
     /// may appear only in the counters. A socket of another program may be unused.
-    fn others(&self, now: &Self) -> Option<String> {
+    fn foreign_senders(&self, now: &Self) -> Option<String> {
         let sockets = self.sockets.foreign.union(&now.sockets.foreign).count();
         let raw = self.raw_sockets.max(now.raw_sockets);
         let others: Vec<String> = [
@@ -174,7 +174,7 @@ mod tests {
         let ours = BTreeSet::from([SocketAddr::from(([127, 0, 0, 1], 0xc3b1))]);
         let host = IpAddr::from([127, 0, 0, 1]);
         let mut watch =
-            KernelWatch { host, device: Some("lo".into()), ours, begin: KernelCounters::default() };
+            KernelWatch { host, device: Some("lo".into()), cluster_addresses: ours, begin: KernelCounters::default() };
         watch.begin = watch.state(tables);
         watch
     }
@@ -212,7 +212,7 @@ mod tests {
         let watch = KernelWatch {
             host: IpAddr::from([10, 77, 0, 1]),
             device: Some("eth0".into()),
-            ours: BTreeSet::new(),
+            cluster_addresses: BTreeSet::new(),
             begin: KernelCounters::default(),
         };
         let tables = tables(&[], 0, 0);

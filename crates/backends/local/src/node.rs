@@ -61,7 +61,7 @@ impl LocalNode {
         if let Some(deadline) = due
             && let Some((current, own_time)) = self.lifecycle.running(now)
         {
-            shard.was_late(now - deadline.max(self.awake_since));
+            shard.record_lateness(now - deadline.max(self.awake_since));
             current.handle_timeout(own_time);
         }
         if received > 0 || due.is_some() {

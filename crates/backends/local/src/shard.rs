@@ -118,7 +118,7 @@ struct UnsentCount {
 struct NodeTask {
     node: RefCell<LocalNode>,
     /// Notified if the deadline may have changed.
-    moved: Notify,
+    deadline_changed: Notify,
 }
 
 impl Shard {
@@ -134,7 +134,7 @@ impl Shard {
             let socket = UdpSocket::from_std(socket)?;
             let port = Port::new(socket, network.clone(), id, seed, numbers.clone());
             let node = RefCell::new(LocalNode::new(index, port, template, id));
-            nodes.push(NodeTask { node, moved: Notify::new() });
+            nodes.push(NodeTask { node, deadline_changed: Notify::new() });
         }
         let state = RefCell::new(ShardState::new());
         Ok(Self {
@@ -156,7 +156,7 @@ impl Shard {
         for index in 0..self.nodes.len() {
             tasks.spawn_local(Rc::clone(&self).run_node(index));
         }
-        let room = self.state.borrow().room();
+        let room = self.state.borrow().dial_capacity_signal();
         let mut beats = interval(Pulse::EVERY);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -197,7 +197,7 @@ impl Shard {
                 // An error appears again when the socket is read.
                 _ = socket.readable(), if reads => {}
                 () = &mut alarm => {}
-                () = task.moved.notified() => {}
+                () = task.deadline_changed.notified() => {}
             }
             let has_unread = task.node.borrow_mut().wake(self.now(), &mut self.state.borrow_mut());
             self.handle_waiting_requests();
@@ -234,7 +234,7 @@ impl Shard {
                     action,
                     &mut self.state.borrow_mut(),
                 );
-                task.moved.notify_one();
+                task.deadline_changed.notify_one();
             }
             ShardRequest::Ask(question) => self.answer(question),
         }
@@ -258,9 +258,9 @@ impl Shard {
             let Some(index) = self.next_dialer() else { return };
             let task = &self.nodes[index];
             task.node.borrow_mut().dial(self.now(), &mut self.state.borrow_mut());
-            task.moved.notify_one();
+            task.deadline_changed.notify_one();
         }
-        self.state.borrow().room().notify_one();
+        self.state.borrow().dial_capacity_signal().notify_one();
     }
 
     fn next_dialer(&self) -> Option<usize> {

@@ -14,7 +14,7 @@ const DIALS_MAX: usize = 128;
 
 /// If a shard handles timeouts later than this, it allows fewer dials. Otherwise its late nodes are
 /// suspected, and the messages about that take more CPU time than handshakes.
-const LATE: Duration = Duration::from_millis(20);
+const LATENESS_THRESHOLD: Duration = Duration::from_millis(20);
 
 /// Maximum number of concurrent dials of a late shard. Some are always allowed, so that a slow machine can
 /// still boot.
@@ -42,7 +42,7 @@ pub(crate) struct ShardState {
     /// Lateness of the last timeout.
     lateness: Duration,
     /// Notified when more dials may be possible.
-    room: Rc<Notify>,
+    dial_capacity_signal: Rc<Notify>,
 }
 
 impl ShardState {
@@ -56,7 +56,7 @@ impl ShardState {
             dialers: VecDeque::new(),
             dials: 0,
             lateness: Duration::ZERO,
-            room: Rc::default(),
+            dial_capacity_signal: Rc::default(),
         }
     }
 
@@ -67,28 +67,28 @@ impl ShardState {
 
     /// Whether the thread had too much work to handle the last timeout in time.
     pub(crate) fn is_late(&self) -> bool {
-        self.lateness > LATE
+        self.lateness > LATENESS_THRESHOLD
     }
 
     /// Records how late a node was for its timeout.
-    pub(crate) fn was_late(&mut self, lateness: Duration) {
+    pub(crate) fn record_lateness(&mut self, lateness: Duration) {
         self.lag.record(lateness);
-        let was_late = std::mem::replace(&mut self.lateness, lateness) > LATE;
-        if was_late && lateness <= LATE {
-            self.room.notify_one();
+        let was_late = std::mem::replace(&mut self.lateness, lateness) > LATENESS_THRESHOLD;
+        if was_late && lateness <= LATENESS_THRESHOLD {
+            self.dial_capacity_signal.notify_one();
         }
     }
 
     /// Notified when more dials may be possible.
-    pub(crate) fn room(&self) -> Rc<Notify> {
-        self.room.clone()
+    pub(crate) fn dial_capacity_signal(&self) -> Rc<Notify> {
+        self.dial_capacity_signal.clone()
     }
 
     /// Updates the total number of dials, after the number of one node changed from `before` to `now`.
     pub(crate) fn count_dials(&mut self, before: usize, now: usize) {
         self.dials = self.dials + now - before;
         if now < before {
-            self.room.notify_one();
+            self.dial_capacity_signal.notify_one();
         }
     }
 }
@@ -102,13 +102,13 @@ mod tests {
         let mut shard = ShardState::new();
         shard.count_dials(0, DIALS_LATE_MAX);
         assert!(shard.may_dial());
-        shard.was_late(LATE + Duration::from_millis(1));
+        shard.record_lateness(LATENESS_THRESHOLD + Duration::from_millis(1));
         assert!(!shard.may_dial());
         shard.count_dials(DIALS_LATE_MAX, DIALS_LATE_MAX - 1);
         assert!(shard.may_dial(), "some dials are still allowed");
         shard.count_dials(DIALS_LATE_MAX - 1, DIALS_MAX - 1);
         assert!(!shard.may_dial());
-        shard.was_late(LATE);
+        shard.record_lateness(LATENESS_THRESHOLD);
         assert!(shard.may_dial());
         shard.count_dials(DIALS_MAX - 1, DIALS_MAX);
         assert!(!shard.may_dial());

@@ -13,7 +13,7 @@ use tracing::info;
 use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch};
 
 /// The file extension of recipes.
-const ENDING: &str = rumormill_protocol::RECIPE_SUFFIX;
+const RECIPE_EXTENSION: &str = rumormill_protocol::RECIPE_SUFFIX;
 
 /// How long the failure detector of a program may learn. chitchat needs this long at its default interval.
 const LEARNING_MAX: Duration = Duration::from_secs(120);
@@ -154,10 +154,10 @@ impl ProgramsBackend {
 /// The name of a program's recipe in a scenario. The extension distinguishes it from a protocol. A path distinguishes a file of the
 /// user from a built-in recipe with the same name.
 pub fn protocol(program: &str) -> String {
-    match program.strip_suffix(ENDING) {
+    match program.strip_suffix(RECIPE_EXTENSION) {
         Some(name) if Recipe::built_in().any(|built_in| built_in == name) => format!("./{program}"),
         Some(_) => program.to_owned(),
-        None => format!("{program}{ENDING}"),
+        None => format!("{program}{RECIPE_EXTENSION}"),
     }
 }
 

@@ -9,7 +9,7 @@ use rumormill_protocol::{Command, NodeId, Status, WarmBoot};
 use crate::{
     cluster::{MatchedLines, Matches, ProgramCluster},
     finding::PatternFinding,
-    footprint::{CALM, advance},
+    footprint::{SETTLE_TIME, advance},
     line_kind::LineKind,
     recipe::Recipe,
     spec::{RENO, Spec},
@@ -71,14 +71,14 @@ pub fn check(
         time_limit: TIME_LIMIT,
         interrupted: interrupted.clone(),
     })?;
-    let mut trial = RecipeTrial { cluster, recipe, tried: BTreeSet::new(), interrupted, say };
+    let mut trial = RecipeTrial { cluster, recipe, awaited_kinds: BTreeSet::new(), interrupted, say };
     let failure = match trial.steps() {
         Ok(()) => None,
         Err(CheckEnd::Failed(sentence)) => Some(sentence),
         Err(CheckEnd::Broken(error)) => return Err(error),
     };
     let mut findings = Vec::new();
-    for line_kind in trial.tried {
+    for line_kind in trial.awaited_kinds {
         let MatchedLines { lines, about, is_known } =
             trial.cluster.matches().get(&line_kind).cloned().unwrap_or_default();
         findings.push(PatternFinding { key: trial.recipe.key(line_kind), lines, about, is_known });
@@ -90,7 +90,7 @@ struct RecipeTrial<'a> {
     cluster: ProgramCluster,
     recipe: Arc<Recipe>,
     /// The patterns that a step has awaited.
-    tried: BTreeSet<LineKind>,
+    awaited_kinds: BTreeSet<LineKind>,
     interrupted: Interrupted,
     say: &'a mut dyn FnMut(&str),
 }
@@ -110,7 +110,7 @@ impl RecipeTrial<'_> {
         self.join(other, "starts", slice::from_ref(&join))?;
         if self.recipe.write.is_some() {
             // Programs can drop a write while their connections are new.
-            advance(&mut self.cluster, CALM, &self.interrupted)?;
+            advance(&mut self.cluster, SETTLE_TIME, &self.interrupted)?;
             let bytes = self.recipe.write_bytes_max.map_or(WRITE_BYTES, |most| most.min(WRITE_BYTES));
             let put = Command::Put { number: 1, key: "key".into(), value: vec![0; bytes].into() };
             self.step(other, "writes a value", &[Action::Command(put)], &[LineKind::Value])?;
@@ -122,7 +122,7 @@ impl RecipeTrial<'_> {
         // Suspicions are optional, so only a death ends this step.
         self.step(other, "crashes", &[Action::Crash], &[LineKind::Dead])?;
         if self.cluster.expects(LineKind::Suspect) {
-            self.tried.insert(LineKind::Suspect);
+            self.awaited_kinds.insert(LineKind::Suspect);
         }
         self.join(other, "starts again after the crash", &restart)
     }
@@ -156,7 +156,7 @@ impl RecipeTrial<'_> {
             (self.say)(&format!("{name}: waits up to {seconds} s for {}", keys.join(" and ")));
         }
         let before = self.cluster.matches().clone();
-        self.tried.extend(&awaited);
+        self.awaited_kinds.extend(&awaited);
         for action in actions {
             self.cluster.act(node, action.clone())?;
         }
@@ -168,7 +168,7 @@ impl RecipeTrial<'_> {
         loop {
             advance(&mut self.cluster, LOOK_EVERY, &self.interrupted)?;
             let Some((silent, problem)) =
-                awaited.iter().find_map(|line_kind| self.missing(node, *line_kind, &before))
+                awaited.iter().find_map(|line_kind| self.find_missing_line(node, *line_kind, &before))
             else {
                 return Ok(());
             };
@@ -183,7 +183,7 @@ impl RecipeTrial<'_> {
     }
 
     /// The node whose log lacks a line about `node`, and the problem. `None` if all awaited lines have come.
-    fn missing(&self, node: NodeId, line_kind: LineKind, before: &Matches) -> Option<(NodeId, String)> {
+    fn find_missing_line(&self, node: NodeId, line_kind: LineKind, before: &Matches) -> Option<(NodeId, String)> {
         let cluster = &self.cluster;
         let key = self.recipe.key(line_kind);
         // Lines about joins and identities can come before the step that awaits them.
@@ -199,8 +199,8 @@ impl RecipeTrial<'_> {
         }
         let (silent, about) = match line_kind {
             LineKind::Alive => cluster.strangers(),
-            LineKind::Left => cluster.differs(node, Status::Left).map(|other| (other, node)),
-            LineKind::Dead => cluster.differs(node, Status::Dead).map(|other| (other, node)),
+            LineKind::Left => cluster.find_disagreeing_node(node, Status::Left).map(|other| (other, node)),
+            LineKind::Dead => cluster.find_disagreeing_node(node, Status::Dead).map(|other| (other, node)),
             LineKind::Value => cluster.lacks_write_of(node).map(|other| (other, node)),
             _ => None,
         }?;

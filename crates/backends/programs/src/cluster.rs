@@ -70,7 +70,7 @@ pub(crate) struct ProgramCluster {
     common: Arc<RunContext>,
     nodes: Vec<ProgramNode>,
     /// The nodes by name, address and identity.
-    names: BTreeMap<String, NodeId>,
+    nodes_by_name: BTreeMap<String, NodeId>,
     /// Nodes that have not started.
     waiting: VecDeque<NodeId>,
     /// The earliest start of the next node.
@@ -110,26 +110,26 @@ impl ProgramCluster {
 
     /// A node that runs, and another one that it does not consider alive. `None` if all know each other.
     pub(crate) fn strangers(&self) -> Option<(NodeId, NodeId)> {
-        self.running().find_map(|node| {
-            let mut others = self.running().map(|other| other.id);
+        self.running_nodes().find_map(|node| {
+            let mut others = self.running_nodes().map(|other| other.id);
             Some((node.id, others.find(|other| node.view.status(*other) != Status::Alive)?))
         })
     }
 
     /// The nodes whose programs run.
-    fn running(&self) -> impl Iterator<Item = &ProgramNode> {
+    fn running_nodes(&self) -> impl Iterator<Item = &ProgramNode> {
         self.nodes.iter().filter(|node| node.process.is_some())
     }
 
     /// Another node that runs and does not have this status in its view of `member`.
-    pub(crate) fn differs(&self, member: NodeId, status: Status) -> Option<NodeId> {
-        let mut others = self.running().filter(|node| node.id != member);
+    pub(crate) fn find_disagreeing_node(&self, member: NodeId, status: Status) -> Option<NodeId> {
+        let mut others = self.running_nodes().filter(|node| node.id != member);
         others.find(|node| node.view.status(member) != status).map(|node| node.id)
     }
 
     /// A node that runs and has no write of this writer.
     pub(crate) fn lacks_write_of(&self, writer: NodeId) -> Option<NodeId> {
-        self.running().find(|node| !node.has_write_of(writer)).map(|node| node.id)
+        self.running_nodes().find(|node| !node.has_write_of(writer)).map(|node| node.id)
     }
 
     /// The last lines of a node's log.
@@ -153,14 +153,14 @@ impl ProgramCluster {
 
     /// Asks all nodes for their members, if the recipe has a command for that.
     pub(crate) fn ask_for_members(&self) {
-        for node in self.running() {
+        for node in self.running_nodes() {
             // If the request fails, the result shows that the node does not know its members.
             let _ = node.ask_for_members(&self.common);
         }
     }
 
     /// Processes the output of programs, starts the next nodes, and checks for ended programs.
-    fn attend(&mut self) -> Result<(), ClusterError> {
+    fn poll_programs(&mut self) -> Result<(), ClusterError> {
         if !self.switch.is_running() {
             return Err(ClusterError::Lost("the switch".to_owned()));
         }
@@ -203,12 +203,12 @@ impl ProgramCluster {
                     if life > 0 {
                         self.welcome_back(id, at);
                     }
-                    self.presume(id, at);
+                    self.presume_membership(id, at);
                 }
                 None
             }
             LineKind::Identity => {
-                self.names.insert(about.clone(), id);
+                self.nodes_by_name.insert(about.clone(), id);
                 None
             }
             LineKind::Refute => {
@@ -250,28 +250,28 @@ impl ProgramCluster {
         }
         let Some(event) = view.learn(line_kind, member) else { return };
         if line_kind == LineKind::Dead {
-            self.events.extend(self.suspicions.fatal(id, member));
+            self.events.extend(self.suspicions.record_death(id, member));
         }
         self.events.push(TimedEvent { at, node: id, event, delivery: None });
     }
 
     /// The member that a program names: by its name, address or identity, with or without a port.
     fn member(&self, about: &str) -> Option<NodeId> {
-        self.names.get(about).or_else(|| self.names.get(about.rsplit_once(':')?.0)).copied()
+        self.nodes_by_name.get(about).or_else(|| self.nodes_by_name.get(about.rsplit_once(':')?.0)).copied()
     }
 
     /// Handles a restarted node that is ready.
     fn welcome_back(&mut self, id: NodeId, at: Time) {
         self.nodes[id.index()].back_at = Some(at);
         for node in self.nodes.iter().filter(|node| node.process.is_some()) {
-            let event = node.view.back(id);
+            let event = node.view.apply_restart(id);
             self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, delivery: None }));
         }
     }
 
     /// Handles a node that is ready. If its program does not report its members, all ready nodes are assumed
     /// to know each other.
-    fn presume(&mut self, id: NodeId, at: Time) {
+    fn presume_membership(&mut self, id: NodeId, at: Time) {
         if self.common.recipe.names_members() {
             return;
         }
@@ -287,7 +287,7 @@ impl ProgramCluster {
     /// Handles a refutation. All nodes then consider the member alive, because programs do not log when they
     /// accept a refutation.
     fn clear(&mut self, suspect: NodeId, at: Time) {
-        let refuted = self.suspicions.refuted(at, suspect);
+        let refuted = self.suspicions.record_refutation(at, suspect);
         let refuted = refuted.filter(|[began, _]| !self.nodes[began.node.index()].has_ended);
         self.events.extend(refuted.into_iter().flatten());
         for node in self.nodes.iter_mut().filter(|node| node.view.status(suspect) == Status::Suspect) {
@@ -301,7 +301,7 @@ impl ProgramCluster {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else { continue };
             let Some(status) =
-                process.ended().map_err(|error| ClusterError::system("wait for a program", error))?
+                process.poll_exit().map_err(|error| ClusterError::system("wait for a program", error))?
             else {
                 continue;
             };
@@ -315,7 +315,7 @@ impl ProgramCluster {
             let name = &self.common.hosts[node.id.index()].name;
             let log = tail(&self.common.reader.file(name));
             let sentence =
-                format!("{name} ended by itself ({}). The last lines of its log:\n{log}", ending(status));
+                format!("{name} ended by itself ({}). The last lines of its log:\n{log}", describe_exit(status));
             if !self.has_booted {
                 return Err(ClusterError::Programs(sentence));
             }
@@ -330,7 +330,7 @@ impl ProgramCluster {
         debug!(node = %id, "killing a program");
         self.switch.plug(id.index(), false);
         self.waiting.retain(|waiting| *waiting != id);
-        self.events.extend(self.suspicions.came_true(self.now(), id));
+        self.events.extend(self.suspicions.record_crash(self.now(), id));
         let node = &mut self.nodes[id.index()];
         node.process = None;
         if !std::mem::replace(&mut node.has_ended, true) {
@@ -346,7 +346,7 @@ impl ProgramCluster {
             Command::Leave => {
                 node.leaves = true;
                 return match &self.common.recipe.leave {
-                    Some(Leave::Command(command)) => node.tell(&self.common, command, None),
+                    Some(Leave::Command(command)) => node.spawn_command(&self.common, command, None),
                     Some(Leave::Signal(signal)) => {
                         node.process.iter().for_each(|process| process.send(*signal));
                         Ok(())
@@ -359,7 +359,7 @@ impl ProgramCluster {
                 let dot = Dot { writer: id, counter: number };
                 let write = self.common.recipe.write.clone();
                 return write
-                    .map_or(Ok(()), |write| node.tell(&self.common, &write, Some(content(dot, &value))));
+                    .map_or(Ok(()), |write| node.spawn_command(&self.common, &write, Some(content(dot, &value))));
             }
             Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
         };
@@ -369,7 +369,7 @@ impl ProgramCluster {
     }
 
     /// Sleeps, and records how late this thread continued and how late packets were.
-    fn rest(&mut self, time: Duration) {
+    fn sleep(&mut self, time: Duration) {
         let began = self.now();
         thread::sleep(time);
         let late = (self.now() - began).saturating_sub(time);
@@ -393,12 +393,12 @@ impl Cluster for ProgramCluster {
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
         loop {
-            self.attend()?;
+            self.poll_programs()?;
             let left = until - self.now();
             if left.is_zero() {
                 return Ok(());
             }
-            self.rest(left.min(LOOK_EVERY));
+            self.sleep(left.min(LOOK_EVERY));
         }
     }
 
@@ -413,7 +413,7 @@ impl Cluster for ProgramCluster {
             Action::Crash => self.crash(id),
             Action::Restart { .. } => {
                 self.crash(id);
-                self.nodes[id.index()] = self.nodes[id.index()].restarted(self.nodes.len());
+                self.nodes[id.index()] = self.nodes[id.index()].next_generation(self.nodes.len());
                 self.common.expected.fetch_add(1, Ordering::Relaxed);
             }
             Action::Pause => node.process.iter().for_each(|process| process.send(Signal::SIGSTOP)),
@@ -451,7 +451,7 @@ impl Cluster for ProgramCluster {
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         // An error is reported by a later call.
-        let _ = self.attend();
+        let _ = self.poll_programs();
         self.events.drain(..).for_each(into);
     }
 
@@ -461,7 +461,7 @@ impl Cluster for ProgramCluster {
         let mut nodes = Vec::new();
         for (node, mut traffic_counters) in self.nodes.iter().zip(counters_by_node) {
             traffic_counters.messages[Cause::Delta.index()] = node.copies;
-            let alive = node.view.alive();
+            let alive = node.view.alive_count();
             let crashed = node.has_ended;
             nodes.push(NodeSnapshot { traffic_counters, alive, crashed, ..NodeSnapshot::default() });
         }
@@ -487,7 +487,7 @@ impl Cluster for ProgramCluster {
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
         let mut inspections = Vec::new();
-        for node in self.running() {
+        for node in self.running_nodes() {
             let mut statuses = Vec::new();
             let mut lives = Vec::new();
             for &member in members {
@@ -513,7 +513,7 @@ impl Drop for ProgramCluster {
     }
 }
 
-fn ending(status: ExitStatus) -> String {
+fn describe_exit(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
         (None, signal) => format!("signal {}", signal.unwrap_or_default()),

@@ -17,9 +17,9 @@ use crate::{
 const NODES_SMALL: usize = 4;
 const NODES_LARGE: usize = 12;
 /// Time between the last join and the measurement.
-pub(crate) const CALM: Duration = Duration::from_secs(3);
+pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// Length of each measurement. The kernel counts CPU time in steps of 10 ms.
-const MEASURE: Duration = Duration::from_secs(10);
+const MEASUREMENT_TIME: Duration = Duration::from_secs(10);
 
 /// The resources of an idle cluster of programs.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -86,11 +86,11 @@ pub fn measure(
             }
             advance(&mut cluster, Duration::from_millis(100), &interrupted)?;
         }
-        advance(&mut cluster, CALM, &interrupted)?;
+        advance(&mut cluster, SETTLE_TIME, &interrupted)?;
         cluster.stop_requests(true);
         let usage = Usage::now();
         let load = LoadMeter::start();
-        advance(&mut cluster, MEASURE, &interrupted)?;
+        advance(&mut cluster, MEASUREMENT_TIME, &interrupted)?;
         let report = usage.add_to(load.stop());
         cluster.stop_requests(false);
         memory_bytes = memory_bytes_of_all() as f64 / nodes as f64;

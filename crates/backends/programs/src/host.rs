@@ -80,7 +80,7 @@ impl VirtualHost {
         })?;
         let (hosts, devices): (Vec<Self>, _) = made.into_iter().unzip();
         for host in &hosts {
-            let set = host.inside(|| fs::write(CONGESTION_CONTROL, congestion_control));
+            let set = host.run_inside(|| fs::write(CONGESTION_CONTROL, congestion_control));
             set.map_err(|source| ProgramError::CongestionControl {
                 name: congestion_control.to_owned(),
                 source,
@@ -109,7 +109,7 @@ impl VirtualHost {
     }
 
     /// Runs `work` in the namespaces of this node. Processes and sockets that it creates stay there.
-    pub(crate) fn inside<T: Send>(&self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    pub(crate) fn run_inside<T: Send>(&self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         thread::scope(|scope| {
             let visitor = thread::Builder::new().spawn_scoped(scope, || {
                 setns(&self.network, CloneFlags::CLONE_NEWNET)?;

@@ -18,7 +18,7 @@ impl TryFrom<Text> for Leave {
     type Error = anyhow::Error;
 
     fn try_from(text: Text) -> anyhow::Result<Self> {
-        let Some(name) = text.after("signal ") else { return Ok(Self::Command(text)) };
+        let Some(name) = text.strip_prefix("signal ") else { return Ok(Self::Command(text)) };
         let signal = format!("SIG{name}").parse().map(Self::Signal);
         signal.map_err(|_| anyhow!("leave: there is no signal \"{name}\", but INT and TERM, for example"))
     }

@@ -60,8 +60,8 @@ impl LogReader {
     }
 
     /// Appends a text of rumormill to the log of a node.
-    pub(crate) fn note(&self, name: &str, text: &str) {
-        let text = timed(Time::ZERO + self.epoch.elapsed(), text);
+    pub(crate) fn append_note(&self, name: &str, text: &str) {
+        let text = with_timestamps(Time::ZERO + self.epoch.elapsed(), text);
         // If the disk is full, the log is incomplete, but the run continues.
         let _ = self.open(name).and_then(|mut log| log.write_all(text.as_bytes()));
     }
@@ -107,7 +107,7 @@ impl LogReader {
                 self.look(&LineOrigin { at, node, life }, line);
             }
             if kept < LOG_BYTES_MAX {
-                let timed = timed(at, &text);
+                let timed = with_timestamps(at, &text);
                 kept += timed.len() as u64;
                 // If the disk is full, the log is incomplete, but the run continues.
                 let _ = log.write_all(timed.as_bytes());
@@ -142,7 +142,7 @@ struct LineOrigin {
 }
 
 /// A text for the log. Each line begins with the time of the run in seconds.
-fn timed(at: Time, text: &str) -> String {
+fn with_timestamps(at: Time, text: &str) -> String {
     text.lines().map(|line| format!("{:.6} {line}\n", at.seconds())).collect()
 }
 

@@ -61,7 +61,7 @@ impl RunContext {
             let error = error.to_string();
             let why = error.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
             debug!(node = host.name, "the command \"{line:.80}\" failed: {why}");
-            self.reader.note(&host.name, &format!("rumormill: the command \"{line:.80}\" failed: {why}"));
+            self.reader.append_note(&host.name, &format!("rumormill: the command \"{line:.80}\" failed: {why}"));
         }
         answer
     }
@@ -110,7 +110,7 @@ impl ProgramNode {
     }
 
     /// The next generation of the node.
-    pub(crate) fn restarted(&self, nodes: usize) -> Self {
+    pub(crate) fn next_generation(&self, nodes: usize) -> Self {
         Self { life: self.life + 1, copies: self.copies, ..Self::new(self.id, nodes) }
     }
 
@@ -193,7 +193,7 @@ impl ProgramNode {
     }
 
     /// Runs a command of the recipe in the background. If it fails, the write counts as refused.
-    pub(crate) fn tell(
+    pub(crate) fn spawn_command(
         &self,
         common: &Arc<RunContext>,
         command: &Text,
@@ -323,7 +323,7 @@ mod tests {
         let mut node = ProgramNode::new(NodeId(0), 3);
         node.requested_writes.insert(old.counter);
         assert_eq!([node.obtain(old), node.obtain(old)], [wrote(old), None]);
-        let mut node = node.restarted(3);
+        let mut node = node.next_generation(3);
         node.requested_writes.insert(new.counter);
         assert_eq!(node.obtain(old), Some(Event::Received(old)));
         assert_eq!(node.obtain(new), wrote(new));

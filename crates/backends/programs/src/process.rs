@@ -66,7 +66,7 @@ impl Process {
         let mut command = shell(line, directory, environment);
         command.stdout(input.try_clone()?).stderr(input);
         // The child process inherits the slack of this thread.
-        let child = host.inside(|| {
+        let child = host.run_inside(|| {
             set_timerslack(TIMER_SLACK.as_nanos() as u64)?;
             command.spawn()
         })?;
@@ -81,7 +81,7 @@ impl Process {
     }
 
     /// The exit status. `None` if the process still runs.
-    pub(crate) fn ended(&mut self) -> io::Result<Option<ExitStatus>> {
+    pub(crate) fn poll_exit(&mut self) -> io::Result<Option<ExitStatus>> {
         self.child.try_wait()
     }
 }
@@ -113,10 +113,10 @@ pub(crate) fn ask(
     trace!(node = host.name, "running {line:.200}");
     if let Some((port, text)) = line.strip_prefix("tcp ").and_then(|rest| rest.split_once(' ')) {
         let port = port.parse().map_err(io::Error::other)?;
-        return host.inside(|| converse(port, text));
+        return host.run_inside(|| converse(port, text));
     }
     let mut command = shell(line, directory, environment);
-    let output = host.inside(|| command.output())?;
+    let output = host.run_inside(|| command.output())?;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() {
         return Ok(printed);

@@ -23,18 +23,18 @@ impl Suspicions {
     }
 
     /// The suspect refutes. Returns the beginning and the end of the suspicion.
-    pub(crate) fn refuted(&mut self, at: Time, suspect: NodeId) -> Option<[TimedEvent; 2]> {
+    pub(crate) fn record_refutation(&mut self, at: Time, suspect: NodeId) -> Option<[TimedEvent; 2]> {
         let began = self.0.remove(&suspect)?;
         Some([began, TimedEvent { at, event: Event::Alive(suspect), ..began }])
     }
 
     /// A node declares the suspect dead. Returns the beginning of its suspicion.
-    pub(crate) fn fatal(&mut self, observer: NodeId, suspect: NodeId) -> Option<TimedEvent> {
+    pub(crate) fn record_death(&mut self, observer: NodeId, suspect: NodeId) -> Option<TimedEvent> {
         self.0.remove(&suspect).map(|began| TimedEvent { node: observer, ..began })
     }
 
     /// The suspect goes down. Returns the suspicion, which is right from now on.
-    pub(crate) fn came_true(&mut self, at: Time, suspect: NodeId) -> Option<TimedEvent> {
+    pub(crate) fn record_crash(&mut self, at: Time, suspect: NodeId) -> Option<TimedEvent> {
         let began = self.0.remove(&suspect).filter(|began| at < began.at + OPEN_MAX)?;
         Some(TimedEvent { at, ..began })
     }
@@ -61,8 +61,8 @@ mod tests {
         suspicions.begin(Time(90), B, SUSPECT);
         let event = |at, event| TimedEvent { at: Time(at), node: B, event, delivery: None };
         let both = [event(90, Event::Suspected(SUSPECT)), event(95, Event::Alive(SUSPECT))];
-        assert_eq!(suspicions.refuted(Time(95), SUSPECT), Some(both));
-        assert_eq!(suspicions.refuted(Time(96), SUSPECT), None);
+        assert_eq!(suspicions.record_refutation(Time(95), SUSPECT), Some(both));
+        assert_eq!(suspicions.record_refutation(Time(96), SUSPECT), None);
     }
 
     #[test]
@@ -70,9 +70,9 @@ mod tests {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(10), A, SUSPECT);
         let began = TimedEvent { at: Time(10), node: B, event: Event::Suspected(SUSPECT), delivery: None };
-        assert_eq!(suspicions.fatal(B, SUSPECT), Some(began));
+        assert_eq!(suspicions.record_death(B, SUSPECT), Some(began));
         suspicions.begin(Time(20), A, SUSPECT);
-        assert_eq!(suspicions.came_true(Time(30), SUSPECT).map(|found| found.at), Some(Time(30)));
+        assert_eq!(suspicions.record_crash(Time(30), SUSPECT).map(|found| found.at), Some(Time(30)));
         assert_eq!(suspicions.suspects(Time(30)).count(), 0);
     }
 
@@ -82,6 +82,6 @@ mod tests {
         suspicions.begin(Time(0), A, SUSPECT);
         assert_eq!(suspicions.suspects(Time::ZERO + OPEN_MAX / 2).count(), 1);
         assert_eq!(suspicions.suspects(Time::ZERO + OPEN_MAX).count(), 0);
-        assert_eq!(suspicions.came_true(Time::ZERO + OPEN_MAX, SUSPECT), None);
+        assert_eq!(suspicions.record_crash(Time::ZERO + OPEN_MAX, SUSPECT), None);
     }
 }

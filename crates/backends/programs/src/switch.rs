@@ -40,7 +40,7 @@ const EVENTS: usize = 64;
 
 /// The tags of events that do not belong to a node.
 const TIMER: u64 = u64::MAX;
-const BELL: u64 = u64::MAX - 1;
+const WAKE_TOKEN: u64 = u64::MAX - 1;
 
 /// The handle of the switch. Its thread ends with it.
 pub(crate) struct PacketSwitch {
@@ -84,7 +84,7 @@ impl PacketSwitch {
         let timer =
             TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?;
         poll.add(&timer, EpollEvent::new(EpollFlags::EPOLLIN, TIMER))?;
-        poll.add(&*bell, EpollEvent::new(EpollFlags::EPOLLIN, BELL))?;
+        poll.add(&*bell, EpollEvent::new(EpollFlags::EPOLLIN, WAKE_TOKEN))?;
         let mut ports = Vec::with_capacity(devices.len());
         for (number, device) in devices.into_iter().enumerate() {
             poll.add(&device, EpollEvent::new(EpollFlags::EPOLLIN, number as u64))?;
@@ -227,7 +227,7 @@ impl Fabric {
                         let _ = timer.wait();
                         alarm = None;
                     }
-                    BELL => {
+                    WAKE_TOKEN => {
                         let _ = bell.read();
                         if !self.answer(requests) {
                             return Ok(());
@@ -238,7 +238,7 @@ impl Fabric {
                 self.deliver();
             }
             // A packet that arrived in the meantime has waited for this long.
-            self.was_late(self.now() - woken);
+            self.record_lateness(self.now() - woken);
         }
     }
 
@@ -258,7 +258,7 @@ impl Fabric {
         Ok(())
     }
 
-    fn was_late(&self, late: Duration) {
+    fn record_lateness(&self, late: Duration) {
         self.late_ns.fetch_max(late.as_nanos() as u64, Ordering::Relaxed);
     }
 
@@ -332,7 +332,7 @@ impl Fabric {
             let Some(Reverse(PacketInFlight { due, from, to, packet, .. })) = self.flights.pop() else {
                 return;
             };
-            self.was_late(now - due);
+            self.record_lateness(now - due);
             let bytes = payload_bytes(packet.len());
             self.ports[from].under_way -= 1;
             let receiver = &mut self.ports[to];

@@ -23,7 +23,7 @@ impl Text {
     }
 
     /// The text after this prefix. `None` if the text begins differently.
-    pub(crate) fn after(&self, prefix: &str) -> Option<&str> {
+    pub(crate) fn strip_prefix(&self, prefix: &str) -> Option<&str> {
         self.0.strip_prefix(prefix)
     }
 

@@ -22,7 +22,7 @@ impl MemberView {
     }
 
     /// The number of members that the node considers alive, including suspected ones and itself.
-    pub(crate) fn alive(&self) -> usize {
+    pub(crate) fn alive_count(&self) -> usize {
         self.statuses.iter().filter(|status| matches!(status, Status::Alive | Status::Suspect)).count()
     }
 
@@ -47,7 +47,7 @@ impl MemberView {
 
     /// Applies the restart of a member. Returns an event if the node did not notice that the member was down.
     /// The node then logs nothing about the restart.
-    pub(crate) fn back(&self, member: NodeId) -> Option<Event> {
+    pub(crate) fn apply_restart(&self, member: NodeId) -> Option<Event> {
         (member != self.me && self.status(member) == Status::Alive).then_some(Event::Alive(member))
     }
 }
@@ -62,12 +62,12 @@ mod tests {
         let mut view = MemberView::new(me, 3);
         assert_eq!(view.learn(LineKind::Alive, me), None);
         assert_eq!(view.learn(LineKind::Alive, other), Some(Event::Alive(other)));
-        assert_eq!((view.learn(LineKind::Alive, other), view.alive()), (None, 2));
-        assert_eq!([view.back(me), view.back(other)], [None, Some(Event::Alive(other))]);
+        assert_eq!((view.learn(LineKind::Alive, other), view.alive_count()), (None, 2));
+        assert_eq!([view.apply_restart(me), view.apply_restart(other)], [None, Some(Event::Alive(other))]);
         assert_eq!(view.learn(LineKind::Suspect, other), Some(Event::Suspected(other)));
-        assert_eq!((view.status(other), view.alive()), (Status::Suspect, 2));
+        assert_eq!((view.status(other), view.alive_count()), (Status::Suspect, 2));
         assert_eq!(view.learn(LineKind::Dead, other), Some(Event::DeclaredDead(other)));
-        assert_eq!((view.learn(LineKind::Suspect, other), view.alive()), (None, 1));
-        assert_eq!(view.back(other), None);
+        assert_eq!((view.learn(LineKind::Suspect, other), view.alive_count()), (None, 1));
+        assert_eq!(view.apply_restart(other), None);
     }
 }

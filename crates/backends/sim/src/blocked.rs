@@ -43,7 +43,7 @@ impl<P> Blocked<P> {
     }
 
     /// The queue for outgoing packets. `None` if the node is not blocked.
-    pub(crate) const fn outgoing(&mut self) -> Option<&mut Outgoing<P>> {
+    pub(crate) const fn outgoing_mut(&mut self) -> Option<&mut Outgoing<P>> {
         self.outgoing.as_mut()
     }
 

@@ -234,13 +234,13 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let mut snapshot = CounterSnapshot {
             event_hash: Some(
                 self.fingerprint(|shard| {
-                    let mut sum = shard.packets;
-                    sum.join(shard.happened);
+                    let mut sum = shard.packet_fingerprint;
+                    sum.join(shard.event_fingerprint);
                     sum
                 })
                 .to_string(),
             ),
-            packet_hash: M::EVERY_PACKET.then(|| self.fingerprint(|shard| shard.packets).to_string()),
+            packet_hash: M::EVERY_PACKET.then(|| self.fingerprint(|shard| shard.packet_fingerprint).to_string()),
             ..CounterSnapshot::default()
         };
         let now = self.now;
@@ -248,7 +248,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         snapshot.nodes = by_number(nodes);
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
-                shortcut.count_in(id, &mut node.traffic_counters);
+                shortcut.add_counters_to(id, &mut node.traffic_counters);
             }
         }
         Ok(snapshot)
@@ -264,7 +264,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let now = self.now;
         let by_shard = self.ask(|shard| {
             let mut sent = TrafficCounters::default();
-            shard.nodes().iter().for_each(|node| node.count_in(now, &mut sent));
+            shard.nodes().iter().for_each(|node| node.add_counters_to(now, &mut sent));
             (sent, shard.nodes().iter().map(|node| node.lifecycle.look()).collect::<Vec<_>>())
         });
         let mut sent = TrafficCounters::default();
@@ -275,7 +275,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         }
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for id in (0..self.nodes as u32).map(NodeId) {
-                shortcut.count_in(id, &mut sent);
+                shortcut.add_counters_to(id, &mut sent);
             }
         }
         Ok(Look { sent, nodes: by_number(nodes), ..Look::default() })

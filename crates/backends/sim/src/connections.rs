@@ -311,7 +311,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     }
 
     /// The server has accepted a connection. Returns false for a duplicate of its answer.
-    pub(crate) fn welcomed(&mut self, now: Time, connection_id: ConnectionId) -> bool {
+    pub(crate) fn handle_welcome(&mut self, now: Time, connection_id: ConnectionId) -> bool {
         let Some(end) = self.ends.get_mut(&connection_id) else { return false };
         end.heard(now);
         if *end.stage() != Stage::Dialling {

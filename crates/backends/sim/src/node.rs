@@ -84,7 +84,7 @@ impl<M: Simulated> SimNode<M> {
         }
         let read = self.blocked.as_ref().and_then(|blocked| blocked.next_read());
         let handled = self.cpu.as_ref().and_then(|cpu| cpu.poll_timeout());
-        earlier(earlier(due, read), handled)
+        earliest_deadline(earliest_deadline(due, read), handled)
     }
 
     pub(crate) const fn has_cpu(&self) -> bool {
@@ -128,7 +128,7 @@ impl<M: Simulated> SimNode<M> {
     }
 
     /// Spends CPU time for received packets whose content took a shortcut.
-    pub(crate) fn work(&mut self, now: Time, packets: u32) {
+    pub(crate) fn spend_cpu(&mut self, now: Time, packets: u32) {
         if let Some(cpu) = &mut self.cpu
             && self.lifecycle.running(now).is_some()
         {
@@ -226,7 +226,7 @@ impl<M: Simulated> SimNode<M> {
     pub(crate) fn transmit(&mut self, now: Time, buffers: &mut SendBuffers<M::Packet>) {
         buffers.sent.append(&mut self.released);
         if let Some((current, own_time)) = self.lifecycle.running(now) {
-            let held = self.blocked.as_mut().and_then(|blocked| blocked.outgoing());
+            let held = self.blocked.as_mut().and_then(|blocked| blocked.outgoing_mut());
             current.transmit(
                 own_time,
                 &mut Outbox::new(now, self.cpu.as_deref_mut(), &mut self.uplink, buffers, held),
@@ -273,13 +273,13 @@ impl<M: Simulated> SimNode<M> {
         snapshot.traffic_counters.downlink_drops +=
             self.downlink.as_ref().map_or(0, |downlink| downlink.dropped());
         if let Some(cpu) = &self.cpu {
-            cpu.count_in(now, &mut snapshot.traffic_counters);
+            cpu.add_counters_to(now, &mut snapshot.traffic_counters);
         }
         snapshot
     }
 
     /// Adds the traffic of all generations.
-    pub(crate) fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
+    pub(crate) fn add_counters_to(&self, now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.snapshot(now).traffic_counters);
     }
 
@@ -350,7 +350,7 @@ impl<M: Simulated> SimNode<M> {
 }
 
 /// The earlier of two deadlines.
-fn earlier(first: Option<Time>, second: Option<Time>) -> Option<Time> {
+fn earliest_deadline(first: Option<Time>, second: Option<Time>) -> Option<Time> {
     match (first, second) {
         (Some(first), Some(second)) => Some(first.min(second)),
         _ => first.or(second),

@@ -38,7 +38,7 @@ impl Simulated for QuicNode {
     }
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Datagram>) {
-        let mut packet = std::mem::take(outbox.scratch());
+        let mut packet = std::mem::take(outbox.scratch_buffer());
         while let Some(transmit) = self.poll_transmit(now, &mut packet) {
             if let Some(to) = node_at(transmit.destination) {
                 // QUIC handles lost packets itself.
@@ -48,6 +48,6 @@ impl Simulated for QuicNode {
                 let _ = outbox.send(to, 1, transmit.size, Datagram { from_port, to_port, payload });
             }
         }
-        *outbox.scratch() = packet;
+        *outbox.scratch_buffer() = packet;
     }
 }

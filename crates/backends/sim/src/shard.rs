@@ -31,9 +31,9 @@ pub(crate) struct Shard<M: Simulated> {
     /// The nodes whose packets are recorded, and these packets. `None` in a normal run.
     pub(crate) followed: Option<Followed>,
     /// Hash of the sent packets.
-    pub(crate) packets: Fingerprint,
+    pub(crate) packet_fingerprint: Fingerprint,
     /// Hash of the events in nodes.
-    pub(crate) happened: Fingerprint,
+    pub(crate) event_fingerprint: Fingerprint,
     /// The packets that a node has just sent.
     buffers: SendBuffers<M::Packet>,
     /// The driver of nodes that keep their own time.
@@ -66,8 +66,8 @@ impl<M: Simulated> Shard<M> {
             departures: (0..shards).map(|_| Vec::new()).collect(),
             events: Vec::new(),
             followed: None,
-            packets: Fingerprint::default(),
-            happened: Fingerprint::default(),
+            packet_fingerprint: Fingerprint::default(),
+            event_fingerprint: Fingerprint::default(),
             buffers: SendBuffers::default(),
             driver: None,
         }
@@ -80,8 +80,8 @@ impl<M: Simulated> Shard<M> {
         let mut due = Vec::new();
         let mut armed = Vec::new();
         for mut shard in shards {
-            joined.packets.join(shard.packets);
-            joined.happened.join(shard.happened);
+            joined.packet_fingerprint.join(shard.packet_fingerprint);
+            joined.event_fingerprint.join(shard.event_fingerprint);
             joined.events.append(&mut shard.events);
             if let Some(mut followed) = shard.followed {
                 match &mut joined.followed {
@@ -144,7 +144,7 @@ impl<M: Simulated> Shard<M> {
     }
 
     /// Adds packets from another shard.
-    pub(crate) fn take_in(&mut self, entries: impl Iterator<Item = QueuedEvent<M::Packet>>) {
+    pub(crate) fn import_packets(&mut self, entries: impl Iterator<Item = QueuedEvent<M::Packet>>) {
         entries.for_each(|entry| self.wheel.push(entry));
     }
 
@@ -189,7 +189,7 @@ impl<M: Simulated> Shard<M> {
                 node.receive(now, Incoming { from, travelled: now - sent, load, packet: *packet });
             }
             What::Work => {
-                node.work(now, load.packets);
+                node.spend_cpu(now, load.packets);
                 return false;
             }
         }
@@ -201,7 +201,7 @@ impl<M: Simulated> Shard<M> {
         let node = &mut self.nodes[index];
         node.transmit(now, &mut self.buffers);
         while let Some((event, delivery)) = node.poll_event(now) {
-            self.happened.event(now, id, &event);
+            self.event_fingerprint.event(now, id, &event);
             self.events.push(TimedEvent { at: now, node: id, event, delivery });
         }
         if let Some(followed) = &mut self.followed {
@@ -217,7 +217,7 @@ impl<M: Simulated> Shard<M> {
             shard => self.departures[shard].push(entry),
         };
         for SentPacket { to, arrival, packets, bytes, packet } in self.buffers.sent.drain(..) {
-            self.packets.packet(now, id, to, bytes);
+            self.packet_fingerprint.packet(now, id, to, bytes);
             let sequence = node.next_sent();
             // A duplicate has 0 packets.
             let load = M::load(&packet).unwrap_or(Load::new(packets.max(1), bytes));

@@ -151,7 +151,7 @@ impl<'a, P> Outbox<'a, P> {
     }
 
     /// A shared buffer to build packets.
-    pub(crate) const fn scratch(&mut self) -> &mut Vec<u8> {
+    pub(crate) const fn scratch_buffer(&mut self) -> &mut Vec<u8> {
         &mut self.buffers.scratch
     }
 

@@ -62,7 +62,7 @@ pub(crate) struct SocketNode {
     unread: Option<Vec<(NodeId, FlightContent)>>,
     ready: Vec<Departure>,
     /// Segments that are sent later: retransmissions, and messages that wait for the TCP window.
-    later: Later<Departure>,
+    delayed_departures: Later<Departure>,
     /// Requests of the protocol that `transmit` carries out.
     requests: VecDeque<Output<BoxedMessage>>,
     events: VecDeque<Event>,
@@ -149,7 +149,7 @@ impl NodeGeneration for SocketNode {
             unanswered: Vec::new(),
             unread: None,
             ready: Vec::new(),
-            later: Later::new(),
+            delayed_departures: Later::new(),
             requests: VecDeque::new(),
             events: VecDeque::new(),
             traffic_counters: TrafficCounters::default(),
@@ -191,7 +191,7 @@ impl NodeGeneration for SocketNode {
 
     fn poll_timeout(&self) -> Option<Time> {
         let gives_up = self.dialled.values().map(|exchange| exchange.gives_up).min();
-        [self.protocol.poll_timeout(), self.later.next_at(), gives_up].into_iter().flatten().min()
+        [self.protocol.poll_timeout(), self.delayed_departures.next_at(), gives_up].into_iter().flatten().min()
     }
 
     fn count_in(&self, _now: Time, sent: &mut TrafficCounters) {
@@ -271,7 +271,7 @@ impl Simulated for SocketNode {
             }
             FlightContent::Message(..) => true,
             FlightContent::Refusal(connection_id) if self.stays_connected => {
-                return self.answered(now, from, *connection_id, None);
+                return self.handle_answer(now, from, *connection_id, None);
             }
             FlightContent::Refusal(connection_id) | FlightContent::Answer(connection_id, None) => {
                 return self.fail(now, *connection_id);
@@ -323,7 +323,7 @@ impl Simulated for SocketNode {
         for (peer, connection_id) in std::mem::take(&mut self.unanswered) {
             self.answer(now, peer, connection_id, None);
         }
-        while let Some(departure) = self.later.pop(now) {
+        while let Some(departure) = self.delayed_departures.pop(now) {
             self.ready.push(departure);
         }
         for departure in std::mem::take(&mut self.ready) {
@@ -344,7 +344,7 @@ impl SocketNode {
             | FlightContent::Answer(_, Some(message))
             | FlightContent::Message(_, message) => self.protocol.handle_message(now, from, message),
             FlightContent::Welcome(connection_id, generation) => {
-                self.welcomed(now, from, connection_id, generation)
+                self.handle_welcome(now, from, connection_id, generation)
             }
             FlightContent::Request(connection_id, message) => {
                 self.unanswered.push((from, connection_id));
@@ -388,7 +388,7 @@ impl SocketNode {
         };
     }
 
-    fn moves_of(&self, node: NodeId) -> u16 {
+    fn address_changes_of(&self, node: NodeId) -> u16 {
         self.moves.get(&node).copied().unwrap_or_default()
     }
 
@@ -404,7 +404,7 @@ impl SocketNode {
             let (packets, missing_header_bytes) = fragments(self.network.ip, sizes.compressed);
             self.ready.push(Departure {
                 to,
-                moves: self.moves_of(to),
+                moves: self.address_changes_of(to),
                 content: FlightContent::Datagram(message),
                 message: Some((cause, sizes)),
                 total_packets: packets,
@@ -456,9 +456,9 @@ impl SocketNode {
     }
 
     /// Sends the request after the handshake, or reports the open connection.
-    fn welcomed(&mut self, now: Time, from: NodeId, connection_id: ConnectionId, generation: u32) {
+    fn handle_welcome(&mut self, now: Time, from: NodeId, connection_id: ConnectionId, generation: u32) {
         if self.stays_connected {
-            return self.answered(now, from, connection_id, Some(generation));
+            return self.handle_answer(now, from, connection_id, Some(generation));
         }
         let Some(exchange) = self.dialled.get_mut(&connection_id) else { return };
         // For a duplicate there is no request any more.
@@ -534,7 +534,7 @@ impl SocketNode {
     ) {
         let departure = Departure {
             to,
-            moves: self.moves_of(to),
+            moves: self.address_changes_of(to),
             content,
             message,
             total_packets: packets,
@@ -543,7 +543,7 @@ impl SocketNode {
             tries: 0,
             delayed: Duration::ZERO,
         };
-        self.later.push(at, departure);
+        self.delayed_departures.push(at, departure);
     }
 
     fn depart(&mut self, now: Time, departure: Departure, outbox: &mut Outbox<'_, SocketFlight>) {
@@ -609,7 +609,7 @@ impl SocketNode {
         let delayed = delayed + wait;
         let again =
             Departure { to, moves, content, message: None, total_packets, packets, bytes, tries, delayed };
-        self.later.push(now + wait, again);
+        self.delayed_departures.push(now + wait, again);
     }
 
     /// Sends acknowledgements.

@@ -37,7 +37,7 @@ pub(crate) struct TcpStreams {
     /// When the sender's rate allows the next burst of a ready connection.
     next_turn: Option<Time>,
     /// Segments by the time at which they leave.
-    later: Later<Departure>,
+    delayed_departures: Later<Departure>,
 }
 
 /// The segments of a message, or a single segment.
@@ -90,11 +90,11 @@ impl ConnectionModel for TcpStreams {
     type Queued = QueuedMessage;
 
     fn new(_generation: Generation, _port: u16) -> Self {
-        Self { ready: VecDeque::new(), next_turn: None, later: Later::new() }
+        Self { ready: VecDeque::new(), next_turn: None, delayed_departures: Later::new() }
     }
 
     fn poll_timeout(&self) -> Option<Time> {
-        self.later.next_at().into_iter().chain(self.next_turn).min()
+        self.delayed_departures.next_at().into_iter().chain(self.next_turn).min()
     }
 
     fn queue(node: &mut StreamNode, now: Time, sent: OutgoingMessage) -> QueuedMessage {
@@ -161,7 +161,7 @@ impl Simulated for StreamNode {
             Content::Hello if self.ends.contains_key(&connection_id) => {}
             Content::Hello => self.accept(now, from, connection_id),
             Content::Welcome => {
-                if self.welcomed(now, connection_id) {
+                if self.handle_welcome(now, connection_id) {
                     self.traffic_counters.packets_received += u64::from(segments.packets) - 1;
                 }
             }
@@ -195,7 +195,7 @@ impl Simulated for StreamNode {
         loop {
             self.serve_protocol(now);
             let mut is_done = !self.serve_links(now) && !self.take_turns(now, outbox);
-            while let Some(departure) = self.transport.later.pop(now) {
+            while let Some(departure) = self.transport.delayed_departures.pop(now) {
                 self.depart(now, departure, outbox);
                 is_done = false;
             }
@@ -230,7 +230,7 @@ impl StreamNode {
         self.traffic_counters.packets_received += u64::from(packets) - 1;
         end.segments_received += u64::from(packets);
         let total = end.segments_received;
-        let Some(messages) = end.sort(number, message) else {
+        let Some(messages) = end.reorder(number, message) else {
             return self.abort(now, connection_id, CloseReason::Violation);
         };
         self.acknowledge(now, peer, connection_id, packets, total);

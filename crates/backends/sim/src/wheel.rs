@@ -207,7 +207,7 @@ impl<P> Wheel<P> {
         }
         while self.open < last {
             self.open += 1;
-            self.take_in();
+            self.refill_ring();
             let bucket = &mut self.buckets[self.open as usize % BUCKETS];
             if bucket.is_empty() {
                 if self.in_buckets == 0 {
@@ -228,7 +228,7 @@ impl<P> Wheel<P> {
     }
 
     /// Moves events from the heap to the ring when they are near enough.
-    fn take_in(&mut self) {
+    fn refill_ring(&mut self) {
         let end = self.open + BUCKETS as u64;
         while self.beyond.peek().is_some_and(|Reverse(entry)| bucket_of(entry.at) < end) {
             let Some(Reverse(entry)) = self.beyond.pop() else { return };

@@ -96,7 +96,7 @@ impl<M: Simulated> ShardExchange<M> {
         let mut waited = Duration::ZERO;
         while now < end {
             let others = self.wait_for_others(number, &mut waited, |last| last + self.lookahead > now);
-            self.take_in(number, shard);
+            self.deliver_mail(number, shard);
             let bound = end.min(others + self.lookahead);
             while now < bound {
                 // If there are no events, progress can be reported in one step.
@@ -107,7 +107,7 @@ impl<M: Simulated> ShardExchange<M> {
             }
         }
         self.wait_for_others(number, &mut waited, |last| last >= end);
-        self.take_in(number, shard);
+        self.deliver_mail(number, shard);
         self.waited_ns.fetch_add(waited.as_nanos() as u64, Ordering::Relaxed);
     }
 
@@ -124,10 +124,10 @@ impl<M: Simulated> ShardExchange<M> {
         }
     }
 
-    fn take_in(&self, number: usize, shard: &mut Shard<M>) {
+    fn deliver_mail(&self, number: usize, shard: &mut Shard<M>) {
         for from in &self.mail {
             let mut mail = from[number].lock().expect("no shard panics while it holds mail");
-            shard.take_in(mail.drain(..));
+            shard.import_packets(mail.drain(..));
         }
     }
 

@@ -46,7 +46,7 @@ struct Member {
     generation: u32,
     /// The number of the last heartbeat, and its time.
     number: u32,
-    heard: Time,
+    heard_at: Time,
 }
 
 impl ProtocolSpec for Heartbeats {
@@ -82,7 +82,7 @@ impl Protocol for Heartbeats {
         match command {
             Command::Warm(warm) => {
                 for contact in &warm.roster {
-                    let member = Member { status: Status::Alive, generation: 0, number: 0, heard: now };
+                    let member = Member { status: Status::Alive, generation: 0, number: 0, heard_at: now };
                     self.members.insert(contact.id, member);
                 }
                 for entry in &warm.entries {
@@ -126,25 +126,25 @@ impl Protocol for Heartbeats {
             HeartbeatMessage::Alive(generation, number) => {
                 let is_new = !self.members.contains_key(&from);
                 if !(is_new && self.settings.bug == Bug::IgnoresNewcomers) {
-                    self.heard(now, from, generation, number);
+                    self.handle_heartbeat(now, from, generation, number);
                 }
             }
             HeartbeatMessage::Ask => self.send(from, self.heartbeat()),
-            HeartbeatMessage::Accuse(member) => self.accused(member),
+            HeartbeatMessage::Accuse(member) => self.handle_accusation(member),
             HeartbeatMessage::Leave(generation) => {
                 if self.life(from) <= generation {
                     self.set(from, Status::Left);
                 }
             }
             HeartbeatMessage::Join(generation) => {
-                self.heard(now, from, generation, 0);
+                self.handle_heartbeat(now, from, generation, 0);
                 self.send(from, HeartbeatMessage::Members(self.list()));
             }
             HeartbeatMessage::Members(generations) => {
                 self.seeds.retain(|seed| *seed != from);
                 for (member, generation) in generations {
                     if !self.members.contains_key(&member) {
-                        self.heard(now, member, generation, 0);
+                        self.handle_heartbeat(now, member, generation, 0);
                     }
                 }
                 self.ask(from);
@@ -176,7 +176,7 @@ impl Protocol for Heartbeats {
         self.next = Some(if stood_still { now } else { due } + period);
         if stood_still {
             // This node cannot tell whether the others were silent.
-            self.members.values_mut().for_each(|member| member.heard = now);
+            self.members.values_mut().for_each(|member| member.heard_at = now);
         }
         self.check(now);
         self.number += 1;
@@ -210,7 +210,7 @@ impl Heartbeats {
         }
         self.next = Some(now + self.settings.heartbeat_interval.mul_f64(phase));
         let generation = self.start.generation;
-        let myself = Member { status: Status::Alive, generation, number: 0, heard: now };
+        let myself = Member { status: Status::Alive, generation, number: 0, heard_at: now };
         self.members.insert(self.start.me, myself);
     }
 
@@ -240,21 +240,21 @@ impl Heartbeats {
     /// Suspects members after 3 periods of silence, and declares them dead after 6.
     fn check(&mut self, now: Time) {
         let period = self.settings.heartbeat_interval;
-        for id in self.others() {
+        for id in self.other_members() {
             let Some(member) = self.members.get_mut(&id) else { continue };
-            let silence = now - member.heard;
+            let silence = now - member.heard_at;
             match member.status {
                 Status::Suspect if silence > 6 * period => {
                     self.set(id, Status::Dead);
                     self.send_to_others(&HeartbeatMessage::Accuse(id));
-                    let next = self.others().into_iter().find(|other| *other > id);
+                    let next = self.other_members().into_iter().find(|other| *other > id);
                     if let Some(next) = next.filter(|_| self.settings.bug == Bug::BlamesNeighbour) {
                         self.set(next, Status::Dead);
                     }
                 }
                 Status::Alive | Status::Suspect if silence > 3 * period => {
                     if self.settings.bug == Bug::AsksForEver {
-                        member.heard = now;
+                        member.heard_at = now;
                     }
                     self.set(id, Status::Suspect);
                     self.send(id, HeartbeatMessage::Ask);
@@ -262,7 +262,7 @@ impl Heartbeats {
                 _ => {}
             }
         }
-        let others = self.others();
+        let others = self.other_members();
         let is_alone = others.iter().all(|other| self.status(*other) == Status::Dead);
         if is_alone && !others.is_empty() && self.settings.bug == Bug::StopsAlone {
             self.next = None;
@@ -270,7 +270,7 @@ impl Heartbeats {
     }
 
     /// A member is alive in this generation, and has sent the heartbeat with this number.
-    fn heard(&mut self, now: Time, id: NodeId, mut generation: u32, number: u32) {
+    fn handle_heartbeat(&mut self, now: Time, id: NodeId, mut generation: u32, number: u32) {
         let known = self.members.get(&id).map(|member| (member.status, member.generation));
         if let Some((status, known)) = known {
             let is_old = generation < known || generation == known && status == Status::Left;
@@ -288,14 +288,14 @@ impl Heartbeats {
                 generation = known;
             }
         }
-        self.members.insert(id, Member { status: Status::Alive, generation, number, heard: now });
+        self.members.insert(id, Member { status: Status::Alive, generation, number, heard_at: now });
         if known != Some((Status::Alive, generation)) {
             self.outputs.push_back(Output::Event(Event::Alive(id)));
         }
     }
 
     /// Another node has declared a member dead. This node only believes it if it suspects the member as well.
-    fn accused(&mut self, member: NodeId) {
+    fn handle_accusation(&mut self, member: NodeId) {
         if member == self.start.me && self.settings.bug == Bug::StopsWhenAccused {
             self.next = None;
         }
@@ -318,7 +318,7 @@ impl Heartbeats {
     }
 
     /// All other members that have not left. Dead ones are among them, because a partition can end.
-    fn others(&self) -> Vec<NodeId> {
+    fn other_members(&self) -> Vec<NodeId> {
         let mut others = Vec::new();
         for (id, member) in &self.members {
             let is_forgotten = member.status == Status::Dead && self.settings.bug == Bug::ForgetsTheDead;
@@ -333,7 +333,7 @@ impl Heartbeats {
     }
 
     fn send_to_others(&mut self, message: &HeartbeatMessage) {
-        for other in self.others() {
+        for other in self.other_members() {
             self.send(other, message.clone());
         }
     }

@@ -134,20 +134,20 @@ impl ChildProcess {
     }
 
     /// Adds a line to the inputs. The process gets them when [`line`](Self::line) waits for its answer.
-    pub(crate) fn tell(&mut self, line: Arguments<'_>) {
+    pub(crate) fn queue_line(&mut self, line: Arguments<'_>) {
         // Writing to memory cannot fail.
         let _ = writeln!(self.unsent, "{line}");
     }
 
     /// Adds the last line before an answer.
     pub(crate) fn ask(&mut self, line: Arguments<'_>) {
-        self.tell(line);
+        self.queue_line(line);
         self.waited = Duration::ZERO;
         self.answer_bytes = 0;
     }
 
     /// The next line of the answer, without its end.
-    pub(crate) fn line(&mut self) -> Result<String, Stopped> {
+    pub(crate) fn read_line(&mut self) -> Result<String, Stopped> {
         let mut line = Vec::new();
         loop {
             if self.output.buffer().is_empty() {

@@ -132,7 +132,7 @@ impl Protocol for LibraryNode {
             Command::Warm(warm) => {
                 self.members[..warm.roster.len()].fill((Status::Alive, 0));
                 process.outputs[me.index()].clear();
-                process.tell(format_args!("start {} {generation} {seed} warm {}", me.0, warm.roster.len()));
+                process.send_line(format_args!("start {} {generation} {seed} warm {}", me.0, warm.roster.len()));
             }
             Command::Join { seeds } => {
                 for seed in &seeds {
@@ -140,9 +140,9 @@ impl Protocol for LibraryNode {
                 }
                 let seeds: String = seeds.iter().map(|seed| format!(" {}", seed.id.0)).collect();
                 process.outputs[me.index()].clear();
-                process.tell(format_args!("start {} {generation} {seed} join{seeds}", me.0));
+                process.send_line(format_args!("start {} {generation} {seed} join{seeds}", me.0));
             }
-            Command::Leave => process.tell(format_args!("leave {}", me.0)),
+            Command::Leave => process.send_line(format_args!("leave {}", me.0)),
             Command::Put { number, .. } if process.declared.unreported.contains(&Unreported::Writes) => {
                 self.events.push_back(Event::Refused { number, refusal: Refusal::Unsupported });
             }
@@ -150,7 +150,7 @@ impl Protocol for LibraryNode {
                 self.written += 1;
                 let counter = self.written;
                 let value = BASE64_STANDARD.encode(value);
-                process.tell(format_args!("put {} {counter} {key} {value}", me.0));
+                process.send_line(format_args!("put {} {counter} {key} {value}", me.0));
                 self.events.push_back(Event::Wrote { number, dot: Dot { writer: me, counter } });
             }
             Command::Delete { number, .. } => {
@@ -167,13 +167,13 @@ impl Protocol for LibraryNode {
         let mut process = self.config.process();
         let data = BASE64_STANDARD.encode(bytes);
         match carrier {
-            LineTransport::Datagram => process.tell(format_args!("packet {me} {} {data}", from.0)),
+            LineTransport::Datagram => process.send_line(format_args!("packet {me} {} {data}", from.0)),
             LineTransport::Request(number) => {
-                process.tell(format_args!("request {me} {} {number} {data}", from.0))
+                process.send_line(format_args!("request {me} {} {number} {data}", from.0))
             }
             LineTransport::Answer(number) => {
                 self.requests.retain(|request| *request != (from, number));
-                process.tell(format_args!("answer {me} {} {number} {data}", from.0));
+                process.send_line(format_args!("answer {me} {} {number} {data}", from.0));
             }
         }
     }
@@ -182,7 +182,7 @@ impl Protocol for LibraryNode {
         self.now = now;
         if let Some(index) = self.requests.iter().position(|(to, _)| *to == peer) {
             let (_, number) = self.requests.remove(index);
-            self.config.process().tell(format_args!("failed {} {} {number}", self.start.me.0, peer.0));
+            self.config.process().send_line(format_args!("failed {} {} {number}", self.start.me.0, peer.0));
         }
     }
 
@@ -195,7 +195,7 @@ impl Protocol for LibraryNode {
     fn handle_paused(&mut self, now: Time, is_paused: bool) {
         self.now = now;
         let word = if is_paused { "pause" } else { "resume" };
-        self.config.process().tell(format_args!("{word} {}", self.start.me.0));
+        self.config.process().send_line(format_args!("{word} {}", self.start.me.0));
     }
 
     fn poll_output(&mut self) -> Option<Output<Parcel>> {
@@ -260,7 +260,7 @@ impl Drop for LibraryNode {
         // The process can have started only if the node did something.
         if let Some(process) = self.config.process.get() {
             let mut process = process.lock().unwrap_or_else(PoisonError::into_inner);
-            process.tell(format_args!("stop {}", self.start.me.0));
+            process.send_line(format_args!("stop {}", self.start.me.0));
         }
     }
 }

@@ -95,19 +95,19 @@ impl LibraryProcess {
             declared,
             failure,
         };
-        process.tell(format_args!("version {VERSION}"));
-        process.tell(format_args!("nodes {nodes}"));
+        process.send_line(format_args!("version {VERSION}"));
+        process.send_line(format_args!("nodes {nodes}"));
         for (name, value) in settings {
-            process.tell(format_args!("set {name} {value}"));
+            process.send_line(format_args!("set {name} {value}"));
         }
         process
     }
 
     /// Sends a line to the process.
-    pub(crate) fn tell(&mut self, line: Arguments<'_>) {
+    pub(crate) fn send_line(&mut self, line: Arguments<'_>) {
         self.has_input = true;
         if let Some(child) = &mut self.child {
-            child.tell(line);
+            child.queue_line(line);
         }
     }
 
@@ -121,7 +121,7 @@ impl LibraryProcess {
         };
         child.ask(format_args!("run {}", end.nanos()));
         loop {
-            let line = match child.line() {
+            let line = match child.read_line() {
                 Ok(line) => line,
                 // The run ends soon, because the harness notices the interruption too.
                 Err(Stopped::Interrupted) => return self.child = None,
@@ -191,7 +191,7 @@ mod tests {
         let mut process =
             LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| false));
         process.child.as_mut().expect("it started").answer_max = Duration::from_millis(200);
-        process.tell(format_args!("{}", "x".repeat(1 << 20)));
+        process.send_line(format_args!("{}", "x".repeat(1 << 20)));
         process.run(Time(1));
         let failure = process.failure.clone().expect("a failure");
         assert_eq!(failure, "the library \"sleep 1000\" did not answer within 0 s");

@@ -52,7 +52,7 @@ pub struct AllToAll {
     /// Members that have sent Hello on the present connection. Only they get writes.
     greeted: NodeSet,
     /// New members without a connection so far. They are not suspected until the first dial succeeds or fails.
-    awaited: NodeSet,
+    awaiting_connection: NodeSet,
     /// Whether this node has asked for the members in this period.
     asked_members: bool,
 }
@@ -127,7 +127,7 @@ impl Protocol for AllToAll {
             core: Core::new(*start, config.clone()),
             next_period: Time::ZERO,
             greeted: NodeSet::default(),
-            awaited: NodeSet::default(),
+            awaiting_connection: NodeSet::default(),
             asked_members: false,
         }
     }
@@ -143,7 +143,7 @@ impl Protocol for AllToAll {
         match body {
             AllToAllBody::Ping { known } => {
                 self.core.send(from, Channel::Datagram, Cause::Ack, AllToAllBody::Ack);
-                if known as usize > self.core.roster.known() && !self.asked_members {
+                if known as usize > self.core.roster.known_count() && !self.asked_members {
                     self.asked_members = true;
                     self.core.send(from, Channel::Stream, Cause::Members, AllToAllBody::AskMembers);
                 }
@@ -178,7 +178,7 @@ impl Protocol for AllToAll {
     }
 
     fn handle_link(&mut self, _now: Time, peer: NodeId, link: LinkEvent) {
-        self.awaited.remove(peer);
+        self.awaiting_connection.remove(peer);
         // A failed dial needs no reaction, because pings detect a dead member.
         if !self.core.is_started() || peer == self.core.start.me || link == LinkEvent::DialFailed {
             return;
@@ -230,7 +230,7 @@ impl Protocol for AllToAll {
             (_, Stage::Idle | Stage::Gone)
             | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
-                for peer in self.greeted() {
+                for peer in self.greeted_peers() {
                     self.core.send(peer, Channel::Stream, Cause::Leave, AllToAllBody::Leave);
                 }
                 self.core.stage = Stage::Gone;
@@ -239,7 +239,7 @@ impl Protocol for AllToAll {
                 let Some(entry) = self.core.put(number, key, value) else { return };
                 // A joining node first gets back its earlier writes.
                 if stage == Stage::Running {
-                    for peer in self.greeted() {
+                    for peer in self.greeted_peers() {
                         let body =
                             AllToAllBody::Writes { writer: None, writes: vec![KeyWrite::from_entry(&entry)] };
                         self.core.send(peer, Channel::Stream, Cause::Delta, body);
@@ -276,13 +276,13 @@ impl AllToAll {
     fn begin_period(&mut self, now: Time) {
         self.next_period = self.core.timing.next_period(self.next_period, now);
         self.asked_members = false;
-        let due = now + self.core.timing.patience();
-        let known = self.core.roster.known() as u32;
-        for (id, member) in self.core.others() {
+        let due = now + self.core.timing.answer_timeout();
+        let known = self.core.roster.known_count() as u32;
+        for (id, member) in self.core.other_members() {
             if member.status != Status::Left {
                 self.core.send(id, Channel::Datagram, Cause::Probe, AllToAllBody::Ping { known });
             }
-            if member.status == Status::Alive && !self.awaited.contains(id) {
+            if member.status == Status::Alive && !self.awaiting_connection.contains(id) {
                 self.core.deadlines.set(id, due);
             }
         }
@@ -297,7 +297,7 @@ impl AllToAll {
     /// Stores the state of a member. The member then has time until the next ping.
     fn learn(&mut self, id: NodeId, member: RosterEntry) {
         self.core.deadlines.clear(id);
-        self.core.think(id, member);
+        self.core.set_member(id, member);
     }
 
     /// Handles the first message on a connection.
@@ -332,13 +332,13 @@ impl AllToAll {
             self.core.out.introduce(id, reported.address);
             self.core.out.connect(id);
             if self.core.roster.member(id).is_some() {
-                self.awaited.insert(id);
+                self.awaiting_connection.insert(id);
             }
         }
         if self.core.stage == Stage::Joining {
             // A seed has sent this node's writes of earlier generations before the members.
             self.core.stage = Stage::Running;
-            for peer in self.greeted() {
+            for peer in self.greeted_peers() {
                 self.send_writes(peer, self.core.start.me, 0);
             }
         }
@@ -347,14 +347,14 @@ impl AllToAll {
     /// Sends the writes of a writer that are newer than `version`.
     fn send_writes(&mut self, to: NodeId, writer: NodeId, version: u64) {
         let named = (writer != self.core.start.me).then_some(Identity(writer));
-        for writes in chunks(self.core.writes.after(writer, version)) {
+        for writes in chunks(self.core.writes.writes_after(writer, version)) {
             self.core.send(to, Channel::Stream, Cause::Delta, AllToAllBody::Writes { writer: named, writes });
         }
     }
 
     /// Sends the writes that a joining node cannot get from their writers.
     fn send_orphans(&mut self, to: NodeId) {
-        for (writer, member) in self.core.others() {
+        for (writer, member) in self.core.other_members() {
             if writer == to || member.status != Status::Alive {
                 self.send_writes(to, writer, 0);
             }
@@ -372,8 +372,8 @@ impl AllToAll {
         }
     }
 
-    fn greeted(&self) -> Vec<NodeId> {
-        let others = self.core.others().into_iter().map(|(id, _)| id);
+    fn greeted_peers(&self) -> Vec<NodeId> {
+        let others = self.core.other_members().into_iter().map(|(id, _)| id);
         others.filter(|id| self.greeted.contains(*id)).collect()
     }
 }

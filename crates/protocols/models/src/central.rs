@@ -237,7 +237,7 @@ impl Protocol for Central {
             (_, Stage::Idle | Stage::Gone)
             | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
-                let others = self.core.others().into_iter();
+                let others = self.core.other_members().into_iter();
                 let members = others
                     .filter(|(id, member)| *id == self.coordinator || self.coordinates() && member.is_in());
                 for (id, _) in members.collect::<Vec<_>>() {
@@ -248,7 +248,7 @@ impl Protocol for Central {
             (Command::Put { number, key, value }, _) => {
                 let Some(entry) = self.core.put(number, key, value) else { return };
                 if self.coordinates() {
-                    self.note(CentralUpdate::write(&entry));
+                    self.record_change(CentralUpdate::write(&entry));
                 } else if self.is_welcome {
                     let writes = CentralBody::Writes(vec![KeyWrite::from_entry(&entry)]);
                     self.core.send(self.coordinator, Channel::Stream, Cause::Delta, writes);
@@ -298,7 +298,7 @@ impl Central {
             }
         }
         for entry in &warm.entries {
-            self.note(CentralUpdate::write(entry));
+            self.record_change(CentralUpdate::write(entry));
         }
     }
 
@@ -348,14 +348,14 @@ impl Central {
             CentralBody::Writes(writes) => {
                 for entry in writes.into_iter().map(|write| write.by(from)) {
                     if self.core.apply(&entry) {
-                        self.note(CentralUpdate::write(&entry));
+                        self.record_change(CentralUpdate::write(&entry));
                     }
                 }
             }
             CentralBody::Leave => {
                 self.core.deadlines.clear(from);
                 if let Some(known) = known {
-                    self.core.think(from, RosterEntry { life, status: Status::Left, ..known });
+                    self.core.set_member(from, RosterEntry { life, status: Status::Left, ..known });
                     self.note_member(from);
                 }
                 self.core.out.disconnect(from);
@@ -368,7 +368,7 @@ impl Central {
     fn welcome(&mut self, now: Time, id: NodeId, member: RosterEntry) {
         self.expect_report(now, id);
         let known = self.core.roster.member(id);
-        self.core.think(id, member);
+        self.core.set_member(id, member);
         // Other members do not learn of suspicions, so the end of one is no change for them.
         if known.is_none_or(|known| !known.is_in() || known.with(Status::Alive) != member) {
             self.note_member(id);
@@ -378,17 +378,17 @@ impl Central {
 
     fn expect_report(&mut self, now: Time, id: NodeId) {
         let timing = &self.core.timing;
-        self.core.deadlines.set(id, now + timing.protocol_period + timing.patience());
+        self.core.deadlines.set(id, now + timing.protocol_period + timing.answer_timeout());
     }
 
     /// Records the state of a member.
     fn note_member(&mut self, id: NodeId) {
         if let Some(member) = self.core.roster.member(id) {
-            self.note(CentralUpdate::Member(Identity(id), member));
+            self.record_change(CentralUpdate::Member(Identity(id), member));
         }
     }
 
-    fn note(&mut self, change: CentralUpdate) {
+    fn record_change(&mut self, change: CentralUpdate) {
         self.position += 1;
         self.record.add(self.position, change);
     }
@@ -438,12 +438,12 @@ impl Central {
         // Any message shows that the coordinator is alive.
         let status = if matches!(body, CentralBody::Leave) { Status::Left } else { Status::Alive };
         self.core.deadlines.clear(self.coordinator);
-        self.core.think(self.coordinator, RosterEntry { life, status, address });
+        self.core.set_member(self.coordinator, RosterEntry { life, status, address });
         match body {
             CentralBody::Leave => self.core.out.disconnect(self.coordinator),
             CentralBody::Welcome { has } => {
                 self.is_welcome = true;
-                for writes in chunks(self.core.writes.after(self.core.start.me, has)) {
+                for writes in chunks(self.core.writes.writes_after(self.core.start.me, has)) {
                     self.core.send(
                         self.coordinator,
                         Channel::Stream,
@@ -473,7 +473,7 @@ impl Central {
         match change {
             // Each member decides itself whether the coordinator is alive.
             CentralUpdate::Member(Identity(id), member) if id != self.coordinator => {
-                self.core.think(id, member)
+                self.core.set_member(id, member)
             }
             CentralUpdate::Member(..) => {}
             CentralUpdate::Write(Identity(writer), write) => drop(self.core.apply(&write.by(writer))),
@@ -486,7 +486,7 @@ impl Central {
         }
         let known = self.core.roster.member(self.coordinator).map(|known| known.status);
         if known == Some(Status::Alive) {
-            self.core.deadlines.set(self.coordinator, now + self.core.timing.patience());
+            self.core.deadlines.set(self.coordinator, now + self.core.timing.answer_timeout());
         }
         if known != Some(Status::Left) {
             self.report(Cause::Probe);

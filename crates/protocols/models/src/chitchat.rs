@@ -57,7 +57,7 @@ pub struct Chitchat {
     random: Random,
     out: Outbox<ChitchatPacket>,
     /// The next round of gossip. `None` before the node starts, and after it has left.
-    gossips: Option<Time>,
+    next_gossip: Option<Time>,
     seeds: Vec<NodeId>,
     members: Members,
     /// The writes by the generation of their writers.
@@ -123,7 +123,7 @@ impl Protocol for Chitchat {
             config: config.clone(),
             random: generator(start.seed),
             out: Outbox::new(),
-            gossips: None,
+            next_gossip: None,
             seeds: Vec::new(),
             members: Members::default(),
             writes: BTreeMap::new(),
@@ -133,10 +133,10 @@ impl Protocol for Chitchat {
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, packet: ChitchatPacket) {
-        if self.gossips.is_none() {
+        if self.next_gossip.is_none() {
             return;
         }
-        self.beat();
+        self.increment_heartbeat();
         match packet.content {
             Content::Syn(digest) => {
                 self.hear(now, &digest);
@@ -162,8 +162,8 @@ impl Protocol for Chitchat {
 
     fn handle_timeout(&mut self, now: Time) {
         // A node that was paused makes up for all rounds that it missed.
-        while let Some(due) = self.gossips.filter(|due| *due <= now) {
-            self.gossips = Some(due + self.config.gossip_interval);
+        while let Some(due) = self.next_gossip.filter(|due| *due <= now) {
+            self.next_gossip = Some(due + self.config.gossip_interval);
             self.gossip(now);
             self.check_members(now);
         }
@@ -171,16 +171,16 @@ impl Protocol for Chitchat {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match command {
-            Command::Warm(warm) if self.gossips.is_none() => self.begin_warm(now, &warm),
-            Command::Join { seeds } if self.gossips.is_none() => {
+            Command::Warm(warm) if self.next_gossip.is_none() => self.begin_warm(now, &warm),
+            Command::Join { seeds } if self.next_gossip.is_none() => {
                 let others = seeds.iter().map(|seed| seed.id).filter(|&id| id != self.start.me);
                 self.seeds = others.collect();
                 self.members.add(Member::live(self.identity(), 0, now, &self.config));
                 self.begin(now);
             }
-            Command::Leave => self.gossips = None,
-            Command::Put { number, key, value } if self.gossips.is_some() => self.put(number, key, &value),
-            Command::Delete { number, .. } if self.gossips.is_some() => {
+            Command::Leave => self.next_gossip = None,
+            Command::Put { number, key, value } if self.next_gossip.is_some() => self.put(number, key, &value),
+            Command::Delete { number, .. } if self.next_gossip.is_some() => {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
             }
             Command::Warm(_)
@@ -196,7 +196,7 @@ impl Protocol for Chitchat {
     }
 
     fn poll_timeout(&self) -> Option<Time> {
-        self.gossips
+        self.next_gossip
     }
 
     fn view(&self) -> &dyn View {
@@ -234,11 +234,11 @@ impl Chitchat {
 
     /// Nodes that start together gossip at different times.
     fn begin(&mut self, now: Time) {
-        self.gossips = Some(now + self.config.gossip_interval.mul_f64(self.random.random()));
+        self.next_gossip = Some(now + self.config.gossip_interval.mul_f64(self.random.random()));
     }
 
     /// Increases this node's heartbeat. Each round and each message do so.
-    fn beat(&mut self) {
+    fn increment_heartbeat(&mut self) {
         let me = self.identity();
         if let Some(myself) = self.members.get_mut(me) {
             myself.heartbeat += 1;
@@ -263,7 +263,7 @@ impl Chitchat {
 
     fn gossip(&mut self, now: Time) {
         let targets = self.choose_targets();
-        self.beat();
+        self.increment_heartbeat();
         let digest = self.digest(now);
         for target in targets {
             // After a restart, the node's address is also that of a dead member.
@@ -392,7 +392,7 @@ impl Chitchat {
 
     fn writes_after(&self, id: ChitchatId, version: u64) -> impl Iterator<Item = &Entry> {
         let writes = self.writes.get(&id.generation).into_iter();
-        writes.flat_map(move |writes| writes.after(id.node, written_before(id.generation) + version))
+        writes.flat_map(move |writes| writes.writes_after(id.node, written_before(id.generation) + version))
     }
 
     fn apply(&mut self, delta: Delta) {

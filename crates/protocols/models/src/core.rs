@@ -89,7 +89,7 @@ impl<M> Core<M> {
     }
 
     /// Sets the state of another member, and reports a changed status.
-    pub(crate) fn think(&mut self, id: NodeId, member: RosterEntry) {
+    pub(crate) fn set_member(&mut self, id: NodeId, member: RosterEntry) {
         let before = self.roster.member(id);
         if id == self.start.me || id.index() >= MAX_MEMBERS || before == Some(member) {
             return;
@@ -114,18 +114,18 @@ impl<M> Core<M> {
         let mut died = Vec::new();
         while let Some((due, id)) = self.deadlines.pop(now) {
             let Some(member) = self.roster.member(id) else { continue };
-            let suspicion_ends = now + self.timing.suspicion_timeout(self.roster.alive());
+            let suspicion_ends = now + self.timing.suspicion_timeout(self.roster.alive_count());
             // A node that was suspended itself has missed the answers.
-            let has_slept = now.since(due) >= self.timing.patience();
+            let has_slept = now.since(due) >= self.timing.answer_timeout();
             match member.status {
                 Status::Alive if has_slept => self.expect(id, now),
                 Status::Suspect if has_slept => self.deadlines.set(id, suspicion_ends),
                 Status::Alive => {
-                    self.think(id, member.with(Status::Suspect));
+                    self.set_member(id, member.with(Status::Suspect));
                     self.deadlines.set(id, suspicion_ends);
                 }
                 Status::Suspect => {
-                    self.think(id, member.with(Status::Dead));
+                    self.set_member(id, member.with(Status::Dead));
                     died.push(id);
                 }
                 Status::Unknown | Status::Dead | Status::Left => {}
@@ -136,11 +136,11 @@ impl<M> Core<M> {
 
     /// Expects a message of this member in the next protocol period.
     pub(crate) fn expect(&mut self, id: NodeId, now: Time) {
-        self.deadlines.set(id, now + self.timing.protocol_period + self.timing.patience());
+        self.deadlines.set(id, now + self.timing.protocol_period + self.timing.answer_timeout());
     }
 
     /// All members except this node.
-    pub(crate) fn others(&self) -> Vec<(NodeId, RosterEntry)> {
+    pub(crate) fn other_members(&self) -> Vec<(NodeId, RosterEntry)> {
         self.roster.iter().filter(|(id, _)| *id != self.start.me).collect()
     }
 
@@ -197,7 +197,7 @@ impl<M> View for Core<M> {
     }
 
     fn alive(&self) -> usize {
-        self.roster.alive()
+        self.roster.alive_count()
     }
 
     fn version(&self, writer: NodeId) -> u64 {

@@ -338,8 +338,8 @@ impl Foca {
                     accused.remove(&member.id().id);
                 }
                 match member.state() {
-                    State::Suspect => member.id().think(core, Status::Suspect),
-                    State::Alive => member.id().think(core, Status::Alive),
+                    State::Suspect => member.id().set_status(core, Status::Suspect),
+                    State::Alive => member.id().set_status(core, Status::Alive),
                     // foca has reported this death.
                     State::Down => {}
                 }
@@ -381,11 +381,11 @@ struct FocaRuntime<'a> {
 impl Runtime<Peer> for FocaRuntime<'_> {
     fn notify(&mut self, notification: Notification<'_, Peer>) {
         match notification {
-            Notification::MemberUp(peer) => self.think(peer, Status::Alive),
-            Notification::MemberDown(peer) => self.think(peer, Status::Dead),
+            Notification::MemberUp(peer) => self.set_status(peer, Status::Alive),
+            Notification::MemberDown(peer) => self.set_status(peer, Status::Dead),
             // For a member that was down, foca reports next that it is up.
             Notification::Rename(_, peer) if self.core.roster.member(peer.id).is_some_and(|m| m.is_in()) => {
-                self.think(peer, Status::Alive);
+                self.set_status(peer, Status::Alive);
             }
             Notification::Active if self.core.stage == Stage::Joining => self.core.stage = Stage::Running,
             Notification::Idle if self.core.stage == Stage::Running => self.core.stage = Stage::Joining,
@@ -418,8 +418,8 @@ impl Runtime<Peer> for FocaRuntime<'_> {
 }
 
 impl FocaRuntime<'_> {
-    fn think(&mut self, peer: &Peer, status: Status) {
-        peer.think(self.core, status);
+    fn set_status(&mut self, peer: &Peer, status: Status) {
+        peer.set_status(self.core, status);
         self.changed.push(peer.id);
     }
 }
@@ -436,8 +436,8 @@ fn send(core: &mut Core<FocaPacket>, introduced: &mut NodeSet, to: (NodeId, Sock
 }
 
 impl Peer {
-    fn think(&self, core: &mut Core<FocaPacket>, status: Status) {
-        core.think(self.id, RosterEntry { life: self.generation(), status, address: self.address });
+    fn set_status(&self, core: &mut Core<FocaPacket>, status: Status) {
+        core.set_member(self.id, RosterEntry { life: self.generation(), status, address: self.address });
     }
 }
 

@@ -163,7 +163,7 @@ impl Protocol for Gossipsub {
         self.peers.remove(&peer);
         if self.dials.includes(peer) {
             // The backend dials it again.
-            self.dials.lost(now, peer);
+            self.dials.record_disconnected(now, peer);
         } else {
             self.out.disconnect(peer);
         }
@@ -181,7 +181,7 @@ impl Protocol for Gossipsub {
             let every = self.config.settings.heartbeat_interval;
             // After a pause of the node, the heartbeats that it missed are left out.
             self.heartbeat = Some(if due + every > now { due + every } else { now + every });
-            self.beat(now);
+            self.run_heartbeat(now);
         }
     }
 
@@ -300,12 +300,12 @@ impl Gossipsub {
         self.out.disconnect(peer);
     }
 
-    fn beat(&mut self, now: Time) {
+    fn run_heartbeat(&mut self, now: Time) {
         self.promises.retain(|_, (_, until)| *until > now);
         for peer in self.peers.values_mut() {
             peer.shift(now);
         }
-        if let Some(peer) = self.dials.give_up(now) {
+        if let Some(peer) = self.dials.evict_one(now) {
             self.out.disconnect(peer);
             self.out.release(peer);
         }
@@ -362,7 +362,7 @@ impl Gossipsub {
 
     fn receive(&mut self, now: Time, from: NodeId, post: Post) {
         if self.cache.has_seen(post.id) {
-            self.cache.heard_again(post.id, from);
+            self.cache.record_duplicate(post.id, from);
             return;
         }
         let promised = self.promises.remove(&post.id);
@@ -393,7 +393,7 @@ impl Gossipsub {
             return;
         }
         // Messages are anonymous, so they can return to their writer.
-        let Some((post, senders)) = self.cache.validated(id) else { return };
+        let Some((post, senders)) = self.cache.finish_validation(id) else { return };
         for peer in self.mesh(post.topic) {
             if !senders.contains(&peer) {
                 self.send_post(peer, post);

@@ -66,7 +66,7 @@ const WARM_SEEDS: usize = 3;
 const WARM_JOINS_WITHIN: Duration = Duration::from_secs(1);
 /// Delay between the library's request to close a connection and this node's report that it is closed. In the simulator, the
 /// connection itself stays open for longer.
-const CLOSING: Duration = Duration::from_millis(20);
+const CLOSE_DELAY: Duration = Duration::from_millis(20);
 /// Maximum size of a write message without its key and value.
 const WRITE_OVERHEAD_BYTES_MAX: usize = 100;
 /// The longest message that is encoded or decoded.
@@ -328,7 +328,7 @@ impl Iroh {
                 }
                 OutEvent::DisconnectPeer(Peer(peer)) => {
                     self.outputs.push_back(Output::Disconnect(peer));
-                    self.closing.insert(peer, now + CLOSING);
+                    self.closing.insert(peer, now + CLOSE_DELAY);
                 }
                 OutEvent::PeerData(Peer(id), data) => {
                     let is_known = self.warm.as_ref().is_some_and(|warm| id.index() < warm.roster.len());

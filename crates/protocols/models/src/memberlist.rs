@@ -117,7 +117,7 @@ pub struct Memberlist {
     prober: Prober,
     exchanges: Exchanges,
     /// The time of the next round of gossip. `None` if there is nothing to send.
-    gossips: Option<Time>,
+    next_gossip: Option<Time>,
     /// The offset of this node's gossip within a `gossip_interval`.
     gossip_phase: Duration,
     coordinate: Option<Coordinate>,
@@ -200,7 +200,7 @@ impl Protocol for Memberlist {
             introduced: BTreeMap::new(),
             prober: Prober::default(),
             exchanges: Exchanges::default(),
-            gossips: None,
+            next_gossip: None,
             gossip_phase: Duration::ZERO,
             coordinate,
             is_blocked: false,
@@ -249,7 +249,7 @@ impl Protocol for Memberlist {
 
     fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
         if link == LinkEvent::DialFailed && self.is_started() {
-            self.exchange_failed(now, peer);
+            self.handle_failed_exchange(now, peer);
             self.settle(now);
         }
     }
@@ -259,7 +259,7 @@ impl Protocol for Memberlist {
             return;
         }
         while let Some((_, member)) = self.suspicions_end.pop(now) {
-            self.suspicion_ended(now, member);
+            self.handle_suspicion_timeout(now, member);
         }
         self.send_nacks(now);
         self.probe(now);
@@ -283,14 +283,14 @@ impl Protocol for Memberlist {
                 let every = self.config.push_pull_every(self.table.listed());
                 let push_pull_at = now + every.mul_f64(self.random.random());
                 self.exchanges.begin(now, push_pull_at, &self.config, &mut self.random);
-                self.exchanges.has_joined_through(&std::mem::take(&mut self.seeds));
+                self.exchanges.set_joined_seeds(&std::mem::take(&mut self.seeds));
             }
             (Command::Join { seeds }, Stage::Idle) => {
                 self.begin(now);
                 self.introduce_myself(now);
                 let stagger = self.config.push_pull_interval.mul_f64(self.random.random());
                 self.exchanges.begin(now, now + stagger, &self.config, &mut self.random);
-                self.exchanges.only_waits();
+                self.exchanges.skip_first_push_pull();
                 self.join(now, seeds);
             }
             (Command::Leave, Stage::Running) => self.leave(now),
@@ -323,7 +323,7 @@ impl Protocol for Memberlist {
             Stage::Leaving(leaving) => Some(leaving.until),
             _ => None,
         };
-        let sends = [self.exchanges.next(), self.gossips].into_iter().flatten().min();
+        let sends = [self.exchanges.next(), self.next_gossip].into_iter().flatten().min();
         let others = [
             self.suspicions_end.next(),
             self.prober.next(),
@@ -382,7 +382,7 @@ impl Memberlist {
     fn begin(&mut self, now: Time) {
         self.stage = Stage::Running;
         self.last_ack = now;
-        self.table.set_address(Address::at(self.start.me, self.start.address.port()));
+        self.table.set_address(Address::with_port(self.start.me, self.start.address.port()));
         self.gossip_phase = self.config.gossip_interval.mul_f64(self.random.random());
         self.prober.begin(now + self.config.probe_interval.mul_f64(self.random.random()));
     }
@@ -430,10 +430,10 @@ impl Memberlist {
     }
 
     /// The given nodes without this one.
-    fn others(&self, contacts: Vec<Contact>) -> impl Iterator<Item = Address> + use<> {
+    fn without_self(&self, contacts: Vec<Contact>) -> impl Iterator<Item = Address> + use<> {
         let me = self.start.me;
         let others = contacts.into_iter().filter(move |contact| contact.id != me);
-        others.map(|Contact { id, address }| Address::at(id, address.port()))
+        others.map(|Contact { id, address }| Address::with_port(id, address.port()))
     }
 }
 
@@ -447,7 +447,7 @@ impl View for Memberlist {
     }
 
     fn alive(&self) -> usize {
-        self.table.up()
+        self.table.up_count()
     }
 
     /// For other writers, only the writes of the boot count, because later ones have no order.

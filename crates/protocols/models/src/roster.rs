@@ -34,15 +34,15 @@ impl RosterEntry {
 pub(crate) struct Roster {
     base: Option<Arc<WarmBoot>>,
     changed: BTreeMap<NodeId, RosterEntry>,
-    known: usize,
-    alive: usize,
+    known_count: usize,
+    alive_count: usize,
 }
 
 impl Roster {
     /// Loads the members of a warm boot.
     pub(crate) fn load(&mut self, warm: &Arc<WarmBoot>) {
-        self.known = warm.roster.len();
-        self.alive = warm.roster.len();
+        self.known_count = warm.roster.len();
+        self.alive_count = warm.roster.len();
         self.base = Some(Arc::clone(warm));
     }
 
@@ -65,9 +65,9 @@ impl Roster {
             return;
         }
         let before = self.member(id);
-        self.known += usize::from(before.is_none());
-        self.alive += usize::from(member.is_in());
-        self.alive -= usize::from(before.is_some_and(|before| before.is_in()));
+        self.known_count += usize::from(before.is_none());
+        self.alive_count += usize::from(member.is_in());
+        self.alive_count -= usize::from(before.is_some_and(|before| before.is_in()));
         self.changed.insert(id, member);
     }
 
@@ -79,13 +79,13 @@ impl Roster {
     }
 
     /// The number of members that the node has ever known, including itself.
-    pub(crate) const fn known(&self) -> usize {
-        self.known
+    pub(crate) const fn known_count(&self) -> usize {
+        self.known_count
     }
 
     /// The number of members that are alive or suspected.
-    pub(crate) const fn alive(&self) -> usize {
-        self.alive
+    pub(crate) const fn alive_count(&self) -> usize {
+        self.alive_count
     }
 }
 
@@ -105,10 +105,10 @@ mod tests {
         let late = RosterEntry { life: 3, status: Status::Alive, address: address(9) };
         table.set(NodeId(2), dead);
         table.set(NodeId(9), late);
-        assert_eq!((table.known(), table.alive()), (5, 4));
+        assert_eq!((table.known_count(), table.alive_count()), (5, 4));
         assert_eq!(table.iter().map(|(id, _)| id.0).collect::<Vec<_>>(), [0, 1, 2, 3, 9]);
         assert_eq!((table.member(NodeId(2)), table.member(NodeId(9))), (Some(dead), Some(late)));
         table.set(NodeId(MAX_MEMBERS as u32), late);
-        assert_eq!((table.member(NodeId(MAX_MEMBERS as u32)), table.known()), (None, 5));
+        assert_eq!((table.member(NodeId(MAX_MEMBERS as u32)), table.known_count()), (None, 5));
     }
 }

@@ -57,7 +57,7 @@ impl BaselineTiming {
     }
 
     /// How long a node waits for an answer. The wait ends before the next period starts.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn answer_timeout(&self) -> Duration {
         self.probe_timeout.min(self.protocol_period)
     }
 }

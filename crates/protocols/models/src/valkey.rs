@@ -31,7 +31,7 @@ const CRONS_PER_PING: u32 = 10;
 /// Number of random members of which a node pings the one that has not answered for longest.
 const CANDIDATES: usize = 5;
 /// How long a cluster was up before the run. This is longer than any interval between two pings.
-const UP_BEFORE: Millis = 1_000_000;
+const INITIAL_UPTIME: Millis = 1_000_000;
 /// A restarted primary waits before it serves its slots (`CLUSTER_WRITABLE_DELAY`).
 const SERVES_AFTER: Millis = 2_000;
 /// A primary that was in a minority refuses queries for another `node_timeout`, within these limits (`CLUSTER_MIN_REJOIN_DELAY` and
@@ -70,13 +70,13 @@ pub struct Valkey {
     /// When each member needs attention. This can be too early.
     due: Vec<Millis>,
     /// When each node last answered.
-    answered: Vec<Answered>,
+    answered_at: Vec<Answered>,
     /// The number of nodes that this one knows, with itself.
     known: usize,
     /// Those that do not answer, but have not failed.
     silent: Vec<NodeId>,
     /// The nodes that are not chosen for the gossip section: unknown and silent ones, replicas without a connection, and this node.
-    untold: NodeSet,
+    excluded_from_gossip: NodeSet,
     /// The same, with those that the present message already has.
     gossiped: NodeSet,
     /// The number of known nodes that have not failed.
@@ -181,10 +181,10 @@ impl Protocol for Valkey {
             out: Outbox::new(),
             members: Vec::new(),
             due: Vec::new(),
-            answered: Vec::new(),
+            answered_at: Vec::new(),
             known: 0,
             silent: Vec::new(),
-            untold: NodeSet::default(),
+            excluded_from_gossip: NodeSet::default(),
             gossiped: NodeSet::default(),
             alive: 0,
             table: table.collect(),
@@ -224,7 +224,7 @@ impl Protocol for Valkey {
             }
         }
         let member = &mut self.members[from.index()];
-        member.heard = now;
+        member.heard_at = now;
         if message.sender.life > member.life {
             member.life = message.sender.life;
             self.out.emit(Event::Alive(from));
@@ -238,7 +238,7 @@ impl Protocol for Valkey {
                 self.read_gossip(now, from, &entries);
             }
             BusBody::Pong(entries) => {
-                self.answered(now, from);
+                self.handle_pong(now, from);
                 self.read_gossip(now, from, &entries);
             }
             BusBody::Notice(entries) => self.read_gossip(now, from, &entries),
@@ -246,7 +246,7 @@ impl Protocol for Valkey {
                 self.fail(now, node);
             }
             BusBody::Fail(_) => {}
-            BusBody::AskVote => self.asked_for_vote(from, message.sender),
+            BusBody::AskVote => self.handle_vote_request(from, message.sender),
             BusBody::Vote => self.count_vote(message.sender),
             BusBody::Update(primary, epoch) => {
                 let shard = self.config.shards.shard(primary);
@@ -268,7 +268,7 @@ impl Protocol for Valkey {
             member.link = Link::Down;
             member.link_since = now;
             self.due[peer.index()] = 0;
-            return self.weigh(peer);
+            return self.refresh_member(peer);
         }
         member.link = Link::Up;
         let waits_since = member.ping_sent;
@@ -278,7 +278,7 @@ impl Protocol for Valkey {
         self.send(peer, if is_new { BusBody::Meet(gossip) } else { BusBody::Ping(gossip) });
         // An earlier ping without an answer still counts.
         self.members[peer.index()].ping_sent = if waits_since > 0 { waits_since } else { now };
-        self.weigh(peer);
+        self.refresh_member(peer);
     }
 
     fn handle_timeout(&mut self, now: Time) {
@@ -287,7 +287,7 @@ impl Protocol for Valkey {
         }
         let Some(due) = self.next_cron.filter(|due| *due <= now) else { return };
         self.next_cron = Some(if due + CRON > now { due + CRON } else { now + CRON });
-        self.work(millis(now));
+        self.run_cron(millis(now));
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
@@ -304,10 +304,10 @@ impl Protocol for Valkey {
                     let is_me = index == self.start.me.index();
                     let member = &mut self.members[index];
                     member.link_since = now;
-                    member.heard = now;
+                    member.heard_at = now;
                     member.link = if is_me { Link::Down } else { Link::Up };
-                    self.answered[index] = Answered::new(now.saturating_sub(age), true);
-                    self.weigh(NodeId(index as u32));
+                    self.answered_at[index] = Answered::new(now.saturating_sub(age), true);
+                    self.refresh_member(NodeId(index as u32));
                 }
                 self.finish(now);
             }
@@ -352,8 +352,8 @@ impl Valkey {
         self.next_cron = Some(now + CRON.mul_f64(self.random.random()));
         self.members.resize_with(nodes, Member::default);
         self.due.resize(nodes, 0);
-        self.answered.resize(nodes, Answered::new(0, false));
-        (0..nodes as u32).for_each(|node| self.untold.insert(NodeId(node)));
+        self.answered_at.resize(nodes, Answered::new(0, false));
+        (0..nodes as u32).for_each(|node| self.excluded_from_gossip.insert(NodeId(node)));
     }
 
     /// Starts a node with the members that it has on disk, or with seed nodes.
@@ -378,36 +378,36 @@ impl Valkey {
         self.members[node.index()].is_known = true;
         self.known += 1;
         self.alive += 1;
-        self.weigh(node);
+        self.refresh_member(node);
     }
 
     /// Updates what depends on the state of a member.
-    fn weigh(&mut self, node: NodeId) {
+    fn refresh_member(&mut self, node: NodeId) {
         let member = &self.members[node.index()];
-        let answered = &mut self.answered[node.index()];
+        let answered = &mut self.answered_at[node.index()];
         *answered = Answered::new(answered.time(), member.is_well() && node != self.start.me);
-        let is_out = member.link == Link::Down && !self.leads(node);
+        let is_out = member.link == Link::Down && !self.is_shard_primary(node);
         let is_untold =
             !member.is_known || member.health == Health::Silent || is_out || node == self.start.me;
-        if is_untold { self.untold.insert(node) } else { self.untold.remove(node) }
+        if is_untold { self.excluded_from_gossip.insert(node) } else { self.excluded_from_gossip.remove(node) }
     }
 
     /// Whether a node is the primary of its shard.
-    fn leads(&self, node: NodeId) -> bool {
+    fn is_shard_primary(&self, node: NodeId) -> bool {
         self.config.shards.shard(node).is_some_and(|shard| self.table[shard as usize].primary == node)
     }
 
     /// Adds a node that this one did not know.
     fn meet(&mut self, now: Millis, node: NodeId) {
         self.add(node);
-        self.members[node.index()].heard = now;
+        self.members[node.index()].heard_at = now;
         self.due[node.index()] = 0;
         self.out.emit(Event::Alive(node));
     }
 
     /// Whether this node is the primary of its shard.
     fn is_primary(&self) -> bool {
-        self.leads(self.start.me)
+        self.is_shard_primary(self.start.me)
     }
 
     /// The number of primaries that must agree.
@@ -427,12 +427,12 @@ impl Valkey {
 
     /// Sends a message to all members.
     fn broadcast(&mut self, body: &BusBody) {
-        for node in self.linked() {
+        for node in self.linked_nodes() {
             self.send(node, body.clone());
         }
     }
 
-    fn linked(&self) -> Vec<NodeId> {
+    fn linked_nodes(&self) -> Vec<NodeId> {
         let members = (0..).map(NodeId).zip(&self.members);
         members.filter(|(_, member)| member.link == Link::Up).map(|(node, _)| node).collect()
     }
@@ -441,18 +441,18 @@ impl Valkey {
         let gossip = self.gossip(node);
         self.send(node, BusBody::Ping(gossip));
         self.members[node.index()].ping_sent = now;
-        self.weigh(node);
+        self.refresh_member(node);
     }
 
     /// The regular work of a node (`clusterCron`).
-    fn work(&mut self, now: Millis) {
+    fn run_cron(&mut self, now: Millis) {
         self.crons += 1;
         if self.crons.is_multiple_of(CRONS_PER_PING) {
             self.ping_oldest(now);
         }
         for index in 0..self.due.len() {
             if self.due[index] <= now {
-                self.attend(now, NodeId(index as u32));
+                self.maintain_link(now, NodeId(index as u32));
             }
         }
         self.hold_election(now);
@@ -465,7 +465,7 @@ impl Valkey {
         for _ in 0..CANDIDATES {
             let node = NodeId(self.random.random_range(0..self.members.len() as u32));
             let Member { link, ping_sent, .. } = &self.members[node.index()];
-            let answered = self.answered[node.index()].time();
+            let answered = self.answered_at[node.index()].time();
             if *link == Link::Up && *ping_sent == 0 {
                 oldest = Some(
                     oldest.map_or((answered, node), |oldest: (Millis, NodeId)| oldest.min((answered, node))),
@@ -478,10 +478,10 @@ impl Valkey {
     }
 
     /// Opens or closes the connection to a member, pings it, or notices its silence.
-    fn attend(&mut self, now: Millis, node: NodeId) {
+    fn maintain_link(&mut self, now: Millis, node: NodeId) {
         let timeout = self.timeout;
         let half = self.timeout / 2;
-        let answered = self.answered[node.index()].time();
+        let answered = self.answered_at[node.index()].time();
         let member = &mut self.members[node.index()];
         if !member.is_known || node == self.start.me {
             self.due[node.index()] = Millis::MAX;
@@ -493,7 +493,7 @@ impl Valkey {
             self.out.connect(node);
         }
         let waits = if member.ping_sent > 0 { now - member.ping_sent } else { 0 };
-        let silent_for = waits.min(now - member.heard);
+        let silent_for = waits.min(now - member.heard_at);
         if member.link != Link::Down && now - member.link_since > timeout && silent_for > half {
             // The next connection can begin at once.
             member.link = Link::Down;
@@ -515,7 +515,7 @@ impl Valkey {
                 self.judge(now, node);
             }
         }
-        self.weigh(node);
+        self.refresh_member(node);
         self.due[node.index()] = self.next_due(now, node);
     }
 
@@ -528,17 +528,17 @@ impl Valkey {
             return now;
         }
         if member.ping_sent == 0 {
-            return self.answered[node.index()].time() + half + 1;
+            return self.answered_at[node.index()].time() + half + 1;
         }
-        let heard = member.ping_sent.max(member.heard);
+        let heard = member.ping_sent.max(member.heard_at);
         let closes = (heard + half).max(member.link_since + timeout);
         let is_silent = member.health != Health::Good;
         if is_silent { closes + 1 } else { closes.min(heard + timeout) + 1 }
     }
 
     /// A member has answered a ping of this node.
-    fn answered(&mut self, now: Millis, node: NodeId) {
-        let is_primary = self.leads(node);
+    fn handle_pong(&mut self, now: Millis, node: NodeId) {
+        let is_primary = self.is_shard_primary(node);
         let member = &mut self.members[node.index()];
         member.ping_sent = 0;
         let returns = match member.health {
@@ -553,8 +553,8 @@ impl Valkey {
             self.set_health(node, Health::Good);
             self.out.emit(Event::Alive(node));
         }
-        self.answered[node.index()] = Answered::new(now, false);
-        self.weigh(node);
+        self.answered_at[node.index()] = Answered::new(now, false);
+        self.refresh_member(node);
     }
 
     /// Learns from a message whether its sender is a primary or a replica.
@@ -583,7 +583,7 @@ impl Valkey {
             self.hold_election(now);
         }
         if std::mem::take(&mut self.has_news) {
-            for node in self.linked() {
+            for node in self.linked_nodes() {
                 let gossip = self.gossip(node);
                 self.send(node, BusBody::Notice(gossip));
             }
@@ -617,7 +617,7 @@ impl Valkey {
 
     /// Changes the state of a member. A primary also counts among the doubtful or failed ones.
     fn set_health(&mut self, node: NodeId, health: Health) {
-        let is_primary = self.leads(node);
+        let is_primary = self.is_shard_primary(node);
         let before = std::mem::replace(&mut self.members[node.index()].health, health);
         if is_primary {
             self.count_primary(before, -1);
@@ -666,10 +666,10 @@ impl View for Valkey {
 
 /// A time in ms. It is never 0, and the cluster was already up before the run.
 const fn millis(now: Time) -> Millis {
-    (now.nanos() / 1_000_000) as Millis + UP_BEFORE
+    (now.nanos() / 1_000_000) as Millis + INITIAL_UPTIME
 }
 
 /// The opposite of [`millis`].
 fn time(at: Millis) -> Time {
-    Time::ZERO + Duration::from_millis((at - UP_BEFORE).into())
+    Time::ZERO + Duration::from_millis((at - INITIAL_UPTIME).into())
 }

@@ -18,7 +18,7 @@ pub(crate) struct Writes {
     base: Option<Arc<WarmBoot>>,
     /// Writes after the boot, by writer, in ascending order. They replace writes of the boot with the
     /// same key.
-    later: BTreeMap<NodeId, Vec<Entry>>,
+    since_boot: BTreeMap<NodeId, Vec<Entry>>,
 }
 
 impl Writes {
@@ -36,7 +36,7 @@ impl Writes {
     /// new writes since. Returns whether the write was new and not replaced.
     pub(crate) fn restore(&mut self, entry: &Entry, life: u32) -> bool {
         let Dot { writer, counter } = entry.dot;
-        let mut log = self.booted(writer).iter().chain(self.later(writer));
+        let mut log = self.boot_writes(writer).iter().chain(self.writes_since_boot(writer));
         let dominated = log.any(|known| known.key == entry.key && known.dot >= entry.dot);
         counter <= written_before(life) && !dominated && self.insert(entry)
     }
@@ -50,28 +50,28 @@ impl Writes {
 
     /// The version up to which this node has the writes of `writer`.
     pub(crate) fn version(&self, writer: NodeId) -> u64 {
-        let last = self.later(writer).last().or_else(|| self.booted(writer).last());
+        let last = self.writes_since_boot(writer).last().or_else(|| self.boot_writes(writer).last());
         last.map_or(0, |entry| entry.dot.counter)
     }
 
     /// The writes of `writer` that are newer than `version`, in ascending order. Replaced writes are missing.
-    pub(crate) fn after(&self, writer: NodeId, version: u64) -> impl Iterator<Item = &Entry> {
-        let later = self.later(writer);
-        let booted = self.booted(writer).iter();
+    pub(crate) fn writes_after(&self, writer: NodeId, version: u64) -> impl Iterator<Item = &Entry> {
+        let later = self.writes_since_boot(writer);
+        let booted = self.boot_writes(writer).iter();
         let kept = booted.filter(|entry| !later.iter().any(|newer| newer.key == entry.key));
         kept.chain(later).filter(move |entry| entry.dot.counter > version)
     }
 
     /// Removes the writes of `writer` after the boot.
     pub(crate) fn forget(&mut self, writer: NodeId) {
-        self.later.remove(&writer);
+        self.since_boot.remove(&writer);
     }
 
     fn insert(&mut self, entry: &Entry) -> bool {
         if entry.dot.writer.index() >= MAX_MEMBERS {
             return false;
         }
-        let log = self.later.entry(entry.dot.writer).or_default();
+        let log = self.since_boot.entry(entry.dot.writer).or_default();
         log.retain(|known| known.key != entry.key);
         if log.len() >= MAX_KEYS {
             return false;
@@ -81,11 +81,11 @@ impl Writes {
         true
     }
 
-    fn later(&self, writer: NodeId) -> &[Entry] {
-        self.later.get(&writer).map_or(&[], Vec::as_slice)
+    fn writes_since_boot(&self, writer: NodeId) -> &[Entry] {
+        self.since_boot.get(&writer).map_or(&[], Vec::as_slice)
     }
 
-    fn booted(&self, writer: NodeId) -> &[Entry] {
+    fn boot_writes(&self, writer: NodeId) -> &[Entry] {
         self.base.as_ref().map_or(&[], |warm| warm.log(writer))
     }
 }
@@ -114,7 +114,7 @@ mod tests {
     }
 
     fn counters(writes: &Writes, version: u64) -> Vec<u64> {
-        writes.after(WRITER, version).map(|entry| entry.dot.counter).collect()
+        writes.writes_after(WRITER, version).map(|entry| entry.dot.counter).collect()
     }
 
     #[test]

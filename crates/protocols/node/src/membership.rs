@@ -35,11 +35,11 @@ pub(crate) struct Membership {
     next_period: Time,
     health: Health,
     /// The last time that this node woke much later than planned.
-    woke_late: Time,
+    woke_late_at: Time,
     suspicions: Suspicions,
     isolation: Isolation,
     /// The last time that this node reached a partner again.
-    regained: Option<Time>,
+    regained_at: Option<Time>,
     /// Updates for partners.
     link_queue: LinkQueue,
     /// Updates for uniform peers.
@@ -85,7 +85,7 @@ impl Membership {
         self.begin_contact(cx, peer);
         self.forget_link(replaced);
         if cx.has_partners() {
-            if cx.partners.up(peer, cx.now) {
+            if cx.partners.handle_link_up(peer, cx.now) {
                 cx.output(Output::Connect(peer));
             }
             if cx.partners.concerns(peer, cx.start.me, cx.now) && cx.members.state(peer).is_member() {
@@ -118,7 +118,7 @@ impl Membership {
             if is_new_death && self.doubts_death(cx, from, update.member) {
                 self.apply_table(cx, from, update.member, update.state);
             } else {
-                passes_on |= self.take_in(cx, source, *update);
+                passes_on |= self.apply_update(cx, source, *update);
             }
         }
         if passes_on {
@@ -129,13 +129,13 @@ impl Membership {
     /// Applies an update from a peer, or one of this node's own (`None`).
     fn apply(&mut self, cx: &mut Context, from: Option<NodeId>, update: Update) {
         let source = from.map_or(Source::default(), |from| Source::from_peer(cx, from));
-        if self.take_in(cx, source, update) {
+        if self.apply_update(cx, source, update) {
             self.schedule_updates(cx);
         }
     }
 
     /// Applies an update. Returns whether this node passes it on.
-    fn take_in(&mut self, cx: &mut Context, source: Source, update: Update) -> bool {
+    fn apply_update(&mut self, cx: &mut Context, source: Source, update: Update) -> bool {
         let Update { member, state, accuser, .. } = update;
         if member == cx.start.me {
             return self.hear_of_self(cx, source, state);
@@ -145,15 +145,15 @@ impl Membership {
             return false;
         }
         let Some(before) = cx.members.merge(member, state) else {
-            self.link_queue.heard_again(member, state, source.link);
+            self.link_queue.record_duplicate(member, state, source.link);
             let confirms = accuser.is_some_and(|by| self.suspicions.confirm(cx.now, member, state, by));
             return confirms && self.pass_on(cx, update, source);
         };
         let was_accused = self.accused(cx, member, before).is_some();
-        cx.members_divergence.changed(cx.now);
+        cx.members_divergence.record_change(cx.now);
         let is_own_verdict = source.from.is_none();
         if is_own_verdict {
-            self.isolation.judged(member);
+            self.isolation.record_accusation(member);
         }
         let restarted = before.generation() != state.generation();
         if state.status() == Status::Suspect && !is_own_verdict && cx.partners.contains(member) {
@@ -172,7 +172,7 @@ impl Membership {
                 self.suspicions.raise(cx.now, member, state, suspicion_timeouts(cx, member), accuser);
             }
             Status::Alive if before.status() != Status::Alive || restarted || was_accused => {
-                self.regain(cx, member);
+                self.regain_contact(cx, member);
                 cx.emit(Event::Alive(member));
             }
             Status::Dead if before.is_member() => cx.emit(Event::DeclaredDead(member)),
@@ -183,7 +183,7 @@ impl Membership {
             self.ended.push(member);
         }
         if before.status() == Status::Dead && state.is_member() && !restarted {
-            self.returned(cx, member);
+            self.record_return(cx, member);
         }
         follow(cx, member, before, state);
         // An isolated node does not queue its verdicts for others. They are probably wrong, and would leave as soon as a connection
@@ -200,7 +200,7 @@ impl Membership {
             if is_mutual && !cx.config.is_sticky() && cx.links.has_greeted(from) {
                 cx.send_hello(from, false);
             }
-            self.regain(cx, from);
+            self.regain_contact(cx, from);
         }
         self.refute(cx, state)
     }
@@ -213,7 +213,7 @@ impl Membership {
         if reported > mine {
             mine = MemberState::alive(reported.incarnation() + 1);
             cx.members.merge(me, mine);
-            cx.members_divergence.changed(cx.now);
+            cx.members_divergence.record_change(cx.now);
             if cx.config.lifeguard.probe && reported.is_doubtful() {
                 self.health.worsen(1);
             }

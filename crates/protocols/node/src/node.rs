@@ -77,8 +77,8 @@ impl Protocol for Node {
             return;
         }
         let cx = &mut self.cx;
-        self.membership.notice_sleep(cx, self.wake_at);
-        self.membership.heard_from(cx, from);
+        self.membership.compensate_late_wake(cx, self.wake_at);
+        self.membership.record_message_from(cx, from);
         match message.body {
             Body::Ping { seq, again, check, updates } => {
                 self.membership.apply_updates(cx, from, &updates);
@@ -135,7 +135,7 @@ impl Protocol for Node {
         let cx = &mut self.cx;
         match link {
             LinkEvent::Up => {
-                self.membership.heard_anybody(cx);
+                self.membership.record_contact(cx);
                 let replaced = cx.links.open(now, peer);
                 self.replication.open_link(peer, replaced);
                 self.membership.open_link(cx, peer, replaced);
@@ -157,7 +157,7 @@ impl Protocol for Node {
     fn handle_timeout(&mut self, now: Time) {
         self.cx.now = now;
         if self.cx.is_started() {
-            self.membership.notice_sleep(&self.cx, self.wake_at);
+            self.membership.compensate_late_wake(&self.cx, self.wake_at);
             self.run_timers();
             self.wake_at = self.next_deadline();
         }
@@ -250,7 +250,7 @@ impl View for Node {
     }
 
     fn siblings(&self, key: &str) -> Vec<Dot> {
-        self.replication.store().standing(key).to_vec()
+        self.replication.store().current_siblings(key).to_vec()
     }
 
     fn counter(&self, counter: Counter) -> u64 {
@@ -277,8 +277,8 @@ impl Node {
     fn begin(&mut self, stage: Stage) {
         let cx = &mut self.cx;
         cx.stage = stage;
-        cx.members_divergence.agreed(cx.now);
-        cx.state_divergence.agreed(cx.now);
+        cx.members_divergence.record_match(cx.now);
+        cx.state_divergence.record_match(cx.now);
         self.replication.begin(cx);
         self.membership.begin(cx);
         cx.gossip_phase = cx.random_part_of(NodePart::Replication, cx.config.gossip_interval);
@@ -309,7 +309,7 @@ impl Node {
         let channel = if again { Channel::Stream } else { Channel::Datagram };
         self.membership.acknowledge(&mut self.cx, from, channel, Cause::Ack, seq);
         if self.cx.config.is_sticky() {
-            self.serve(from);
+            self.send_pending(from);
         }
     }
 
@@ -326,7 +326,7 @@ impl Node {
         changes.connect.into_iter().for_each(|peer| cx.output(Output::Connect(peer)));
         changes.disconnect.into_iter().for_each(|peer| cx.output(Output::Disconnect(peer)));
         for peer in cx.connected_partners() {
-            if cx.partners.up(peer, cx.now) {
+            if cx.partners.handle_link_up(peer, cx.now) {
                 cx.output(Output::Connect(peer));
             }
         }

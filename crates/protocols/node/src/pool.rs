@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The smallest number of logs at which the pool removes those that no node holds.
-const CLEAR_FROM: usize = 1024;
+const CLEANUP_THRESHOLD: usize = 1024;
 
 /// Time spans for which the pool keeps ring indexes. The clocks of the nodes differ only a little.
 const MAX_SPANS: usize = 4;
@@ -79,7 +79,7 @@ impl Pool {
 
 impl Logs {
     fn keep(&mut self, last: Dot, log: &Arc<WriterLog>) {
-        if self.by_last.len() >= self.clear_at.max(CLEAR_FROM) {
+        if self.by_last.len() >= self.clear_at.max(CLEANUP_THRESHOLD) {
             self.by_last.retain(|_, log| log.strong_count() > 0);
             self.clear_at = 2 * self.by_last.len();
         }

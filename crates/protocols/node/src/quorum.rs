@@ -78,12 +78,12 @@ impl Quorum {
     }
 
     pub(crate) fn handle_proposal(&mut self, cx: &mut Context, from: NodeId, proposal: Proposal) {
-        self.consensus(cx).handle(cx, from, proposal);
+        self.consensus_mut(cx).handle(cx, from, proposal);
     }
 
     /// Proposes a value for a slot.
     pub(crate) fn propose(&mut self, cx: &mut Context, slot: u64, value: Value) {
-        self.consensus(cx).propose(cx, slot, value);
+        self.consensus_mut(cx).propose(cx, slot, value);
     }
 
     /// Sends all agreed values to a peer that may not know them.
@@ -93,7 +93,7 @@ impl Quorum {
         }
     }
 
-    fn consensus(&mut self, cx: &Context) -> &mut Consensus {
+    fn consensus_mut(&mut self, cx: &Context) -> &mut Consensus {
         self.consensus.get_or_insert_with(|| Box::new(Consensus::new(cx.start.generation)))
     }
 }

@@ -51,7 +51,7 @@ pub(crate) struct Replication {
     /// The position of each connected peer in the log.
     cursors: PeerMap<Cursor>,
     /// Peers that receive writes after the next Hello.
-    owed: BTreeSet<NodeId>,
+    peers_awaiting_writes: BTreeSet<NodeId>,
     missing: Missing,
     catch_up: CatchUp,
     /// The tree along which writes travel. `None` before the first wave built it.
@@ -101,7 +101,7 @@ impl Replication {
         self.forget_link(link);
         self.catch_up.forget(peer);
         if self.cursors.remove(peer).is_some() {
-            self.owed.remove(&peer);
+            self.peers_awaiting_writes.remove(&peer);
         }
     }
 
@@ -117,16 +117,16 @@ impl Replication {
         for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             let applied = self.store.apply(run);
             for (entry, new) in run.iter().zip(applied) {
-                self.applied(cx, from, entry.dot, new);
+                self.record_arrival(cx, from, entry.dot, new);
             }
         }
         self.summarize(cx);
     }
 
     /// A write arrived, which may be new.
-    fn applied(&mut self, cx: &mut Context, from: NodeId, dot: Dot, new: bool) {
+    fn record_arrival(&mut self, cx: &mut Context, from: NodeId, dot: Dot, new: bool) {
         if new {
-            match self.store.take_in(dot) {
+            match self.store.resolve_write(dot) {
                 None => cx.emit(Event::Applied(dot)),
                 Some(outcome) => {
                     outcome.applied.into_iter().for_each(|dot| cx.emit(Event::Applied(dot)));
@@ -144,14 +144,14 @@ impl Replication {
                 self.start_wave_if_due(cx);
                 self.pass_on(cx);
             } else {
-                self.log.seen_again(dot, link);
+                self.log.record_duplicate(dot, link);
             }
         }
     }
 
     /// Schedules gossip rounds, because there is a new write to pass on.
     fn pass_on(&mut self, cx: &mut Context) {
-        cx.state_divergence.changed(cx.now);
+        cx.state_divergence.record_change(cx.now);
         if !cx.config.has_exchanges() {
             self.rounds = cx.config.rounds(cx.members.count());
             cx.schedule_gossip(cx.now);
@@ -159,7 +159,7 @@ impl Replication {
     }
 
     /// Counts a gossip round with uniform peers. Returns whether the node passes on writes in the next one.
-    pub(crate) const fn ends_round(&mut self) -> bool {
+    pub(crate) const fn finish_round(&mut self) -> bool {
         self.rounds = self.rounds.saturating_sub(1);
         self.rounds > 0
     }
@@ -167,7 +167,7 @@ impl Replication {
     /// Records that the next writes enter the log at the present time.
     fn mark_recent(&mut self, cx: &Context) {
         if !cx.config.is_sticky() || cx.config.dissemination.announces() {
-            self.recent.mark(cx.now, recent_since(cx), self.log.end());
+            self.recent.record_position(cx.now, recent_since(cx), self.log.end());
         }
     }
 
@@ -178,9 +178,9 @@ impl Replication {
             return page.runs().for_each(|run| self.apply(cx, from, run));
         }
         // Conflicts are checked log by log. Otherwise a write that is merged but not yet checked would already count as known.
-        for (log, run) in page.changed() {
+        for (log, run) in page.changed_logs() {
             for dot in self.store.merge(log, run) {
-                self.applied(cx, from, dot, true);
+                self.record_arrival(cx, from, dot, true);
             }
         }
     }

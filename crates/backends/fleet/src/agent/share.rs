@@ -92,7 +92,7 @@ impl<'a> AgentServer<'a> {
             AgentRequest::Load => {
                 Ok(vec![Reply::Load(self.load.take().map(LoadMeter::stop).unwrap_or_default())])
             }
-            AgentRequest::Events => self.events(),
+            AgentRequest::Events => self.drain_events(),
             AgentRequest::CounterSnapshot => self.take_snapshot().map(|reply| vec![reply]),
             AgentRequest::SentBytes(ip) => self.sent_bytes(ip).map(|reply| vec![reply]),
             AgentRequest::Inspect { members, writers } => {
@@ -143,7 +143,7 @@ impl<'a> AgentServer<'a> {
     }
 
     fn take_actions(&mut self, form: ActionsForm) -> anyhow::Result<Vec<Reply>> {
-        let warm = self.running()?.warm.clone();
+        let warm = self.running_mut()?.warm.clone();
         let actions = form.read(&warm).context("the actions are not valid")?;
         trace!(actions = actions.len(), "received actions");
         for (due_ns, node, action) in actions {
@@ -158,8 +158,8 @@ impl<'a> AgentServer<'a> {
         Ok(Vec::new())
     }
 
-    fn events(&mut self) -> anyhow::Result<Vec<Reply>> {
-        let running = self.running()?;
+    fn drain_events(&mut self) -> anyhow::Result<Vec<Reply>> {
+        let running = self.running_mut()?;
         let origin = Duration::from_nanos(running.origin_ns);
         let mut events = Vec::new();
         running.cluster.drain_events(&mut |event| {
@@ -180,7 +180,7 @@ impl<'a> AgentServer<'a> {
     }
 
     fn take_snapshot(&mut self) -> anyhow::Result<Reply> {
-        let running = self.running()?;
+        let running = self.running_mut()?;
         let mut snapshot = running.cluster.snapshot()?;
         let origin = Duration::from_nanos(running.origin_ns);
         snapshot.stalls.iter_mut().for_each(|stall| stall.began += origin);
@@ -188,15 +188,15 @@ impl<'a> AgentServer<'a> {
     }
 
     fn sent_bytes(&mut self, ip: IpVersion) -> anyhow::Result<Reply> {
-        Ok(Reply::SentBytes(self.running()?.cluster.sent_wire_bytes(ip)?))
+        Ok(Reply::SentBytes(self.running_mut()?.cluster.sent_wire_bytes(ip)?))
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> anyhow::Result<Reply> {
-        let inspections = self.running()?.cluster.inspect(members, writers)?;
+        let inspections = self.running_mut()?.cluster.inspect(members, writers)?;
         Ok(Reply::Inspections(InspectionsForm::from_inspections(&inspections)))
     }
 
-    fn running(&mut self) -> anyhow::Result<&mut Running> {
+    fn running_mut(&mut self) -> anyhow::Result<&mut Running> {
         self.running.as_mut().context("the nodes were not launched")
     }
 }

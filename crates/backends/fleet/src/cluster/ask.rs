@@ -32,7 +32,7 @@ impl FleetCluster {
     }
 
     /// Sends a request without an answer to all agents.
-    pub(super) fn tell(&mut self, request: impl Fn() -> AgentRequest) {
+    pub(super) fn broadcast(&mut self, request: impl Fn() -> AgentRequest) {
         for link in self.agents.iter().filter(|link| !link.lost) {
             link.connection.send_request(request());
         }

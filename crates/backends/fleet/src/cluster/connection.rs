@@ -12,7 +12,7 @@ use std::{
 use thiserror::Error;
 use tracing::debug;
 
-use super::{FleetSpec, Patience, WATCH, lock};
+use super::{FleetSpec, Patience, CHECK_INTERVAL, lock};
 use crate::{
     AgentPipe,
     clock::OffsetEstimator,
@@ -107,7 +107,7 @@ impl Connection {
         let begun = Instant::now();
         let mut parts = Vec::new();
         loop {
-            match self.next_reply(WATCH, patience)? {
+            match self.next_reply(CHECK_INTERVAL, patience)? {
                 Some(Reply::Failed(why)) => return Err(ConnectionError::AgentFailed(why)),
                 Some(part @ Reply::Events { more: true, .. }) => parts.push(part),
                 Some(last) => {
@@ -160,7 +160,7 @@ impl Connection {
     /// Whether the agent still works on its end.
     pub(super) fn is_running(&mut self, patience: &Patience) -> bool {
         let has_ended = match &mut self.process {
-            Some(process) => process.status().is_some(),
+            Some(process) => process.poll_exit().is_some(),
             None => self.next_reply(Duration::ZERO, patience).is_err(),
         };
         !has_ended && !self.is_silent(patience)

@@ -26,7 +26,7 @@ use crate::{
 
 /// How long before its due time an action is sent, in addition to the longest round trip. An agent may be
 /// busy with an answer.
-const LEAD: Duration = Duration::from_millis(30);
+const ACTION_LEAD_TIME: Duration = Duration::from_millis(30);
 
 /// Interval between two checks while the coordinator waits for agents.
 const CHECK_EVERY: Duration = Duration::from_millis(10);
@@ -64,7 +64,7 @@ impl FleetCluster {
         let began_ns = (wall_clock().as_nanos() as u64).cast_signed();
         let pulse = Arc::new(Mutex::new(Pulse::default()));
         let beating = Arc::downgrade(&pulse);
-        thread::spawn(move || beat(epoch, &beating));
+        thread::spawn(move || watch_for_stalls(epoch, &beating));
         let mut fleet = Self {
             epoch,
             began_ns,
@@ -72,7 +72,7 @@ impl FleetCluster {
             agents,
             on_loss: OnLoss::End,
             capabilities: Capabilities { real_time: true, ..Capabilities::default() },
-            lead: LEAD,
+            lead: ACTION_LEAD_TIME,
             pulse,
             failed: None,
             here: Location::here(),
@@ -149,7 +149,7 @@ impl FleetCluster {
             .filter_map(|link| link.estimate(now))
             .map(|estimate| estimate.round_trip_ns)
             .max();
-        self.lead = LEAD + Duration::from_nanos(longest.unwrap_or(0));
+        self.lead = ACTION_LEAD_TIME + Duration::from_nanos(longest.unwrap_or(0));
         info!(lead = ?self.lead, "compared the clocks of all agents");
         self.note_clocks();
         Ok(())
@@ -194,7 +194,7 @@ fn wait_for(
 }
 
 /// Records periods in which this process did not run, until the cluster ends.
-fn beat(epoch: Instant, pulse: &Weak<Mutex<Pulse>>) {
+fn watch_for_stalls(epoch: Instant, pulse: &Weak<Mutex<Pulse>>) {
     while let Some(pulse) = pulse.upgrade() {
         lock(&pulse).beat(Time::ZERO + epoch.elapsed());
         drop(pulse);

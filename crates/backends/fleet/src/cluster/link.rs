@@ -50,7 +50,7 @@ impl AgentLink {
 
     /// The due time of an action on the agent's clock. The order of actions is kept, even if the estimate of
     /// the clock changes in between.
-    pub(super) fn in_order(&mut self, at: Time, due_ns: u64) -> u64 {
+    pub(super) fn schedule_in_order(&mut self, at: Time, due_ns: u64) -> u64 {
         let (last_at, last_due_ns) = self.last_due;
         if at < last_at {
             return due_ns;

@@ -46,10 +46,10 @@ pub(super) fn merge(reports: &[(String, LoadReport)]) -> LoadReport {
             Some(others) => LoadReport {
                 wall_seconds: others.wall_seconds.max(all.wall_seconds),
                 cpu_seconds: others.cpu_seconds + all.cpu_seconds,
-                machine_busy_share: greatest(others.machine_busy_share, all.machine_busy_share),
-                foreign_share: greatest(others.foreign_share, all.foreign_share),
+                machine_busy_share: max_of_options(others.machine_busy_share, all.machine_busy_share),
+                foreign_share: max_of_options(others.foreign_share, all.foreign_share),
                 swapped_in_pages: others.swapped_in_pages.max(all.swapped_in_pages),
-                memory_stalled_share: greatest(others.memory_stalled_share, all.memory_stalled_share),
+                memory_stalled_share: max_of_options(others.memory_stalled_share, all.memory_stalled_share),
                 memory_available_bytes: [others, all]
                     .iter()
                     .filter_map(|load| load.memory_available_bytes)
@@ -83,7 +83,7 @@ fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
     }
 }
 
-fn greatest(left: Option<f64>, right: Option<f64>) -> Option<f64> {
+fn max_of_options(left: Option<f64>, right: Option<f64>) -> Option<f64> {
     [left, right].into_iter().flatten().reduce(f64::max)
 }
 

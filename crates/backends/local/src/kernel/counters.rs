@@ -57,7 +57,7 @@ pub(super) struct Device {
 
 impl Device {
     /// The sum of both counters.
-    pub(super) const fn and(self, other: &Self) -> Self {
+    pub(super) const fn plus(self, other: &Self) -> Self {
         Self {
             sent_bytes: self.sent_bytes + other.sent_bytes,
             sent_packets: self.sent_packets + other.sent_packets,

@@ -36,7 +36,7 @@ const STARTING_MAX: usize = 4;
 
 /// Time over which the nodes of the boot start, one after the other. Nodes that start together would all
 /// probe at the same time. The value is the longest probe interval of memberlist's profiles.
-const START_OVER: Duration = Duration::from_secs(5);
+const BOOT_SPREAD: Duration = Duration::from_secs(5);
 
 /// If a smaller share of the memory that was available at the start is left, the boot ends. Otherwise the
 /// kernel would kill any process.
@@ -83,7 +83,7 @@ impl ProgramCluster {
         Ok(Self {
             common: Arc::new(common),
             nodes: ids.map(|id| ProgramNode::new(id, spec.nodes)).collect(),
-            names,
+            nodes_by_name: names,
             waiting: VecDeque::new(),
             next_start: epoch,
             switch,
@@ -109,7 +109,7 @@ impl ProgramCluster {
                 return Ok(());
             }
             if !self.has_booted && self.is_memory_full() {
-                let started = self.running().count();
+                let started = self.running_nodes().count();
                 return Err(ClusterError::Programs(format!(
                     "the memory of this machine was full after {started} nodes had started: run fewer nodes, and see \
                      rumormill check --program"
@@ -118,7 +118,7 @@ impl ProgramCluster {
             self.waiting.pop_front();
             // A late start does not delay the next one, but many late nodes do not start together.
             let planned = self.next_start.max(Instant::now() - CATCH_UP_MAX);
-            self.next_start = planned + START_OVER / self.nodes.len() as u32;
+            self.next_start = planned + BOOT_SPREAD / self.nodes.len() as u32;
             self.switch.plug(id.index(), true);
             let node = &mut self.nodes[id.index()];
             node.start(&self.common).map_err(|error| ClusterError::system("start a program", error))?;
@@ -135,7 +135,7 @@ impl ProgramCluster {
 
     /// Whether the next node of the boot may start.
     fn may_boot_next(&self) -> bool {
-        let starting = self.running().filter(|node| !node.is_ready).count();
+        let starting = self.running_nodes().filter(|node| !node.is_ready).count();
         // Other nodes can only join after the first one has started.
         let most = if self.nodes.iter().any(|node| node.is_ready) { STARTING_MAX } else { 1 };
         starting < most && Instant::now() >= self.next_start

@@ -12,7 +12,7 @@ pub(super) const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;
 /// Additional packets per lost packet, besides its retransmission. The sender misses the acknowledgement and
 /// sends two probes, which the peer acknowledges (RFC 9002, section 6.2.4). Acknowledgements are lost as
 /// often as other packets.
-pub(super) const PACKETS_A_LOSS: usize = 2 * (2 + 1);
+pub(super) const PACKETS_PER_LOSS: usize = 2 * (2 + 1);
 /// Size of a probe packet.
 pub(super) const PROBE_PACKET_BYTES: usize = PACKET_OVERHEAD_BYTES + 3;
 /// Size of a packet that closes a connection.
@@ -40,7 +40,7 @@ pub(super) const ACK_DELAY: Duration = Duration::from_millis(25);
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_millis(999);
 
 /// Space for frames in a packet.
-pub(super) const ROOM: usize = MAX_PACKET_BYTES as usize - PACKET_OVERHEAD_BYTES;
+pub(super) const FRAME_CAPACITY_BYTES: usize = MAX_PACKET_BYTES as usize - PACKET_OVERHEAD_BYTES;
 /// Maximum size of a modelled ACK frame. It has one range, and four bytes each for packet number and delay.
 pub(super) const ACK_FRAME_MAX: usize = 1 + 4 + 4 + 1 + 1;
 
@@ -77,7 +77,7 @@ pub(super) const fn stream_header(offset: u64, bytes: usize) -> usize {
 /// frame that fills its packet needs no length field.
 pub(super) const fn stream_packets(offset: u64, bytes: usize, ack_frame: usize) -> (usize, usize) {
     let header = stream_header(offset, 0) - 1;
-    let packets = (bytes + ack_frame).div_ceil(ROOM - header);
+    let packets = (bytes + ack_frame).div_ceil(FRAME_CAPACITY_BYTES - header);
     (packets, bytes + ack_frame + packets * (PACKET_OVERHEAD_BYTES + header))
 }
 

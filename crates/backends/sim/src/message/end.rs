@@ -57,7 +57,7 @@ struct Acks {
     /// Time of the last sent packet that needs an acknowledgement.
     sent_at: Time,
     /// Time of the last sent acknowledgement.
-    told_at: Time,
+    acked_at: Time,
 }
 
 /// A stream that waits for the retransmission of lost data.
@@ -74,8 +74,8 @@ pub(super) struct Retransmission<M> {
     pub(super) messages: Vec<M>,
     pub(super) packets: u32,
     /// Messages that follow the lost flight.
-    pub(super) later: VecDeque<OutgoingMessage>,
-    pub(super) later_bytes: usize,
+    pub(super) queued: VecDeque<OutgoingMessage>,
+    pub(super) queued_bytes: usize,
 }
 
 /// The result of an incoming flight.
@@ -107,7 +107,7 @@ impl<M> ConnectionEnd for End<M> {
             received: (0, 0),
             expected: 1,
             early: BTreeMap::new(),
-            acks: Acks { arrived: 0, owed: 0, owed_since: now, heard_at: now, sent_at: now, told_at: now },
+            acks: Acks { arrived: 0, owed: 0, owed_since: now, heard_at: now, sent_at: now, acked_at: now },
         }
     }
 
@@ -128,7 +128,7 @@ impl<M> ConnectionEnd for End<M> {
 
 impl<M> End<M> {
     /// Records a sent packet that needs an acknowledgement.
-    pub(super) const fn sends(&mut self, now: Time) {
+    pub(super) const fn record_sent(&mut self, now: Time) {
         if !self.sent_since {
             self.sent_since = true;
             self.idle_since = now;
@@ -138,10 +138,10 @@ impl<M> End<M> {
 
     /// Records received packets that need an acknowledgement. If earlier ones have been acknowledged by a
     /// separate packet in the meantime, returns its size.
-    pub(super) fn owes(&mut self, now: Time, packets: u32) -> Option<usize> {
-        let before = self.overdue(now);
+    pub(super) fn record_received(&mut self, now: Time, packets: u32) -> Option<usize> {
+        let before = self.overdue_ack_bytes(now);
         if before.is_some() {
-            self.told_alone();
+            self.record_separate_ack();
         }
         if self.acks.owed == 0 {
             self.acks.owed_since = now;
@@ -158,22 +158,22 @@ impl<M> End<M> {
 
     /// The size of the separate acknowledgement packet that was due by `now`, because nothing else was sent
     /// in time.
-    pub(super) fn overdue(&self, now: Time) -> Option<usize> {
+    pub(super) fn overdue_ack_bytes(&self, now: Time) -> Option<usize> {
         let is_overdue = self.acks.owed > 0 && now.since(self.acks.owed_since) > ACK_DELAY;
         is_overdue.then(|| cost::ack_packet(self.acks.arrived, ACK_DELAY))
     }
 
     /// Records that the overdue acknowledgement was sent separately.
-    pub(super) fn told_alone(&mut self) {
+    pub(super) fn record_separate_ack(&mut self) {
         self.acks.owed = 0;
-        self.acks.told_at = self.acks.owed_since + ACK_DELAY;
+        self.acks.acked_at = self.acks.owed_since + ACK_DELAY;
     }
 
     /// Acknowledges all received packets in a separate packet. Returns its size.
-    pub(super) fn tell(&mut self, now: Time) -> usize {
+    pub(super) fn send_separate_ack(&mut self, now: Time) -> usize {
         let bytes = cost::ack_packet(self.acks.arrived, now.since(self.acks.heard_at));
         self.acks.owed = 0;
-        self.acks.told_at = now;
+        self.acks.acked_at = now;
         bytes
     }
 
@@ -183,7 +183,7 @@ impl<M> End<M> {
     pub(super) fn ack_frame(&mut self, now: Time, timeouts: &QuicTimeouts) -> usize {
         let is_due = self.acknowledges_now();
         let acks = &mut self.acks;
-        if !is_due && now < acks.told_at + timeouts.bundling {
+        if !is_due && now < acks.acked_at + timeouts.bundling {
             return 0;
         }
         // A packet from the peer within one round trip cannot acknowledge our last packet. The peer
@@ -192,12 +192,12 @@ impl<M> End<M> {
         let is_echoed = acks.heard_at < acks.sent_at + timeouts.round_trip && echoed <= now;
         let newest = if is_echoed { acks.heard_at.max(echoed) } else { acks.heard_at };
         acks.owed = 0;
-        acks.told_at = now;
+        acks.acked_at = now;
         cost::ack_frame(acks.arrived, now.since(newest))
     }
 
     /// Sorts an incoming flight. Duplicates are ignored, and stream flights are delivered in order.
-    pub(super) fn sort(
+    pub(super) fn reorder(
         &mut self,
         number: u32,
         datagrams: usize,
@@ -257,7 +257,7 @@ impl OutgoingMessage {
     /// Whether the message is sent as a datagram. It must be intended as one and fit into a packet.
     pub(super) const fn is_datagram(&self) -> bool {
         matches!(self.channel, Channel::Datagram)
-            && cost::datagram_frame(self.sizes.compressed) <= cost::ROOM - cost::ACK_FRAME_MAX
+            && cost::datagram_frame(self.sizes.compressed) <= cost::FRAME_CAPACITY_BYTES - cost::ACK_FRAME_MAX
     }
 }
 
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn duplicates_are_ignored_and_late_parcels_are_accepted() {
         let mut end = end();
-        let mut take = |number| end.sort(number, 1, 0, vec![number]) != Arrived::Again;
+        let mut take = |number| end.reorder(number, 1, 0, vec![number]) != Arrived::Again;
         let taken = [1, 3, 2, 2, 3, 1, 70, 7, 5, 200, 136, 135, 199, 199].map(&mut take);
         let new = [true, true, true, false, false, false, true, true, false, true, true, false, true, false];
         assert_eq!(taken, new);
@@ -287,47 +287,47 @@ mod tests {
     #[test]
     fn stream_messages_arrive_in_order_and_datagrams_do_not_wait() {
         let mut end = end();
-        assert_eq!(end.sort(2, 1, 2, vec![20, 21]), Arrived::Messages(vec![20]));
-        assert_eq!(end.sort(3, 0, 3, vec![31]), Arrived::Messages(vec![]));
-        assert_eq!(end.sort(1, 0, 1, vec![11]), Arrived::Messages(vec![11, 21, 31]));
-        assert_eq!(end.sort(4, 0, 4, vec![41]), Arrived::Messages(vec![41]));
-        assert_eq!(end.sort(4, 0, 4, vec![41]), Arrived::Again);
+        assert_eq!(end.reorder(2, 1, 2, vec![20, 21]), Arrived::Messages(vec![20]));
+        assert_eq!(end.reorder(3, 0, 3, vec![31]), Arrived::Messages(vec![]));
+        assert_eq!(end.reorder(1, 0, 1, vec![11]), Arrived::Messages(vec![11, 21, 31]));
+        assert_eq!(end.reorder(4, 0, 4, vec![41]), Arrived::Messages(vec![41]));
+        assert_eq!(end.reorder(4, 0, 4, vec![41]), Arrived::Again);
         for number in 0..EARLY_MAX as u32 {
-            assert_eq!(end.sort(10 + number, 0, 10 + number, vec![0]), Arrived::Messages(vec![]));
+            assert_eq!(end.reorder(10 + number, 0, 10 + number, vec![0]), Arrived::Messages(vec![]));
         }
-        assert_eq!(end.sort(99, 0, 20_000, vec![0]), Arrived::Overflow);
+        assert_eq!(end.reorder(99, 0, 20_000, vec![0]), Arrived::Overflow);
     }
 
     #[test]
     fn a_stream_parcel_arrives_however_late_it_is() {
         let mut end = end();
         for number in 2..500 {
-            assert_eq!(end.sort(number, 0, number, vec![number]), Arrived::Messages(vec![]));
+            assert_eq!(end.reorder(number, 0, number, vec![number]), Arrived::Messages(vec![]));
         }
-        assert_eq!(end.sort(2, 0, 2, vec![2]), Arrived::Again, "held already");
+        assert_eq!(end.reorder(2, 0, 2, vec![2]), Arrived::Again, "held already");
         assert_eq!(
-            end.sort(1, 1, 1, vec![0, 1]),
+            end.reorder(1, 1, 1, vec![0, 1]),
             Arrived::Messages((1..500).collect()),
             "a datagram is too late"
         );
-        assert_eq!(end.sort(1, 1, 1, vec![0, 1]), Arrived::Again);
+        assert_eq!(end.reorder(1, 1, 1, vec![0, 1]), Arrived::Again);
     }
 
     #[test]
     fn one_packet_is_acknowledged_after_the_delay_and_a_second_one_immediately() {
         let mut end = end();
-        assert_eq!(end.owes(NOW, 1), None);
+        assert_eq!(end.record_received(NOW, 1), None);
         assert!(!end.acknowledges_now());
         let later = NOW + ACK_DELAY + Duration::from_millis(1);
-        assert_eq!(end.overdue(NOW + ACK_DELAY), None);
+        assert_eq!(end.overdue_ack_bytes(NOW + ACK_DELAY), None);
         // 26 bytes of packet overhead, and 6 bytes of ACK frame: type, packet number, 25 ms in two bytes,
         // number of ranges, first range.
-        assert_eq!(end.owes(later, 1), Some(26 + 6), "the first was acknowledged separately");
-        assert_eq!(end.owes(later, 1), None);
+        assert_eq!(end.record_received(later, 1), Some(26 + 6), "the first was acknowledged separately");
+        assert_eq!(end.record_received(later, 1), None);
         assert!(end.acknowledges_now());
         end.heard(later);
-        assert_eq!(end.tell(later), 26 + 5);
-        assert_eq!(end.overdue(later + 2 * ACK_DELAY), None);
+        assert_eq!(end.send_separate_ack(later), 26 + 5);
+        assert_eq!(end.overdue_ack_bytes(later + 2 * ACK_DELAY), None);
     }
 
     #[test]
@@ -339,15 +339,15 @@ mod tests {
         let mut end = end();
         let mut now = NOW + ms(100);
         end.heard(now);
-        assert_eq!(end.owes(now, 1), None);
+        assert_eq!(end.record_received(now, 1), None);
         assert_eq!(end.ack_frame(now, &timeouts), 5, "at once");
-        end.sends(now);
+        end.record_sent(now);
         now += ms(27);
         assert_eq!(end.ack_frame(now, &timeouts), 0, "the last ACK frame is 27 ms old");
         now += ms(100);
         assert_eq!(end.ack_frame(now, &timeouts), 6, "the peer's acknowledgement arrived 100 ms ago");
         end.heard(now);
-        assert_eq!(end.owes(now, 2), None);
+        assert_eq!(end.record_received(now, 2), None);
         assert_eq!(end.ack_frame(now, &timeouts), 5, "two packets are acknowledged immediately");
     }
 }

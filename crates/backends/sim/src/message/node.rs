@@ -160,7 +160,7 @@ impl ConnectionModel for QuicMessages {
 
     /// The overdue acknowledgements of an end still count.
     fn ended(node: &mut MessageNode, now: Time, end: &End<BoxedMessage>) {
-        node.transport.acks.extend(end.overdue(now).map(|bytes| (end.peer, bytes)));
+        node.transport.acks.extend(end.overdue_ack_bytes(now).map(|bytes| (end.peer, bytes)));
     }
 
     fn expire(node: &mut MessageNode, now: Time) {
@@ -172,7 +172,7 @@ impl ConnectionModel for QuicMessages {
 
     fn count_in(node: &MessageNode, now: Time, sent: &mut TrafficCounters) {
         for end in node.ends.values() {
-            end.overdue(now).into_iter().for_each(|bytes| node.model.count_ack(sent, end.peer, bytes));
+            end.overdue_ack_bytes(now).into_iter().for_each(|bytes| node.model.count_ack(sent, end.peer, bytes));
         }
     }
 }
@@ -234,7 +234,7 @@ impl Simulated for MessageNode {
             FlightContent::Hello { port } if port != self.transport.port => {}
             FlightContent::Hello { .. } => self.accept(now, from, connection_id),
             FlightContent::Welcome => {
-                if self.welcomed(now, connection_id) {
+                if self.handle_welcome(now, connection_id) {
                     self.wake_by(now + self.model.idle_timeout);
                 }
             }
@@ -250,7 +250,7 @@ impl Simulated for MessageNode {
             FlightContent::Data { number, packets, datagrams, sequence, messages, .. } => {
                 if self.establish(now, from, connection_id) {
                     self.take(now, connection_id, packets, |end| {
-                        end.sort(number, datagrams as usize, sequence, messages)
+                        end.reorder(number, datagrams as usize, sequence, messages)
                     });
                 }
             }
@@ -298,7 +298,7 @@ impl MessageNode {
             }
             Arrived::Messages(messages) => messages,
         };
-        self.transport.acks.extend(end.owes(now, packets).map(|bytes| (peer, bytes)));
+        self.transport.acks.extend(end.record_received(now, packets).map(|bytes| (peer, bytes)));
         if end.acknowledges_now() {
             self.transport.dirty.push(connection_id);
         }

@@ -83,7 +83,7 @@ impl MessageNode {
         let Load { packets, bytes } = load;
         end.lost_bytes -= bytes as usize;
         end.number += 1;
-        end.sends(now);
+        end.record_sent(now);
         self.traffic_counters.packets += u64::from(packets);
         self.traffic_counters.quic_bytes += u64::from(bytes);
         let number = end.number;
@@ -163,8 +163,8 @@ impl MessageNode {
             return;
         };
         let mut flush = Flush::from_messages(std::mem::take(&mut end.outgoing));
-        if let Some(bytes) = end.overdue(now) {
-            end.told_alone();
+        if let Some(bytes) = end.overdue_ack_bytes(now) {
+            end.record_separate_ack();
             self.transport.acks.push((end.peer, bytes));
         }
         if end.stall.is_some() {
@@ -187,20 +187,20 @@ impl MessageNode {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         if flush.is_empty() {
             if end.acknowledges_now() {
-                self.transport.acks.push((end.peer, end.tell(now)));
+                self.transport.acks.push((end.peer, end.send_separate_ack(now)));
             }
             return;
         }
         let mut ack_frame = end.ack_frame(now, self.model.timeouts(self.me, end.peer));
-        end.sends(now);
+        end.record_sent(now);
         let frames = ack_frame + flush.frames(end.offset);
-        if frames <= cost::ROOM {
+        if frames <= cost::FRAME_CAPACITY_BYTES {
             self.send_flight(now, connection_id, flush, (1, frames + cost::PACKET_OVERHEAD_BYTES), outbox);
             return;
         }
         let mut datagrams = flush.messages;
         let stream = Flush { messages: datagrams.split_off(flush.datagrams), datagrams: 0 };
-        for messages in packed(datagrams, ack_frame) {
+        for messages in pack_datagrams(datagrams, ack_frame) {
             let packet = Flush { datagrams: messages.len(), messages };
             let bytes =
                 cost::PACKET_OVERHEAD_BYTES + packet.datagram_frames() + std::mem::take(&mut ack_frame);
@@ -246,7 +246,7 @@ impl MessageNode {
         let Err(Undelivered { lost, crowded_out, flight }) = sent else { return };
         let again_at = now + self.model.timeouts(self.me, end.peer).probe_timeout;
         // If the rate limit dropped the packets, it would also drop probes.
-        let probes = ((lost - crowded_out) * cost::PACKETS_A_LOSS) as u64;
+        let probes = ((lost - crowded_out) * cost::PACKETS_PER_LOSS) as u64;
         let probe_bytes = probes * cost::PROBE_PACKET_BYTES as u64;
         self.shortcut.send(&mut self.traffic_counters, end.peer, probes, probe_bytes);
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
@@ -261,8 +261,8 @@ impl MessageNode {
             lost: (lost, bytes / packets * lost),
             messages,
             packets: packets as u32,
-            later: VecDeque::new(),
-            later_bytes: 0,
+            queued: VecDeque::new(),
+            queued_bytes: 0,
         }));
         self.wake_by(again_at);
     }
@@ -278,9 +278,9 @@ impl MessageNode {
     ) -> bool {
         let Some(end) = self.ends.get_mut(&connection_id) else { return true };
         let Some(mut stall) = end.stall.take() else { return true };
-        stall.later_bytes += messages.iter().map(|queued| queued.sizes.compressed).sum::<usize>();
-        stall.later.extend(messages.drain(..));
-        if stall.later_bytes > BACKLOG_BYTES {
+        stall.queued_bytes += messages.iter().map(|queued| queued.sizes.compressed).sum::<usize>();
+        stall.queued.extend(messages.drain(..));
+        if stall.queued_bytes > BACKLOG_BYTES {
             return false;
         }
         if stall.again_at > now {
@@ -291,7 +291,7 @@ impl MessageNode {
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
         end.number += 1;
-        end.sends(now);
+        end.record_sent(now);
         let content = FlightContent::Data {
             number: end.number,
             packets: stall.packets,
@@ -303,7 +303,7 @@ impl MessageNode {
         };
         match outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content }) {
             // The messages after the lost flight are next.
-            Ok(()) => messages.extend(stall.later),
+            Ok(()) => messages.extend(stall.queued),
             Err(Undelivered { lost, flight, .. }) => {
                 let FlightContent::Data { messages, .. } = flight.content else { return true };
                 stall.failures = (stall.failures + 1).min(BACK_OFF_MAX);
@@ -349,13 +349,13 @@ impl Flush {
 }
 
 /// Distributes datagrams over packets in order. The first packet also has an ACK frame.
-fn packed(messages: Vec<OutgoingMessage>, ack_frame: usize) -> Vec<Vec<OutgoingMessage>> {
+fn pack_datagrams(messages: Vec<OutgoingMessage>, ack_frame: usize) -> Vec<Vec<OutgoingMessage>> {
     let mut packets: Vec<Vec<OutgoingMessage>> = Vec::new();
     let mut room = 0;
     for queued in messages {
         let size = cost::datagram_frame(queued.sizes.compressed);
         if size > room {
-            room = cost::ROOM - if packets.is_empty() { ack_frame } else { 0 };
+            room = cost::FRAME_CAPACITY_BYTES - if packets.is_empty() { ack_frame } else { 0 };
             packets.push(Vec::new());
         }
         room -= size;

@@ -46,7 +46,7 @@ impl SocketNode {
     }
 
     /// The peer has accepted a connection, or refused it.
-    pub(super) fn answered(
+    pub(super) fn handle_answer(
         &mut self,
         now: Time,
         peer: NodeId,

@@ -169,7 +169,7 @@ impl End {
     /// Whether the buffers of the connection have room for another message.
     pub(super) fn has_room(&self) -> bool {
         let partial = self.partial.as_ref().map_or(0, |partial| partial.bytes);
-        self.written_bytes + partial + self.flow.under_way() * SEGMENT_BYTES < BUFFER_BYTES
+        self.written_bytes + partial + self.flow.in_flight() * SEGMENT_BYTES < BUFFER_BYTES
     }
 
     /// Writes the first message of the node's queue to the connection.
@@ -194,7 +194,7 @@ impl End {
     }
 
     /// The next message to send.
-    pub(super) fn next(&mut self) -> Option<QueuedMessage> {
+    pub(super) fn pop_message(&mut self) -> Option<QueuedMessage> {
         self.written = self.written.checked_sub(1)?;
         let queued = self.waiting.pop_front()?;
         if self.waiting.is_empty() {
@@ -212,7 +212,7 @@ impl End {
     }
 
     /// Sorts a new burst. Returns the messages that the protocol can receive now, and `None` if too many came early.
-    pub(super) fn sort(&mut self, number: u32, message: Option<SentMessage>) -> Option<Vec<SentMessage>> {
+    pub(super) fn reorder(&mut self, number: u32, message: Option<SentMessage>) -> Option<Vec<SentMessage>> {
         self.early.insert(number, message);
         let mut messages = Vec::new();
         while let Some(next) = self.early.remove(&self.expected) {

@@ -21,7 +21,7 @@ pub(super) struct Flow {
     sent: u64,
     acknowledged: u64,
     /// The most segments under way since the last pause.
-    used: usize,
+    peak_in_flight: usize,
     /// Acknowledged segments that have not yet widened the window.
     credit: usize,
     /// When the last segment left.
@@ -39,7 +39,7 @@ impl Flow {
             threshold: usize::MAX,
             sent: 0,
             acknowledged: 0,
-            used: 0,
+            peak_in_flight: 0,
             credit: 0,
             left_at: now,
             recovers_until: 0,
@@ -48,27 +48,27 @@ impl Flow {
     }
 
     /// The number of segments that the peer has not acknowledged.
-    pub(super) const fn under_way(&self) -> usize {
+    pub(super) const fn in_flight(&self) -> usize {
         (self.sent - self.acknowledged) as usize
     }
 
     /// The number of segments that may leave now. `timeout` is that of a retransmission.
-    pub(super) fn room(&mut self, now: Time, timeout: Duration) -> usize {
-        if self.under_way() == 0 {
+    pub(super) fn sendable_segments(&mut self, now: Time, timeout: Duration) -> usize {
+        if self.in_flight() == 0 {
             // An idle connection halves its window with each timeout.
             let halvings = now.since(self.left_at).as_nanos() / timeout.as_nanos().max(1);
             self.window = (self.window >> halvings.min(32)).max(FIRST_WINDOW.min(self.window));
         }
-        self.window.saturating_sub(self.under_way())
+        self.window.saturating_sub(self.in_flight())
     }
 
     /// Segments leave for the first time.
     pub(super) fn leave(&mut self, now: Time, segments: usize) {
-        if self.under_way() == 0 {
-            self.used = 0;
+        if self.in_flight() == 0 {
+            self.peak_in_flight = 0;
         }
         self.sent += segments as u64;
-        self.used = self.used.max(self.under_way());
+        self.peak_in_flight = self.peak_in_flight.max(self.in_flight());
         self.left_at = now;
     }
 
@@ -82,12 +82,12 @@ impl Flow {
         }
         let segments = segments as usize;
         // As in Linux, a window only widens if the sender uses more than half of it, and all of it after slow start.
-        let slow_start = match self.window < 2 * self.used {
+        let slow_start = match self.window < 2 * self.peak_in_flight {
             true => segments.min(self.threshold.saturating_sub(self.window)),
             false => 0,
         };
         self.window = (self.window + slow_start).min(WINDOW_MAX);
-        if self.window >= self.threshold && self.used >= self.window {
+        if self.window >= self.threshold && self.peak_in_flight >= self.window {
             self.credit += segments - slow_start;
             let wider = self.credit / self.window;
             self.credit -= wider * self.window;
@@ -113,7 +113,7 @@ impl Flow {
 
     /// Whether the peer owes an acknowledgement.
     pub(super) const fn is_waiting(&self) -> bool {
-        self.under_way() > 0
+        self.in_flight() > 0
     }
 }
 
@@ -131,7 +131,7 @@ mod tests {
     /// Sends this many segments, and returns the number of round trips until all have left.
     fn round_trips(flow: &mut Flow, mut now: Time, mut segments: usize) -> usize {
         for round in 0.. {
-            let leaves = flow.room(now, TIMEOUT).min(segments);
+            let leaves = flow.sendable_segments(now, TIMEOUT).min(segments);
             flow.leave(now, leaves);
             segments -= leaves;
             now += ROUND_TRIP;
@@ -180,10 +180,10 @@ mod tests {
         flow.lose(true);
         flow.lose(true);
         flow.acknowledge(flow.sent);
-        assert_eq!(flow.room(at(400), TIMEOUT), 40);
+        assert_eq!(flow.sendable_segments(at(400), TIMEOUT), 40);
         flow.leave(at(400), 40);
         flow.acknowledge(flow.sent);
-        assert_eq!(flow.room(at(500), TIMEOUT), 41);
+        assert_eq!(flow.sendable_segments(at(500), TIMEOUT), 41);
     }
 
     /// RFC 5681: after a timeout, slow start leads back to half of the window.
@@ -196,7 +196,7 @@ mod tests {
         flow.acknowledge(flow.sent);
         let mut windows = Vec::new();
         for round in 0..7 {
-            let room = flow.room(at(400 + 100 * round), TIMEOUT);
+            let room = flow.sendable_segments(at(400 + 100 * round), TIMEOUT);
             windows.push(room);
             flow.leave(at(400 + 100 * round), room);
             flow.acknowledge(flow.sent);

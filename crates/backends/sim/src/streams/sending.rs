@@ -17,14 +17,14 @@ use crate::{
 };
 
 /// A node asks after this time whether a silent peer still knows the connection, and then after twice the time. So it notices a restart.
-const ASKS_AFTER: Duration = Duration::from_secs(1);
+const SILENCE_PROBE_DELAY: Duration = Duration::from_secs(1);
 
 /// Noise and Yamux add a tag, a length and a header to each frame. Yamux splits messages into frames of at most 16 KiB.
 const FRAME_OVERHEAD_BYTES: usize = 16 + 2 + 12;
 const FRAME_BYTES: usize = 16 * 1_024;
 
 /// Connections take turns to send this many segments, if the sender has a rate limit.
-const TURN: usize = 16;
+const SEGMENTS_PER_TURN: usize = 16;
 
 /// Maximum number of attempts to tell a peer that a connection has ended (`tcp_orphan_retries`).
 const GOODBYES_MAX: u32 = 8;
@@ -84,7 +84,7 @@ impl StreamNode {
             }
             end.is_queued = false;
             end.turns += end.turn_since.take().map_or(Duration::ZERO, |since| now - since);
-            let segments_max = if busy_for.is_some() { TURN } else { usize::MAX };
+            let segments_max = if busy_for.is_some() { SEGMENTS_PER_TURN } else { usize::MAX };
             if let Some(burst) = self.next_burst(now, connection_id, segments_max) {
                 self.depart(now, burst, outbox);
                 self.queue(connection_id);
@@ -105,7 +105,7 @@ impl StreamNode {
         let end = self.ends.get_mut(&connection_id).filter(|end| end.stage == Stage::Up)?;
         let to = end.peer;
         if end.partial.is_none() {
-            let queued = end.next()?;
+            let queued = end.pop_message()?;
             let framed = varint_len(queued.sizes.compressed as u64) + queued.sizes.compressed;
             let bytes = framed + framed.div_ceil(FRAME_BYTES) * FRAME_OVERHEAD_BYTES;
             self.traffic_counters.begin_message(queued.cause, queued.sizes);
@@ -114,7 +114,7 @@ impl StreamNode {
             end.partial = Some(Partial { queued, segments, bytes, uncounted });
         }
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
-        let packets = end.flow.room(now, timeouts.retransmission()).min(segments_max);
+        let packets = end.flow.sendable_segments(now, timeouts.retransmission()).min(segments_max);
         let partial = end.partial.as_mut().filter(|_| packets > 0)?;
         let payload = partial.bytes.min(packets * tcp::SEGMENT_BYTES);
         let message_bytes = partial.uncounted.min(payload);
@@ -135,7 +135,7 @@ impl StreamNode {
         end.flow.leave(now, packets);
         end.sent += 1;
         let since = *end.unanswered_since.get_or_insert(now);
-        let asks_at = *end.asks_at.get_or_insert(now + ASKS_AFTER);
+        let asks_at = *end.asks_at.get_or_insert(now + SILENCE_PROBE_DELAY);
         let bytes = payload + packets * tcp::SEGMENT_OVERHEAD_BYTES;
         let segments = StreamFlight {
             connection_id,
@@ -159,7 +159,7 @@ impl StreamNode {
         let bytes = payload + packets * tcp::SEGMENT_OVERHEAD_BYTES;
         let segments = StreamFlight { connection_id, packets: packets as u32, bytes: bytes as u32, content };
         let departure = Departure { to, segments, packets, bytes, message_bytes: 0, tries: 0 };
-        self.transport.later.push(at, departure);
+        self.transport.delayed_departures.push(at, departure);
     }
 
     pub(super) fn depart(&mut self, now: Time, departure: Departure, outbox: &mut Outbox<'_, StreamFlight>) {
@@ -223,14 +223,14 @@ impl StreamNode {
             message_bytes: 0,
             tries: tries + 1,
         };
-        self.transport.later.push(again, rest);
+        self.transport.delayed_departures.push(again, rest);
     }
 
     pub(super) fn acknowledged(&mut self, now: Time, connection_id: ConnectionId, total: u64) {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         end.flow.acknowledge(total);
         end.unanswered_since = end.flow.is_waiting().then_some(now);
-        end.asks_at = end.unanswered_since.map(|since| since + ASKS_AFTER);
+        end.asks_at = end.unanswered_since.map(|since| since + SILENCE_PROBE_DELAY);
         self.write(now, connection_id);
     }
 }

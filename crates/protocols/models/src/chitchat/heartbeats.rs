@@ -22,7 +22,7 @@ impl Heartbeats {
         Self { last: Some(now), count: 1, sum: config.gossip_interval.as_secs_f64() }
     }
 
-    pub(super) fn arrived(&mut self, now: Time, config: &ChitchatConfig) {
+    pub(super) fn record_arrival(&mut self, now: Time, config: &ChitchatConfig) {
         let interval = self.last.replace(now).map(|last| now - last);
         let Some(interval) = interval.filter(|interval| *interval <= config.max_interval) else { return };
         if self.count < config.sampling_window_size {

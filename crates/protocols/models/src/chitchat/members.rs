@@ -76,7 +76,7 @@ impl Member {
         if heartbeat > self.heartbeat {
             self.heartbeat = heartbeat;
             if !is_first {
-                self.heartbeats.arrived(now, config);
+                self.heartbeats.record_arrival(now, config);
             }
         }
     }
@@ -147,7 +147,7 @@ impl Members {
                 at += 1;
             }
             if self.all.get(at).is_none_or(|member| member.id != id) {
-                if !self.admits(id, heartbeat) {
+                if !self.try_admit(id, heartbeat) {
                     continue;
                 }
                 self.all.insert(at, Member::new(id));
@@ -159,7 +159,7 @@ impl Members {
     }
 
     /// Whether a node adds an unknown member to its list.
-    fn admits(&mut self, id: ChitchatId, heartbeat: u64) -> bool {
+    fn try_admit(&mut self, id: ChitchatId, heartbeat: u64) -> bool {
         let is_old = self.removed.iter().any(|&(removed, last)| removed == id && last >= heartbeat);
         if self.all.len() >= MEMBERS_MAX || is_old {
             return false;

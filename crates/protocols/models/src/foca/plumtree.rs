@@ -52,7 +52,7 @@ pub(super) struct Plumtree {
     /// Questions for missing writes.
     questions: Later<Question>,
     /// The peers that get no PRUNE until this time.
-    spared: BTreeMap<NodeId, Time>,
+    no_prune_until: BTreeMap<NodeId, Time>,
     select_at: Option<Time>,
     selected_at: Option<Time>,
 }
@@ -89,7 +89,7 @@ impl Plumtree {
             announce_at: None,
             missing: BTreeMap::new(),
             questions: Later::new(),
-            spared: BTreeMap::new(),
+            no_prune_until: BTreeMap::new(),
             select_at: None,
             selected_at: None,
         }
@@ -149,9 +149,9 @@ impl Plumtree {
     }
 
     fn hear_duplicate(&mut self, now: Time, from: NodeId, dot: Dot, members: &[NodeId], sends: &mut Sends) {
-        let is_spared = self.spared.get(&from).is_some_and(|until| now < *until);
+        let is_spared = self.no_prune_until.get(&from).is_some_and(|until| now < *until);
         if !is_spared && !self.neighbours.contains(&Some(from)) {
-            self.spared.insert(from, now + PRUNE_INTERVAL);
+            self.no_prune_until.insert(from, now + PRUNE_INTERVAL);
             sends.push((from, SpreadMessage::Prune(dot)));
             self.make_lazy(from, members);
         }
@@ -196,7 +196,7 @@ impl Plumtree {
             let writes = some.iter().map(|dot| (*dot, self.missing[dot].1)).collect();
             sends.push((peer, SpreadMessage::Graft { wants: true, writes }));
         }
-        self.spared.insert(peer, now + GRAFTED_FOR);
+        self.no_prune_until.insert(peer, now + GRAFTED_FOR);
         if peers.is_empty() {
             for dot in &writes {
                 self.missing.remove(dot);

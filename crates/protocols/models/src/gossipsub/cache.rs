@@ -55,7 +55,7 @@ impl Cache {
     }
 
     /// Records another copy of a message.
-    pub(super) fn heard_again(&mut self, id: Dot, from: NodeId) {
+    pub(super) fn record_duplicate(&mut self, id: Dot, from: NodeId) {
         let cached = self.messages.get_mut(&id);
         if let Some(Cached { validating: Some(senders), .. }) = cached {
             senders.push(from);
@@ -63,7 +63,7 @@ impl Cache {
     }
 
     /// Ends the validation of a message. Returns it with the peers that sent it.
-    pub(super) fn validated(&mut self, id: Dot) -> Option<(Post, Vec<NodeId>)> {
+    pub(super) fn finish_validation(&mut self, id: Dot) -> Option<(Post, Vec<NodeId>)> {
         let cached = self.messages.get_mut(&id)?;
         Some((cached.post, cached.validating.take()?))
     }

@@ -81,7 +81,7 @@ impl Dials {
         None
     }
 
-    pub(super) fn reached(&mut self, peer: NodeId) {
+    pub(super) fn record_connected(&mut self, peer: NodeId) {
         for dialled in &mut self.dialled {
             if dialled.peer == peer {
                 dialled.missing = None;
@@ -89,7 +89,7 @@ impl Dials {
         }
     }
 
-    pub(super) fn lost(&mut self, now: Time, peer: NodeId) {
+    pub(super) fn record_disconnected(&mut self, now: Time, peer: NodeId) {
         for dialled in &mut self.dialled {
             if dialled.peer == peer {
                 dialled.missing.get_or_insert(now);
@@ -103,7 +103,7 @@ impl Dials {
 
     /// Forgets one member and returns it, if necessary. This is a member that was missing for a long time. If there are too many peers,
     /// because lost ones have returned, it is the one that was drawn last.
-    pub(super) fn give_up(&mut self, now: Time) -> Option<NodeId> {
+    pub(super) fn evict_one(&mut self, now: Time) -> Option<NodeId> {
         let peers = self.dialled.iter().filter(|dialled| dialled.missing.is_none()).count();
         let index = self.dialled.iter().rposition(|dialled| match dialled.missing {
             Some(since) => now.since(since) > TRIED_FOR,

@@ -108,7 +108,7 @@ impl Gossipsub {
     /// A peer has subscribed to a topic. With `graft_subscribers`, a node whose mesh is too small adds it immediately.
     pub(super) fn hear_subscription(&mut self, now: Time, from: NodeId, topic: u8) {
         // A node that has left still accepts connections, but does not subscribe.
-        self.dials.reached(from);
+        self.dials.record_connected(from);
         let settings = &self.config.settings;
         let is_small = settings.graft_subscribers && self.mesh(topic).len() < settings.d_low;
         let adds = self.topics().contains(topic) && is_small && !self.backs_off(now, from, topic);

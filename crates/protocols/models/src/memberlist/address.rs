@@ -20,11 +20,11 @@ const ID_MAX: u32 = (1 << ID_BITS) - 1;
 impl Address {
     /// The address of a member that has never moved.
     pub(super) const fn first(id: NodeId) -> Self {
-        Self::at(id, PORT)
+        Self::with_port(id, PORT)
     }
 
     /// The address of the member `id` with this port.
-    pub(super) const fn at(id: NodeId, port: u16) -> Self {
+    pub(super) const fn with_port(id: NodeId, port: u16) -> Self {
         let moves = port.saturating_sub(PORT) as u32;
         Self(id.0 & ID_MAX | moves << ID_BITS)
     }

@@ -19,7 +19,7 @@ const HEADER_BYTES: usize = 2;
 const PART_BYTES: usize = 2;
 
 /// The bytes of a packet that messages can use.
-const fn room(config: &MemberlistSettings) -> usize {
+const fn payload_capacity(config: &MemberlistSettings) -> usize {
     let packet = match config.packets {
         Packets::Udp => DATAGRAM_BYTES,
         Packets::Tcp => CONNECTION_BYTES,
@@ -29,13 +29,13 @@ const fn room(config: &MemberlistSettings) -> usize {
 
 /// The length of the longest message that is ever gossiped, with its type.
 pub(super) const fn message_bytes_max(config: &MemberlistSettings) -> usize {
-    room(config) - PART_BYTES
+    payload_capacity(config) - PART_BYTES
 }
 
 impl Memberlist {
     /// Sends a message, and adds as much news as fits into the packet.
     pub(super) fn send_with_news(&mut self, to: Address, cause: Cause, message: MemberlistMessage) {
-        let room = room(&self.config) - message.length(self.encoding());
+        let room = payload_capacity(&self.config) - message.length(self.encoding());
         let mut messages = vec![message];
         self.take_news(room, &mut messages);
         self.send(to, PacketTransport::Datagram, cause, messages);
@@ -47,13 +47,13 @@ impl Memberlist {
             room = self.news.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
         }
         if !self.user_messages.queue.is_empty() {
-            let times = transmissions(mult, self.table.up());
+            let times = transmissions(mult, self.table.up_count());
             room = self.user_messages.queue.take(room, PART_BYTES, times, messages);
         }
         if !self.serf.has_news() {
             return;
         }
-        let times = transmissions(mult, self.table.known());
+        let times = transmissions(mult, self.table.known_count());
         for queue in [&mut self.serf.intents, &mut self.serf.events] {
             room = queue.take(room, PART_BYTES, times, messages);
         }
@@ -65,17 +65,17 @@ impl Memberlist {
 
     /// Does a round of gossip if one is due.
     pub(super) fn gossip(&mut self, now: Time) {
-        if self.is_blocked || self.gossips.is_none_or(|at| at > now) {
+        if self.is_blocked || self.next_gossip.is_none_or(|at| at > now) {
             return;
         }
-        self.gossips = None;
+        self.next_gossip = None;
         let reachable = self.config.gossip_to_the_dead_time;
         let peers = self.choose_peers(self.config.gossip_nodes, |table, id, state| {
             state.is_up() || state == State::Dead && table.died_within(id, now, reachable)
         });
         for peer in peers {
             let mut messages = Vec::new();
-            self.take_news(room(&self.config), &mut messages);
+            self.take_news(payload_capacity(&self.config), &mut messages);
             if messages.is_empty() {
                 break;
             }
@@ -88,11 +88,11 @@ impl Memberlist {
 
     /// Schedules the next round if there is something to send.
     pub(super) fn plan_gossip(&mut self, now: Time) {
-        if self.gossips.is_some() || !self.has_news() {
+        if self.next_gossip.is_some() || !self.has_news() {
             return;
         }
         let interval = self.config.gossip_interval.max(Duration::from_millis(1));
-        self.gossips = Some(next_tick(now, interval, self.gossip_phase));
+        self.next_gossip = Some(next_tick(now, interval, self.gossip_phase));
     }
 }
 

@@ -100,7 +100,7 @@ pub(super) fn put_port(out: &mut impl Sink, address: Address) {
 /// Reads the port of the member `id`, which shows its address.
 pub(super) fn read_port(reader: &mut Reader<'_>, id: NodeId) -> Result<Address, DecodeError> {
     let port = u16::try_from(read_number(reader)?).map_err(|_| DecodeError::Range)?;
-    let address = Address::at(id, port);
+    let address = Address::with_port(id, port);
     if address.port() == port { Ok(address) } else { Err(DecodeError::Range) }
 }
 

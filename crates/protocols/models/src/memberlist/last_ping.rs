@@ -26,7 +26,7 @@ impl Memberlist {
     }
 
     /// Declares a suspect dead, unless a rule demands a last ping or a pause.
-    pub(super) fn suspicion_ended(&mut self, now: Time, node: NodeId) {
+    pub(super) fn handle_suspicion_timeout(&mut self, now: Time, node: NodeId) {
         let is_silent = now.since(self.last_ack) > SILENT_INTERVALS * self.config.probe_interval;
         let is_cut_off = self.config.judge_only_when_connected == Switch::On && is_silent;
         if let Some(suspicion) = self.suspicions.get_mut(&node) {

@@ -69,7 +69,7 @@ impl Member {
     }
 
     /// Whether the member has announced its leave, as Serf's members do.
-    pub(super) const fn leaves(self) -> bool {
+    pub(super) const fn is_leaving(self) -> bool {
         self.bits & LEAVES != 0
     }
 
@@ -85,7 +85,7 @@ impl Member {
         Self { bits: Self::new(State::Unknown, 0, life, 0).bits | self.bits & !0xf0, ..self }
     }
 
-    pub(super) const fn with_leaves(self, leaves: bool) -> Self {
+    pub(super) const fn with_leaving(self, leaves: bool) -> Self {
         Self { bits: if leaves { self.bits | LEAVES } else { self.bits & !LEAVES }, ..self }
     }
 
@@ -106,7 +106,7 @@ impl Member {
             State::Alive => Status::Alive,
             State::Suspect => Status::Suspect,
             State::Dead | State::Left | State::Forgotten => {
-                if self.leaves() {
+                if self.is_leaving() {
                     Status::Left
                 } else {
                     Status::Dead
@@ -124,11 +124,11 @@ mod tests {
     fn eight_bytes_store_the_state_of_a_member() {
         let all = [State::Unknown, State::Alive, State::Suspect, State::Dead, State::Left, State::Forgotten];
         for state in all {
-            let member = Member::new(State::Alive, 77, 3, 5).with_leaves(true).with_state(state);
+            let member = Member::new(State::Alive, 77, 3, 5).with_leaving(true).with_state(state);
             assert_eq!((member.state(), member.incarnation(), member.life()), (state, 77, 3));
             let later = member.with_incarnation(INCARNATION_MAX).with_life(4);
-            assert_eq!((later.incarnation(), later.life(), later.leaves()), (INCARNATION_MAX, 4, true));
-            assert_eq!((later.state(), later.time, later.with_leaves(false).leaves()), (state, 5, false));
+            assert_eq!((later.incarnation(), later.life(), later.is_leaving()), (INCARNATION_MAX, 4, true));
+            assert_eq!((later.state(), later.time, later.with_leaving(false).is_leaving()), (state, 5, false));
         }
         assert_eq!(size_of::<Member>(), 8);
         assert_eq!(Member::new(State::Dead, u32::MAX, 99, 0).incarnation(), INCARNATION_MAX);

@@ -17,7 +17,7 @@ impl Memberlist {
         let life = self.start.generation;
         let member = self.member(me).with_state(State::Alive).with_incarnation(1).with_life(life);
         self.set(now, me, member);
-        self.tell(MemberlistMessage::Alive {
+        self.queue_broadcast(MemberlistMessage::Alive {
             incarnation: 1,
             node: self.table.address(me),
             life: member.life(),
@@ -25,7 +25,7 @@ impl Memberlist {
     }
 
     /// Gossips news about a member. It replaces older news about this member.
-    pub(super) fn tell(&mut self, message: MemberlistMessage) {
+    pub(super) fn queue_broadcast(&mut self, message: MemberlistMessage) {
         let about = match message {
             MemberlistMessage::Alive { node, .. } => node.id(),
             MemberlistMessage::Suspect(verdict) | MemberlistMessage::Dead(verdict) => verdict.node,
@@ -54,17 +54,17 @@ impl Memberlist {
             return;
         }
         self.clear_suspicion(node);
-        self.tell(MemberlistMessage::Alive { incarnation, node: address, life });
+        self.queue_broadcast(MemberlistMessage::Alive { incarnation, node: address, life });
         let mut member = before.with_state(State::Alive).with_incarnation(incarnation).with_life(life);
         if before.state() == State::Unknown {
             member = self.serf.recall_intent(node, member);
         } else if !before.state().is_up() {
-            member = member.with_leaves(false);
+            member = member.with_leaving(false);
         }
         self.set(now, node, member);
         self.table.set_address(address);
         if member.life() > before.life() {
-            self.publishes_services(node);
+            self.record_published_services(node);
         }
         let is_news = before.state() != State::Alive || member.life() > before.life();
         if is_news && !self.missing_services.are_missing(node) {
@@ -93,7 +93,7 @@ impl Memberlist {
                 if !suspicion.is_over {
                     self.suspicions_end.set(node, suspicion.ends());
                 }
-                self.tell(MemberlistMessage::Suspect(verdict));
+                self.queue_broadcast(MemberlistMessage::Suspect(verdict));
             }
             return;
         }
@@ -104,7 +104,7 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
-        self.tell(MemberlistMessage::Suspect(verdict));
+        self.queue_broadcast(MemberlistMessage::Suspect(verdict));
         self.set(now, node, before.with_state(State::Suspect).with_incarnation(incarnation));
         let config = &self.config;
         let timeouts = Timeouts::new(
@@ -135,11 +135,11 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
-        self.tell(MemberlistMessage::Dead(verdict));
+        self.queue_broadcast(MemberlistMessage::Dead(verdict));
         let state = if node == from { State::Left } else { State::Dead };
         // With Serf, only an intent announces a leave.
-        let leaves = before.leaves() || state == State::Left && !self.config.serf;
-        let member = before.with_state(state).with_incarnation(incarnation).with_leaves(leaves);
+        let leaves = before.is_leaving() || state == State::Left && !self.config.serf;
+        let member = before.with_state(state).with_incarnation(incarnation).with_leaving(leaves);
         self.set(now, node, member);
         if node != self.start.me {
             if member.status() == Status::Left {
@@ -160,7 +160,7 @@ impl Memberlist {
         self.change_health(1);
         let incarnation = member.incarnation();
         let node = self.table.address(me);
-        self.tell(MemberlistMessage::Alive { incarnation, node, life: member.life() });
+        self.queue_broadcast(MemberlistMessage::Alive { incarnation, node, life: member.life() });
     }
 
     pub(super) fn clear_suspicion(&mut self, node: NodeId) {

@@ -98,11 +98,11 @@ impl Letters {
             return out.put(part);
         }
         for &byte in part {
-            out.put(&[if byte == b'?' { self.next() } else { byte }]);
+            out.put(&[if byte == b'?' { self.next_letter() } else { byte }]);
         }
     }
 
-    fn next(&mut self) -> u8 {
+    fn next_letter(&mut self) -> u8 {
         /// 64 random bits are enough for 12 letters.
         const LETTERS_PER_DRAW: u32 = 12;
         let number = u64::from(self.id.0);

@@ -30,7 +30,7 @@ pub(super) struct Exchanges {
     push_pull_at: Time,
     /// Whether `push_pull_at` only begins the first interval, without a push/pull. memberlist first waits for a random time. Then it
     /// computes the interval from the size of the cluster.
-    only_waits: bool,
+    skips_next: bool,
     /// `None` without attempts to reconnect.
     reconnect_at: Option<Time>,
     /// `None` if the node never joins again.
@@ -72,14 +72,14 @@ impl Exchanges {
     }
 
     /// Sets the seeds of a node that is a member from the start.
-    pub(super) fn has_joined_through(&mut self, seeds: &[NodeId]) {
+    pub(super) fn set_joined_seeds(&mut self, seeds: &[NodeId]) {
         self.seeds = seeds.iter().copied().map(Address::first).collect();
         self.has_joined = true;
     }
 
     /// Skips the push/pull at the first due time, which then only begins the first interval.
-    pub(super) const fn only_waits(&mut self) {
-        self.only_waits = true;
+    pub(super) const fn skip_first_push_pull(&mut self) {
+        self.skips_next = true;
     }
 
     pub(super) fn next(&self) -> Option<Time> {
@@ -91,7 +91,7 @@ impl Exchanges {
 impl Memberlist {
     /// Joins through these seeds, one after the other.
     pub(super) fn join(&mut self, now: Time, seeds: Vec<Contact>) {
-        self.exchanges.seeds = self.others(seeds).collect();
+        self.exchanges.seeds = self.without_self(seeds).collect();
         self.ask_seeds(now);
     }
 
@@ -126,7 +126,7 @@ impl Memberlist {
         }
         if self.exchanges.push_pull_at <= now {
             self.exchanges.push_pull_at = now + self.config.push_pull_every(self.table.listed());
-            if !std::mem::take(&mut self.exchanges.only_waits) {
+            if !std::mem::take(&mut self.exchanges.skips_next) {
                 for peer in self.choose_peers(self.push_pull_nodes(), |_, _, state| state == State::Alive) {
                     self.ask(self.table.address(peer), PushPullPurpose::Regular);
                 }
@@ -150,17 +150,17 @@ impl Memberlist {
             return;
         }
         if !self.config.serf && !is_swarm {
-            let gone: Vec<NodeId> = self.table.gone().collect();
+            let gone: Vec<NodeId> = self.table.gone_members().collect();
             for member in gone {
                 self.ask(self.table.address(member), PushPullPurpose::Reconnect);
             }
             return;
         }
-        let failed: Vec<NodeId> = self.table.failed().collect();
+        let failed: Vec<NodeId> = self.table.failed_members().collect();
         if failed.is_empty() {
             return;
         }
-        let probability = failed.len() as f64 / self.table.up().max(1) as f64;
+        let probability = failed.len() as f64 / self.table.up_count().max(1) as f64;
         if is_swarm || self.random.random_range(0.0..1.0) <= probability {
             let member = failed[self.random.random_range(0..failed.len())];
             self.ask(self.table.address(member), PushPullPurpose::Reconnect);
@@ -196,7 +196,7 @@ impl Memberlist {
     }
 
     /// Handles a peer that did not answer.
-    pub(super) fn exchange_failed(&mut self, now: Time, peer: NodeId) {
+    pub(super) fn handle_failed_exchange(&mut self, now: Time, peer: NodeId) {
         if self.exchanges.open.remove(&peer) == Some(PushPullPurpose::Join) {
             self.ask_next_seed(now);
         }

@@ -97,7 +97,7 @@ impl Queue {
             again.push((priority, message));
         }
         for (priority, message) in again {
-            let about = about(&message).filter(|about| self.named.get(about) == Some(&priority));
+            let about = message_subject(&message).filter(|about| self.named.get(about) == Some(&priority));
             let next = Priority { sent: priority.sent + 1, ..priority };
             if usize::from(next.sent) >= transmissions {
                 about.and_then(|about| self.named.remove(&about));
@@ -113,7 +113,7 @@ impl Queue {
 }
 
 /// The member that a message of memberlist is about.
-const fn about(message: &MemberlistMessage) -> Option<NodeId> {
+const fn message_subject(message: &MemberlistMessage) -> Option<NodeId> {
     match message {
         MemberlistMessage::Alive { node, .. } => Some(node.id()),
         MemberlistMessage::Suspect(verdict) | MemberlistMessage::Dead(verdict) => Some(verdict.node),

@@ -24,15 +24,15 @@ struct Limits {
     /// A queue of this length causes a log line (`QueueDepthWarning`).
     warning: usize,
     /// The check drops messages above this number (`MaxQueueDepth`, `MinQueueDepth`).
-    most: usize,
+    depth_max: usize,
 }
 
 impl Limits {
     /// Nomad has the limits of Serf. Consul switches the warnings off, and its second limit grows with the cluster (`lib/serf.go`).
     fn for_cluster(tags: Tags, members: usize) -> Self {
         match tags {
-            Tags::None | Tags::Nomad | Tags::Dskit => Self { warning: 128, most: 4_096 },
-            Tags::Consul => Self { warning: 1_000_000, most: (2 * members).max(4_096) },
+            Tags::None | Tags::Nomad | Tags::Dskit => Self { warning: 128, depth_max: 4_096 },
+            Tags::Consul => Self { warning: 1_000_000, depth_max: (2 * members).max(4_096) },
         }
     }
 }
@@ -53,11 +53,11 @@ impl Memberlist {
             return;
         }
         self.queue_checks.next = None;
-        let limits = Limits::for_cluster(self.config.tags, self.table.known());
+        let limits = Limits::for_cluster(self.config.tags, self.table.known_count());
         for queue in [&mut self.serf.intents, &mut self.serf.events] {
             // Serf writes one line about the length, and another one if it drops messages.
             let is_long = queue.len() >= limits.warning;
-            let dropped = queue.prune(limits.most);
+            let dropped = queue.prune(limits.depth_max);
             self.queue_checks.warnings += u64::from(is_long) + u64::from(!dropped.is_empty());
             self.queue_checks.dropped += dropped.len() as u64;
             for message in dropped {
@@ -85,8 +85,8 @@ mod tests {
 
     #[test]
     fn only_consul_has_a_limit_that_grows_with_the_cluster() {
-        assert_eq!(Limits::for_cluster(Tags::None, 10_000), Limits { warning: 128, most: 4_096 });
-        assert_eq!(Limits::for_cluster(Tags::Consul, 100).most, 4_096);
-        assert_eq!(Limits::for_cluster(Tags::Consul, 10_000), Limits { warning: 1_000_000, most: 20_000 });
+        assert_eq!(Limits::for_cluster(Tags::None, 10_000), Limits { warning: 128, depth_max: 4_096 });
+        assert_eq!(Limits::for_cluster(Tags::Consul, 100).depth_max, 4_096);
+        assert_eq!(Limits::for_cluster(Tags::Consul, 10_000), Limits { warning: 1_000_000, depth_max: 20_000 });
     }
 }

@@ -85,7 +85,7 @@ impl Serf {
     /// Applies an intent that arrived before the member was known.
     pub(super) fn recall_intent(&mut self, node: NodeId, member: Member) -> Member {
         match self.early.remove(&node) {
-            Some((time, leaves)) => member.with_time(time).with_leaves(leaves),
+            Some((time, leaves)) => member.with_time(time).with_leaving(leaves),
             None => member,
         }
     }
@@ -100,7 +100,7 @@ impl Serf {
     }
 
     /// Stores an event. Returns whether it is new.
-    fn note(&mut self, event: &Arc<UserEvent>) -> bool {
+    fn insert_event(&mut self, event: &Arc<UserEvent>) -> bool {
         let time = event.time;
         self.witness_event(time);
         if time < self.ignored_before || time.saturating_add(EVENT_BUFFER) < self.event_clock {
@@ -127,7 +127,7 @@ impl Memberlist {
         let bytes = message.length(self.encoding());
         let fits = event.content_bytes() <= EVENT_BYTES_MAX && bytes - 1 <= EVENT_BYTES_MAX;
         if fits {
-            self.serf.note(&event);
+            self.serf.insert_event(&event);
             self.serf.events.push(None, message, bytes);
         }
         fits
@@ -135,7 +135,7 @@ impl Memberlist {
 
     pub(super) fn hear_event(&mut self, event: Arc<UserEvent>, is_gossip: bool) {
         self.writes_received += 1;
-        if !self.serf.note(&event) {
+        if !self.serf.insert_event(&event) {
             if event.time < self.serf.ignored_before {
                 self.out.emit(Event::Ignored(event.dot));
             }
@@ -169,8 +169,8 @@ impl Memberlist {
         if !member.precedes(time) {
             return false;
         }
-        let leaves = member.leaves() && !member.state().is_up();
-        self.set(now, node, member.with_time(time).with_leaves(leaves));
+        let leaves = member.is_leaving() && !member.state().is_up();
+        self.set(now, node, member.with_time(time).with_leaving(leaves));
         true
     }
 
@@ -188,8 +188,8 @@ impl Memberlist {
             self.announce_join(now);
             return false;
         }
-        self.set(now, node, member.with_time(time).with_leaves(true));
-        if !member.state().is_up() && !member.leaves() {
+        self.set(now, node, member.with_time(time).with_leaving(true));
+        if !member.state().is_up() && !member.is_leaving() {
             self.out.emit(Event::Left(node));
         }
         true

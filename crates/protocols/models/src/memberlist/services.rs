@@ -32,7 +32,7 @@ impl Memberlist {
     }
 
     /// A restarted member publishes its services.
-    pub(super) fn publishes_services(&mut self, member: NodeId) {
+    pub(super) fn record_published_services(&mut self, member: NodeId) {
         self.missing_services.0.remove(&member);
     }
 

@@ -185,7 +185,7 @@ impl SerfState {
             }
         }
         for listed in members {
-            listed.member = listed.member.with_leaves(left.contains(&listed.id()));
+            listed.member = listed.member.with_leaving(left.contains(&listed.id()));
         }
         Ok(serf)
     }
@@ -223,7 +223,7 @@ impl ListedMember {
 
     /// Whether the member has left in the sense of Serf: it is down, and has announced its leave.
     pub(super) fn has_left(&self) -> bool {
-        self.member.leaves() && !self.member.state().is_up()
+        self.member.is_leaving() && !self.member.state().is_up()
     }
 
     fn put(&self, out: &mut impl Sink, encoding: Encoding) {

@@ -47,7 +47,7 @@ impl Timeouts {
         Self { min: self.min.saturating_sub(time), max: self.max.saturating_sub(time), ..self }
     }
 
-    fn after(&self, confirmed: usize) -> Duration {
+    fn timeout_after(&self, confirmed: usize) -> Duration {
         if self.confirmations == 0 {
             return self.min;
         }
@@ -73,7 +73,7 @@ impl Suspicion {
 
     /// The time at which the member is declared dead.
     pub(super) fn ends(&self) -> Time {
-        self.since + self.timeouts.after(self.from.len() - 1)
+        self.since + self.timeouts.timeout_after(self.from.len() - 1)
     }
 
     /// The latest verdict of a node that waits because nobody answers it.

@@ -20,13 +20,13 @@ pub(super) struct MemberlistTable {
     ring: Vec<NodeId>,
     next: usize,
     /// The number of members that are alive or suspected.
-    up: usize,
+    up_count: usize,
     /// The number of members that Serf knows.
-    known: usize,
+    known_count: usize,
     /// The time at which each member died or left.
     gone: BTreeMap<NodeId, Time>,
     /// The addresses of members that have moved.
-    moved: BTreeMap<NodeId, Address>,
+    moved_addresses: BTreeMap<NodeId, Address>,
 }
 
 impl MemberlistTable {
@@ -36,8 +36,8 @@ impl MemberlistTable {
         self.members = joined.map(|time| Member::new(State::Alive, 1, 0, time)).collect();
         self.ring = (0..self.members.len() as u32).map(NodeId).collect();
         self.ring.shuffle(random);
-        self.up = self.ring.len();
-        self.known = self.ring.len();
+        self.up_count = self.ring.len();
+        self.known_count = self.ring.len();
     }
 
     pub(super) fn member(&self, id: NodeId) -> Member {
@@ -54,9 +54,9 @@ impl MemberlistTable {
         }
         let before = std::mem::replace(&mut self.members[id.index()], member).state();
         let state = member.state();
-        self.known += usize::from(before == State::Unknown && state != State::Unknown);
-        self.up += usize::from(state.is_up());
-        self.up -= usize::from(before.is_up());
+        self.known_count += usize::from(before == State::Unknown && state != State::Unknown);
+        self.up_count += usize::from(state.is_up());
+        self.up_count -= usize::from(before.is_up());
         if state.is_up() {
             self.gone.remove(&id);
         } else if before.is_up() || !before.is_listed() {
@@ -71,12 +71,12 @@ impl MemberlistTable {
     }
 
     pub(super) fn address(&self, id: NodeId) -> Address {
-        self.moved.get(&id).copied().unwrap_or(Address::first(id))
+        self.moved_addresses.get(&id).copied().unwrap_or(Address::first(id))
     }
 
     pub(super) fn set_address(&mut self, address: Address) {
         if self.address(address.id()) != address {
-            self.moved.insert(address.id(), address);
+            self.moved_addresses.insert(address.id(), address);
         }
     }
 
@@ -90,22 +90,22 @@ impl MemberlistTable {
         self.ring.iter().copied()
     }
 
-    pub(super) const fn up(&self) -> usize {
-        self.up
+    pub(super) const fn up_count(&self) -> usize {
+        self.up_count
     }
 
-    pub(super) const fn known(&self) -> usize {
-        self.known
+    pub(super) const fn known_count(&self) -> usize {
+        self.known_count
     }
 
     /// The members that failed or left.
-    pub(super) fn gone(&self) -> impl Iterator<Item = NodeId> {
+    pub(super) fn gone_members(&self) -> impl Iterator<Item = NodeId> {
         self.gone.keys().copied()
     }
 
     /// The members that failed without announcing a leave.
-    pub(super) fn failed(&self) -> impl Iterator<Item = NodeId> {
-        self.gone().filter(|&id| !self.member(id).leaves())
+    pub(super) fn failed_members(&self) -> impl Iterator<Item = NodeId> {
+        self.gone_members().filter(|&id| !self.member(id).is_leaving())
     }
 
     /// Whether a member died within this time. It then still gets gossip, so that it can refute a false
@@ -233,14 +233,14 @@ mod tests {
         let first = round(&mut table, Time::ZERO, 49);
         let dead = table.member(NodeId(3)).with_state(State::Dead);
         table.set(Time::ZERO, NodeId(3), dead, &mut generator(2));
-        let left = table.member(NodeId(4)).with_state(State::Left).with_leaves(true);
+        let left = table.member(NodeId(4)).with_state(State::Left).with_leaving(true);
         table.set(Time::ZERO, NodeId(4), left, &mut generator(2));
-        assert_eq!((table.listed(), table.up(), table.known()), (50, 48, 50));
+        assert_eq!((table.listed(), table.up_count(), table.known_count()), (50, 48, 50));
         assert!(table.died_within(NodeId(3), Time::ZERO + MINUTE, MINUTE));
         let late = Time::ZERO + 2 * MINUTE;
         assert_ne!(round(&mut table, late, 47), first);
-        assert_eq!((table.listed(), table.known()), (48, 50));
+        assert_eq!((table.listed(), table.known_count()), (48, 50));
         assert_eq!([3, 4].map(|id| table.member(NodeId(id)).state()), [State::Forgotten; 2]);
-        assert_eq!((table.list().len(), table.failed().collect::<Vec<_>>()), (50, vec![NodeId(3)]));
+        assert_eq!((table.list().len(), table.failed_members().collect::<Vec<_>>()), (50, vec![NodeId(3)]));
     }
 }

@@ -111,7 +111,7 @@ impl UserMessages {
     }
 
     /// Stores a write. Returns whether it is new.
-    fn note(&mut self, message: &Arc<UserMessage>) -> bool {
+    fn insert(&mut self, message: &Arc<UserMessage>) -> bool {
         let Dot { writer, counter } = message.dot;
         let known = self.known.entry(writer).or_insert(WriterVersion::new(0));
         let is_news = known.is_news(counter);
@@ -134,7 +134,7 @@ impl Memberlist {
         let bytes = message.length(self.encoding());
         let fits = bytes <= message_bytes_max(&self.config);
         if fits {
-            self.user_messages.note(&content);
+            self.user_messages.insert(&content);
             self.user_messages.queue.push(None, message, bytes);
         }
         fits
@@ -145,7 +145,7 @@ impl Memberlist {
     pub(super) fn hear_user_message(&mut self, content: Arc<UserMessage>, is_gossip: bool) {
         let dot = content.dot;
         self.writes_received += 1;
-        if dot.writer.index() >= MAX_MEMBERS || !self.user_messages.note(&content) {
+        if dot.writer.index() >= MAX_MEMBERS || !self.user_messages.insert(&content) {
             return;
         }
         if dot.writer != self.start.me {

@@ -16,7 +16,7 @@ const DELAY_MAX: i64 = 500;
 const ELECTION_MIN: i64 = 2_000;
 /// How long a node needs to save its new epoch on disk before it asks for votes. Busy servers needed 5 to 40 ms. Elections that begin within
 /// this time share the votes.
-const SAVING: Millis = 15;
+const EPOCH_SAVE_TIME: Millis = 15;
 
 /// The election that a replica plans, holds or has held.
 #[derive(Debug, Default)]
@@ -43,7 +43,7 @@ impl Valkey {
         }
         let now_ms = i64::from(now);
         let timeout = i64::from(self.timeout);
-        let silent_for = now_ms - i64::from(primary.heard) - timeout;
+        let silent_for = now_ms - i64::from(primary.heard_at) - timeout;
         let factor = settings.replica_validity_factor as i64;
         if factor > 0 && silent_for > REPLICATION_PING + timeout * factor {
             return;
@@ -80,7 +80,7 @@ impl Valkey {
             self.epoch = self.epoch.saturating_add(1);
             election.has_asked = true;
             election.epoch = self.epoch;
-            self.asks_at = Some(time(now + SAVING));
+            self.asks_at = Some(time(now + EPOCH_SAVE_TIME));
         } else if election.votes > self.table.len() / 2 {
             let epoch = election.epoch;
             self.election = FailoverElection::default();
@@ -114,7 +114,7 @@ impl Valkey {
     }
 
     /// A replica asks for the vote of this node (`clusterSendFailoverAuthIfNeeded`).
-    pub(super) fn asked_for_vote(&mut self, from: NodeId, sender: Sender) {
+    pub(super) fn handle_vote_request(&mut self, from: NodeId, sender: Sender) {
         let Some(shard) = self.config.shards.shard(from).filter(|_| self.is_primary()) else { return };
         let known = self.table[shard as usize];
         let has_voted = self.voted_in == self.epoch;

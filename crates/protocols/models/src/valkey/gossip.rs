@@ -19,23 +19,23 @@ impl Valkey {
     pub(super) fn gossip(&mut self, to: NodeId) -> Box<[GossipEntry]> {
         let wanted = (self.known / 10).max(ENTRIES_MIN).min(self.known.saturating_sub(2));
         let mut entries = Vec::with_capacity(wanted + self.silent.len());
-        self.gossiped.clone_from(&self.untold);
+        self.gossiped.clone_from(&self.excluded_from_gossip);
         self.gossiped.insert(to);
         for _ in 0..3 * wanted {
             if entries.len() == wanted {
                 break;
             }
-            let node = NodeId(self.random.random_range(0..self.answered.len() as u32));
+            let node = NodeId(self.random.random_range(0..self.answered_at.len() as u32));
             if !self.gossiped.contains(node) {
                 self.gossiped.insert(node);
-                let answered = self.answered[node.index()];
+                let answered = self.answered_at[node.index()];
                 let fails = !answered.is_well() && self.members[node.index()].health != Health::Good;
                 entries.push(GossipEntry::new(node, answered.time() / 1_000, fails));
             }
         }
         let silent = self.silent.iter();
         entries.extend(
-            silent.map(|node| GossipEntry::new(*node, self.answered[node.index()].time() / 1_000, true)),
+            silent.map(|node| GossipEntry::new(*node, self.answered_at[node.index()].time() / 1_000, true)),
         );
         entries.into()
     }
@@ -43,7 +43,7 @@ impl Valkey {
     /// Reads the gossip section of a message (`clusterProcessGossipSection`).
     pub(super) fn read_gossip(&mut self, now: Millis, from: NodeId, entries: &[GossipEntry]) {
         for entry in entries {
-            let Some(answered) = self.answered.get_mut(entry.node.index()) else { continue };
+            let Some(answered) = self.answered_at.get_mut(entry.node.index()) else { continue };
             let time = entry.answered_s().saturating_mul(1_000);
             if entry.fails() || !answered.is_well() {
                 self.read_doubtful(now, from, *entry);
@@ -79,7 +79,7 @@ impl Valkey {
                 self.judge(now, entry.node);
             }
         }
-        self.weigh(entry.node);
+        self.refresh_member(entry.node);
     }
 
     /// Declares a silent member failed if most primaries get no answer from it (`markNodeAsFailingIfNeeded`).
@@ -103,7 +103,7 @@ impl Valkey {
         self.set_health(node, Health::Failed);
         self.silent.retain(|silent| *silent != node);
         self.alive -= 1;
-        self.weigh(node);
+        self.refresh_member(node);
         self.out.emit(Event::DeclaredDead(node));
         // Redis waits for its regular work.
         self.may_failover |= self.config.settings.ranks_failovers;

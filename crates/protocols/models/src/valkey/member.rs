@@ -18,7 +18,7 @@ pub(super) struct Member {
     /// When this node sent a ping that is still unanswered.
     pub(super) ping_sent: Millis,
     /// When anything arrived from the member.
-    pub(super) heard: Millis,
+    pub(super) heard_at: Millis,
     /// When this node learned that the member fails.
     pub(super) failed: Millis,
     /// The primaries that think that the member fails. `None` if there are none, or if it is clear already.

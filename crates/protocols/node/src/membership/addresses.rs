@@ -20,8 +20,8 @@ type Packed<const N: usize> = ([u8; N], [u8; 2]);
 impl Addresses {
     /// The address of the `number`-th member after the roster.
     pub(crate) fn get(&self, number: u32) -> Option<SocketAddr> {
-        let v4 = known(&self.v4, number).map(SocketAddr::from);
-        let known = v4.or_else(|| known(&self.v6, number).map(SocketAddr::from));
+        let v4 = lookup(&self.v4, number).map(SocketAddr::from);
+        let known = v4.or_else(|| lookup(&self.v6, number).map(SocketAddr::from));
         known.or_else(|| self.others.get(&number).copied())
     }
 
@@ -51,7 +51,7 @@ impl Addresses {
     }
 }
 
-fn known<const N: usize>(list: &[Packed<N>], number: u32) -> Option<([u8; N], u16)> {
+fn lookup<const N: usize>(list: &[Packed<N>], number: u32) -> Option<([u8; N], u16)> {
     let &(ip, port) = list.get(number as usize)?;
     Some((ip, u16::from_be_bytes(port))).filter(|&(_, port)| port != 0)
 }
@@ -65,7 +65,7 @@ where
 }
 
 /// The member's number minus the length of the roster. `None` for a member of the roster.
-pub(crate) fn past(member: NodeId, roster: usize) -> Option<u32> {
+pub(crate) fn index_after_roster(member: NodeId, roster: usize) -> Option<u32> {
     member.index().checked_sub(roster).and_then(|number| u32::try_from(number).ok())
 }
 

@@ -3,7 +3,7 @@ use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc};
 use rumormill_protocol::{NodeId, Status};
 
 use super::{
-    addresses::{Addresses, past},
+    addresses::{Addresses, index_after_roster},
     state::{MemberState, state_hash},
     table::MemberTable,
 };
@@ -19,7 +19,7 @@ pub(crate) struct Members {
     /// Addresses of members outside the roster.
     addresses: Addresses,
     /// New addresses of roster members that restarted elsewhere.
-    moved: BTreeMap<NodeId, SocketAddr>,
+    moved_addresses: BTreeMap<NodeId, SocketAddr>,
     boot: Option<Arc<BootState>>,
     /// Whether the table stores only what changed since a warm boot.
     is_compact: bool,
@@ -141,28 +141,28 @@ impl Members {
 
     /// Stores the address of a member. Returns whether it is new.
     pub(crate) fn introduce(&mut self, member: NodeId, address: SocketAddr) -> bool {
-        match past(member, self.roster_len()) {
+        match index_after_roster(member, self.roster_len()) {
             _ if member.index() >= MAX_MEMBERS || self.address(member) == Some(address) => false,
             Some(number) => self.addresses.insert(number, address),
-            None => self.moved.insert(member, address) != Some(address),
+            None => self.moved_addresses.insert(member, address) != Some(address),
         }
     }
 
     /// The members of the roster with new addresses.
-    pub(crate) fn moved(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.moved.keys().copied()
+    pub(crate) fn moved_members(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.moved_addresses.keys().copied()
     }
 
     /// Whether the address in the roster is outdated.
     pub(crate) fn has_moved(&self, member: NodeId) -> bool {
-        self.moved.contains_key(&member)
+        self.moved_addresses.contains_key(&member)
     }
 
     /// The address of a member, if it is known.
     pub(crate) fn address(&self, member: NodeId) -> Option<SocketAddr> {
-        match past(member, self.roster_len()) {
+        match index_after_roster(member, self.roster_len()) {
             Some(number) => self.addresses.get(number),
-            None => self.moved.get(&member).copied().or_else(|| {
+            None => self.moved_addresses.get(&member).copied().or_else(|| {
                 self.boot.as_ref()?.warm.roster.get(member.index()).map(|contact| contact.address)
             }),
         }

@@ -42,7 +42,7 @@ impl Reconnect {
     }
 
     /// The dead member that this node contacts in the present period, if any. Each of the `members` nodes calls this once in a `period`.
-    pub(in crate::membership) fn next(
+    pub(in crate::membership) fn next_target(
         &mut self,
         now: Time,
         period: Duration,
@@ -65,7 +65,7 @@ impl Reconnect {
     }
 
     /// At most `count` dead members at random.
-    pub(crate) fn some(&self, count: usize, random: &mut Random) -> Vec<NodeId> {
+    pub(crate) fn sample(&self, count: usize, random: &mut Random) -> Vec<NodeId> {
         IndexedRandom::sample(self.since.as_slice(), random, count).map(|(member, _)| *member).collect()
     }
 
@@ -94,7 +94,7 @@ mod tests {
         let mut contacts = [0u32; 5];
         // 100 members, 2,000 periods.
         for _ in 0..100 * 2_000 {
-            if let Some(member) = reconnect.next(Time(1), period, 100, &mut random) {
+            if let Some(member) = reconnect.next_target(Time(1), period, 100, &mut random) {
                 contacts[member.index()] += 1;
             }
         }
@@ -108,10 +108,10 @@ mod tests {
         let mut random = generator(7);
         reconnect.add(NodeId(1), Time::ZERO);
         let period = RETRY_EVERY;
-        assert_eq!(reconnect.next(Time(1), period, 1, &mut random), Some(NodeId(1)));
-        assert_eq!(reconnect.next(Time::ZERO + RETRY_FOR, period, 1, &mut random), None);
+        assert_eq!(reconnect.next_target(Time(1), period, 1, &mut random), Some(NodeId(1)));
+        assert_eq!(reconnect.next_target(Time::ZERO + RETRY_FOR, period, 1, &mut random), None);
         reconnect.add(NodeId(1), Time::ZERO);
         reconnect.remove(NodeId(1));
-        assert_eq!(reconnect.next(Time(1), period, 1, &mut random), None);
+        assert_eq!(reconnect.next_target(Time(1), period, 1, &mut random), None);
     }
 }

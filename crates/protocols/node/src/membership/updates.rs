@@ -17,7 +17,7 @@ use crate::{
 /// The number of updates that fit into a datagram to a peer. Full names and addresses take more space.
 fn updates_per_message(cx: &Context, to: NodeId) -> usize {
     match cx.links.names(to) {
-        Names::Roster(_) if cx.members.moved().next().is_none() => 160,
+        Names::Roster(_) if cx.members.moved_members().next().is_none() => 160,
         _ => 40,
     }
 }
@@ -29,8 +29,8 @@ impl Membership {
     }
 
     /// The connections over which some update has not been sent.
-    pub(crate) fn behind(&self) -> LinkSet {
-        self.link_queue.behind()
+    pub(crate) fn lagging_mask(&self) -> LinkSet {
+        self.link_queue.lagging_mask()
     }
 
     /// Forgets what was sent over a connection that ended.
@@ -95,11 +95,11 @@ impl Membership {
     /// message. Other partners receive the updates with the next message that they get anyway.
     pub(crate) fn send_along_tree(&mut self, cx: &mut Context) {
         let period = cx.config.protocol_period;
-        let eager = cx.links.eager();
+        let eager = cx.links.eager_mask();
         if eager == 0 || self.link_queue.is_empty() || self.budget.next(period, Cost::Tree) > cx.now {
             return;
         }
-        let lacking = eager & self.behind();
+        let lacking = eager & self.lagging_mask();
         if lacking != 0 && self.budget.take(cx.now, period, Cost::Tree) {
             let peers: Vec<NodeId> = cx.links.peers_of(lacking).collect();
             peers.into_iter().for_each(|peer| self.send_updates(cx, peer));
@@ -111,7 +111,7 @@ impl Membership {
     pub(crate) fn schedule_updates(&self, cx: &mut Context) {
         let mut from = cx.now;
         if cx.config.is_sticky() {
-            let cost = if cx.links.eager() == 0 { Cost::Partner } else { Cost::Tree };
+            let cost = if cx.links.eager_mask() == 0 { Cost::Partner } else { Cost::Tree };
             from = from.max(self.budget.next(cx.config.protocol_period, cost));
         }
         cx.schedule_gossip(from);

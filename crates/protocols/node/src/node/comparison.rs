@@ -32,14 +32,14 @@ impl Node {
     /// Compares a peer's check with this node's own. If gossip does not repair the difference, both exchange Hellos again.
     pub(super) fn compare(&mut self, from: NodeId, salt: u16, theirs: StateChecksum) {
         let cx = &mut self.cx;
-        let mine = cx.check(salt);
+        let mine = cx.checksum(salt);
         let members_differ = mine.members != theirs.members;
         let state_differs = mine.state != theirs.state;
         if !members_differ {
-            cx.members_divergence.agreed(cx.now);
+            cx.members_divergence.record_match(cx.now);
         }
         if !state_differs {
-            cx.state_divergence.agreed(cx.now);
+            cx.state_divergence.record_match(cx.now);
         }
         if !(members_differ || state_differs) || !cx.links.has_greeted(from) {
             return;
@@ -59,7 +59,7 @@ impl Node {
             let requests = cx.state_divergence.is_alone(cx.now, state_every(cx));
             self.replication.doubt(from, requests);
             if requests {
-                cx.state_divergence.requested(cx.now);
+                cx.state_divergence.record_request(cx.now);
             }
         }
         if writes_differ || members_differ {
@@ -69,18 +69,18 @@ impl Node {
 
     /// Whether this node sends its member table to a peer whose table differs. Neither node knows what a peer missed that was cut
     /// off or has just joined. Otherwise updates under way explain most differences.
-    pub(super) fn sends_table(&mut self, peer: NodeId, joins: bool) -> bool {
+    pub(super) fn decide_table_transfer(&mut self, peer: NodeId, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
         let sends = joins || was_apart || self.members_need_repair();
         if sends {
-            self.cx.members_divergence.agreed(self.cx.now);
+            self.cx.members_divergence.record_match(self.cx.now);
         }
         sends
     }
 
     /// Whether a peer with an unknown state receives recent writes only. Uniform peers meet new nodes all the time, and each write is
     /// under way to all of them. If writes are announced, a new partner receives the announcements too.
-    pub(super) fn sends_recent_only(&mut self, peer: NodeId, theirs: u64, joins: bool) -> bool {
+    pub(super) fn decide_recent_only(&mut self, peer: NodeId, theirs: u64, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
         let may = !self.cx.config.is_sticky() || self.cx.config.dissemination.announces();
         may && !joins && !was_apart && (theirs == self.cx.summary.state || !self.state_needs_repair())
@@ -88,16 +88,16 @@ impl Node {
 
     /// A peer's member table differs. Returns whether gossip will not repair that.
     fn members_need_repair(&mut self) -> bool {
-        let quiet = if self.membership.has_updates() { Duration::MAX } else { quiet(&self.cx) };
-        self.cx.members_divergence.differs(self.cx.now);
+        let quiet = if self.membership.has_updates() { Duration::MAX } else { quiet_period(&self.cx) };
+        self.cx.members_divergence.record_mismatch(self.cx.now);
         self.cx.members_divergence.needs_repair(self.cx.now, quiet, TABLE_EVERY)
     }
 
     /// A peer's state differs. Returns whether gossip will not repair that.
     fn state_needs_repair(&mut self) -> bool {
-        let quiet = quiet(&self.cx);
+        let quiet = quiet_period(&self.cx);
         let every = state_every(&self.cx);
-        self.cx.state_divergence.differs(self.cx.now);
+        self.cx.state_divergence.record_mismatch(self.cx.now);
         self.cx.state_divergence.needs_repair(self.cx.now, quiet, every)
     }
 }
@@ -106,12 +106,12 @@ impl Node {
 fn state_every(cx: &Context) -> Duration {
     match cx.config.peers {
         Peers::Sticky => STATE_EVERY_STICKY * (1 << cx.state_divergence.requests.min(DOUBLINGS_MAX)),
-        Peers::Uniform => STATE_EVERY.max(4 * quiet(cx)),
+        Peers::Uniform => STATE_EVERY.max(4 * quiet_period(cx)),
     }
 }
 
 /// How long after a change other nodes may still lack it. Until then, a difference is no reason to compare.
-fn quiet(cx: &Context) -> Duration {
+fn quiet_period(cx: &Context) -> Duration {
     let passed_on = match cx.config.peers {
         Peers::Sticky => 0,
         Peers::Uniform => cx.config.retransmissions(cx.members.count()) as u32,

@@ -190,12 +190,12 @@ impl Context {
             generation: self.start.generation,
             settled: self.summary.settled,
         };
-        self.links.sent_hello(to, hello, self.summary.log_end);
+        self.links.record_sent_hello(to, hello, self.summary.log_end);
         self.send(to, Channel::Stream, Cause::Meet, Body::Hello(hello));
     }
 
     /// A short hash of what this node knows. Nodes that know different things can have the same hash by chance, but not with each salt.
-    pub(crate) fn check(&self, salt: u16) -> StateChecksum {
+    pub(crate) fn checksum(&self, salt: u16) -> StateChecksum {
         let state = self.summary.state.wrapping_add(self.summary.settled);
         let salt = u64::from(salt);
         StateChecksum { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }

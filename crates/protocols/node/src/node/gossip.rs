@@ -11,7 +11,7 @@ use crate::{
 
 impl Node {
     /// Sends a partner the membership updates and the writes that it lacks.
-    pub(super) fn serve(&mut self, peer: NodeId) {
+    pub(super) fn send_pending(&mut self, peer: NodeId) {
         self.membership.send_updates(&mut self.cx, peer);
         self.membership.drop_sent_updates(&self.cx);
         self.replication.send_writes(&mut self.cx, peer);
@@ -24,7 +24,7 @@ impl Node {
             Peers::Sticky => self.gossip_with_partners(),
             Peers::Uniform => self.gossip_with_anyone(),
         }
-        self.cx.stall.gossips();
+        self.cx.stall.record_gossip_round();
     }
 
     /// Sends updates to `fanout` partners that lack any. The rounds continue until no partner lacks anything.
@@ -36,18 +36,18 @@ impl Node {
             }
         }
         self.membership.send_along_tree(&mut self.cx);
-        let behind = self.membership.behind();
-        let eager = self.cx.links.eager();
+        let behind = self.membership.lagging_mask();
+        let eager = self.cx.links.eager_mask();
         // If there is a tree, partners outside it receive updates with the next message that they get anyway.
         let recipients = if eager == 0 { behind } else { behind & eager };
         let mut waiting = self.cx.connected_partners();
         waiting.retain(|peer| {
-            self.cx.links.bit(*peer) & recipients != 0 || self.replication.owes(&self.cx, *peer)
+            self.cx.links.bit(*peer) & recipients != 0 || self.replication.has_writes_for(&self.cx, *peer)
         });
         waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
         let mut later = waiting.split_off(waiting.len().min(self.cx.config.fanout));
         for peer in waiting {
-            if self.replication.owes(&self.cx, peer) || self.membership.may_send_updates(&self.cx) {
+            if self.replication.has_writes_for(&self.cx, peer) || self.membership.may_send_updates(&self.cx) {
                 self.membership.send_updates(&mut self.cx, peer);
                 self.replication.send_writes(&mut self.cx, peer);
             } else {
@@ -55,7 +55,7 @@ impl Node {
             }
         }
         self.membership.drop_sent_updates(&self.cx);
-        if later.iter().any(|peer| self.replication.owes(&self.cx, *peer)) {
+        if later.iter().any(|peer| self.replication.has_writes_for(&self.cx, *peer)) {
             self.cx.schedule_gossip(self.cx.now);
         } else if !later.is_empty() {
             self.membership.schedule_updates(&mut self.cx);
@@ -70,7 +70,7 @@ impl Node {
             }
             self.push_to(peer);
         }
-        if self.replication.ends_round() || self.membership.has_updates() {
+        if self.replication.finish_round() || self.membership.has_updates() {
             self.cx.schedule_gossip(self.cx.now);
         }
     }
@@ -89,22 +89,22 @@ impl Node {
         self.next_pull = self.next_after(self.next_pull, self.cx.config.gossip_interval);
         let salt = self.cx.random[NodePart::Replication].random();
         for peer in self.cx.random_members(NodePart::Replication, self.cx.config.fanout) {
-            let check = self.cx.check(salt);
+            let check = self.cx.checksum(salt);
             self.cx.send(peer, Channel::Datagram, Cause::Pull, Body::Pull { salt, check });
             if self.cx.config.dissemination == Dissemination::PushPull {
                 self.push_to(peer);
             }
         }
-        self.cx.stall.gossips();
+        self.cx.stall.record_gossip_round();
     }
 
     /// Answers a peer that asks for updates. Equal checks need no answer.
     pub(super) fn answer_pull(&mut self, from: NodeId, salt: u16, theirs: StateChecksum) {
-        if self.cx.check(salt) == theirs {
+        if self.cx.checksum(salt) == theirs {
             return;
         }
         if self.cx.config.is_sticky() {
-            return self.serve(from);
+            return self.send_pending(from);
         }
         let updates = self.membership.piggyback(&mut self.cx, from);
         if !updates.is_empty() {
@@ -118,7 +118,7 @@ impl Node {
         if let Some(every) = self.cx.config.exchange_interval() {
             self.next_exchange = self.next_after(self.next_exchange, every);
             self.replication.exchange(&mut self.cx);
-            self.cx.stall.gossips();
+            self.cx.stall.record_gossip_round();
         }
     }
 

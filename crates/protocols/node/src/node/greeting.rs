@@ -14,15 +14,15 @@ use crate::{
 impl Node {
     pub(super) fn handle_hello(&mut self, from: NodeId, theirs: &Hello) {
         let joins = theirs.joining || self.cx.stage == Stage::Joining;
-        let recent_only = self.sends_recent_only(from, theirs.state, joins);
+        let recent_only = self.decide_recent_only(from, theirs.state, joins);
         let roster_len = self.cx.members.roster_len();
-        let mut sent = self.cx.links.received_hello(from, theirs, roster_len);
+        let mut sent = self.cx.links.accept_hello(from, theirs, roster_len);
         if sent.is_none() && !theirs.answer && self.cx.links.is_up(from) {
             self.cx.send_hello(from, true);
-            sent = self.cx.links.received_hello(from, theirs, roster_len);
+            sent = self.cx.links.accept_hello(from, theirs, roster_len);
         }
         if let Some((mine, log_end)) = sent {
-            if mine.members != theirs.members && self.sends_table(from, joins) {
+            if mine.members != theirs.members && self.decide_table_transfer(from, joins) {
                 self.send_members(from);
             }
             let equal_at = (mine.state == theirs.state).then_some(log_end);
@@ -48,7 +48,7 @@ impl Node {
             let dense = members.states(first..end.min(first + MEMBERS_PER_MESSAGE as u32));
             Body::Members { first, more: true, dense, updates: Vec::new() }
         });
-        let moved = members.moved().filter(|member| member.0 < common);
+        let moved = members.moved_members().filter(|member| member.0 < common);
         let others =
             moved.map(|member| (member, members.state(member))).chain(members.known_from(NodeId(common)));
         let others: Vec<Update> =
@@ -96,12 +96,12 @@ impl Node {
             self.send_members(from);
         }
         if self.cx.stage == Stage::Joining {
-            self.joined();
+            self.complete_join();
         }
     }
 
     /// A seed has sent its member table, so this node is a member now. It releases its seeds to make room for other new nodes.
-    fn joined(&mut self) {
+    fn complete_join(&mut self) {
         self.cx.stage = Stage::Running;
         for seed in self.seeds.clone() {
             self.cx.output(Output::Disconnect(seed));

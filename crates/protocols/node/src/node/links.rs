@@ -15,9 +15,9 @@ pub(crate) type LinkSet = u64;
 pub(crate) struct PeerLinks {
     links: PeerMap<Link>,
     /// Bits of open connections.
-    used: LinkSet,
+    used_mask: LinkSet,
     /// Bits of the eager links.
-    eager: LinkSet,
+    eager_mask: LinkSet,
 }
 
 #[derive(Debug)]
@@ -26,7 +26,7 @@ struct Link {
     bit: LinkSet,
     names: Names,
     /// The last Hello to the peer and the length of the log at that time, until the peer's Hello arrives.
-    sent: Option<Box<(Hello, u64)>>,
+    pending_hello: Option<Box<(Hello, u64)>>,
     role: LinkRole,
     /// The hash of the peer's member table at the last Hello, until this node sends its own table.
     table_hash: Option<u64>,
@@ -37,7 +37,7 @@ struct Link {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Liveness {
     /// The time of the last message from the peer.
-    pub(crate) heard: Time,
+    pub(crate) heard_at: Time,
     /// The time since which both ends have reached each other.
     pub(crate) since: Time,
 }
@@ -60,10 +60,10 @@ impl PeerLinks {
         let link = Link {
             bit: 0,
             names: Names::Full,
-            sent: None,
+            pending_hello: None,
             role: LinkRole::Undecided,
             table_hash: None,
-            contact: Liveness { heard: now, since: now },
+            contact: Liveness { heard_at: now, since: now },
         };
         self.links.insert(peer, link);
         self.claim_bit(peer, |_| true);
@@ -73,8 +73,8 @@ impl PeerLinks {
     /// Closes a connection and returns its bit.
     pub(in crate::node) fn close(&mut self, peer: NodeId) -> LinkSet {
         let bit = self.links.remove(peer).map_or(0, |link| link.bit);
-        self.used &= !bit;
-        self.eager &= !bit;
+        self.used_mask &= !bit;
+        self.eager_mask &= !bit;
         bit
     }
 
@@ -88,7 +88,7 @@ impl PeerLinks {
         if !self.is_up(peer) || self.bit(peer) != 0 {
             return None;
         }
-        let free = !self.used & self.used.wrapping_add(1);
+        let free = !self.used_mask & self.used_mask.wrapping_add(1);
         let taken = if free == 0 {
             let mut links = self.links.iter_mut();
             let (_, spare) = links.find(|(other, link)| link.bit != 0 && !needs_bit(*other))?;
@@ -98,8 +98,8 @@ impl PeerLinks {
         };
         let bit = taken.unwrap_or(free);
         self.links.get_mut(peer)?.bit = bit;
-        self.used |= bit;
-        self.find_eager();
+        self.used_mask |= bit;
+        self.update_eager_mask();
         taken
     }
 
@@ -143,42 +143,42 @@ impl PeerLinks {
     pub(crate) fn set_role(&mut self, peer: NodeId, role: LinkRole) {
         if let Some(link) = self.links.get_mut(peer) {
             link.role = role;
-            self.find_eager();
+            self.update_eager_mask();
         }
     }
 
     /// The eager links. Empty while there is no tree.
-    pub(crate) const fn eager(&self) -> LinkSet {
-        self.eager
+    pub(crate) const fn eager_mask(&self) -> LinkSet {
+        self.eager_mask
     }
 
-    fn find_eager(&mut self) {
+    fn update_eager_mask(&mut self) {
         let eager = self.links.iter().filter(|(_, link)| link.role == LinkRole::Eager);
-        self.eager = eager.fold(0, |set, (_, link)| set | link.bit);
+        self.eager_mask = eager.fold(0, |set, (_, link)| set | link.bit);
     }
 
     /// Whether both ends have exchanged their latest Hello.
     pub(crate) fn has_greeted(&self, peer: NodeId) -> bool {
-        self.links.get(peer).is_some_and(|link| link.sent.is_none())
+        self.links.get(peer).is_some_and(|link| link.pending_hello.is_none())
     }
 
     /// Notes a Hello to a peer. `log_end` is the present length of this node's log.
-    pub(in crate::node) fn sent_hello(&mut self, peer: NodeId, hello: Hello, log_end: u64) {
+    pub(in crate::node) fn record_sent_hello(&mut self, peer: NodeId, hello: Hello, log_end: u64) {
         if let Some(link) = self.links.get_mut(peer) {
-            link.sent = Some(Box::new((hello, log_end)));
+            link.pending_hello = Some(Box::new((hello, log_end)));
         }
     }
 
     /// Takes in a peer's Hello. Returns this node's own Hello and the length of its log at that time. Returns `None` if this node has not
     /// sent one.
-    pub(in crate::node) fn received_hello(
+    pub(in crate::node) fn accept_hello(
         &mut self,
         peer: NodeId,
         theirs: &Hello,
         roster_len: usize,
     ) -> Option<(Hello, u64)> {
         let link = self.links.get_mut(peer)?;
-        let (mine, log_end) = *link.sent.take()?;
+        let (mine, log_end) = *link.pending_hello.take()?;
         link.table_hash = Some(theirs.members);
         link.names = match roster_len {
             0 => Names::Full,

@@ -4,8 +4,8 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StallDetector {
     blocked: bool,
-    probing: bool,
-    gossiping: bool,
+    probe_is_stuck: bool,
+    gossip_is_stuck: bool,
 }
 
 impl StallDetector {
@@ -23,23 +23,23 @@ impl StallDetector {
     }
 
     /// The failure detector has sent a packet.
-    pub(crate) const fn probes(&mut self) {
-        self.probing = self.blocked;
+    pub(crate) const fn record_probe(&mut self) {
+        self.probe_is_stuck = self.blocked;
     }
 
     /// The gossip loops have sent a packet.
-    pub(crate) const fn gossips(&mut self) {
-        self.gossiping = self.blocked;
+    pub(crate) const fn record_gossip_round(&mut self) {
+        self.gossip_is_stuck = self.blocked;
     }
 
     /// Whether the failure detector continues.
     pub(crate) const fn may_probe(self) -> bool {
-        !self.probing
+        !self.probe_is_stuck
     }
 
     /// Whether the gossip loops continue.
     pub(crate) const fn may_gossip(self) -> bool {
-        !self.gossiping
+        !self.gossip_is_stuck
     }
 }
 
@@ -50,12 +50,12 @@ mod tests {
     #[test]
     fn each_loop_runs_until_it_sends_and_all_continue_after_the_stall() {
         let mut stall = StallDetector::default();
-        stall.probes();
+        stall.record_probe();
         assert!(stall.may_probe());
         stall.block();
-        stall.probes();
+        stall.record_probe();
         assert!(!stall.may_probe() && stall.may_gossip());
-        stall.gossips();
+        stall.record_gossip_round();
         assert!(!stall.may_gossip());
         assert!(stall.release() && !stall.release());
         assert!(stall.may_probe() && stall.may_gossip());

@@ -57,7 +57,7 @@ impl Node {
         let replication = &mut self.replication;
         match body {
             Body::Hello(theirs) => {
-                if let Some((mine, log_end)) = cx.links.received_hello(from, &theirs, NODES as usize) {
+                if let Some((mine, log_end)) = cx.links.accept_hello(from, &theirs, NODES as usize) {
                     let equal_at = (mine.state == theirs.state).then_some(log_end);
                     replication.greet(cx, from, equal_at, false);
                 }

@@ -63,7 +63,7 @@ impl Timer {
 
 impl Node {
     /// The time of a timer, if it runs.
-    fn due(&self, timer: Timer) -> Option<Time> {
+    fn deadline(&self, timer: Timer) -> Option<Time> {
         match timer {
             Timer::Partners => self.cx.partners.next_deadline(),
             Timer::Suspicion => self.membership.next_suspicion(),
@@ -87,7 +87,7 @@ impl Node {
         const NEVER: Time = Time(u64::MAX);
         let mut first = NEVER;
         for timer in Timer::ALL {
-            if let Some(at) = self.due(timer)
+            if let Some(at) = self.deadline(timer)
                 && at < first
                 && !timer.is_held(self.cx.stall)
             {
@@ -103,7 +103,7 @@ impl Node {
             if timer == Timer::Election {
                 self.finish();
             }
-            if self.due(timer).is_some_and(|at| at <= self.cx.now) && !timer.is_held(self.cx.stall) {
+            if self.deadline(timer).is_some_and(|at| at <= self.cx.now) && !timer.is_held(self.cx.stall) {
                 self.run(timer);
             }
         }
@@ -131,7 +131,7 @@ impl Node {
 
     fn update_partners(&mut self) {
         let cx = &mut self.cx;
-        for peer in cx.partners.overdue(cx.now) {
+        for peer in cx.partners.take_overdue_dials(cx.now) {
             cx.output(Output::Connect(peer));
         }
         if cx.partners.reading_due(cx.now) {
@@ -146,7 +146,7 @@ impl Node {
         if let Some(probed) = self.membership.probe(&mut self.cx)
             && self.cx.config.is_sticky()
         {
-            self.serve(probed);
+            self.send_pending(probed);
         }
         self.membership.ping_dead(&mut self.cx);
     }

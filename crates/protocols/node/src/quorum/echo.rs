@@ -49,7 +49,7 @@ impl<T: Tally> Echo<T> {
 
     /// A peer received the wave from another node and counts there. Returns false if this node did not send it the wave. The peer may then
     /// wait for an answer.
-    pub(crate) fn has_it(&mut self, peer: NodeId) -> bool {
+    pub(crate) fn record_duplicate(&mut self, peer: NodeId) -> bool {
         match self.answers.get_mut(peer) {
             Some(Answer::Given(_)) => true,
             Some(answer) => {
@@ -61,7 +61,7 @@ impl<T: Tally> Echo<T> {
     }
 
     /// A peer answered. Ignores peers to which this node did not send the wave.
-    pub(crate) fn answered(&mut self, now: Time, peer: NodeId, tally: T, patience: Duration) {
+    pub(crate) fn record_answer(&mut self, now: Time, peer: NodeId, tally: T, patience: Duration) {
         let Some(answer) = self.answers.get_mut(peer) else { return };
         *answer = Answer::Given(tally);
         // After the first report, further answers are collected for the time `patience`, and reported together.
@@ -134,10 +134,10 @@ mod tests {
     fn a_node_reports_when_all_its_peers_have_answered() {
         assert_eq!(echo(&[], &[7]).report(Time(0)), Some((NodeId(99), Sum(1))));
         let mut echo = echo(&[1, 2, 3], &[7]);
-        echo.answered(Time(1), NodeId(1), Sum(10), PATIENCE);
-        assert!(echo.has_it(NodeId(2)), "it counts elsewhere");
+        echo.record_answer(Time(1), NodeId(1), Sum(10), PATIENCE);
+        assert!(echo.record_duplicate(NodeId(2)), "it counts elsewhere");
         assert_eq!(echo.report(Time(1)), None);
-        echo.answered(Time(2), NodeId(3), Sum(20), PATIENCE);
+        echo.record_answer(Time(2), NodeId(3), Sum(20), PATIENCE);
         assert_eq!(echo.report(Time(2)), Some((NodeId(99), Sum(31))));
         assert_eq!((echo.report(Time(200)), echo.deadline()), (None, None), "there is one report");
     }
@@ -145,21 +145,21 @@ mod tests {
     #[test]
     fn a_node_does_not_wait_forever_and_a_late_answer_leads_to_a_new_report() {
         let mut echo = echo(&[1, 2], &[7]);
-        echo.answered(Time(1), NodeId(1), Sum(10), PATIENCE);
+        echo.record_answer(Time(1), NodeId(1), Sum(10), PATIENCE);
         assert_eq!(echo.report(Time(99)), None);
         assert_eq!(echo.report(Time(100)), Some((NodeId(99), Sum(11))));
-        echo.answered(Time(120), NodeId(1), Sum(12), PATIENCE);
+        echo.record_answer(Time(120), NodeId(1), Sum(12), PATIENCE);
         assert_eq!(echo.report(Time(121)), None, "more may come");
-        echo.answered(Time(121), NodeId(7), Sum(5), PATIENCE);
+        echo.record_answer(Time(121), NodeId(7), Sum(5), PATIENCE);
         assert_eq!(echo.report(Time(130)), Some((NodeId(99), Sum(18))));
     }
 
     #[test]
     fn answers_of_other_nodes_do_not_count() {
         let mut echo = echo(&[1], &[]);
-        echo.answered(Time(1), NodeId(5), Sum(1000), PATIENCE);
-        assert!(!echo.has_it(NodeId(5)));
-        echo.answered(Time(2), NodeId(1), Sum(1), PATIENCE);
+        echo.record_answer(Time(1), NodeId(5), Sum(1000), PATIENCE);
+        assert!(!echo.record_duplicate(NodeId(5)));
+        echo.record_answer(Time(2), NodeId(1), Sum(1), PATIENCE);
         assert_eq!(echo.report(Time(2)), Some((NodeId(99), Sum(2))));
     }
 }

@@ -38,7 +38,7 @@ const TERM_STEP_MAX: u64 = 1 << 32;
 const DOUBLINGS_MAX: u32 = 2;
 
 /// The average number of dead members that all nodes together poll.
-const DEAD_POLLED: f64 = 8.0;
+const DEAD_MEMBERS_POLLED: f64 = 8.0;
 
 /// The state of one node in the elections.
 #[derive(Debug, Default)]
@@ -54,14 +54,14 @@ pub(super) struct ElectionState {
     reign: (u64, u64),
     leader: Option<(NodeId, u64)>,
     /// The previous leader. Other nodes do not wait for its turn to stand for election.
-    before: Option<NodeId>,
+    previous_leader: Option<NodeId>,
     /// The time to stand for election.
     stand_at: Option<Time>,
     /// Failed attempts in a row.
     failures: u32,
     /// Number and candidate of the latest poll.
     poll: Option<(u64, NodeId)>,
-    own: Option<OwnTerm>,
+    own_term: Option<OwnTerm>,
     wave: Option<(Candidacy, Echo<Votes>)>,
 }
 
@@ -92,7 +92,7 @@ impl ElectionState {
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        let own = self.own.map(|own| if own.epoch > 0 { own.until.min(own.next_wave) } else { own.until });
+        let own = self.own_term.map(|own| if own.epoch > 0 { own.until.min(own.next_wave) } else { own.until });
         let promise = if own.is_some() { None } else { self.promise.map(|promise| promise.until) };
         let echo = self.wave.as_ref().and_then(|(_, echo)| echo.deadline());
         earliest([own, promise, self.stand_at, echo])
@@ -137,13 +137,13 @@ impl ElectionState {
     fn grants(&self, now: Time, candidacy: Candidacy, electorate: usize, known: usize) -> bool {
         if candidacy.is_poll() {
             let newer = Some((candidacy.epoch, candidacy.by)) > self.poll;
-            return newer && self.own.is_none() && self.is_free(now, candidacy.by) && electorate >= known;
+            return newer && self.own_term.is_none() && self.is_free(now, candidacy.by) && electorate >= known;
         }
         if candidacy.epoch == 0 {
             return self.is_free(now, candidacy.by) && candidacy.term > self.voted && electorate >= known;
         }
         let newer = (candidacy.term, candidacy.epoch) > self.reign;
-        let outranks_own = self.own.is_some_and(|own| own.epoch == 0 || candidacy.term > own.term);
+        let outranks_own = self.own_term.is_some_and(|own| own.epoch == 0 || candidacy.term > own.term);
         newer && (self.is_free(now, candidacy.by) || outranks_own)
     }
 
@@ -165,14 +165,14 @@ impl ElectionState {
     fn position(&self, cx: &Context) -> u32 {
         let me = cx.start.me;
         let before = cx.members.known().filter(|(member, state)| {
-            state.status() == Status::Alive && Some(*member) != self.before && rank(*member) < rank(me)
+            state.status() == Status::Alive && Some(*member) != self.previous_leader && rank(*member) < rank(me)
         });
-        u32::try_from(before.count()).unwrap_or(u32::MAX / 2) + u32::from(self.before == Some(me))
+        u32::try_from(before.count()).unwrap_or(u32::MAX / 2) + u32::from(self.previous_leader == Some(me))
     }
 
     /// Does what is due.
     pub(super) fn run(&mut self, cx: &mut Context) {
-        let is_over = match (self.own, self.promise) {
+        let is_over = match (self.own_term, self.promise) {
             (Some(own), _) => own.until <= cx.now,
             (None, Some(promise)) => promise.until <= cx.now,
             (None, None) => false,
@@ -182,7 +182,7 @@ impl ElectionState {
             self.failures += u32::from(self.leader.is_none());
             self.promise = None;
             self.follow_nobody(cx);
-        } else if self.own.is_some_and(|own| own.epoch > 0 && own.next_wave <= cx.now) {
+        } else if self.own_term.is_some_and(|own| own.epoch > 0 && own.next_wave <= cx.now) {
             self.renew(cx);
         }
         if self.stand_at.is_some_and(|at| at <= cx.now) {
@@ -201,11 +201,11 @@ impl ElectionState {
 
     /// This node neither leads nor follows anyone. It waits for its turn to stand.
     fn follow_nobody(&mut self, cx: &mut Context) {
-        self.own = None;
+        self.own_term = None;
         self.wave = None;
         let lost = self.leader.take();
         if let Some((leader, _)) = lost {
-            self.before = Some(leader);
+            self.previous_leader = Some(leader);
             self.failures = 0;
         }
         self.wait_for_turn(cx);
@@ -248,7 +248,7 @@ impl ElectionState {
         let until = cx.now + self.attempt();
         self.voted = term;
         self.promise(cx.start.me, until);
-        self.own = Some(OwnTerm { term, epoch: 0, sent: cx.now, until, next_wave: until, next_term: term });
+        self.own_term = Some(OwnTerm { term, epoch: 0, sent: cx.now, until, next_wave: until, next_term: term });
         self.begin_wave(cx, None, Candidacy { term, epoch: 0, by: cx.start.me });
         self.count(cx);
     }
@@ -256,7 +256,7 @@ impl ElectionState {
     /// Renews the votes for this node as leader.
     fn renew(&mut self, cx: &mut Context) {
         let me = cx.start.me;
-        let Some(own) = &mut self.own else { return };
+        let Some(own) = &mut self.own_term else { return };
         own.epoch = own.epoch + 1;
         own.sent = cx.now;
         own.next_wave = cx.now + self.lease / 2;
@@ -277,10 +277,10 @@ impl ElectionState {
     fn begin_wave(&mut self, cx: &mut Context, parent: Option<NodeId>, candidacy: Candidacy) {
         let mut peers = receivers(cx, parent);
         if candidacy.is_poll() {
-            let share = DEAD_POLLED / cx.members.count().max(1) as f64;
+            let share = DEAD_MEMBERS_POLLED / cx.members.count().max(1) as f64;
             let count =
                 share.floor() as usize + usize::from(cx.random[NodePart::Quorum].random_bool(share.fract()));
-            let dead = cx.reconnect.some(count, &mut cx.random[NodePart::Quorum]);
+            let dead = cx.reconnect.sample(count, &mut cx.random[NodePart::Quorum]);
             peers.extend(
                 dead.into_iter().filter(|member| !cx.links.is_up(*member)).map(|member| (member, false)),
             );
@@ -291,7 +291,7 @@ impl ElectionState {
         self.wave = Some((candidacy, Echo::new(parent, own, &peers, report_at)));
         let electorate = electorate(cx);
         for (peer, _) in peers {
-            say(cx, peer, candidacy, ElectionBody::Wave { electorate });
+            send_content(cx, peer, candidacy, ElectionBody::Wave { electorate });
         }
     }
 
@@ -305,16 +305,16 @@ impl ElectionState {
                 if candidacy.is_poll() && candidacy.epoch > self.polls().saturating_add(TERM_STEP_MAX) => {}
             ElectionBody::Wave { electorate } => {
                 let has_it = match &mut self.wave {
-                    Some((present, echo)) if *present == candidacy => Some(echo.has_it(from)),
+                    Some((present, echo)) if *present == candidacy => Some(echo.record_duplicate(from)),
                     _ => None,
                 };
                 match has_it {
                     Some(true) => self.report(cx),
-                    Some(false) => say(cx, from, candidacy, ElectionBody::Echo(Votes::default())),
+                    Some(false) => send_content(cx, from, candidacy, ElectionBody::Echo(Votes::default())),
                     None if self.grants(cx.now, candidacy, electorate as usize, cx.members.electorate()) => {
                         self.grant(cx, from, candidacy);
                     }
-                    None => say(cx, from, candidacy, ElectionBody::Echo(self.refusal(candidacy))),
+                    None => send_content(cx, from, candidacy, ElectionBody::Echo(self.refusal(candidacy))),
                 }
             }
             ElectionBody::Echo(votes) => {
@@ -323,7 +323,7 @@ impl ElectionState {
                 if let Some((present, echo)) = &mut self.wave
                     && *present == candidacy
                 {
-                    echo.answered(cx.now, from, votes, collecting);
+                    echo.record_answer(cx.now, from, votes, collecting);
                     self.report(cx);
                     self.count(cx);
                 }
@@ -339,7 +339,7 @@ impl ElectionState {
             let next = cx.now + self.step();
             self.stand_at = self.stand_at.map(|at| at.max(next));
         } else {
-            self.own = None;
+            self.own_term = None;
             self.stand_at = None;
             self.heard = self.heard.max(candidacy.term);
             self.voted = self.voted.max(candidacy.term);
@@ -363,7 +363,7 @@ impl ElectionState {
         if let Some((candidacy, echo)) = &mut self.wave
             && let Some((parent, votes)) = echo.report(cx.now)
         {
-            say(cx, parent, *candidacy, ElectionBody::Echo(votes));
+            send_content(cx, parent, *candidacy, ElectionBody::Echo(votes));
         }
     }
 
@@ -388,7 +388,7 @@ impl ElectionState {
             return;
         }
         let Some(own) =
-            self.own.as_mut().filter(|own| (candidacy.term, candidacy.epoch) == (own.term, own.epoch))
+            self.own_term.as_mut().filter(|own| (candidacy.term, candidacy.epoch) == (own.term, own.epoch))
         else {
             return;
         };
@@ -416,6 +416,6 @@ impl ElectionState {
     }
 }
 
-fn say(cx: &mut Context, to: NodeId, candidacy: Candidacy, content: ElectionBody) {
+fn send_content(cx: &mut Context, to: NodeId, candidacy: Candidacy, content: ElectionBody) {
     cx.send(to, Channel::Stream, Cause::Election, Body::Election(ElectionMessage { candidacy, content }));
 }

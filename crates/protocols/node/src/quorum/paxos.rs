@@ -74,7 +74,7 @@ struct Slot {
     promised: Ballot,
     promised_at: Time,
     /// The greatest number of a ballot that it heard of.
-    heard: u64,
+    highest_ballot_seen: u64,
     accepted: Option<(Ballot, Value)>,
     settled: Option<Settled>,
     proposer: Option<Proposer>,
@@ -120,7 +120,7 @@ impl Proposer {
     }
 
     /// How long the proposer waits for a further answer.
-    fn patience(&self, gossip_interval: Duration) -> Duration {
+    fn answer_timeout(&self, gossip_interval: Duration) -> Duration {
         gossip_interval * (WAVE_INTERVALS << self.unanswered.min(DOUBLINGS_MAX))
     }
 }
@@ -208,7 +208,7 @@ impl Consensus {
     }
 
     /// Enough others named the greatest slot. This node votes in all later ones.
-    fn recalled(&mut self, latest: &Value) {
+    fn finish_recall(&mut self, latest: &Value) {
         if let Ok(latest) = <[u8; 8]>::try_from(&latest[..]) {
             let latest = u64::from_le_bytes(latest);
             self.latest = self.latest.max(latest);
@@ -243,7 +243,7 @@ impl Consensus {
             proposer.until = cx.now + (interval * REST_INTERVALS).mul_f64(1.0 + draw);
             return;
         }
-        let Some(next) = slot.heard.max(slot.promised.number).checked_add(1) else {
+        let Some(next) = slot.highest_ballot_seen.max(slot.promised.number).checked_add(1) else {
             slot.proposer = None;
             return;
         };
@@ -253,7 +253,7 @@ impl Consensus {
         proposer.wave = Some(wave);
         proposer.generations = generations;
         proposer.attempts += 1;
-        proposer.until = cx.now + proposer.patience(interval);
+        proposer.until = cx.now + proposer.answer_timeout(interval);
         slot.promised = wave.ballot;
         self.begin_wave(cx, None, number, wave, &ProposalBody::Prepare { electorate, generations });
         self.count(cx, number);
@@ -280,7 +280,7 @@ impl Consensus {
         let report_at = cx.now + cx.config.gossip_interval;
         slot.wave = Some((wave, Echo::new(parent, own, &peers, report_at)));
         for (peer, _) in peers {
-            say(cx, peer, number, wave.ballot, content.clone());
+            send_content(cx, peer, number, wave.ballot, content.clone());
         }
     }
 
@@ -293,7 +293,7 @@ impl Consensus {
             self.recall(cx);
         }
         let Some(slot) = self.slot(number) else { return };
-        if ballot.number > slot.heard.saturating_add(BALLOT_STEP_MAX) {
+        if ballot.number > slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
             return;
         }
         if let ProposalBody::Settled(value) = content {
@@ -303,12 +303,12 @@ impl Consensus {
             return;
         }
         if let Some(Settled { value, .. }) = &slot.settled {
-            return say(cx, from, number, ballot, ProposalBody::Settled(value.clone()));
+            return send_content(cx, from, number, ballot, ProposalBody::Settled(value.clone()));
         }
         let wave = PaxosPhase { ballot, accept: matches!(content, ProposalBody::Accept { .. }) };
-        slot.heard = slot.heard.max(ballot.number);
+        slot.highest_ballot_seen = slot.highest_ballot_seen.max(ballot.number);
         let has_it = match &mut slot.wave {
-            Some((present, echo)) if *present == wave => Some(echo.has_it(from)),
+            Some((present, echo)) if *present == wave => Some(echo.record_duplicate(from)),
             _ => None,
         };
         match (has_it, &content) {
@@ -331,7 +331,7 @@ impl Consensus {
                 let round = if ballot == slot.promised { cx.now - slot.promised_at } else { Duration::ZERO };
                 slot.promised = ballot;
                 if is_recall(number) {
-                    self.recalled(value);
+                    self.finish_recall(value);
                 } else {
                     slot.accepted = Some((ballot, value.clone()));
                     give_way(cx, slot, round);
@@ -340,7 +340,7 @@ impl Consensus {
             }
             _ => {
                 let tally = Promises { count: 0, number: slot.promised.number, accepted: None };
-                say(cx, from, number, ballot, ProposalBody::Echo { accept: wave.accept, tally });
+                send_content(cx, from, number, ballot, ProposalBody::Echo { accept: wave.accept, tally });
             }
         }
     }
@@ -360,19 +360,19 @@ impl Consensus {
     fn hear_echo(&mut self, cx: &mut Context, from: NodeId, number: u64, wave: PaxosPhase, tally: Promises) {
         let interval = cx.config.gossip_interval;
         let Some(slot) = self.open_slot(number) else { return };
-        if tally.number <= slot.heard.saturating_add(BALLOT_STEP_MAX) {
-            slot.heard = slot.heard.max(tally.number);
+        if tally.number <= slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
+            slot.highest_ballot_seen = slot.highest_ballot_seen.max(tally.number);
         }
         if let Some((present, echo)) = &mut slot.wave
             && *present == wave
         {
             let before = echo.total().count;
             // Late answers within this time are reported together.
-            echo.answered(cx.now, from, tally, interval / 4);
+            echo.record_answer(cx.now, from, tally, interval / 4);
             if let Some(proposer) = slot.proposer.as_mut().filter(|proposer| proposer.wave == Some(wave))
                 && echo.total().count > before
             {
-                proposer.until = proposer.until.max(cx.now + proposer.patience(interval));
+                proposer.until = proposer.until.max(cx.now + proposer.answer_timeout(interval));
             }
             self.report(cx, number);
             self.count(cx, number);
@@ -385,7 +385,7 @@ impl Consensus {
             && let Some((wave, echo)) = &mut slot.wave
             && let Some((parent, tally)) = echo.report(cx.now)
         {
-            say(cx, parent, number, wave.ballot, ProposalBody::Echo { accept: wave.accept, tally });
+            send_content(cx, parent, number, wave.ballot, ProposalBody::Echo { accept: wave.accept, tally });
         }
     }
 
@@ -417,9 +417,9 @@ impl Consensus {
         let value = promises.accepted.map_or_else(|| proposer.value.clone(), |(_, value)| value);
         let wave = PaxosPhase { accept: true, ..wave };
         proposer.wave = Some(wave);
-        proposer.until = cx.now + proposer.patience(cx.config.gossip_interval);
+        proposer.until = cx.now + proposer.answer_timeout(cx.config.gossip_interval);
         if is_recall(number) {
-            self.recalled(&value);
+            self.finish_recall(&value);
         } else {
             slot.accepted = Some((wave.ballot, value.clone()));
         }
@@ -439,9 +439,9 @@ impl Consensus {
         let latest = self.slots.values().rev().filter_map(|slot| slot.settled.as_ref()).take(SLOTS_COMPARED);
         cx.summary.settled = latest.fold(0, |sum, settled| sum.wrapping_add(settled.hash));
         cx.emit(Event::Settled { slot: number, value: name });
-        cx.state_divergence.changed(cx.now);
+        cx.state_divergence.record_change(cx.now);
         for (peer, _) in receivers(cx, from) {
-            say(cx, peer, number, ballot, ProposalBody::Settled(value.clone()));
+            send_content(cx, peer, number, ballot, ProposalBody::Settled(value.clone()));
         }
     }
 
@@ -449,7 +449,7 @@ impl Consensus {
     pub(super) fn send_settled(&self, cx: &mut Context, peer: NodeId) {
         for (number, slot) in &self.slots {
             if let Some(Settled { value, .. }) = &slot.settled {
-                say(cx, peer, *number, Ballot::default(), ProposalBody::Settled(value.clone()));
+                send_content(cx, peer, *number, Ballot::default(), ProposalBody::Settled(value.clone()));
             }
         }
     }
@@ -468,6 +468,6 @@ fn give_way(cx: &mut Context, slot: &mut Slot, round: Duration) {
     }
 }
 
-fn say(cx: &mut Context, to: NodeId, slot: u64, ballot: Ballot, content: ProposalBody) {
+fn send_content(cx: &mut Context, to: NodeId, slot: u64, ballot: Ballot, content: ProposalBody) {
     cx.send(to, Channel::Stream, Cause::Consensus, Body::Proposal(Proposal { slot, ballot, content }));
 }

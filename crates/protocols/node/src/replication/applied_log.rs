@@ -38,7 +38,7 @@ impl AppliedLog {
     }
 
     /// A write arrived again, so its sender has it.
-    pub(crate) fn seen_again(&mut self, dot: Dot, source: LinkSet) {
+    pub(crate) fn record_duplicate(&mut self, dot: Dot, source: LinkSet) {
         let mut recent = self.writes.iter_mut().rev().take(LOOK_BACK);
         if let Some((_, links)) = recent.find(|(known, _)| *known == dot) {
             *links |= source;
@@ -78,7 +78,7 @@ mod tests {
         log.push(dot(1), 0b01);
         log.push(dot(2), 0);
         log.push(dot(3), 0);
-        log.seen_again(dot(3), 0b01);
+        log.record_duplicate(dot(3), 0b01);
         let read = |log: &mut AppliedLog, reader| {
             (0..log.end()).filter_map(|at| log.read(at, reader)).collect::<Vec<_>>()
         };

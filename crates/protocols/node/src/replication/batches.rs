@@ -12,7 +12,7 @@ use crate::{
 pub(super) fn writes_after(versions: &[(NodeId, u64)], store: &NodeStore) -> Vec<Vec<Entry>> {
     let mut batches: Vec<Vec<Entry>> = Vec::new();
     let mut bytes = CHUNK_BYTES;
-    for entry in versions.iter().flat_map(|&(writer, version)| store.later(writer, version)) {
+    for entry in versions.iter().flat_map(|&(writer, version)| store.writes_after(writer, version)) {
         if bytes >= CHUNK_BYTES {
             batches.push(Vec::new());
             bytes = 0;
@@ -48,7 +48,7 @@ pub(super) fn shared_digests(store: &NodeStore) -> Vec<Body> {
     let state = store.state();
     let boot = state.boot().map_or(0, |boot| boot.writer_numbers());
     // The sum can be too high, because it includes writer numbers without writes. Then the digest is copied without need.
-    if boot + state.changed(NodeId(0), NodeId(u32::MAX)).len() > DIGEST_WRITERS as usize {
+    if boot + state.changed_logs(NodeId(0), NodeId(u32::MAX)).len() > DIGEST_WRITERS as usize {
         return digests(store);
     }
     vec![Body::Digest(Digest { first: 0, end: u32::MAX, versions: VersionList::all_of(state.clone()) })]

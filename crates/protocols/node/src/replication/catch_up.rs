@@ -31,11 +31,11 @@ impl CatchUp {
     /// The connection with a peer ended.
     pub(super) fn forget(&mut self, peer: NodeId) {
         self.waiting.retain(|waiting| *waiting != peer);
-        self.finished(peer);
+        self.finish_source(peer);
     }
 
     /// A peer has sent everything.
-    fn finished(&mut self, peer: NodeId) {
+    fn finish_source(&mut self, peer: NodeId) {
         self.source.take_if(|(source, _)| *source == peer);
     }
 
@@ -45,7 +45,7 @@ impl CatchUp {
     }
 
     /// The next source, unless one is sending.
-    fn next(&mut self, now: Time, timeout: Duration) -> Option<NodeId> {
+    fn start_next_source(&mut self, now: Time, timeout: Duration) -> Option<NodeId> {
         if self.source.is_some_and(|(_, until)| until > now) {
             return None;
         }
@@ -77,7 +77,7 @@ impl Replication {
 
     /// Sends this node's digest to the next peer that can send missing writes, unless one is sending.
     pub(crate) fn request_next(&mut self, cx: &mut Context) {
-        if let Some(source) = self.catch_up.next(cx.now, request_timeout(cx)) {
+        if let Some(source) = self.catch_up.start_next_source(cx.now, request_timeout(cx)) {
             for digest in digests(&self.store) {
                 cx.send(source, Channel::Stream, Cause::Digest, digest);
             }
@@ -89,7 +89,7 @@ impl Replication {
         self.apply(cx, from, entries);
         self.catch_up.last = self.log.end();
         if complete {
-            self.catch_up.finished(from);
+            self.catch_up.finish_source(from);
             self.request_next(cx);
             self.end_recall(cx);
         } else if let Some((_, until)) = self.catch_up.source.as_mut().filter(|(source, _)| *source == from) {
@@ -143,7 +143,7 @@ impl Replication {
     pub(super) fn send_after(&mut self, cx: &mut Context, to: NodeId, versions: &[(NodeId, u64)]) {
         for entries in writes_after(versions, &self.store) {
             // Otherwise the log would send the same writes again.
-            entries.iter().for_each(|entry| self.log.seen_again(entry.dot, cx.links.bit(to)));
+            entries.iter().for_each(|entry| self.log.record_duplicate(entry.dot, cx.links.bit(to)));
             cx.send(to, Channel::Stream, Cause::Delta, Body::Delta { complete: false, entries });
         }
     }
@@ -155,7 +155,7 @@ impl Replication {
         let end = NodeId(theirs.end);
         if let Some(state) = theirs.versions.began_as(mine) {
             // All writers without a change since the start have equal versions.
-            let changed = mine.changed(first, end).iter().chain(state.changed(first, end));
+            let changed = mine.changed_logs(first, end).iter().chain(state.changed_logs(first, end));
             let mut writers: Vec<NodeId> = changed.map(|(writer, _)| *writer).collect();
             writers.sort_unstable();
             writers.dedup();

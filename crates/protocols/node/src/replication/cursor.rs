@@ -82,7 +82,7 @@ impl Replication {
         if cursor.position.is_none() {
             cx.send(peer, Channel::Stream, Cause::Digest, Body::AskDigest);
         }
-        if self.owed.remove(&peer) {
+        if self.peers_awaiting_writes.remove(&peer) {
             self.send_writes(cx, peer);
         }
     }
@@ -90,7 +90,7 @@ impl Replication {
     /// Forgets the writes that this node had to send to a peer, because a dial failed.
     pub(crate) fn owe_nothing(&mut self, peer: NodeId) {
         if !self.cursors.contains(peer) {
-            self.owed.remove(&peer);
+            self.peers_awaiting_writes.remove(&peer);
         }
     }
 
@@ -109,7 +109,7 @@ impl Replication {
     }
 
     /// The number of writes in the log that the peer may lack.
-    pub(super) fn behind(&self, cx: &Context, peer: NodeId) -> u64 {
+    pub(super) fn lag(&self, cx: &Context, peer: NodeId) -> u64 {
         let position = self.cursors.get(peer).and_then(|cursor| cursor.position);
         let behind = position.map_or(0, |position| self.log.end().saturating_sub(position));
         if behind > 0 && cx.links.has_greeted(peer) { behind } else { 0 }
@@ -127,11 +127,11 @@ impl Replication {
 
     /// Whether a partner receives writes in a separate message. Announcements beside the tree wait for a message that the partner gets
     /// anyway, unless there are many.
-    pub(crate) fn owes(&self, cx: &Context, peer: NodeId) -> bool {
+    pub(crate) fn has_writes_for(&self, cx: &Context, peer: NodeId) -> bool {
         if cx.config.has_exchanges() {
             return false;
         }
-        let behind = self.behind(cx, peer);
+        let behind = self.lag(cx, peer);
         behind >= ANNOUNCED_AT_ONCE || behind > 0 && !(cx.config.has_tree() && form(cx, peer) == Form::Have)
     }
 
@@ -165,8 +165,8 @@ impl Replication {
     /// Sends a peer all writes after its cursor, now or after the next Hello.
     fn send_after_cursor(&mut self, cx: &mut Context, to: NodeId) {
         if !cx.config.is_sticky() && cx.config.carries_deltas() && !cx.links.has_greeted(to) {
-            if self.cursors.contains(to) || self.owed.len() < MAX_OWED {
-                self.owed.insert(to);
+            if self.cursors.contains(to) || self.peers_awaiting_writes.len() < MAX_OWED {
+                self.peers_awaiting_writes.insert(to);
             }
             return;
         }

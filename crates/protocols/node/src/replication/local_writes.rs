@@ -93,7 +93,7 @@ impl Replication {
         };
         let Some(entry) = entry else { return cx.emit(refused(Refusal::TooManyKeys)) };
         cx.emit(Event::Wrote { number, dot: entry.dot });
-        self.wrote(cx, entry.dot);
+        self.record_local_write(cx, entry.dot);
         if deletes && sweep::is_due(self.store.log(me)) {
             self.sweep(cx, floor);
         }
@@ -102,12 +102,12 @@ impl Replication {
     /// Writes a sweep. Nobody asked for it, so there is no event.
     fn sweep(&mut self, cx: &mut Context, floor: u64) {
         if let Some(entry) = self.store.sweep(cx.start.me, floor) {
-            self.wrote(cx, entry.dot);
+            self.record_local_write(cx, entry.dot);
         }
     }
 
-    fn wrote(&mut self, cx: &mut Context, dot: Dot) {
-        for (first, second) in self.store.wrote(dot).into_iter().flat_map(|outcome| outcome.conflicts) {
+    fn record_local_write(&mut self, cx: &mut Context, dot: Dot) {
+        for (first, second) in self.store.resolve_local_write(dot).into_iter().flat_map(|outcome| outcome.conflicts) {
             cx.emit(Event::Conflict(first, second));
         }
         if cx.config.carries_deltas() {

@@ -58,7 +58,7 @@ impl Missing {
 
     /// The requests to send now: peers and writers. Each peer has `timeout` to answer. Forgets writes that have arrived, and those that no
     /// connected peer has. If some writes of a writer arrived, more are probably under way, and get `patience` once more.
-    pub(crate) fn due(
+    pub(crate) fn take_due_requests(
         &mut self,
         now: Time,
         patience: Duration,
@@ -113,17 +113,17 @@ mod tests {
         missing.add(WRITER, 2, 4, NodeId(3), Time(8));
         let lacking = |_| 2;
         let up = |peer| peer != NodeId(2);
-        assert!(missing.due(Time(9), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
-        assert_eq!(missing.due(Time(10), Duration::ZERO, TIMEOUT, lacking, up), [(NodeId(1), vec![WRITER])]);
+        assert!(missing.take_due_requests(Time(9), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
+        assert_eq!(missing.take_due_requests(Time(10), Duration::ZERO, TIMEOUT, lacking, up), [(NodeId(1), vec![WRITER])]);
         let again = missing.next_deadline().expect("the peer may not answer");
-        assert!(missing.due(Time(11), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
+        assert!(missing.take_due_requests(Time(11), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
         assert_eq!(
-            missing.due(again, Duration::ZERO, TIMEOUT, lacking, up),
+            missing.take_due_requests(again, Duration::ZERO, TIMEOUT, lacking, up),
             [(NodeId(3), vec![WRITER])],
             "2 is gone"
         );
         assert!(
-            missing.due(again + TIMEOUT, Duration::ZERO, TIMEOUT, lacking, up).is_empty(),
+            missing.take_due_requests(again + TIMEOUT, Duration::ZERO, TIMEOUT, lacking, up).is_empty(),
             "nobody is left"
         );
         assert_eq!(missing.next_deadline(), None);
@@ -133,7 +133,7 @@ mod tests {
     fn the_node_does_not_request_writes_that_have_arrived() {
         let mut missing = Missing::default();
         missing.add(WRITER, 2, 3, NodeId(1), Time(10));
-        assert!(missing.due(Time(10), Duration::ZERO, TIMEOUT, |_| 3, |_| true).is_empty());
+        assert!(missing.take_due_requests(Time(10), Duration::ZERO, TIMEOUT, |_| 3, |_| true).is_empty());
         assert_eq!(missing.next_deadline(), None);
     }
 
@@ -148,12 +148,12 @@ mod tests {
             let now = at(10 * counter);
             let version = counter.saturating_sub(6);
             missing.add(WRITER, version, counter, NodeId(1), now + patience);
-            assert!(missing.due(now, patience, TIMEOUT, |_| version, up).is_empty(), "at {counter}");
+            assert!(missing.take_due_requests(now, patience, TIMEOUT, |_| version, up).is_empty(), "at {counter}");
         }
         let stands = |_| 93;
-        assert!(missing.due(at(1_100), patience, TIMEOUT, stands, up).is_empty());
+        assert!(missing.take_due_requests(at(1_100), patience, TIMEOUT, stands, up).is_empty());
         assert_eq!(
-            missing.due(at(1_200), patience, TIMEOUT, stands, up),
+            missing.take_due_requests(at(1_200), patience, TIMEOUT, stands, up),
             [(NodeId(1), vec![WRITER])],
             "no more came"
         );

@@ -11,7 +11,7 @@ use super::{
     Replication,
     cursor::is_eager,
     request_timeout,
-    tree::{ROOTS, Wave},
+    tree::{ROOT_CANDIDATES, Wave},
 };
 use crate::{
     node::{Context, LinkRole, Stage},
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The shortest time for which the links of the previous tree stay eager after a new wave. Writes under way arrive over them.
-const LEAST_SETTLING: Duration = Duration::from_millis(250);
+const SETTLE_TIME_MIN: Duration = Duration::from_millis(250);
 
 impl Replication {
     /// Sends new writes over the eager links immediately.
@@ -28,7 +28,7 @@ impl Replication {
         if !uses_tree(cx) {
             return;
         }
-        let lacking = cx.links.peers().filter(|peer| is_eager(cx, *peer) && self.behind(cx, *peer) > 0);
+        let lacking = cx.links.peers().filter(|peer| is_eager(cx, *peer) && self.lag(cx, *peer) > 0);
         for peer in lacking.collect::<Vec<_>>() {
             self.send_writes(cx, peer);
         }
@@ -43,11 +43,11 @@ impl Replication {
         let writes = self.log.end();
         let tree = self.tree.get_or_insert_default();
         let is_due = tree.is_due(cx.now, writes, 0) && {
-            let rank = cx.members.iter().take(ROOTS).position(|member| member == me);
+            let rank = cx.members.iter().take(ROOT_CANDIDATES).position(|member| member == me);
             rank.is_some_and(|rank| tree.is_due(cx.now, writes, rank))
         };
         if is_due || tree.needs_wave(cx.now) {
-            let wave = tree.begin(cx.now, settling(cx), writes, me);
+            let wave = tree.begin(cx.now, settle_time(cx), writes, me);
             send_wave(cx, wave, None);
         }
     }
@@ -58,7 +58,7 @@ impl Replication {
             return;
         }
         let tree = self.tree.get_or_insert_default();
-        match tree.receive(cx.now, settling(cx), self.log.end(), from, theirs) {
+        match tree.receive(cx.now, settle_time(cx), self.log.end(), from, theirs) {
             Some(wave) => {
                 self.graft(cx, from);
                 send_wave(cx, wave, Some(from));
@@ -147,7 +147,7 @@ impl Replication {
     /// Makes a link eager. The peer probably has the older ones of the writes that it did not receive over this link. So this node only
     /// announces them.
     fn make_eager(&mut self, cx: &mut Context, peer: NodeId) {
-        let passing = (2 * crossing(cx)).max(LEAST_SETTLING);
+        let passing = (2 * tree_crossing_time(cx)).max(SETTLE_TIME_MIN);
         let since = Time(cx.now.nanos().saturating_sub(passing.as_nanos() as u64));
         let end = self.recent.begin(since, self.log.end());
         if cx.links.role(peer) == LinkRole::Lazy && !self.is_lost(cx, peer) {
@@ -183,7 +183,7 @@ impl Replication {
                 }
             }
         }
-        let settles = settling(cx);
+        let settles = settle_time(cx);
         if !any_new && self.tree.as_mut().is_some_and(|tree| tree.is_redundant(cx.now, settles, from)) {
             self.leave_tree(cx, from);
             self.prune(cx, from);
@@ -199,11 +199,11 @@ impl Replication {
         if !cx.config.carries_deltas() {
             return;
         }
-        let ask_at = cx.now + patience(cx);
+        let ask_at = cx.now + request_delay(cx);
         for dot in dots.iter().filter(|dot| dot.writer.index() < MAX_MEMBERS) {
             let version = self.store.version(dot.writer);
             if version >= dot.counter {
-                self.log.seen_again(*dot, cx.links.bit(from));
+                self.log.record_duplicate(*dot, cx.links.bit(from));
             } else {
                 self.missing.add(dot.writer, version, dot.counter, from, ask_at);
             }
@@ -219,9 +219,9 @@ impl Replication {
     /// Requests announced writes that did not arrive in time. The link over which they should have come is gone, so the requested peer
     /// replaces it in the tree.
     pub(crate) fn request_missing(&mut self, cx: &mut Context) {
-        let requests = self.missing.due(
+        let requests = self.missing.take_due_requests(
             cx.now,
-            patience(cx),
+            request_delay(cx),
             request_timeout(cx),
             |writer| self.store.version(writer),
             |peer| cx.links.is_up(peer),
@@ -271,16 +271,16 @@ fn send_wave(cx: &mut Context, wave: Wave, from: Option<NodeId>) {
 
 /// The time from a wave until the links outside its tree become lazy. Peers that received the wave first from this node answer within one
 /// round trip. Writes under way arrive in the second one.
-fn settling(cx: &Context) -> Duration {
-    (2 * cx.round_trip).max(LEAST_SETTLING)
+fn settle_time(cx: &Context) -> Duration {
+    (2 * cx.round_trip).max(SETTLE_TIME_MIN)
 }
 
 /// About the longest time that a write takes along the tree: 2 · log2 N hops, each half of a round trip.
-fn crossing(cx: &Context) -> Duration {
+fn tree_crossing_time(cx: &Context) -> Duration {
     cx.round_trip * cx.members.count().max(1).ilog2()
 }
 
 /// The time that a node waits for an announced write before it sends a request.
-fn patience(cx: &Context) -> Duration {
-    if cx.config.has_tree() { crossing(cx).max(cx.config.gossip_interval) } else { Duration::ZERO }
+fn request_delay(cx: &Context) -> Duration {
+    if cx.config.has_tree() { tree_crossing_time(cx).max(cx.config.gossip_interval) } else { Duration::ZERO }
 }

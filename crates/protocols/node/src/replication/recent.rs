@@ -15,7 +15,7 @@ pub(crate) struct RumorWindow {
 
 impl RumorWindow {
     /// The next writes come at `position` of the log. Forgets marks from before `since`.
-    pub(crate) fn mark(&mut self, now: Time, since: Time, position: u64) {
+    pub(crate) fn record_position(&mut self, now: Time, since: Time, position: u64) {
         while self.marks.front().is_some_and(|(at, _)| *at < since) {
             self.marks.pop_front();
         }
@@ -48,7 +48,7 @@ mod tests {
         for step in 0..5_000u64 {
             now += [1, 7, 40, 0][step as usize % 4] + if step % 600 == 0 { 2 * WINDOW } else { 0 };
             let since = Time(now - WINDOW);
-            recent.mark(Time(now), since, applied.len() as u64);
+            recent.record_position(Time(now), since, applied.len() as u64);
             if step % 3 > 0 {
                 applied.push(now);
             }

@@ -102,7 +102,7 @@ impl NodeStore {
         if last.dot.counter <= before || last.dot.writer.index() >= MAX_MEMBERS {
             return Vec::new();
         }
-        if run.len() == log.len() && becomes(self.log(last.dot.writer), log) {
+        if run.len() == log.len() && is_extended_by(self.log(last.dot.writer), log) {
             self.replace(last.dot.writer, before, Arc::clone(log));
             return log.iter().map(|entry| entry.dot).filter(|dot| dot.counter > before).collect();
         }
@@ -152,44 +152,44 @@ impl NodeStore {
     }
 
     /// Updates the shared keys after a write of this node. Returns `None` if the key is not shared.
-    pub(crate) fn wrote(&mut self, dot: Dot) -> Option<ApplyResult> {
+    pub(crate) fn resolve_local_write(&mut self, dot: Dot) -> Option<ApplyResult> {
         let entry = self.state.entry(dot)?;
-        is_shared(&entry.key).then(|| self.shared.wrote(entry, &self.state))
+        is_shared(&entry.key).then(|| self.shared.handle_local_write(entry, &self.state))
     }
 
     /// Updates the shared keys after a new write. Returns `None` if it does not affect any. The caller passes each new write, in the order
     /// in which they were applied.
-    pub(crate) fn take_in(&mut self, dot: Dot) -> Option<ApplyResult> {
+    pub(crate) fn resolve_write(&mut self, dot: Dot) -> Option<ApplyResult> {
         let entry = self.state.entry(dot)?;
         let state = StateAfter::until(dot, &self.state);
         if is_shared(&entry.key) {
-            return Some(self.shared.arrived(entry, state));
+            return Some(self.shared.handle_remote_write(entry, state));
         }
         if !sweep::is_sweep(entry) {
             return None;
         }
         let mut outcome = ApplyResult { applied: vec![dot], conflicts: Vec::new() };
-        outcome.add(self.shared.swept(std::mem::take(&mut self.swept), state));
+        outcome.add(self.shared.handle_sweep(std::mem::take(&mut self.swept), state));
         outcome.add(self.shared.look_again(state));
         Some(outcome)
     }
 
     /// The present writes of a shared key, ascending. If there are several, they are in conflict.
-    pub(crate) fn standing(&self, key: &str) -> &[Dot] {
-        self.shared.standing(key)
+    pub(crate) fn current_siblings(&self, key: &str) -> &[Dot] {
+        self.shared.current_siblings(key)
     }
 
     /// Whether a key has a value for `writer`.
     pub(crate) fn has(&self, writer: NodeId, key: &str) -> bool {
         let has_value = |entry: &Entry| *entry.key == *key && !entry.tag.deletes();
         if is_shared(key) {
-            return self.standing(key).iter().any(|dot| self.entry(*dot).is_some_and(has_value));
+            return self.current_siblings(key).iter().any(|dot| self.entry(*dot).is_some_and(has_value));
         }
         self.log(writer).iter().any(has_value)
     }
 
     /// The writes of a writer that are newer than a version.
-    pub(crate) fn later(&self, writer: NodeId, version: u64) -> &[Entry] {
+    pub(crate) fn writes_after(&self, writer: NodeId, version: u64) -> &[Entry] {
         let log = self.log(writer);
         &log[log.partition_point(|entry| entry.dot.counter <= version)..]
     }
@@ -223,7 +223,7 @@ impl NodeStore {
 }
 
 /// Whether `mine` becomes `theirs` by applying the later writes of `theirs` one by one.
-fn becomes(mine: &[Entry], theirs: &[Entry]) -> bool {
+fn is_extended_by(mine: &[Entry], theirs: &[Entry]) -> bool {
     let version = mine.last().map_or(0, |entry| entry.dot.counter);
     let (old, new) = theirs.split_at(theirs.partition_point(|entry| entry.dot.counter <= version));
     let kept = mine.iter().filter(|entry| !new.iter().any(|later| later.key == entry.key));
@@ -325,7 +325,7 @@ mod tests {
                     continue;
                 }
                 for part in source.state().pages() {
-                    let new: Vec<Dot> = part.changed().flat_map(|(log, run)| merged.merge(log, run)).collect();
+                    let new: Vec<Dot> = part.changed_logs().flat_map(|(log, run)| merged.merge(log, run)).collect();
                     let mut expected = Vec::new();
                     for entry in part.entries() {
                         if applied.apply(std::slice::from_ref(entry)) == [true] {

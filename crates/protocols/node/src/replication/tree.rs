@@ -5,17 +5,17 @@ use rumormill_protocol::{NodeId, Time};
 use crate::util::PeerMap;
 
 /// A new wave starts after this time and this number of writes. A wave takes one small message over each link.
-const EVERY: Duration = Duration::from_secs(30);
-const WRITES: u64 = 64;
+const WAVE_INTERVAL: Duration = Duration::from_secs(30);
+const WRITES_PER_WAVE: u64 = 64;
 
 /// The first member starts the waves. Each of the next members waits this much longer, and starts one if none came.
-const STEP: Duration = Duration::from_secs(1);
+const ROOT_STAGGER: Duration = Duration::from_secs(1);
 
 /// A node without a parent starts a wave itself if the last one is older than this.
-const ADRIFT: Duration = Duration::from_secs(5);
+const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The number of members, from the first one on, that start a wave when it is due.
-pub(crate) const ROOTS: usize = 8;
+pub(crate) const ROOT_CANDIDATES: usize = 8;
 
 /// A message that builds the tree. A member sends it over all its links, and each node passes it on when it arrives first. The links of
 /// the first arrivals are the shortest paths to the root, and form a spanning tree, as in 802.1D.
@@ -72,16 +72,16 @@ impl Tree {
     pub(crate) fn is_due(&mut self, now: Time, writes: u64, rank: usize) -> bool {
         let since = *self.since.get_or_insert(now);
         if self.wave.is_none() {
-            return now >= since + STEP * rank as u32;
+            return now >= since + ROOT_STAGGER * rank as u32;
         }
         // A wave arrives before the write that caused it, so other nodes count one less.
-        let enough = writes.saturating_sub(self.writes) >= WRITES + 2 * rank as u64;
-        enough && now >= since + EVERY + STEP * rank as u32
+        let enough = writes.saturating_sub(self.writes) >= WRITES_PER_WAVE + 2 * rank as u64;
+        enough && now >= since + WAVE_INTERVAL + ROOT_STAGGER * rank as u32
     }
 
     /// Whether this node has had no parent for so long that it must start a wave, whatever its rank.
     pub(crate) fn needs_wave(&self, now: Time) -> bool {
-        self.is_adrift() && self.since.is_some_and(|since| now >= since + ADRIFT)
+        self.is_adrift() && self.since.is_some_and(|since| now >= since + ORPHAN_TIMEOUT)
     }
 
     /// Starts a wave, which builds a new tree with this node as its root. `writes` is the present number of writes.
@@ -254,11 +254,11 @@ mod tests {
         assert!(tree.is_due(at(0), 1, 0) && !tree.is_due(at(0), 1, 1) && tree.is_due(at(1000), 1, 1));
         assert_eq!(tree.begin(at(1000), SETTLES, 1, NodeId(7)), wave(0, 7, 0));
         assert!(!tree.is_adrift() && !tree.settles(at(1249)) && tree.settles(at(1250)));
-        let next = at(1000) + EVERY;
-        assert!(!tree.is_due(at(1250), 100, 0) && !tree.is_due(next, WRITES, 0));
-        assert!(tree.is_due(next, 1 + WRITES, 0) && !tree.is_due(next + STEP, 2 + WRITES, 1));
-        assert!(tree.is_due(next + STEP, 3 + WRITES, 1));
-        assert_eq!(tree.begin(next, SETTLES, 1 + WRITES, NodeId(7)).epoch, 1);
+        let next = at(1000) + WAVE_INTERVAL;
+        assert!(!tree.is_due(at(1250), 100, 0) && !tree.is_due(next, WRITES_PER_WAVE, 0));
+        assert!(tree.is_due(next, 1 + WRITES_PER_WAVE, 0) && !tree.is_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1));
+        assert!(tree.is_due(next + ROOT_STAGGER, 3 + WRITES_PER_WAVE, 1));
+        assert_eq!(tree.begin(next, SETTLES, 1 + WRITES_PER_WAVE, NodeId(7)).epoch, 1);
     }
 
     #[test]

@@ -5,46 +5,46 @@ use rumormill_protocol::NodeId;
 #[derive(Debug)]
 pub(crate) struct MemberMap<T> {
     /// The position of each member's value, ascending by member.
-    places: Vec<(NodeId, u32)>,
+    indices: Vec<(NodeId, u32)>,
     values: Vec<(NodeId, T)>,
 }
 
 impl<T> MemberMap<T> {
     pub(crate) fn get(&self, member: NodeId) -> Option<&T> {
         let at = self.index(member).ok()?;
-        Some(&self.values[self.places[at].1 as usize].1)
+        Some(&self.values[self.indices[at].1 as usize].1)
     }
 
     pub(crate) fn get_mut(&mut self, member: NodeId) -> Option<&mut T> {
         let at = self.index(member).ok()?;
-        Some(&mut self.values[self.places[at].1 as usize].1)
+        Some(&mut self.values[self.indices[at].1 as usize].1)
     }
 
     /// Replaces the previous value.
     pub(crate) fn insert(&mut self, member: NodeId, value: T) {
         match self.index(member) {
-            Ok(at) => self.values[self.places[at].1 as usize].1 = value,
+            Ok(at) => self.values[self.indices[at].1 as usize].1 = value,
             Err(at) => {
-                self.places.insert(at, (member, self.values.len() as u32));
+                self.indices.insert(at, (member, self.values.len() as u32));
                 self.values.push((member, value));
             }
         }
     }
 
     pub(crate) fn remove(&mut self, member: NodeId) -> Option<T> {
-        let (_, value) = self.places.remove(self.index(member).ok()?);
+        let (_, value) = self.indices.remove(self.index(member).ok()?);
         let (_, removed) = self.values.swap_remove(value as usize);
         if let Some(&(moved, _)) = self.values.get(value as usize)
             && let Ok(at) = self.index(moved)
         {
-            self.places[at].1 = value;
+            self.indices[at].1 = value;
         }
         Some(removed)
     }
 
     /// The members, ascending.
     pub(crate) fn members(&self) -> impl Iterator<Item = NodeId> {
-        self.places.iter().map(|(member, _)| *member)
+        self.indices.iter().map(|(member, _)| *member)
     }
 
     /// All entries, in an order that depends only on the previous calls.
@@ -58,13 +58,13 @@ impl<T> MemberMap<T> {
     }
 
     fn index(&self, member: NodeId) -> Result<usize, usize> {
-        self.places.binary_search_by_key(&member, |(known, _)| *known)
+        self.indices.binary_search_by_key(&member, |(known, _)| *known)
     }
 }
 
 impl<T> Default for MemberMap<T> {
     fn default() -> Self {
-        Self { places: Vec::new(), values: Vec::new() }
+        Self { indices: Vec::new(), values: Vec::new() }
     }
 }
 

@@ -33,7 +33,7 @@ impl Wire for Message {
         let start = out.len();
         let kind = kind_of(&self.body);
         out.push(VERSION << VERSION_SHIFT | kind << 1);
-        Writer { out, names: self.names }.body(&self.body);
+        Writer { out, names: self.names }.put_body(&self.body);
         let payload = out.len() - start;
         if self.compression == Compression::Zstd
             && payload > COMPRESS_FROM_BYTES

@@ -23,23 +23,23 @@ impl Membership {
     }
 
     /// The last time that a connected partner was heard.
-    pub(super) fn heard(cx: &Context, peer: NodeId) -> Option<Time> {
-        Self::contact(cx, peer).map(|contact| contact.heard)
+    pub(super) fn last_heard_at(cx: &Context, peer: NodeId) -> Option<Time> {
+        Self::contact(cx, peer).map(|contact| contact.heard_at)
     }
 
     /// This node and `peer` reach each other again, or one of them had wrongly suspected the other.
-    pub(in crate::membership) fn regain(&mut self, cx: &mut Context, peer: NodeId) {
+    pub(in crate::membership) fn regain_contact(&mut self, cx: &mut Context, peer: NodeId) {
         if cx.config.is_sticky()
             && let Some(contact) = cx.links.contact_mut(peer)
         {
             contact.since = cx.now;
-            self.regained = Some(cx.now);
+            self.regained_at = Some(cx.now);
         }
     }
 
     /// Whether a cut between this node and `peer` may have ended less than `term` ago.
     fn is_fresh(&self, cx: &Context, peer: NodeId, term: Duration) -> bool {
-        self.regained.is_some_and(|at| cx.now.since(at) < term)
+        self.regained_at.is_some_and(|at| cx.now.since(at) < term)
             && Self::contact(cx, peer).is_none_or(|contact| cx.now.since(contact.since) < term)
     }
 
@@ -48,20 +48,20 @@ impl Membership {
         if cx.config.is_sticky()
             && (self.distrusts(cx, peer) || cx.partners.iter().any(|partner| self.distrusts(cx, partner)))
         {
-            self.regain(cx, peer);
+            self.regain_contact(cx, peer);
         }
     }
 
     /// A message came from `peer`.
-    pub(crate) fn heard_from(&mut self, cx: &mut Context, peer: NodeId) {
-        self.heard_anybody(cx);
+    pub(crate) fn record_message_from(&mut self, cx: &mut Context, peer: NodeId) {
+        self.record_contact(cx);
         let Some(contact) = cx.links.contact_mut(peer) else { return };
-        let silence = cx.now.since(std::mem::replace(&mut contact.heard, cx.now));
+        let silence = cx.now.since(std::mem::replace(&mut contact.heard_at, cx.now));
         // The first condition is seldom true. It saves the logarithm in the second one.
         if silence >= cx.config.protocol_period * (cx.config.partners as u32 + LATE_PERIODS)
             && silence >= cx.suspicion_timeout()
         {
-            self.regain(cx, peer);
+            self.regain_contact(cx, peer);
         }
     }
 
@@ -70,7 +70,7 @@ impl Membership {
     pub(in crate::membership) fn doubts_death(&self, cx: &Context, peer: NodeId, member: NodeId) -> bool {
         let term = cx.suspicion_timeout();
         // A dead member was silent for at least as long as a suspicion lasts.
-        let was_heard = Self::heard(cx, member).is_some_and(|heard| cx.now.since(heard) < term);
+        let was_heard = Self::last_heard_at(cx, member).is_some_and(|heard| cx.now.since(heard) < term);
         was_heard
             || self.distrusts(cx, peer)
             || self.is_fresh(cx, peer, term)
@@ -89,7 +89,7 @@ impl Membership {
     /// was raised on the other side of a cut.
     fn is_sudden(&self, cx: &Context, member: NodeId, term: Duration) -> bool {
         !cx.config.is_sticky()
-            && self.suspicions.since(member).is_none_or(|since| cx.now.since(since) < term / 2)
+            && self.suspicions.started_at(member).is_none_or(|since| cx.now.since(since) < term / 2)
     }
 
     /// Whether this node suspects a peer or has declared it dead.

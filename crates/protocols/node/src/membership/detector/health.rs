@@ -10,10 +10,10 @@ use crate::{membership::Membership, node::Context};
 const SCORE_MAX: u8 = 8;
 
 /// The share of its time after which a helper reports a missing ack.
-const NACK_SHARE: f64 = 0.8;
+const NACK_TIMEOUT_FRACTION: f64 = 0.8;
 
 /// A node that wakes later than this part of a probe's timeout does not judge others by that probe.
-const LATE_SHARE: u32 = 4;
+const LATE_WAKE_DIVISOR: u32 = 4;
 
 /// The local health score of a node, from 0 (healthy) to [`SCORE_MAX`] (section 4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,14 +31,14 @@ impl Health {
     }
 
     /// Multiplies a duration of the failure detector by the score plus one.
-    pub(crate) fn stretch(self, time: Duration) -> Duration {
+    pub(crate) fn scale_timeout(self, time: Duration) -> Duration {
         time * (u32::from(self.0) + 1)
     }
 }
 
 /// How long a helper waits for an ack. `left` is the rest of the probe's time when the node asks its helpers.
-pub(crate) fn helper_patience(left: Duration) -> Duration {
-    left.mul_f64(NACK_SHARE)
+pub(crate) fn nack_timeout(left: Duration) -> Duration {
+    left.mul_f64(NACK_TIMEOUT_FRACTION)
 }
 
 impl Membership {
@@ -46,14 +46,14 @@ impl Membership {
     /// the present probe does not count, and all suspicions last longer by the same time. The health score rises too, so that the node
     /// probes less often. Otherwise each late ack would add to the overload. While the operating system blocks its packets, the node does
     /// not probe, and nothing is corrected here.
-    pub(crate) fn notice_sleep(&mut self, cx: &Context, planned: Option<Time>) {
+    pub(crate) fn compensate_late_wake(&mut self, cx: &Context, planned: Option<Time>) {
         if !cx.stall.may_probe() || !cx.config.lifeguard.probe {
             return;
         }
-        let late = planned.map_or(Duration::ZERO, |planned| cx.now.since(planned.max(self.woke_late)));
-        if late >= cx.config.probe_timeout / LATE_SHARE {
-            self.woke_late = cx.now;
-            self.prober.excuse();
+        let late = planned.map_or(Duration::ZERO, |planned| cx.now.since(planned.max(self.woke_late_at)));
+        if late >= cx.config.probe_timeout / LATE_WAKE_DIVISOR {
+            self.woke_late_at = cx.now;
+            self.prober.discount_probe();
             self.suspicions.postpone(cx.now, late);
             self.health.worsen(1);
         }
@@ -62,7 +62,7 @@ impl Membership {
     /// The operating system sends the blocked packets now. A ping among them gets its full time.
     pub(crate) fn resume_probe(&mut self, cx: &Context) {
         if !cx.stall.may_probe() {
-            self.prober.leaves(cx.now, self.health.stretch(cx.config.probe_timeout));
+            self.prober.restart_timeout(cx.now, self.health.scale_timeout(cx.config.probe_timeout));
         }
     }
 }
@@ -76,11 +76,11 @@ mod tests {
         let second = Duration::from_secs(1);
         let mut health = Health::default();
         health.improve();
-        assert_eq!(health.stretch(second), second);
+        assert_eq!(health.scale_timeout(second), second);
         health.worsen(4);
         health.improve();
-        assert_eq!(health.stretch(second), 4 * second);
+        assert_eq!(health.scale_timeout(second), 4 * second);
         health.worsen(200);
-        assert_eq!(health.stretch(second), 9 * second);
+        assert_eq!(health.scale_timeout(second), 9 * second);
     }
 }

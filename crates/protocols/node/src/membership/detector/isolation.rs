@@ -22,29 +22,29 @@ use crate::{
 const SILENT_PERIODS: u32 = 4;
 
 /// The approximate number of nodes that contact a member whose reported death they doubt.
-const CALLERS: f64 = 8.0;
+const DOUBTING_NODES: f64 = 8.0;
 
 /// The decisions of a node since it last heard from another.
 #[derive(Debug, Default)]
 pub(crate) struct Isolation {
     heard: Time,
     /// Members that it suspected openly or declared dead, in the order of the decisions.
-    judged: Vec<NodeId>,
+    accused_members: Vec<NodeId>,
     /// The last member that refuted its death, and when.
-    returned: Option<(NodeId, Time)>,
+    returned_members: Option<(NodeId, Time)>,
     /// Until when deaths are doubted.
     doubts_until: Time,
 }
 
 impl Isolation {
-    pub(crate) fn judged(&mut self, member: NodeId) {
-        self.judged.push(member);
+    pub(crate) fn record_accusation(&mut self, member: NodeId) {
+        self.accused_members.push(member);
     }
 
     /// Whether several members, or `peer` alone, refuted their deaths less than `term` ago.
     pub(super) fn doubts(&self, now: Time, peer: NodeId, term: Duration) -> bool {
         now < self.doubts_until
-            || self.returned.is_some_and(|(member, at)| member == peer && now.since(at) <= term)
+            || self.returned_members.is_some_and(|(member, at)| member == peer && now.since(at) <= term)
     }
 }
 
@@ -53,7 +53,7 @@ impl Membership {
     /// judged during the silence.
     pub(crate) fn end_isolation(&mut self, now: Time) -> Vec<NodeId> {
         self.isolation.heard = now;
-        std::mem::take(&mut self.isolation.judged)
+        std::mem::take(&mut self.isolation.accused_members)
     }
 
     /// Whether this node has heard from nobody for as long as a suspicion lasts.
@@ -65,17 +65,17 @@ impl Membership {
     }
 
     /// A message or a connection came from another node.
-    pub(crate) fn heard_anybody(&mut self, cx: &mut Context) {
+    pub(crate) fn record_contact(&mut self, cx: &mut Context) {
         if cx.now.since(self.isolation.heard) < cx.config.protocol_period {
             // The usual case avoids the logarithm in `is_isolated`.
-            self.isolation.judged.clear();
+            self.isolation.accused_members.clear();
             self.isolation.heard = cx.now;
             return;
         }
         let was_isolated = self.is_isolated(cx);
         let judged = self.end_isolation(cx.now);
         if was_isolated {
-            self.prober.excuse();
+            self.prober.discount_probe();
             for member in self.suspicions.members() {
                 self.acquit(cx, member);
                 self.suspicions.forget(member);
@@ -90,7 +90,7 @@ impl Membership {
         if cx.members.state(member).is_doubtful() {
             self.link_queue.withdraw(member);
             self.piggyback.withdraw(member);
-            cx.members_divergence.changed(cx.now);
+            cx.members_divergence.record_change(cx.now);
             let before = cx.members.state(member);
             let after = cx.members.withdraw(member);
             cx.emit(Event::Alive(member));
@@ -101,9 +101,9 @@ impl Membership {
     /// A member refuted its death. If another member did so shortly before, a cut probably separated a group of nodes. All suspects then
     /// get more time to refute, and this node doubts reported deaths for a while. A member that was cut off alone has told nobody of any
     /// deaths.
-    pub(in crate::membership) fn returned(&mut self, cx: &Context, member: NodeId) {
+    pub(in crate::membership) fn record_return(&mut self, cx: &Context, member: NodeId) {
         let term = cx.suspicion_timeout();
-        let before = self.isolation.returned.replace((member, cx.now));
+        let before = self.isolation.returned_members.replace((member, cx.now));
         if before.is_none_or(|(other, at)| other == member || cx.now.since(at) > term) {
             return;
         }
@@ -129,9 +129,9 @@ impl Membership {
         let suspect = reported.with(Status::Suspect);
         let is_news = suspect > cx.members.state(member);
         self.apply(cx, Some(from), Update::new(member, suspect));
-        self.suspicions.hasten(cx.now, member, suspect, cx.suspicion_timeout());
+        self.suspicions.cap_duration(cx.now, member, suspect, cx.suspicion_timeout());
         // The member may be on this side, and all its partners on the other. Then only a node of this side can tell it.
-        let share = (CALLERS / cx.members.count() as f64).min(1.0);
+        let share = (DOUBTING_NODES / cx.members.count() as f64).min(1.0);
         if is_news && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(share) {
             self.tell_accused(cx, member, suspect);
         }

@@ -27,7 +27,7 @@ pub(crate) struct Prober {
 pub(crate) struct Probe {
     pub(crate) target: NodeId,
     pub(crate) seq: u16,
-    began: Time,
+    began_at: Time,
     /// The time to repeat the ping. `None` once the node has done it.
     repeat_at: Option<Time>,
     /// The time to ask helpers. `None` once the node has done it.
@@ -86,13 +86,13 @@ impl Prober {
         let nacked = 0;
         let excused = false;
         self.current =
-            Some(Probe { target, seq, began, repeat_at, ask_helpers_at, fails_at, helpers, nacked, excused });
+            Some(Probe { target, seq, began_at: began, repeat_at, ask_helpers_at, fails_at, helpers, nacked, excused });
         seq
     }
 
     /// A member showed that it is alive. Returns the nodes that asked this node to probe the member, with the sequence numbers of their
     /// requests.
-    pub(crate) fn alive(&mut self, member: NodeId) -> Vec<(NodeId, u16)> {
+    pub(crate) fn resolve_as_alive(&mut self, member: NodeId) -> Vec<(NodeId, u16)> {
         self.current.take_if(|probe| probe.target == member);
         if self.relays.is_empty() {
             return Vec::new();
@@ -100,12 +100,12 @@ impl Prober {
         let relays = self.relays.iter().filter(|relay| relay.target == member);
         let requesters = relays.map(|relay| (relay.requester, relay.requester_seq)).collect();
         self.relays.retain(|relay| relay.target != member);
-        self.find_next_nack();
+        self.update_next_nack();
         requesters
     }
 
     /// The probe whose ping must be repeated now.
-    pub(crate) fn unanswered(&mut self, now: Time) -> Option<Probe> {
+    pub(crate) fn poll_ping_retry(&mut self, now: Time) -> Option<Probe> {
         let probe = self.current.as_mut()?;
         probe.repeat_at.take_if(|at| *at <= now)?;
         Some(*probe)
@@ -118,7 +118,7 @@ impl Prober {
 
     /// This node could not have received an ack in time. It asks no helpers, and the failure of the probe means nothing. The probe still
     /// lasts its full time, so that the next one does not start early.
-    pub(crate) const fn excuse(&mut self) {
+    pub(crate) const fn discount_probe(&mut self) {
         if let Some(probe) = &mut self.current {
             probe.repeat_at = None;
             probe.ask_helpers_at = None;
@@ -128,7 +128,7 @@ impl Prober {
 
     /// The operating system blocked the ping, and sends it only now. The time until the node asks helpers starts now, as in memberlist.
     /// The end of the probe stays the same.
-    pub(crate) fn leaves(&mut self, now: Time, timeout: Duration) {
+    pub(crate) fn restart_timeout(&mut self, now: Time, timeout: Duration) {
         let Some(probe) = &mut self.current else { return };
         for (at, time) in [(&mut probe.repeat_at, timeout / 2), (&mut probe.ask_helpers_at, timeout)] {
             *at = at.map(|at| (now + time).min(probe.fails_at).max(at));
@@ -141,7 +141,7 @@ impl Prober {
     }
 
     /// The probe for which this node must ask helpers now.
-    pub(crate) fn overdue(&mut self, now: Time) -> Option<Probe> {
+    pub(crate) fn poll_indirect_probe(&mut self, now: Time) -> Option<Probe> {
         let probe = self.current.as_mut()?;
         probe.ask_helpers_at.take_if(|at| *at <= now)?;
         Some(*probe)
@@ -155,7 +155,7 @@ impl Prober {
     }
 
     /// A helper reported a missing ack.
-    pub(crate) fn nacked(&mut self, seq: u16) {
+    pub(crate) fn record_nack(&mut self, seq: u16) {
         if let Some(probe) = self.current.as_mut().filter(|probe| probe.seq == seq) {
             probe.nacked = (probe.nacked + 1).min(probe.helpers);
         }
@@ -169,7 +169,7 @@ impl Prober {
         earliest([repeat_at, ask_helpers_at, self.next_nack])
     }
 
-    fn find_next_nack(&mut self) {
+    fn update_next_nack(&mut self) {
         self.next_nack = self.relays.iter().filter_map(|relay| relay.nack_at).min();
     }
 
@@ -181,7 +181,7 @@ impl Prober {
         let relay = self.relays.iter_mut().find(|relay| relay.nack_at.is_some_and(|at| at <= now))?;
         relay.nack_at = None;
         let requester = (relay.requester, relay.requester_seq);
-        self.find_next_nack();
+        self.update_next_nack();
         Some(requester)
     }
 
@@ -198,17 +198,17 @@ impl Prober {
             self.relays.pop_front();
         }
         self.relays.push_back(Relay { seq, target, requester, requester_seq, nack_at });
-        self.find_next_nack();
+        self.update_next_nack();
         seq
     }
 
     /// An ack arrived, from the member itself or from a helper.
-    pub(crate) fn answered(&mut self, now: Time, from: NodeId, seq: u16) -> Answered {
+    pub(crate) fn handle_ack(&mut self, now: Time, from: NodeId, seq: u16) -> Answered {
         if let Some(probe) = self.current.take_if(|probe| probe.seq == seq) {
             // An ack from a helper also includes the time before this node asked it. If that counted, a node that reaches few members
             // directly would ask its helpers later and later, and in the end too late.
             if from == probe.target {
-                let took = now.since(probe.began);
+                let took = now.since(probe.began_at);
                 self.round_trip =
                     if self.round_trip.is_zero() { took } else { (self.round_trip * 7 + took) / 8 };
             }
@@ -216,7 +216,7 @@ impl Prober {
         }
         let Some(at) = self.relays.iter().position(|relay| relay.seq == seq) else { return Answered::Nobody };
         let relay = self.relays.remove(at).expect("the position was just found");
-        self.find_next_nack();
+        self.update_next_nack();
         Answered::For { requester: relay.requester, seq: relay.requester_seq }
     }
 
@@ -236,16 +236,16 @@ mod tests {
         let own = prober.start(Time(1), NodeId(1), Some(Time(3)), Time(5), Time(9));
         let other = prober.relay(NodeId(7), 99, NodeId(2), None);
         assert_eq!(
-            prober.answered(Time(2), NodeId(2), other),
+            prober.handle_ack(Time(2), NodeId(2), other),
             Answered::For { requester: NodeId(7), seq: 99 }
         );
-        assert!(prober.unanswered(Time(2)).is_none() && prober.unanswered(Time(3)).is_some());
-        assert!(prober.unanswered(Time(4)).is_none(), "the ping is repeated once");
-        assert!(prober.overdue(Time(4)).is_none());
-        assert!(prober.overdue(Time(5)).is_some());
-        assert!(prober.overdue(Time(6)).is_none(), "helpers are asked once");
+        assert!(prober.poll_ping_retry(Time(2)).is_none() && prober.poll_ping_retry(Time(3)).is_some());
+        assert!(prober.poll_ping_retry(Time(4)).is_none(), "the ping is repeated once");
+        assert!(prober.poll_indirect_probe(Time(4)).is_none());
+        assert!(prober.poll_indirect_probe(Time(5)).is_some());
+        assert!(prober.poll_indirect_probe(Time(6)).is_none(), "helpers are asked once");
         assert!(prober.is_waiting(Time(8)) && !prober.is_waiting(Time(9)));
-        assert!(matches!(prober.answered(Time(9), NodeId(1), own), Answered::Own { .. }));
+        assert!(matches!(prober.handle_ack(Time(9), NodeId(1), own), Answered::Own { .. }));
         assert!(prober.finish().is_none());
     }
 
@@ -255,7 +255,7 @@ mod tests {
         for (took, from, mean) in [(80, 1, 80), (160, 1, 90), (300, 7, 90), (10, 1, 80)] {
             let seq = prober.start(Time(100), NodeId(1), None, Time(500), Time(900));
             let round_trip = Duration::from_nanos(mean);
-            assert_eq!(prober.answered(Time(100 + took), NodeId(from), seq), Answered::Own { round_trip });
+            assert_eq!(prober.handle_ack(Time(100 + took), NodeId(from), seq), Answered::Own { round_trip });
         }
     }
 
@@ -265,12 +265,12 @@ mod tests {
         let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let mut prober = Prober::default();
         prober.start(Time(1), NodeId(1), None, at(4), at(9));
-        prober.leaves(at(4), timeout);
-        assert!(prober.overdue(at(7)).is_none() && prober.is_waiting(at(8)));
-        prober.leaves(at(7), timeout);
-        assert!(prober.overdue(at(8)).is_none());
-        assert!(prober.overdue(at(9)).is_some() && !prober.is_waiting(at(9)));
-        prober.leaves(at(9), timeout);
+        prober.restart_timeout(at(4), timeout);
+        assert!(prober.poll_indirect_probe(at(7)).is_none() && prober.is_waiting(at(8)));
+        prober.restart_timeout(at(7), timeout);
+        assert!(prober.poll_indirect_probe(at(8)).is_none());
+        assert!(prober.poll_indirect_probe(at(9)).is_some() && !prober.is_waiting(at(9)));
+        prober.restart_timeout(at(9), timeout);
         assert_eq!(prober.next_deadline(), None, "the node has asked its helpers");
     }
 
@@ -281,15 +281,15 @@ mod tests {
         let relays = [(7, 1, 2), (8, 2, 3), (9, 3, 2)];
         let seqs =
             relays.map(|(requester, seq, target)| prober.relay(NodeId(requester), seq, NodeId(target), None));
-        assert_eq!(prober.alive(NodeId(2)), [(NodeId(7), 1), (NodeId(9), 3)]);
+        assert_eq!(prober.resolve_as_alive(NodeId(2)), [(NodeId(7), 1), (NodeId(9), 3)]);
         assert!(prober.finish().is_none());
         assert_eq!(
-            prober.answered(Time(3), NodeId(2), seqs[2]),
+            prober.handle_ack(Time(3), NodeId(2), seqs[2]),
             Answered::Nobody,
             "each requester gets one ack"
         );
         assert_eq!(
-            prober.answered(Time(3), NodeId(3), seqs[1]),
+            prober.handle_ack(Time(3), NodeId(3), seqs[1]),
             Answered::For { requester: NodeId(8), seq: 2 }
         );
     }
@@ -304,7 +304,7 @@ mod tests {
         assert_eq!(prober.nack(Time(5)), Some((NodeId(7), 9)));
         assert_eq!((prober.nack(Time(5)), prober.next_deadline()), (None, Some(Time(6))));
         assert_eq!(
-            prober.answered(Time(6), NodeId(2), first),
+            prober.handle_ack(Time(6), NodeId(2), first),
             Answered::For { requester: NodeId(7), seq: 9 }
         );
     }
@@ -314,9 +314,9 @@ mod tests {
         let mut prober = Prober::default();
         let seq = prober.start(Time(1), NodeId(2), None, Time(5), Time(9));
         prober.set_helpers(3);
-        prober.nacked(seq + 1);
+        prober.record_nack(seq + 1);
         assert_eq!(prober.current.map(|probe| probe.missed_nacks()), Some(3), "that was another probe");
-        (0..2).for_each(|_| prober.nacked(seq));
+        (0..2).for_each(|_| prober.record_nack(seq));
         assert_eq!(prober.finish().map(|probe| probe.missed_nacks()), Some(1));
     }
 

@@ -28,7 +28,7 @@ struct Suspicion {
     accusers: [NodeId; CONFIRMATIONS + 1],
     accused_by: u8,
     /// The number of confirmations after which the suspicion has its shortest length.
-    enough: u8,
+    confirmations_needed: u8,
     /// Whether this node has planned to probe the member because of the suspicion.
     checked: bool,
 }
@@ -38,23 +38,23 @@ struct SuspicionClock {
     since: Time,
     end: Time,
     /// The length with enough confirmations, and without any.
-    least: Duration,
-    most: Duration,
+    min: Duration,
+    max: Duration,
 }
 
 /// The length of a suspicion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Timeouts {
-    least: Duration,
-    most: Duration,
+    min: Duration,
+    max: Duration,
     /// The number of confirmations after which it lasts `least`, at most [`CONFIRMATIONS`].
-    enough: usize,
+    confirmations_needed: usize,
 }
 
 impl Timeouts {
     /// Plain SWIM: the length never changes.
     pub(crate) const fn fixed(timeout: Duration) -> Self {
-        Self { least: timeout, most: timeout, enough: 0 }
+        Self { min: timeout, max: timeout, confirmations_needed: 0 }
     }
 
     /// Lifeguard: confirmations shorten the suspicion. A cluster with too few members to confirm it uses plain SWIM.
@@ -63,12 +63,12 @@ impl Timeouts {
         if members.saturating_sub(2) < CONFIRMATIONS {
             return Self::fixed(least);
         }
-        Self { least, most: least.mul_f64(most_mult), enough: CONFIRMATIONS }
+        Self { min: least, max: least.mul_f64(most_mult), confirmations_needed: CONFIRMATIONS }
     }
 
     /// The same suspicion if at most `confirmations` can arrive.
     pub(crate) fn with_at_most(self, confirmations: usize) -> Self {
-        Self { enough: self.enough.min(confirmations), ..self }
+        Self { confirmations_needed: self.confirmations_needed.min(confirmations), ..self }
     }
 }
 
@@ -96,15 +96,15 @@ impl Suspicions {
             suspected_as,
             accusers: [NodeId(0); CONFIRMATIONS + 1],
             accused_by: 0,
-            enough: term.enough.min(CONFIRMATIONS) as u8,
+            confirmations_needed: term.confirmations_needed.min(CONFIRMATIONS) as u8,
             checked: false,
         };
-        accuser.into_iter().for_each(|accuser| suspicion.accused(accuser));
-        let end = now + suspicion.length(term.least, term.most);
+        accuser.into_iter().for_each(|accuser| suspicion.add_accuser(accuser));
+        let end = now + suspicion.length(term.min, term.max);
         self.open.insert(member, suspicion);
-        self.clocks.insert(member, SuspicionClock { since: now, end, least: term.least, most: term.most });
+        self.clocks.insert(member, SuspicionClock { since: now, end, min: term.min, max: term.max });
         self.ends.push(Reverse((end, member)));
-        self.tidy();
+        self.drop_stale_deadlines();
     }
 
     /// Another node confirms a suspicion, which shortens it. Returns whether others need to know. Only the first confirmations count.
@@ -116,31 +116,31 @@ impl Suspicions {
         accuser: NodeId,
     ) -> bool {
         let Some(suspicion) = self.open.get_mut(member) else { return false };
-        let full = suspicion.accused_by > suspicion.enough || suspicion.enough == 0;
+        let full = suspicion.accused_by > suspicion.confirmations_needed || suspicion.confirmations_needed == 0;
         if suspicion.suspected_as != suspected_as || full || suspicion.accusers().contains(&accuser) {
             return false;
         }
-        suspicion.accused(accuser);
+        suspicion.add_accuser(accuser);
         let Some(clock) = self.clocks.get_mut(member) else { return false };
         // If the new end has passed already, the suspicion ends now.
-        clock.end = (clock.since + suspicion.length(clock.least, clock.most)).max(now);
+        clock.end = (clock.since + suspicion.length(clock.min, clock.max)).max(now);
         self.ends.push(Reverse((clock.end, member)));
-        self.tidy();
+        self.drop_stale_deadlines();
         true
     }
 
     /// Limits the length of a suspicion to `most`.
-    pub(crate) fn hasten(&mut self, now: Time, member: NodeId, suspected_as: MemberState, most: Duration) {
+    pub(crate) fn cap_duration(&mut self, now: Time, member: NodeId, suspected_as: MemberState, most: Duration) {
         if self.holds(member, suspected_as)
             && let Some(clock) = self.clocks.get_mut(member)
         {
-            clock.least = clock.least.min(most);
-            clock.most = clock.most.min(most);
+            clock.min = clock.min.min(most);
+            clock.max = clock.max.min(most);
             let end = (clock.since + most).max(now);
             if end < clock.end {
                 clock.end = end;
                 self.ends.push(Reverse((end, member)));
-                self.tidy();
+                self.drop_stale_deadlines();
             }
         }
     }
@@ -151,7 +151,7 @@ impl Suspicions {
     }
 
     /// The start of the suspicion of a member.
-    pub(crate) fn since(&self, member: NodeId) -> Option<Time> {
+    pub(crate) fn started_at(&self, member: NodeId) -> Option<Time> {
         self.clocks.get(member).map(|clock| clock.since)
     }
 
@@ -159,7 +159,7 @@ impl Suspicions {
     pub(crate) fn forget(&mut self, member: NodeId) -> bool {
         let was_open = self.open.remove(member).is_some();
         self.clocks.remove(member);
-        self.tidy();
+        self.drop_stale_deadlines();
         was_open
     }
 
@@ -187,7 +187,7 @@ impl Suspicions {
         let Reverse((_, member)) = self.ends.pop()?;
         let suspicion = self.open.remove(member)?;
         let clock = self.clocks.remove(member)?;
-        self.tidy();
+        self.drop_stale_deadlines();
         Some((member, suspicion.suspected_as, clock.since))
     }
 
@@ -195,9 +195,9 @@ impl Suspicions {
     pub(crate) fn restart(&mut self, now: Time, member: NodeId) {
         if let Some(clock) = self.clocks.get_mut(member) {
             clock.since = now;
-            clock.end = clock.end.max(now + clock.least);
+            clock.end = clock.end.max(now + clock.min);
             self.ends.push(Reverse((clock.end, member)));
-            self.tidy();
+            self.drop_stale_deadlines();
         }
     }
 
@@ -209,11 +209,11 @@ impl Suspicions {
             clock.end += by;
             self.ends.push(Reverse((clock.end, member)));
         }
-        self.tidy();
+        self.drop_stale_deadlines();
     }
 
     /// Removes outdated ends until the first one is valid.
-    fn tidy(&mut self) {
+    fn drop_stale_deadlines(&mut self) {
         while let Some(Reverse((end, member))) = self.ends.peek()
             && self.clocks.get(*member).is_none_or(|clock| clock.end != *end)
         {
@@ -228,7 +228,7 @@ impl Suspicions {
 }
 
 impl Suspicion {
-    const fn accused(&mut self, accuser: NodeId) {
+    const fn add_accuser(&mut self, accuser: NodeId) {
         self.accusers[self.accused_by as usize] = accuser;
         self.accused_by += 1;
     }
@@ -239,7 +239,7 @@ impl Suspicion {
 
     fn length(&self, least: Duration, most: Duration) -> Duration {
         let confirmations = self.accused_by.saturating_sub(1);
-        length(least, most, usize::from(confirmations), usize::from(self.enough))
+        length(least, most, usize::from(confirmations), usize::from(self.confirmations_needed))
     }
 }
 
@@ -333,9 +333,9 @@ mod tests {
         let mut suspicions = Suspicions::default();
         suspicions.raise(at(0), NodeId(9), SUSPECT, term(), Some(NodeId(1)));
         let refuted = MemberState::alive(2).with(Status::Suspect);
-        suspicions.hasten(at(1), NodeId(9), refuted, Duration::from_secs(10));
+        suspicions.cap_duration(at(1), NodeId(9), refuted, Duration::from_secs(10));
         assert_eq!(suspicions.next(), Some(at(60)), "that was another incarnation");
-        suspicions.hasten(at(1), NodeId(9), SUSPECT, Duration::from_secs(10));
+        suspicions.cap_duration(at(1), NodeId(9), SUSPECT, Duration::from_secs(10));
         assert_eq!(suspicions.next(), Some(at(10)));
         assert!(suspicions.confirm(at(2), NodeId(9), SUSPECT, NodeId(2)));
         assert_eq!(suspicions.next(), Some(at(10)), "a confirmation does not shorten it again");
@@ -345,6 +345,6 @@ mod tests {
     fn with_too_few_members_to_confirm_it_a_suspicion_lasts_as_in_swim() {
         let least = Duration::from_secs(10);
         assert_eq!(Timeouts::until_confirmed(least, 6.0, 4), Timeouts::fixed(least));
-        assert_eq!(Timeouts::until_confirmed(least, 6.0, 5).most, Duration::from_secs(60));
+        assert_eq!(Timeouts::until_confirmed(least, 6.0, 5).max, Duration::from_secs(60));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{Cause, Channel, NodeId, Output, Status, Time};
 
-use super::{health::helper_patience, probe::Answered, suspicion::Timeouts};
+use super::{health::nack_timeout, probe::Answered, suspicion::Timeouts};
 use crate::{
     config::Peers,
     membership::Membership,
@@ -41,8 +41,8 @@ impl Membership {
             self.accuse(cx, failed.target);
         }
         let target = self.next_to_probe(cx)?;
-        let period = self.health.stretch(cx.config.protocol_period);
-        let mut timeout = self.health.stretch(cx.config.probe_timeout);
+        let period = self.health.scale_timeout(cx.config.protocol_period);
+        let mut timeout = self.health.scale_timeout(cx.config.probe_timeout);
         let mut repeat_at = None;
         // Partners get the time that their acks usually take, and a second ping over the stream. Uniform peers get SWIM's single packet.
         if cx.config.is_sticky() {
@@ -56,14 +56,14 @@ impl Membership {
         if !cx.config.is_sticky() {
             self.dial_ahead(cx);
         }
-        cx.stall.probes();
+        cx.stall.record_probe();
         Some(target)
     }
 
     /// Connects to the next member one period before its probe. A lost handshake packet is repeated only after a second, so a probe
     /// that waits for a handshake would fail too often.
     fn dial_ahead(&self, cx: &mut Context) {
-        if let Some(next) = self.probe_order.ahead(cx.start.me, &cx.members)
+        if let Some(next) = self.probe_order.peek_target(cx.start.me, &cx.members)
             && !cx.links.is_up(next)
         {
             cx.output(Output::Connect(next));
@@ -73,7 +73,7 @@ impl Membership {
 
     fn next_to_probe(&mut self, cx: &mut Context) -> Option<NodeId> {
         if !cx.config.is_sticky() {
-            return self.probe_order.next(cx.start.me, &cx.members, &mut cx.random[NodePart::Membership]);
+            return self.probe_order.next_target(cx.start.me, &cx.members, &mut cx.random[NodePart::Membership]);
         }
         // A partner that others suspect comes first. This node has a connection with it and can check.
         let suspected = cx.partners.iter().find(|peer| self.suspicions.is_to_check(cx.start.me, *peer));
@@ -85,10 +85,10 @@ impl Membership {
     pub(crate) fn ping_dead(&mut self, cx: &mut Context) {
         let period = cx.config.protocol_period;
         let members = cx.members.count();
-        if let Some(dead) = cx.reconnect.next(cx.now, period, members, &mut cx.random[NodePart::Membership]) {
+        if let Some(dead) = cx.reconnect.next_target(cx.now, period, members, &mut cx.random[NodePart::Membership]) {
             let updates = self.piggyback(cx, dead);
             cx.send(dead, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
-            cx.stall.probes();
+            cx.stall.record_probe();
         }
     }
 
@@ -102,7 +102,7 @@ impl Membership {
     ) {
         let updates = self.piggyback(cx, target);
         let again = channel == Channel::Stream;
-        let check = cx.check(seq);
+        let check = cx.checksum(seq);
         cx.send(target, channel, cause, Body::Ping { seq, again, check, updates });
     }
 
@@ -120,7 +120,7 @@ impl Membership {
     }
 
     pub(crate) fn handle_ack(&mut self, cx: &mut Context, from: NodeId, seq: u16) {
-        match self.prober.answered(cx.now, from, seq) {
+        match self.prober.handle_ack(cx.now, from, seq) {
             Answered::Own { round_trip } => {
                 cx.round_trip = round_trip;
                 self.health.improve();
@@ -133,12 +133,12 @@ impl Membership {
     }
 
     pub(crate) fn handle_nack(&mut self, seq: u16) {
-        self.prober.nacked(seq);
+        self.prober.record_nack(seq);
     }
 
     /// A member has shown that it is alive. Acknowledges all pings that others requested.
     pub(in crate::membership) fn answer_helped(&mut self, cx: &mut Context, member: NodeId) {
-        for (requester, seq) in self.prober.alive(member) {
+        for (requester, seq) in self.prober.resolve_as_alive(member) {
             self.acknowledge(cx, requester, Channel::Datagram, Cause::Indirect, seq);
         }
     }
@@ -146,7 +146,7 @@ impl Membership {
     /// Pings a member for another node.
     pub(crate) fn probe_for(&mut self, cx: &mut Context, requester: NodeId, seq: u16, target: NodeId) {
         if cx.members.state(target).is_member() {
-            let patience = helper_patience(cx.config.protocol_period - cx.config.probe_timeout);
+            let patience = nack_timeout(cx.config.protocol_period - cx.config.probe_timeout);
             let nack_at = cx.config.lifeguard.probe.then(|| cx.now + patience);
             let own = self.prober.relay(requester, seq, target, nack_at);
             self.ping(cx, target, Channel::Datagram, own, Cause::Indirect);
@@ -162,16 +162,16 @@ impl Membership {
     /// Repeats a ping without an ack, asks helpers, and reports missing acks to those that this node helps.
     pub(crate) fn continue_probes(&mut self, cx: &mut Context) {
         // The stream repeats its packets until they arrive (memberlist's fallback over TCP).
-        if let Some(probe) = self.prober.unanswered(cx.now)
+        if let Some(probe) = self.prober.poll_ping_retry(cx.now)
             && cx.links.is_up(probe.target)
         {
             self.ping(cx, probe.target, Channel::Stream, probe.seq, Cause::Probe);
-            cx.stall.probes();
+            cx.stall.record_probe();
         }
-        if let Some(probe) = self.prober.overdue(cx.now) {
+        if let Some(probe) = self.prober.poll_indirect_probe(cx.now) {
             let helpers = helpers(cx, probe.target);
             self.prober.set_helpers(helpers.len());
-            cx.stall.probes();
+            cx.stall.record_probe();
             for helper in helpers {
                 let updates = self.piggyback(cx, helper);
                 let body = Body::PingRequest { seq: probe.seq, target: probe.target, updates };
@@ -195,7 +195,7 @@ impl Membership {
             if !state.is_member() || state.with(Status::Suspect) != suspected_as {
                 continue;
             }
-            if Self::heard(cx, member).is_some_and(|heard| heard > since) {
+            if Self::last_heard_at(cx, member).is_some_and(|heard| heard > since) {
                 // The member lives and does not know the suspicion. A new term gives it time to refute.
                 self.tell_accused(cx, member, suspected_as);
                 self.suspicions.raise(cx.now, member, suspected_as, suspicion_timeouts(cx, member), None);

@@ -17,15 +17,15 @@ const DIAL_GRACE: Duration = Duration::from_secs(10);
 /// fast, the time is shorter: the time that a member keeps its place on a ring, divided by `SETTLE_PART`. Otherwise dead partners would
 /// be replaced before anyone probes them.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
-const SETTLE_PART: u32 = 8;
+const SETTLE_DIVISOR: u32 = 8;
 
 /// The longest time without any probes after a warm boot. Thousands of nodes that start together on one machine need all of it for their
 /// handshakes, and late acks would cause suspicions.
-const HOLD: Duration = Duration::from_secs(60);
+const WARM_BOOT_HOLD_MAX: Duration = Duration::from_secs(60);
 
 /// The time from a connection with a node that is no partner to the next computation of the partners. That node may have seen a change
 /// first.
-const SECOND_LOOK: Duration = Duration::from_secs(5);
+const RECOMPUTE_DELAY: Duration = Duration::from_secs(5);
 
 /// The time after a change among the neighbours at which the node computes its partners again. If many nodes join together, most are
 /// neighbours for a moment only.
@@ -137,7 +137,7 @@ impl Partners {
         if moved.is_empty() {
             self.order.shuffle(random);
         }
-        self.changed();
+        self.mark_changed();
         let rings = &self.rings;
         self.own_moves = (0..rings.count()).map(|ring| rings.next_move(me, ring, now)).collect();
         let next_moves = self.neighbours.iter().enumerate().flat_map(|(ring, found)| {
@@ -164,23 +164,23 @@ impl Partners {
     }
 
     /// A connection to `peer` came up. Returns whether this node must hold it.
-    pub(crate) fn up(&mut self, peer: NodeId, now: Time) -> bool {
+    pub(crate) fn handle_link_up(&mut self, peer: NodeId, now: Time) -> bool {
         match self.wanted.get_mut(peer) {
             Some(partner) => {
                 partner.was_up = true;
                 let was_to_be_dialled = partner.dial_at.take().is_some();
-                self.changed();
+                self.mark_changed();
                 was_to_be_dialled
             }
             None => {
-                self.read_at(now + SECOND_LOOK);
+                self.read_at(now + RECOMPUTE_DELAY);
                 false
             }
         }
     }
 
     /// Partners that did not dial this node in time. This node dials them.
-    pub(crate) fn overdue(&mut self, now: Time) -> Vec<NodeId> {
+    pub(crate) fn take_overdue_dials(&mut self, now: Time) -> Vec<NodeId> {
         let mut overdue = Vec::new();
         if self.next_dial.is_none_or(|at| at > now) {
             return overdue;
@@ -190,7 +190,7 @@ impl Partners {
                 overdue.push(peer);
             }
         }
-        self.changed();
+        self.mark_changed();
         overdue
     }
 
@@ -214,7 +214,7 @@ impl Partners {
         earliest([self.next_dial, self.next_reading])
     }
 
-    fn changed(&mut self) {
+    fn mark_changed(&mut self) {
         self.next_dial = self.wanted.iter().filter_map(|(_, partner)| partner.dial_at).min();
         self.all_were_up = self.wanted.iter().all(|(_, partner)| partner.was_up);
     }
@@ -234,7 +234,7 @@ impl Partners {
         if self.hold.is_some() {
             return None;
         }
-        let settle = SETTLE_MAX.min(self.rings.stay() / SETTLE_PART);
+        let settle = SETTLE_MAX.min(self.rings.stay() / SETTLE_DIVISOR);
         for _ in 0..self.order.len() {
             let peer = self.order[self.next_in_order % self.order.len()];
             self.next_in_order = (self.next_in_order + 1) % self.order.len();
@@ -262,9 +262,9 @@ impl Partners {
         }
     }
 
-    /// The node probes nobody until all partners are connected, for at most [`HOLD`].
+    /// The node probes nobody until all partners are connected, for at most [`WARM_BOOT_HOLD_MAX`].
     pub(crate) fn hold(&mut self, now: Time) {
-        self.hold = Some(now + HOLD);
+        self.hold = Some(now + WARM_BOOT_HOLD_MAX);
     }
 
     /// The partners of any member.

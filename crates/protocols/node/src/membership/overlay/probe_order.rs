@@ -19,7 +19,7 @@ pub(crate) struct ProbeOrder {
 
 impl ProbeOrder {
     /// The next member to probe. `None` if there is no other member.
-    pub(crate) fn next(&mut self, me: NodeId, members: &Members, random: &mut Random) -> Option<NodeId> {
+    pub(crate) fn next_target(&mut self, me: NodeId, members: &Members, random: &mut Random) -> Option<NodeId> {
         let length = u64::from(members.numbers());
         // The rest of this round, and at most one more round.
         for _ in 0..2 * length {
@@ -37,7 +37,7 @@ impl ProbeOrder {
     }
 
     /// The member that the next call of [`next`](Self::next) will return, if it belongs to the present round.
-    pub(crate) fn ahead(&self, me: NodeId, members: &Members) -> Option<NodeId> {
+    pub(crate) fn peek_target(&self, me: NodeId, members: &Members) -> Option<NodeId> {
         if self.length != u64::from(members.numbers()) {
             return None;
         }
@@ -119,7 +119,7 @@ mod tests {
             let others = count as usize - if dead == me { 1 } else { 2 };
             for _ in 0..5 {
                 let round: BTreeSet<NodeId> =
-                    (0..others).filter_map(|_| order.next(me, &members, &mut random)).collect();
+                    (0..others).filter_map(|_| order.next_target(me, &members, &mut random)).collect();
                 assert_eq!(round.len(), others, "of {count}");
                 assert!(!round.contains(&me) && !round.contains(&dead));
             }
@@ -133,11 +133,11 @@ mod tests {
         let mut random = generator(5);
         let mut foretold = 0;
         let me = NodeId(0);
-        assert_eq!(order.ahead(me, &members), None, "the first round has not begun");
+        assert_eq!(order.peek_target(me, &members), None, "the first round has not begun");
         for stop in 0..1_000 {
             members.merge(NodeId(1 + stop % 90), MemberState::alive(1).with(Status::Dead));
-            let ahead = order.ahead(me, &members);
-            let next = order.next(me, &members, &mut random);
+            let ahead = order.peek_target(me, &members);
+            let next = order.next_target(me, &members, &mut random);
             assert!(ahead.is_none() || ahead == next);
             foretold += usize::from(ahead.is_some());
         }
@@ -149,8 +149,8 @@ mod tests {
     fn a_single_member_visits_nobody() {
         let mut order = ProbeOrder::default();
         let mut random = generator(1);
-        assert_eq!(order.next(NodeId(0), &members(0), &mut random), None);
-        assert_eq!(order.next(NodeId(0), &members(1), &mut random), None);
+        assert_eq!(order.next_target(NodeId(0), &members(0), &mut random), None);
+        assert_eq!(order.next_target(NodeId(0), &members(1), &mut random), None);
         assert!(random_members(NodeId(0), &members(1), 3, &mut random).is_empty());
     }
 

@@ -57,13 +57,13 @@ impl RingIndex {
             let up = after.iter().chain(before).find(stands);
             let down = before.iter().rev().chain(after.iter().rev()).find(stands);
             for &(position, member) in up.into_iter().chain(down) {
-                search.look_at(position, member);
+                search.consider(position, member);
             }
             let moved = ring.movers.iter().filter(|(_, at)| *at <= now).map(|(member, _)| *member);
             for member in moved.filter(|member| is_other(*member)).chain(outside.iter().copied()) {
-                search.look_at(self.rings.position(member, number, now), member);
+                search.consider(self.rings.position(member, number, now), member);
             }
-            neighbours.extend(search.found());
+            neighbours.extend(search.neighbours());
         }
         neighbours
     }

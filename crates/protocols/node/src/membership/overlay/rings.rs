@@ -54,10 +54,10 @@ impl Rings {
         for member in members.filter(|member| *member != node) {
             let phase = self.phase(member);
             for (ring, search) in searches.iter_mut().enumerate() {
-                search.look_at(self.place_at_phase(member, phase, ring, now), member);
+                search.consider(self.place_at_phase(member, phase, ring, now), member);
             }
         }
-        searches.iter().filter_map(Search::found).collect()
+        searches.iter().filter_map(Search::neighbours).collect()
     }
 
     /// Whether `newcomer` is nearer to `node` on some ring than the known neighbours.
@@ -79,7 +79,7 @@ impl Rings {
 
     /// The next time that `member` moves on `ring`.
     pub(crate) fn next_move(&self, member: NodeId, ring: usize, now: Time) -> Time {
-        let turned = self.turned(self.phase(member), ring, now);
+        let turned = self.shifted_time(self.phase(member), ring, now);
         Time(now.nanos().saturating_add(self.stay_ns - turned % self.stay_ns))
     }
 
@@ -107,7 +107,7 @@ impl Rings {
     }
 
     /// The present time, shifted for each member and ring. So the moves of a member on different rings are evenly spaced.
-    fn turned(&self, phase: u64, ring: usize, now: Time) -> u64 {
+    fn shifted_time(&self, phase: u64, ring: usize, now: Time) -> u64 {
         let offset = (self.stay_ns / self.rings as u64).saturating_mul(ring as u64);
         now.nanos().saturating_add(phase).saturating_add(offset)
     }
@@ -117,7 +117,7 @@ impl Rings {
     }
 
     fn place_at_phase(&self, member: NodeId, phase: u64, ring: usize, now: Time) -> u64 {
-        let epoch = self.turned(phase, ring, now) / self.stay_ns;
+        let epoch = self.shifted_time(phase, ring, now) / self.stay_ns;
         let position = mix2((ring as u64 + 1) << 56 | epoch, u64::from(member.0));
         match &self.zones {
             Some(zones) if ring > 0 || position.is_multiple_of(4) => {
@@ -131,18 +131,18 @@ impl Rings {
 
 /// The search for the two places nearest to `mine`, in both directions around the ring.
 pub(crate) struct Search {
-    mine: u64,
+    own_position: u64,
     nearest: Option<(u64, NodeId)>,
     farthest: Option<(u64, NodeId)>,
 }
 
 impl Search {
     pub(crate) const fn new(mine: u64) -> Self {
-        Self { mine, nearest: None, farthest: None }
+        Self { own_position: mine, nearest: None, farthest: None }
     }
 
-    pub(crate) fn look_at(&mut self, position: u64, member: NodeId) {
-        let found = (position.wrapping_sub(self.mine), member);
+    pub(crate) fn consider(&mut self, position: u64, member: NodeId) {
+        let found = (position.wrapping_sub(self.own_position), member);
         if self.nearest.is_none_or(|nearest| found < nearest) {
             self.nearest = Some(found);
         }
@@ -151,7 +151,7 @@ impl Search {
         }
     }
 
-    pub(crate) fn found(&self) -> Option<Neighbours> {
+    pub(crate) fn neighbours(&self) -> Option<Neighbours> {
         Some(Neighbours { predecessor: self.farthest?.1, successor: self.nearest?.1 })
     }
 }

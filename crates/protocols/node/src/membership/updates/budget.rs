@@ -31,7 +31,7 @@ impl Budget {
         if self.next(period, cost) > now {
             return false;
         }
-        self.full_at = self.full_at.max(now) + cost.in_time(period);
+        self.full_at = self.full_at.max(now) + cost.refill_time(period);
         true
     }
 
@@ -42,14 +42,14 @@ impl Budget {
 
     /// The time from which the budget suffices for a message.
     pub(crate) fn next(&self, period: Duration, cost: Cost) -> Time {
-        let rest = (period * BURST - cost.in_time(period)).as_nanos() as u64;
+        let rest = (period * BURST - cost.refill_time(period)).as_nanos() as u64;
         Time(self.full_at.nanos().saturating_sub(rest))
     }
 }
 
 impl Cost {
     /// The time in which the bucket regains this cost.
-    fn in_time(self, period: Duration) -> Duration {
+    fn refill_time(self, period: Duration) -> Duration {
         match self {
             Self::Partner => period,
             Self::Tree => period / 2,

@@ -97,7 +97,7 @@ impl LinkQueue {
     }
 
     /// The same update came again over these connections, so it must not go back over them.
-    pub(crate) fn heard_again(&mut self, member: NodeId, state: MemberState, links: LinkSet) {
+    pub(crate) fn record_duplicate(&mut self, member: NodeId, state: MemberState, links: LinkSet) {
         let Some(latest) = self.index(member).ok().map(|index| self.by_member[index]) else { return };
         if links != 0
             && latest.state == state
@@ -108,7 +108,7 @@ impl LinkQueue {
     }
 
     /// The connections that lack an update.
-    pub(crate) fn behind(&self) -> LinkSet {
+    pub(crate) fn lagging_mask(&self) -> LinkSet {
         self.sent.iter().fold(0, |behind, sent| behind | !sent)
     }
 
@@ -171,16 +171,16 @@ mod tests {
         let mut queue = LinkQueue::default();
         queue.push(update(1, 1), 0b01);
         queue.push(update(2, 1), 0);
-        queue.heard_again(NodeId(2), MemberState::alive(9), 0b10);
+        queue.record_duplicate(NodeId(2), MemberState::alive(9), 0b10);
         assert_eq!(queue.take_for(0b10, 1), [update(1, 1)], "the oldest first");
         assert_eq!(queue.take_for(0b10, 9), [update(2, 1)]);
-        assert_eq!(queue.behind() & 0b11, 0b01);
+        assert_eq!(queue.lagging_mask() & 0b11, 0b01);
         queue.settle(0b11);
         assert_eq!(queue.waiting.len(), 1, "an update that all have is dropped");
-        queue.heard_again(NodeId(2), MemberState::alive(1), 0b01);
-        assert_eq!(queue.behind() & 0b01, 0);
+        queue.record_duplicate(NodeId(2), MemberState::alive(1), 0b01);
+        assert_eq!(queue.lagging_mask() & 0b01, 0);
         queue.forget(0b10);
-        assert_eq!(queue.behind() & 0b10, 0b10, "a new connection has not received it");
+        assert_eq!(queue.lagging_mask() & 0b10, 0b10, "a new connection has not received it");
         queue.settle(0b01);
         assert!(queue.is_empty());
     }

@@ -28,7 +28,7 @@ pub(crate) struct BootState {
     /// The versions of all writers.
     digest: OnceLock<BootVersions>,
     /// The compressed lengths of all logs, by writer.
-    squeezed_logs: OnceLock<Vec<OnceLock<usize>>>,
+    compressed_log_sizes: OnceLock<Vec<OnceLock<usize>>>,
 }
 
 impl BootState {
@@ -48,7 +48,7 @@ impl BootState {
             shares: warm.entries.iter().any(|entry| is_shared(&entry.key)),
             pages: OnceLock::new(),
             digest: OnceLock::new(),
-            squeezed_logs: OnceLock::new(),
+            compressed_log_sizes: OnceLock::new(),
         }
     }
 
@@ -71,8 +71,8 @@ impl BootState {
     }
 
     /// The compressed length of a writer's log in the warm boot.
-    pub(crate) fn squeezed_log(&self, writer: NodeId, find: impl FnOnce(&[Entry]) -> usize) -> usize {
-        let all = self.squeezed_logs.get_or_init(|| vec![OnceLock::new(); self.writer_numbers()]);
+    pub(crate) fn compressed_log_bytes(&self, writer: NodeId, find: impl FnOnce(&[Entry]) -> usize) -> usize {
+        let all = self.compressed_log_sizes.get_or_init(|| vec![OnceLock::new(); self.writer_numbers()]);
         all.get(writer.index()).map_or(0, |squeezed| *squeezed.get_or_init(|| find(self.warm.log(writer))))
     }
 }

@@ -29,7 +29,7 @@ pub(crate) struct SharedKeys {
 #[derive(Debug, Default)]
 struct Siblings {
     /// The present writes: no other one superseded them. Ascending.
-    standing: Vec<Dot>,
+    current: Vec<Dot>,
     /// Writes with unknown ones in their contexts.
     waiting: Vec<Waiting>,
 }
@@ -91,22 +91,22 @@ impl ApplyResult {
 
 impl SharedKeys {
     /// The present writes of a key.
-    pub(crate) fn standing(&self, key: &str) -> &[Dot] {
-        self.keys.get(key).map_or(&[], |siblings| &siblings.standing)
+    pub(crate) fn current_siblings(&self, key: &str) -> &[Dot] {
+        self.keys.get(key).map_or(&[], |siblings| &siblings.current)
     }
 
     /// The latest write of a writer to a key has arrived.
-    pub(crate) fn arrived(&mut self, entry: &Entry, state: StateAfter<'_>) -> ApplyResult {
+    pub(crate) fn handle_remote_write(&mut self, entry: &Entry, state: StateAfter<'_>) -> ApplyResult {
         let siblings = self.keys.entry(entry.key.clone()).or_default();
         siblings.wait(entry.dot);
-        siblings.take_in(&entry.key, state)
+        siblings.apply_waiting(&entry.key, state)
     }
 
     /// This node has written a key. It knows all writes of the context, unless it has restarted.
-    pub(crate) fn wrote(&mut self, entry: &Entry, state: &Snapshot) -> ApplyResult {
+    pub(crate) fn handle_local_write(&mut self, entry: &Entry, state: &Snapshot) -> ApplyResult {
         let siblings = self.keys.entry(entry.key.clone()).or_default();
         if siblings.waits(entry.dot.writer).is_some() {
-            return self.arrived(entry, StateAfter::until(entry.dot, state));
+            return self.handle_remote_write(entry, StateAfter::until(entry.dot, state));
         }
         let mut outcome = ApplyResult::default();
         siblings.supersede(&[entry], &mut outcome);
@@ -114,7 +114,7 @@ impl SharedKeys {
     }
 
     /// Computes the present writes of keys again, after a sweep dropped some of their writes.
-    pub(crate) fn swept(&mut self, keys: Vec<Key>, state: StateAfter<'_>) -> ApplyResult {
+    pub(crate) fn handle_sweep(&mut self, keys: Vec<Key>, state: StateAfter<'_>) -> ApplyResult {
         let mut all = ApplyResult::default();
         if keys.is_empty() {
             return all;
@@ -127,7 +127,7 @@ impl SharedKeys {
             }
         }
         for (key, mut siblings) in swept {
-            let mut outcome = siblings.take_in(&key, state);
+            let mut outcome = siblings.apply_waiting(&key, state);
             let before = self.keys.remove(&key);
             // Only a write that waited is new for the caller. The others were reported as applied before.
             outcome
@@ -135,7 +135,7 @@ impl SharedKeys {
                 .retain(|dot| before.as_ref().is_some_and(|before| before.waits(dot.writer).is_some()));
             all.add(outcome);
             // A key without writes takes no memory. Otherwise a peer could fill the table with such keys.
-            if !siblings.standing.is_empty() || !siblings.waiting.is_empty() {
+            if !siblings.current.is_empty() || !siblings.waiting.is_empty() {
                 self.keys.insert(key, siblings);
             }
         }
@@ -146,7 +146,7 @@ impl SharedKeys {
     pub(crate) fn look_again(&mut self, state: StateAfter<'_>) -> ApplyResult {
         let mut all = ApplyResult::default();
         for (key, siblings) in self.keys.iter_mut().filter(|(_, siblings)| !siblings.waiting.is_empty()) {
-            all.add(siblings.take_in(key, state));
+            all.add(siblings.apply_waiting(key, state));
         }
         all
     }
@@ -158,7 +158,7 @@ impl SharedKeys {
             self.keys.entry(entry.key.clone()).or_default().wait(entry.dot);
         }
         for (key, siblings) in &mut self.keys {
-            siblings.take_in(key, state);
+            siblings.apply_waiting(key, state);
         }
     }
 
@@ -177,7 +177,7 @@ impl SharedKeys {
                 }
             }
         }
-        for dot in siblings.standing.iter().filter(|dot| dot.writer != writer) {
+        for dot in siblings.current.iter().filter(|dot| dot.writer != writer) {
             if context.len() < MAX_CONTEXT || context.contains_key(&dot.writer) {
                 let counter = context.entry(dot.writer).or_default();
                 *counter = dot.counter.max(*counter);
@@ -192,7 +192,7 @@ impl Siblings {
         match self.waiting.iter_mut().find(|waiting| waiting.dot.writer == dot.writer) {
             Some(waiting) => waiting.dot = dot,
             None => {
-                let stands = self.standing.iter().find(|standing| standing.writer == dot.writer);
+                let stands = self.current.iter().find(|standing| standing.writer == dot.writer);
                 self.waiting.push(Waiting { dot, taken: stands.map_or(0, |standing| standing.counter) });
             }
         }
@@ -203,7 +203,7 @@ impl Siblings {
     }
 
     /// Takes in the waiting writes whose contexts contain only known writes that do not have to wait themselves.
-    fn take_in(&mut self, key: &str, state: StateAfter<'_>) -> ApplyResult {
+    fn apply_waiting(&mut self, key: &str, state: StateAfter<'_>) -> ApplyResult {
         let mut ready: Vec<&Entry> =
             self.waiting.iter().filter_map(|waiting| state.state.entry(waiting.dot)).collect();
         // Two writes may name each other's earlier writes. So all start as ready, and the loop removes those that are not.
@@ -230,17 +230,17 @@ impl Siblings {
 
     /// These writes count from now on. All writes that they supersede are known.
     fn supersede(&mut self, ready: &[&Entry], outcome: &mut ApplyResult) {
-        self.standing.retain(|dot| !ready.iter().any(|entry| supersedes(entry, *dot)));
+        self.current.retain(|dot| !ready.iter().any(|entry| supersedes(entry, *dot)));
         for dot in ready.iter().map(|entry| entry.dot) {
             outcome.applied.push(dot);
             if !ready.iter().any(|entry| supersedes(entry, dot)) {
                 outcome
                     .conflicts
-                    .extend(self.standing.iter().map(|other| (dot.min(*other), dot.max(*other))));
-                self.standing.push(dot);
+                    .extend(self.current.iter().map(|other| (dot.min(*other), dot.max(*other))));
+                self.current.push(dot);
             }
         }
-        self.standing.sort_unstable();
+        self.current.sort_unstable();
     }
 }
 
@@ -312,7 +312,7 @@ mod tests {
                 self.histories.insert(entry.dot, seen.chain([entry.dot]).collect());
                 self.most_named = self.most_named.max(entry.tag.context().len());
             }
-            let outcome = self.stores[node].wrote(entry.dot);
+            let outcome = self.stores[node].resolve_local_write(entry.dot);
             self.note(node, outcome);
         }
 
@@ -331,7 +331,7 @@ mod tests {
         }
 
         fn take_in(&mut self, node: usize, dot: Dot) {
-            let outcome = self.stores[node].take_in(dot);
+            let outcome = self.stores[node].resolve_write(dot);
             self.note(node, outcome);
         }
 
@@ -340,7 +340,7 @@ mod tests {
                 self.applied[node].extend(outcome.applied);
                 self.reported[node].extend(outcome.conflicts);
             }
-            let standing = self.stores[node].standing(KEY);
+            let standing = self.stores[node].current_siblings(KEY);
             for (at, first) in standing.iter().enumerate() {
                 for second in &standing[at + 1..] {
                     assert!(self.reported[node].contains(&(*first, *second)), "both stand at {node}");
@@ -407,7 +407,7 @@ mod tests {
             let unseen = |dot: &&Dot| !model.histories.iter().any(|(by, seen)| by != *dot && seen.contains(dot));
             let maximal: Vec<Dot> = writes.iter().filter(unseen).copied().collect();
             for store in &model.stores {
-                prop_assert_eq!(store.standing(KEY), &maximal[..]);
+                prop_assert_eq!(store.current_siblings(KEY), &maximal[..]);
                 prop_assert_eq!(store.hash(), model.stores[0].hash());
             }
             for (first, second) in model.reported.iter().flatten() {
@@ -430,17 +430,17 @@ mod tests {
         model.tell(0, 1, 0, 1);
         let first = Dot { writer: NodeId(0), counter: 1 };
         let second = Dot { writer: NodeId(1), counter: 1 };
-        assert_eq!(model.stores[1].standing(KEY), [first, second]);
+        assert_eq!(model.stores[1].current_siblings(KEY), [first, second]);
         assert!(model.stores[1].has(NodeId(1), KEY), "one side has a value");
         model.write(1, KEY, true);
         let resolved = Dot { writer: NodeId(1), counter: 2 };
-        assert_eq!(model.stores[1].standing(KEY), [resolved]);
+        assert_eq!(model.stores[1].current_siblings(KEY), [resolved]);
         assert!(!model.stores[1].has(NodeId(1), KEY));
         // This write can arrive before the writes that it saw. Then it waits.
         model.tell(1, 2, 1, 5);
-        assert_eq!(model.stores[2].standing(KEY), []);
+        assert_eq!(model.stores[2].current_siblings(KEY), []);
         model.tell(0, 2, 0, 5);
-        assert_eq!(model.stores[2].standing(KEY), [resolved]);
+        assert_eq!(model.stores[2].current_siblings(KEY), [resolved]);
         assert_eq!(model.reported[2], BTreeSet::new());
     }
 
@@ -453,14 +453,14 @@ mod tests {
         model.tell(0, 1, 0, 1);
         model.write(1, KEY, false);
         model.tell(1, 2, 1, 1);
-        assert_eq!(model.stores[2].standing(KEY), []);
+        assert_eq!(model.stores[2].current_siblings(KEY), []);
         let mut again = NodeStore::default();
         let sweep = again.sweep(NodeId(0), 1 << 32).expect("it is short");
         for node in [1, 2] {
             assert_eq!(model.stores[node].apply(std::slice::from_ref(&sweep)), [true]);
             model.take_in(node, sweep.dot);
             let stands = Dot { writer: NodeId(1), counter: 1 };
-            assert_eq!(model.stores[node].standing(KEY), [stands]);
+            assert_eq!(model.stores[node].current_siblings(KEY), [stands]);
             assert!(model.applied[node].contains(&stands), "what waited counts from now on");
         }
     }
@@ -488,19 +488,19 @@ mod tests {
                 tag: rumormill_protocol::Tag::default(),
             };
             store.apply(std::slice::from_ref(&entry));
-            store.take_in(entry.dot);
+            store.resolve_write(entry.dot);
         }
-        assert_eq!(store.standing(KEY).len(), many as usize);
+        assert_eq!(store.current_siblings(KEY).len(), many as usize);
         let me = NodeId(5_000);
         for stands in [21, 21] {
             let entry = store.write(me, 0, Arc::from(KEY), Arc::from([])).expect("there is room");
             assert_eq!(entry.tag.context().len(), MAX_CONTEXT);
-            store.wrote(entry.dot);
-            assert_eq!(store.standing(KEY).len(), stands);
+            store.resolve_local_write(entry.dot);
+            assert_eq!(store.current_siblings(KEY).len(), stands);
         }
         // Another writer's next write supersedes those too.
         let entry = store.write(NodeId(5_001), 0, Arc::from(KEY), Arc::from([])).expect("there is room");
-        store.wrote(entry.dot);
-        assert_eq!(store.standing(KEY), [entry.dot]);
+        store.resolve_local_write(entry.dot);
+        assert_eq!(store.current_siblings(KEY), [entry.dot]);
     }
 }

@@ -69,14 +69,14 @@ impl Snapshot {
     }
 
     /// The logs that changed since the warm boot, of the writers from `first` to before `end`.
-    pub(crate) fn changed(&self, first: NodeId, end: NodeId) -> &[(NodeId, Arc<WriterLog>)] {
+    pub(crate) fn changed_logs(&self, first: NodeId, end: NodeId) -> &[(NodeId, Arc<WriterLog>)] {
         let later = &self.changed[self.changed.partition_point(|(writer, _)| *writer < first)..];
         &later[..later.partition_point(|(writer, _)| *writer < end)]
     }
 
     /// All writers with any writes from `first` to before `end`, ascending, and their logs.
     pub(crate) fn logs(&self, first: NodeId, end: NodeId) -> impl Iterator<Item = (NodeId, &[Entry])> + '_ {
-        let changed = self.changed(first, end);
+        let changed = self.changed_logs(first, end);
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.warm.logs(first, end));
         let shared = boot
             .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)

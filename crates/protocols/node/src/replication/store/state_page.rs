@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The greatest length of a page before it is divided again. It is far below the longest message.
-const MOST_BYTES: usize = 2 * CHUNK_BYTES;
+const PAGE_BYTES_MAX: usize = 2 * CHUNK_BYTES;
 
 /// zstd saves about 3 % of a page of random values. A changed page has less regular keys, and keeps about this part of the savings. The
 /// value is fitted to pages that zstd has compressed.
@@ -52,7 +52,7 @@ impl Snapshot {
         let boot = self.boot().map_or(&alone[..], |boot| boot.pages());
         let mut pages = Vec::with_capacity(boot.len());
         for page in boot {
-            let changed = self.changed(page.first, page.end).iter();
+            let changed = self.changed_logs(page.first, page.end).iter();
             let (grown, shrunk) = changed.fold((0, 0), |(grown, shrunk), (writer, log)| {
                 (grown + log.bytes_max(), shrunk + run_bytes_max(self.boot_log(*writer)))
             });
@@ -61,7 +61,7 @@ impl Snapshot {
             let to = start_of(page.end);
             match bytes {
                 0 => {}
-                1..=MOST_BYTES => pages.push(StatePage(Source::Shared { state: self.clone(), from, to })),
+                1..=PAGE_BYTES_MAX => pages.push(StatePage(Source::Shared { state: self.clone(), from, to })),
                 _ => self.divide(from, to, &mut pages),
             }
         }
@@ -111,9 +111,9 @@ impl StatePage {
     }
 
     /// The logs that changed since the warm boot, each with its entries in this message.
-    pub(crate) fn changed(&self) -> impl Iterator<Item = (&Arc<WriterLog>, &[Entry])> {
+    pub(crate) fn changed_logs(&self) -> impl Iterator<Item = (&Arc<WriterLog>, &[Entry])> {
         let changed = match &self.0 {
-            Source::Shared { state, from, to } => Some((state.changed(from.writer, end_of(*to)), *from, *to)),
+            Source::Shared { state, from, to } => Some((state.changed_logs(from.writer, end_of(*to)), *from, *to)),
             Source::Read(_) => None,
         };
         changed
@@ -124,8 +124,8 @@ impl StatePage {
     /// The length on the wire. The cost depends on the number of changed logs.
     pub(crate) fn bytes(&self, names: Names) -> usize {
         let Some(unchanged) = self.boot_page() else { return self.bytes_one_by_one(names) };
-        let Some(named) = unchanged.named(names) else { return self.bytes_one_by_one(names) };
-        self.replaced().fold(unchanged.bytes + named, |bytes, (old, new)| {
+        let Some(named) = unchanged.name_bytes(names) else { return self.bytes_one_by_one(names) };
+        self.replaced_logs().fold(unchanged.bytes + named, |bytes, (old, new)| {
             let named = newcomer_bytes(old, names, new.writer()) + new.mentioned_bytes(names);
             bytes + new.bytes() + named - run_bytes(old) - mentioned_bytes(names, old)
         })
@@ -148,7 +148,7 @@ impl StatePage {
     }
 
     /// The same range of another state.
-    fn over(&self, state: Snapshot) -> Self {
+    fn with_state(&self, state: Snapshot) -> Self {
         match &self.0 {
             Source::Shared { from, to, .. } => Self(Source::Shared { state, from: *from, to: *to }),
             Source::Read(_) => self.clone(),
@@ -156,16 +156,16 @@ impl StatePage {
     }
 
     /// The changed logs, and what each was in the warm boot.
-    fn replaced(&self) -> impl Iterator<Item = (&[Entry], &Arc<WriterLog>)> {
+    fn replaced_logs(&self) -> impl Iterator<Item = (&[Entry], &Arc<WriterLog>)> {
         let boot = self.boot();
-        self.changed().map(move |(log, _)| (boot.map_or(&[][..], |boot| boot.warm.log(log.writer())), log))
+        self.changed_logs().map(move |(log, _)| (boot.map_or(&[][..], |boot| boot.warm.log(log.writer())), log))
     }
 
     /// The approximate compressed length of the message. It starts with the length of the same page of the warm boot. Each changed log adds
     /// its compressed length, minus that of the log that it replaced. After changes to a quarter of a page, the errors of this sum are too
     /// large. A page of random values then saves a fixed part of what it saved in the warm boot.
     /// Returns `None` for other values, and with full names.
-    pub(crate) fn squeezed(
+    pub(crate) fn compressed_bytes(
         &self,
         names: Names,
         squeeze_page: impl FnOnce(Self) -> usize,
@@ -179,15 +179,15 @@ impl StatePage {
         let mut bytes = 0;
         let mut squeezed = 0;
         let mut change = 0;
-        for (old, log) in self.replaced() {
+        for (old, log) in self.replaced_logs() {
             bytes += log.bytes();
-            squeezed += log.squeezed(&squeeze_log);
+            squeezed += log.compressed_bytes(&squeeze_log);
             change += newcomer_bytes(old, names, log.writer()) as isize
-                - boot.squeezed_log(log.writer(), &squeeze_log) as isize;
+                - boot.compressed_log_bytes(log.writer(), &squeeze_log) as isize;
         }
         let boot_bytes = *unchanged
-            .squeezed
-            .get_or_init(|| squeeze_page(self.over(Snapshot::from_boot(Arc::clone(boot)))));
+            .compressed_bytes
+            .get_or_init(|| squeeze_page(self.with_state(Snapshot::from_boot(Arc::clone(boot)))));
         if bytes <= unchanged.bytes / 4 {
             return (boot_bytes + squeezed).checked_add_signed(change);
         }
@@ -224,7 +224,7 @@ pub(crate) struct BootPage {
     short_names: usize,
     roster: u32,
     /// The compressed length of the message with short names.
-    squeezed: OnceLock<usize>,
+    compressed_bytes: OnceLock<usize>,
 }
 
 impl BootPage {
@@ -259,12 +259,12 @@ impl BootPage {
             full_names: 0,
             short_names: 0,
             roster: 0,
-            squeezed: OnceLock::new(),
+            compressed_bytes: OnceLock::new(),
         }
     }
 
     /// The length of all names, if it is known.
-    fn named(&self, names: Names) -> Option<usize> {
+    fn name_bytes(&self, names: Names) -> Option<usize> {
         match names {
             Names::Full => Some(self.full_names),
             Names::Roster(length) => (length == self.roster).then_some(self.short_names),

@@ -56,7 +56,7 @@ pub(crate) fn apply(log: &mut Vec<Entry>, sweep: &Entry, mut gone: impl FnMut(&E
         let stays = if is_shared(&entry.key) {
             stays.has_successor(entry.dot.counter, &entry.key)
         } else {
-            stays.own.binary_search(&entry.dot.counter).is_ok()
+            stays.unshared_counters.binary_search(&entry.dot.counter).is_ok()
         };
         if !stays {
             gone(entry);
@@ -75,7 +75,7 @@ struct KeptWrites {
     /// Writes to shared keys: the key's name and the counter, ascending.
     shared: Vec<(u32, u64)>,
     /// Counters of the writes to keys that are not shared, ascending.
-    own: Vec<u64>,
+    unshared_counters: Vec<u64>,
 }
 
 impl KeptWrites {
@@ -94,7 +94,7 @@ impl KeptWrites {
             own.push(last);
         }
         shared.sort_unstable();
-        Some(Self { shared, own })
+        Some(Self { shared, unshared_counters: own })
     }
 
     /// Whether the sweep contains this write to a shared key, or a later one that replaced it. The later one may still be under way.

@@ -65,7 +65,7 @@ impl VersionList {
     /// The approximate compressed length of the message. It depends only on the numbers of writers and writes since the warm boot. Both are
     /// rounded to one part in 64, so the cache soon has the length. A new length is the mean over some random states with these numbers.
     /// Returns `None` if a writer has restarted.
-    pub(crate) fn squeezed(&self, names: Names, squeeze: impl Fn(Self) -> usize) -> Option<usize> {
+    pub(crate) fn compressed_bytes(&self, names: Names, squeeze: impl Fn(Self) -> usize) -> Option<usize> {
         let (start, changes) = self.changes(names)?;
         if changes.iter().any(|change| change.now >> COUNTER_BITS > change.before >> COUNTER_BITS) {
             return None;
@@ -73,7 +73,7 @@ impl VersionList {
         let more: u64 = changes.iter().map(|change| change.now - change.before).sum();
         let writers = rounded(changes.len() as u64);
         let writes = rounded(more);
-        let mut known = start.squeezed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = start.compressed_bytes.lock().unwrap_or_else(PoisonError::into_inner);
         Some(*known.entry((writers, writes)).or_insert_with(|| {
             let similar = (0..DRAWS).map(|draw| start.with_changes(writers, writes, draw));
             similar.map(|versions| squeeze(versions.into())).sum::<usize>() / DRAWS as usize
@@ -89,7 +89,7 @@ impl VersionList {
             return None;
         }
         let mut changes = Vec::new();
-        for (writer, log) in state.changed(NodeId(0), NodeId(u32::MAX)) {
+        for (writer, log) in state.changed_logs(NodeId(0), NodeId(u32::MAX)) {
             let change = VersionChange { before: boot.warm.version(*writer), now: log.version() };
             if change.before == 0 || change.now < change.before {
                 return None;
@@ -136,7 +136,7 @@ pub(crate) struct BootVersions {
     bytes: usize,
     /// A cache of the compressed lengths of lists, by the numbers of writers and writes. Both numbers are rounded, so the cache has at
     /// most some thousand entries.
-    squeezed: Mutex<BTreeMap<(u64, u64), usize>>,
+    compressed_bytes: Mutex<BTreeMap<(u64, u64), usize>>,
 }
 
 impl BootVersions {
@@ -151,7 +151,7 @@ impl BootVersions {
             bytes += varint_len(u64::from(writer.0 - next)) + varint_len(*version);
             next = writer.0 + 1;
         }
-        Self { in_roster: next <= roster, versions, roster, bytes, squeezed: Mutex::default() }
+        Self { in_roster: next <= roster, versions, roster, bytes, compressed_bytes: Mutex::default() }
     }
 
     /// The versions after `writes` further writes of `writers` random writers.

@@ -12,14 +12,14 @@ pub(crate) struct WriterLog {
     bytes: usize,
     /// The number of members in the contexts of its writes.
     mentions: usize,
-    squeezed: OnceLock<usize>,
+    compressed_bytes: OnceLock<usize>,
 }
 
 impl WriterLog {
     pub(crate) fn new(entries: Vec<Entry>) -> Self {
         let bytes = run_bytes(&entries);
         let mentions = mentions(&entries);
-        Self { bytes, mentions, entries: entries.into(), squeezed: OnceLock::new() }
+        Self { bytes, mentions, entries: entries.into(), compressed_bytes: OnceLock::new() }
     }
 
     /// The length on the wire without member names.
@@ -48,8 +48,8 @@ impl WriterLog {
     }
 
     /// The compressed length.
-    pub(crate) fn squeezed(&self, find: impl FnOnce(&[Entry]) -> usize) -> usize {
-        *self.squeezed.get_or_init(|| find(&self.entries))
+    pub(crate) fn compressed_bytes(&self, find: impl FnOnce(&[Entry]) -> usize) -> usize {
+        *self.compressed_bytes.get_or_init(|| find(&self.entries))
     }
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct LogBuilder {
     entries: Vec<Option<Entry>>,
     gaps: usize,
     /// The positions by key, if enough writes are added that this saves time.
-    places: Option<BTreeMap<Key, usize>>,
+    index_by_key: Option<BTreeMap<Key, usize>>,
 }
 
 /// With this number of new writes, an index by key saves time.
@@ -74,7 +74,7 @@ impl LogBuilder {
         let keys = entries.iter().enumerate();
         let keys = keys.filter_map(|(index, entry)| Some((entry.as_ref()?.key.clone(), index)));
         let places = indexed.then(|| keys.collect());
-        Self { entries, gaps: 0, places }
+        Self { entries, gaps: 0, index_by_key: places }
     }
 
     pub(crate) const fn len(&self) -> usize {
@@ -83,7 +83,7 @@ impl LogBuilder {
 
     /// Drops the write of a key. Returns whether there was one.
     pub(crate) fn replace(&mut self, key: &Key) -> bool {
-        let index = match &mut self.places {
+        let index = match &mut self.index_by_key {
             Some(places) => places.remove(key),
             None => {
                 self.entries.iter().position(|known| known.as_ref().is_some_and(|known| known.key == *key))
@@ -94,7 +94,7 @@ impl LogBuilder {
     }
 
     pub(crate) fn push(&mut self, entry: Entry) {
-        if let Some(places) = &mut self.places {
+        if let Some(places) = &mut self.index_by_key {
             places.insert(entry.key.clone(), self.entries.len());
         }
         self.entries.push(Some(entry));
@@ -104,7 +104,7 @@ impl LogBuilder {
     pub(crate) fn change(&mut self, change: impl FnOnce(&mut Vec<Entry>)) {
         let mut log = std::mem::take(&mut self.entries).into_iter().flatten().collect();
         change(&mut log);
-        *self = Self::from_entries(log.into_iter().map(Some).collect(), self.places.is_some());
+        *self = Self::from_entries(log.into_iter().map(Some).collect(), self.index_by_key.is_some());
     }
 
     pub(crate) fn finish(self) -> Vec<Entry> {

@@ -16,54 +16,54 @@ const ACCEPTED: u64 = 3;
 const SETTLED: u64 = 4;
 
 impl<S: Sink> Writer<'_, S> {
-    pub(super) fn election(&mut self, election: &ElectionMessage) {
+    pub(super) fn put_election(&mut self, election: &ElectionMessage) {
         let Candidacy { term, epoch, by } = election.candidacy;
-        self.name(by);
-        self.number(term);
-        self.number(epoch);
+        self.put_name(by);
+        self.put_number(term);
+        self.put_number(epoch);
         // The lowest bit distinguishes the two.
         match election.content {
-            ElectionBody::Wave { electorate } => self.number(u64::from(electorate) << 1),
+            ElectionBody::Wave { electorate } => self.put_number(u64::from(electorate) << 1),
             ElectionBody::Echo(votes) => {
-                self.number(u64::from(votes.count) << 1 | 1);
-                self.number(votes.term);
+                self.put_number(u64::from(votes.count) << 1 | 1);
+                self.put_number(votes.term);
             }
         }
     }
 
-    pub(super) fn proposal(&mut self, proposal: &Proposal) {
-        self.number(proposal.slot);
-        self.ballot(proposal.ballot);
+    pub(super) fn put_proposal(&mut self, proposal: &Proposal) {
+        self.put_number(proposal.slot);
+        self.put_ballot(proposal.ballot);
         match &proposal.content {
             ProposalBody::Prepare { electorate, generations } => {
-                self.number(PREPARE);
-                self.number(u64::from(*electorate));
-                self.number(u64::from(*generations));
+                self.put_number(PREPARE);
+                self.put_number(u64::from(*electorate));
+                self.put_number(u64::from(*generations));
             }
             ProposalBody::Accept { generations, value } => {
-                self.number(ACCEPT);
-                self.number(u64::from(*generations));
-                self.text(value);
+                self.put_number(ACCEPT);
+                self.put_number(u64::from(*generations));
+                self.put_text(value);
             }
             ProposalBody::Echo { accept, tally } => {
-                self.number(if *accept { ACCEPTED } else { PREPARED });
-                self.number(u64::from(tally.count));
-                self.number(tally.number);
+                self.put_number(if *accept { ACCEPTED } else { PREPARED });
+                self.put_number(u64::from(tally.count));
+                self.put_number(tally.number);
                 if let Some((ballot, value)) = &tally.accepted {
-                    self.ballot(*ballot);
-                    self.text(value);
+                    self.put_ballot(*ballot);
+                    self.put_text(value);
                 }
             }
             ProposalBody::Settled(value) => {
-                self.number(SETTLED);
-                self.text(value);
+                self.put_number(SETTLED);
+                self.put_text(value);
             }
         }
     }
 
-    fn ballot(&mut self, ballot: Ballot) {
-        self.number(ballot.number);
-        self.name(ballot.by);
+    fn put_ballot(&mut self, ballot: Ballot) {
+        self.put_number(ballot.number);
+        self.put_name(ballot.by);
     }
 }
 

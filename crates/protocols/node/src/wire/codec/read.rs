@@ -24,10 +24,10 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::PING => {
             let number = reader.varint_u32()?;
             let seq = u16::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
-            let check = check(&mut reader)?;
+            let check = checksum(&mut reader)?;
             Body::Ping { seq, again: number & 1 == 1, check, updates: updates(&mut reader)? }
         }
-        kind::PULL => Body::Pull { salt: seq(&mut reader)?, check: check(&mut reader)? },
+        kind::PULL => Body::Pull { salt: seq(&mut reader)?, check: checksum(&mut reader)? },
         kind::ACK => Body::Ack { seq: seq(&mut reader)?, updates: updates(&mut reader)? },
         kind::PING_REQUEST => Body::PingRequest {
             seq: seq(&mut reader)?,
@@ -83,7 +83,7 @@ fn seq(reader: &mut Reader<'_>) -> Result<u16, DecodeError> {
     u16::try_from(reader.varint()?).map_err(|_| DecodeError::Range)
 }
 
-fn check(reader: &mut Reader<'_>) -> Result<StateChecksum, DecodeError> {
+fn checksum(reader: &mut Reader<'_>) -> Result<StateChecksum, DecodeError> {
     let members = reader.array()?;
     let state = reader.array()?;
     Ok(StateChecksum { members: u16::from_le_bytes(members), state: u16::from_le_bytes(state) })

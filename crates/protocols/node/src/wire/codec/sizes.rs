@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Writes whose compressed lengths a thread remembers.
-const REMEMBERED: usize = 256;
+const CACHED_WRITES: usize = 256;
 
 thread_local! {
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
@@ -35,7 +35,7 @@ struct SavedBytes {
 pub(super) fn sizes(message: &Message) -> Sizes {
     let payload = 1 + body_bytes(message);
     let compressed = match message.compression {
-        Compression::Zstd if payload > COMPRESS_FROM_BYTES => squeezed(message, payload),
+        Compression::Zstd if payload > COMPRESS_FROM_BYTES => compressed_bytes(message, payload),
         _ => payload,
     };
     Sizes { payload, compressed }
@@ -50,35 +50,35 @@ fn body_bytes(message: &Message) -> usize {
     {
         return varint_len(u64::from(*first)) + varint_len(u64::from(*end)) + bytes;
     }
-    length(|out| Writer { out, names: message.names }.body(&message.body))
+    length(|out| Writer { out, names: message.names }.put_body(&message.body))
 }
 
-fn squeezed(message: &Message, payload: usize) -> usize {
+fn compressed_bytes(message: &Message, payload: usize) -> usize {
     match &message.body {
         Body::Delta { entries, .. } | Body::Rumors(entries) if entries.len() == 1 => {
-            payload - saved(&entries[0]).min(payload - 1)
+            payload - saved_bytes(&entries[0]).min(payload - 1)
         }
         Body::FullState(part) => {
-            let about = part.squeezed(
+            let about = part.compressed_bytes(
                 message.names,
-                |page| written(&Message { body: Body::FullState(page), ..*message }),
-                |run| squeezed_run(run, message.names),
+                |page| measure_by_encoding(&Message { body: Body::FullState(page), ..*message }),
+                |run| compressed_run_bytes(run, message.names),
             );
-            about.map_or_else(|| written(message), |bytes| bytes.clamp(1, payload))
+            about.map_or_else(|| measure_by_encoding(message), |bytes| bytes.clamp(1, payload))
         }
         Body::Digest(Digest { first, end, versions }) => {
-            let about = versions.squeezed(message.names, |versions| {
+            let about = versions.compressed_bytes(message.names, |versions| {
                 let body = Body::Digest(Digest { first: *first, end: *end, versions });
-                written(&Message { body, ..*message })
+                measure_by_encoding(&Message { body, ..*message })
             });
-            about.map_or_else(|| written(message), |bytes| bytes.clamp(1, payload))
+            about.map_or_else(|| measure_by_encoding(message), |bytes| bytes.clamp(1, payload))
         }
-        _ => written(message),
+        _ => measure_by_encoding(message),
     }
 }
 
 /// The compressed length of a message, found by encoding it.
-fn written(message: &Message) -> usize {
+fn measure_by_encoding(message: &Message) -> usize {
     SCRATCH.with_borrow_mut(|scratch| {
         scratch.clear();
         message.encode(scratch).compressed
@@ -86,24 +86,24 @@ fn written(message: &Message) -> usize {
 }
 
 /// The length of a run without its writer's name. If compression makes it shorter, the compressed length.
-fn squeezed_run(run: &[Entry], names: Names) -> usize {
+fn compressed_run_bytes(run: &[Entry], names: Names) -> usize {
     if run.is_empty() {
         return 0;
     }
     let mut plain = Vec::new();
-    Writer { out: &mut plain, names }.writes(run);
+    Writer { out: &mut plain, names }.put_writes(run);
     compressed(&plain, plain.len()).map_or(plain.len(), |shorter| shorter.len())
 }
 
-fn saved(entry: &Entry) -> usize {
+fn saved_bytes(entry: &Entry) -> usize {
     let Dot { writer, counter } = entry.dot;
-    let slot = mix(mix(u64::from(writer.0)) ^ counter) as usize % REMEMBERED;
+    let slot = mix(mix(u64::from(writer.0)) ^ counter) as usize % CACHED_WRITES;
     SAVED.with_borrow_mut(|remembered| {
-        remembered.resize_with(REMEMBERED, || None);
+        remembered.resize_with(CACHED_WRITES, || None);
         match &remembered[slot] {
             Some(known) if known.entry == *entry => known.bytes,
             _ => {
-                let bytes = saved_alone(entry);
+                let bytes = saved_bytes_alone(entry);
                 remembered[slot] = Some(SavedBytes { entry: entry.clone(), bytes });
                 bytes
             }
@@ -111,7 +111,7 @@ fn saved(entry: &Entry) -> usize {
     })
 }
 
-fn saved_alone(entry: &Entry) -> usize {
+fn saved_bytes_alone(entry: &Entry) -> usize {
     let mut plain = Vec::new();
     let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
     let message = Message { names: Names::Roster(NodeId(u32::MAX).0), compression: Compression::Zstd, body };

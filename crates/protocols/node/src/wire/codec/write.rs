@@ -8,92 +8,92 @@ pub(super) struct Writer<'a, S> {
 }
 
 impl<S: Sink> Writer<'_, S> {
-    pub(super) fn body(&mut self, body: &Body) {
+    pub(super) fn put_body(&mut self, body: &Body) {
         match body {
             Body::Ping { seq, again, check, updates } => {
-                self.number(u64::from(*seq) << 1 | u64::from(*again));
-                self.check(*check);
-                self.updates(updates);
+                self.put_number(u64::from(*seq) << 1 | u64::from(*again));
+                self.put_checksum(*check);
+                self.put_updates(updates);
             }
             Body::Ack { seq, updates } => {
-                self.number(u64::from(*seq));
-                self.updates(updates);
+                self.put_number(u64::from(*seq));
+                self.put_updates(updates);
             }
             Body::Pull { salt, check } => {
-                self.number(u64::from(*salt));
-                self.check(*check);
+                self.put_number(u64::from(*salt));
+                self.put_checksum(*check);
             }
             Body::PingRequest { seq, target, updates } => {
-                self.number(u64::from(*seq));
-                self.name(*target);
-                self.updates(updates);
+                self.put_number(u64::from(*seq));
+                self.put_name(*target);
+                self.put_updates(updates);
             }
-            Body::Nack { seq } => self.number(u64::from(*seq)),
-            Body::Updates(updates) => self.updates(updates),
+            Body::Nack { seq } => self.put_number(u64::from(*seq)),
+            Body::Updates(updates) => self.put_updates(updates),
             Body::Hello(meet) => {
                 for hash in [meet.roster, meet.members, meet.state] {
                     self.out.put(&hash.to_le_bytes());
                 }
                 let flags = u64::from(meet.joining) << 1 | u64::from(meet.answer);
-                self.number(u64::from(meet.generation) << 2 | flags);
+                self.put_number(u64::from(meet.generation) << 2 | flags);
                 if meet.settled != 0 {
                     self.out.put(&meet.settled.to_le_bytes());
                 }
             }
             Body::Members { first, more, dense, updates } => {
-                self.number(u64::from(*first) << 1 | u64::from(*more));
-                self.number(dense.len() as u64);
+                self.put_number(u64::from(*first) << 1 | u64::from(*more));
+                self.put_number(dense.len() as u64);
                 for state in dense {
-                    self.number(u64::from(state.to_wire()));
+                    self.put_number(u64::from(state.to_wire()));
                 }
-                self.updates(updates);
+                self.put_updates(updates);
             }
             Body::AskDigest => {}
-            Body::Digest(digest) => self.digest(digest),
+            Body::Digest(digest) => self.put_digest(digest),
             Body::Delta { complete, entries } => {
-                self.number(u64::from(*complete));
-                self.entries(entries);
+                self.put_number(u64::from(*complete));
+                self.put_entries(entries);
             }
-            Body::Rumors(entries) => self.entries(entries),
+            Body::Rumors(entries) => self.put_entries(entries),
             Body::Have(dots) => {
                 for run in dots.chunk_by(|previous, next| {
                     previous.writer == next.writer && previous.counter <= next.counter
                 }) {
-                    self.dots(run);
+                    self.put_dots(run);
                 }
             }
             Body::Want { eager, after } => {
-                self.number(u64::from(*eager));
+                self.put_number(u64::from(*eager));
                 for (writer, version) in after {
-                    self.name(*writer);
-                    self.number(*version);
+                    self.put_name(*writer);
+                    self.put_number(*version);
                 }
             }
             Body::Graft | Body::Prune => {}
             Body::Wave(wave) => {
-                self.number(wave.epoch);
-                self.name(wave.root);
-                self.number(u64::from(wave.distance));
+                self.put_number(wave.epoch);
+                self.put_name(wave.root);
+                self.put_number(u64::from(wave.distance));
             }
-            Body::FullState(part) => part.runs().for_each(|run| self.run(run)),
-            Body::Election(election) => self.election(election),
-            Body::Proposal(proposal) => self.proposal(proposal),
+            Body::FullState(part) => part.runs().for_each(|run| self.put_run(run)),
+            Body::Election(election) => self.put_election(election),
+            Body::Proposal(proposal) => self.put_proposal(proposal),
         }
     }
 
-    fn check(&mut self, check: StateChecksum) {
+    fn put_checksum(&mut self, check: StateChecksum) {
         self.out.put(&check.members.to_le_bytes());
         self.out.put(&check.state.to_le_bytes());
     }
 
-    pub(super) fn number(&mut self, number: u64) {
+    pub(super) fn put_number(&mut self, number: u64) {
         put_varint(self.out, number);
     }
 
     /// The number of a roster member plus one, or 0 and the 16-byte identity.
-    pub(super) fn name(&mut self, member: NodeId) {
+    pub(super) fn put_name(&mut self, member: NodeId) {
         match self.names {
-            Names::Roster(length) if member.0 < length => self.number(u64::from(member.0) + 1),
+            Names::Roster(length) if member.0 < length => self.put_number(u64::from(member.0) + 1),
             _ => {
                 self.out.put(&[0]);
                 self.out.put(&member.to_wire());
@@ -102,13 +102,13 @@ impl<S: Sink> Writer<'_, S> {
     }
 
     /// Encodes the updates, which fill the rest of the message.
-    fn updates(&mut self, updates: &[Update]) {
+    fn put_updates(&mut self, updates: &[Update]) {
         for update in updates {
-            self.name(update.member);
+            self.put_name(update.member);
             let flags = u64::from(update.accuser.is_some()) << 1 | u64::from(update.address.is_some());
-            self.number(u64::from(update.state.to_wire()) << 2 | flags);
+            self.put_number(u64::from(update.state.to_wire()) << 2 | flags);
             if let Some(accuser) = update.accuser {
-                self.name(accuser);
+                self.put_name(accuser);
             }
             if let Some(address) = update.address {
                 put_address(self.out, address);
@@ -118,78 +118,78 @@ impl<S: Sink> Writer<'_, S> {
 
     /// Writes the version of each writer, ascending by writer. A member of the common roster takes the difference of its number to the
     /// previous one. Other writers follow with their whole identities.
-    fn digest(&mut self, digest: &Digest) {
-        self.number(u64::from(digest.first));
-        self.number(u64::from(digest.end));
-        self.versions(digest.first, &digest.versions.iter().collect::<Vec<_>>());
+    fn put_digest(&mut self, digest: &Digest) {
+        self.put_number(u64::from(digest.first));
+        self.put_number(u64::from(digest.end));
+        self.put_versions(digest.first, &digest.versions.iter().collect::<Vec<_>>());
     }
 
-    fn versions(&mut self, first: u32, versions: &[(NodeId, u64)]) {
+    fn put_versions(&mut self, first: u32, versions: &[(NodeId, u64)]) {
         let by_index = match self.names {
             Names::Roster(length) => versions.partition_point(|(writer, _)| writer.0 < length),
             Names::Full => 0,
         };
-        self.number(by_index as u64);
+        self.put_number(by_index as u64);
         let mut next = first;
         for &(writer, version) in &versions[..by_index] {
-            self.number(u64::from(writer.0 - next));
-            self.number(version);
+            self.put_number(u64::from(writer.0 - next));
+            self.put_number(version);
             next = writer.0 + 1;
         }
         for &(writer, version) in &versions[by_index..] {
             self.out.put(&writer.to_wire());
-            self.number(version);
+            self.put_number(version);
         }
     }
 
     /// Encodes the writes, which fill the rest of the message. Consecutive writes of one writer make a run with one name.
-    fn entries(&mut self, entries: &[Entry]) {
+    fn put_entries(&mut self, entries: &[Entry]) {
         entries
             .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)
-            .for_each(|run| self.run(run));
+            .for_each(|run| self.put_run(run));
     }
 
     /// Ascending writes of one writer. Each counter is encoded as the difference to the previous one.
-    fn dots(&mut self, run: &[Dot]) {
-        self.name(run[0].writer);
-        self.number(run.len() as u64);
+    fn put_dots(&mut self, run: &[Dot]) {
+        self.put_name(run[0].writer);
+        self.put_number(run.len() as u64);
         let mut before = 0;
         for dot in run {
-            self.number(dot.counter - before);
+            self.put_number(dot.counter - before);
             before = dot.counter;
         }
     }
 
-    fn run(&mut self, run: &[Entry]) {
-        self.name(run[0].dot.writer);
-        self.writes(run);
+    fn put_run(&mut self, run: &[Entry]) {
+        self.put_name(run[0].dot.writer);
+        self.put_writes(run);
     }
 
     /// A run without the name of its writer.
-    pub(super) fn writes(&mut self, run: &[Entry]) {
-        self.number(run.len() as u64);
+    pub(super) fn put_writes(&mut self, run: &[Entry]) {
+        self.put_number(run.len() as u64);
         for entry in run {
-            self.number(entry.dot.counter);
-            self.number(key_field(entry));
+            self.put_number(entry.dot.counter);
+            self.put_number(key_field(entry));
             self.out.put(entry.key.as_bytes());
             if !entry.tag.deletes() {
-                self.text(&entry.value);
+                self.put_text(&entry.value);
             }
             if !entry.tag.context().is_empty() {
-                self.context(entry.tag.context());
+                self.put_context(entry.tag.context());
             }
         }
     }
 
-    fn context(&mut self, context: &[Dot]) {
-        self.number(context.len() as u64);
+    fn put_context(&mut self, context: &[Dot]) {
+        self.put_number(context.len() as u64);
         for dot in context {
-            self.name(dot.writer);
-            self.number(dot.counter);
+            self.put_name(dot.writer);
+            self.put_number(dot.counter);
         }
     }
 
-    pub(super) fn text(&mut self, bytes: &[u8]) {
+    pub(super) fn put_text(&mut self, bytes: &[u8]) {
         put_bytes(self.out, bytes);
     }
 }
