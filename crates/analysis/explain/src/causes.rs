@@ -27,7 +27,10 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomal
             ProvenCause::Lost(messages) => {
                 proof.messages = messages.iter().map(|message| steps.arrow(message)).collect();
                 let change = if messages.len() > 1 { "if one of them arrives" } else { "if it arrives" };
-                (steps.add_message(messages[0].sent, &messages[0], describe_losses(messages)), change.to_owned())
+                (
+                    steps.add_message(messages[0].sent, &messages[0], describe_losses(messages)),
+                    change.to_owned(),
+                )
             }
             ProvenCause::Apart(span, [node, peer]) => {
                 let message = Transfer { from: *node, to: *peer, sent: span.start, arrives: None };

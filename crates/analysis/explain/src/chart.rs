@@ -63,7 +63,8 @@ pub fn chart(story: &Story) -> String {
 
 /// Writes a text below `y` in lines of this width, and moves `y` to the last one.
 fn paragraph(body: &mut String, y: &mut f64, width: f64, is_bold: bool, words: &str) {
-    let (letter, style) = if is_bold { (BOLD_LETTER_WIDTH, "font-weight=\"bold\"") } else { (LETTER_WIDTH, "") };
+    let (letter, style) =
+        if is_bold { (BOLD_LETTER_WIDTH, "font-weight=\"bold\"") } else { (LETTER_WIDTH, "") };
     for line in wrap_text(words, ((width - 8.0) / letter) as usize) {
         *y += LINE_HEIGHT;
         text(body, (4.0, *y), style, &line);

@@ -71,7 +71,9 @@ pub fn explain(
         return Err(Error::BadInput(format!("\"{anomaly}\" {problem}")));
     }
     let causes = match subject {
-        Subject::Anomaly(_) if !tests.is_zero() && is_nondeterministic(variant, &metrics, registry, progress)? => {
+        Subject::Anomaly(_)
+            if !tests.is_zero() && is_nondeterministic(variant, &metrics, registry, progress)? =>
+        {
             Causes { differs: true, ..Causes::default() }
         }
         Subject::Anomaly(anomaly) if !tests.is_zero() => {

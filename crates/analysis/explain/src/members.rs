@@ -262,7 +262,8 @@ fn tell_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death: &T
         seen.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
     let ends = hit.filter_map(|fault| Some(seen.time_of(fault.end()?))).max();
     let since = ends.map_or(death.at, |ends| ends.max(death.at));
-    let arrived = seen.packets_between(member, first, since).filter(|message| message.arrives.is_some()).count();
+    let arrived =
+        seen.packets_between(member, first, since).filter(|message| message.arrives.is_some()).count();
     if arrived == 0 {
         let text =
             format!("{first} gets no message of {member} from now on, and considers it dead until the end");

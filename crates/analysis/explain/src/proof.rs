@@ -32,7 +32,8 @@ const SLOW_WRITE: Duration = Duration::from_secs(1);
 /// The time after which TCP has given up a message.
 const TCP: Duration = Duration::from_secs(10);
 /// How much later a write could be made.
-const WRITE_DELAYS: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(10), Duration::from_secs(60)];
+const WRITE_DELAYS: [Duration; 3] =
+    [Duration::from_secs(1), Duration::from_secs(10), Duration::from_secs(60)];
 
 /// Something without which the anomaly does not happen.
 #[derive(Clone, Debug, PartialEq)]
@@ -144,7 +145,8 @@ impl CauseSearch<'_> {
         for number in self.trials.find_preventing(numbers, |number| vec![omit_fault(*number, None)])? {
             let nodes = &self.seen.faults[number].nodes;
             let singles = if (2..=SINGLES_MAX).contains(&nodes.len()) { nodes.clone() } else { Vec::new() };
-            let enough = self.trials.find_preventing(singles, |node| vec![omit_fault(number, Some(*node))])?;
+            let enough =
+                self.trials.find_preventing(singles, |node| vec![omit_fault(number, Some(*node))])?;
             found.push(ProvenCause::Fault(number, enough));
         }
         Ok(found)
@@ -205,8 +207,9 @@ impl CauseSearch<'_> {
     ) -> Result<Vec<T>, Error> {
         let harmless: Vec<_> = all.iter().filter(|candidate| !important.contains(candidate)).collect();
         for other in harmless.iter().step_by(harmless.len().div_ceil(HARMLESS_CHANGES).max(1)) {
-            important =
-                self.trials.find_preventing(important, |candidate| [change(candidate), change(other)].concat())?;
+            important = self
+                .trials
+                .find_preventing(important, |candidate| [change(candidate), change(other)].concat())?;
         }
         self.trials.confirm(important, change)
     }
@@ -240,7 +243,9 @@ impl CauseSearch<'_> {
         let nodes = members::involved(self.seen, self.anomaly);
         let mut news: Vec<TimedEvent> = Vec::new();
         for event in self.seen.events.iter().filter(|event| self.span.contains(&event.at)) {
-            let Some(delivery) = event.delivery.filter(|_| event_subject(event.event).is_some()) else { continue };
+            let Some(delivery) = event.delivery.filter(|_| event_subject(event.event).is_some()) else {
+                continue;
+            };
             let is_known = news.iter().any(|known| (known.at, known.node) == (event.at, event.node));
             if !is_known && (nodes.contains(&delivery.from) || nodes.contains(&event.node)) {
                 news.push(*event);

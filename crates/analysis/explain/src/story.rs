@@ -94,7 +94,9 @@ impl Story {
         let first = (spare - left_out) / 2;
         let dropped: Vec<usize> =
             (0..steps.len()).filter(|index| is_spare(&steps[*index])).skip(first).take(left_out).collect();
-        dropped.iter().rev().for_each(|index| drop(steps.remove(*index)));
+        for &index in dropped.iter().rev() {
+            steps.remove(index);
+        }
         let gap = dropped.first().copied().unwrap_or_default();
         Self { headline, steps, left_out, gap, notes }
     }

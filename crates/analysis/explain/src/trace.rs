@@ -299,7 +299,12 @@ impl RecordedRun {
     }
 
     /// The packets from one node to another after a time.
-    pub(crate) fn packets_between(&self, from: NodeId, to: NodeId, since: Time) -> impl Iterator<Item = &Transfer> {
+    pub(crate) fn packets_between(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        since: Time,
+    ) -> impl Iterator<Item = &Transfer> {
         let begin = self.transfers.partition_point(|transfer| transfer.sent < since);
         self.transfers[begin..].iter().filter(move |transfer| transfer.from == from && transfer.to == to)
     }

@@ -84,7 +84,8 @@ impl<'a> Trials<'a> {
     ) -> Result<Vec<T>, Error> {
         let mut sure = all;
         for other in self.similar.clone() {
-            sure = self.find_preventing(sure, |candidate| [change(candidate), vec![other.clone()]].concat())?;
+            sure =
+                self.find_preventing(sure, |candidate| [change(candidate), vec![other.clone()]].concat())?;
         }
         Ok(sure)
     }
@@ -122,7 +123,10 @@ impl<'a> Trials<'a> {
     }
 
     /// The answers of these runs. `None` if a run did not finish.
-    fn collect_outcomes(&mut self, runs: Vec<Result<Option<bool>, Error>>) -> Result<Vec<Option<bool>>, Error> {
+    fn collect_outcomes(
+        &mut self,
+        runs: Vec<Result<Option<bool>, Error>>,
+    ) -> Result<Vec<Option<bool>>, Error> {
         let runs = runs.into_iter().collect::<Result<Vec<_>, Error>>()?;
         self.is_short |= runs.contains(&None);
         Ok(runs)

@@ -139,7 +139,11 @@ impl<'a> Trouble<'a> {
     /// The write of the anomaly in a run. Its number can differ.
     fn write<'b>(&self, seen: &'b RecordedRun) -> Option<RepeatedWrite<'b>> {
         let put = seen.puts_at(self.anomaly.node, self.at_us).nth(self.place)?;
-        seen.find_write(put.number).map(|(made, dot)| RepeatedWrite { made, dot, arrivals: seen.arrivals(dot) })
+        seen.find_write(put.number).map(|(made, dot)| RepeatedWrite {
+            made,
+            dot,
+            arrivals: seen.arrivals(dot),
+        })
     }
 }
 

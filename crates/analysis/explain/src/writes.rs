@@ -117,7 +117,9 @@ fn tell_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot, l
     for (node, since) in holders.chain([(write.writer, made)]) {
         for message in seen.packets_between(node, lacking, since) {
             messages += 1;
-            arrived += usize::from(message.arrives.is_some());
+            if message.arrives.is_some() {
+                arrived += 1;
+            }
         }
     }
     let text = match (messages, arrived) {
@@ -139,7 +141,9 @@ fn has_fixed_paths(seen: &RecordedRun, write: Dot, arrivals: &[&TimedEvent]) -> 
     let mut all = 0;
     for way in others.filter_map(way) {
         all += 1;
-        same += usize::from(ways.contains(&way));
+        if ways.contains(&way) {
+            same += 1;
+        }
     }
     all > 0 && 10 * same >= 9 * all
 }

@@ -36,13 +36,14 @@ impl Copies {
     /// Writes a program of this name, and returns its path. It has the command line of rumormill, and its nodes are the library in this
     /// directory.
     pub(crate) fn starter(&self, name: &str, library: &str, directory: &Path) -> Result<PathBuf, Error> {
-        let own = env::current_exe().map_err(|error| io_error(Path::new("rumormill"), &error))?;
-        let own = quoted(&own.to_string_lossy());
+        let current_exe = env::current_exe().map_err(|error| io_error(Path::new("rumormill"), &error))?;
+        let current_exe = quoted(&current_exe.to_string_lossy());
         let directory = directory.canonicalize().map_err(|error| io_error(directory, &error))?;
         let inside = format!("cd {} && exec {library}", quoted(&directory.to_string_lossy()));
         let command = quoted(&format!("sh -c {}", quoted(&inside)));
-        let script =
-            format!("#!/bin/sh\n[ \"$1\" != run ] || set -- \"$@\" --library {command}\nexec {own} \"$@\"\n");
+        let script = format!(
+            "#!/bin/sh\n[ \"$1\" != run ] || set -- \"$@\" --library {command}\nexec {current_exe} \"$@\"\n"
+        );
         let starter = self.directory.path().join(name);
         fs::write(&starter, script).map_err(|error| io_error(&starter, &error))?;
         fs::set_permissions(&starter, fs::Permissions::from_mode(0o755))

@@ -37,10 +37,10 @@ impl Gate {
                 return Ok(Some(chosen));
             }
         }
-        let mut own = names(program)?;
-        own.retain(|name| self.built_in.names().all(|standard| standard != name));
+        let mut program_names = names(program)?;
+        program_names.retain(|name| self.built_in.names().all(|standard| standard != name));
         let program = program.display();
-        match &own[..] {
+        match &program_names[..] {
             [only] => Ok(Some(only.clone())),
             [] => Err(Error::BadInput(format!(
                 "{program} adds no protocol of its own: choose one, such as --protocol memberlist"

@@ -86,8 +86,9 @@ impl Version {
     /// The command that measures this version once.
     fn command(&self, gate: &Gate) -> Result<Command, Error> {
         let mut command = if copy::is_recipe(&self.program) {
-            let own = env::current_exe().context("cannot find this program").map_err(Error::failed)?;
-            let mut command = Command::new(own);
+            let current_exe =
+                env::current_exe().context("cannot find this program").map_err(Error::failed)?;
+            let mut command = Command::new(current_exe);
             command.args(["run", "--program"]).arg(&self.program);
             command
         } else {
@@ -129,8 +130,9 @@ impl Version {
             repetitions: self.runs.len() as u64,
             ..Index::default()
         };
-        for (at, run) in self.runs.iter().enumerate() {
-            let mut entry = IndexEntry::new(directory(at + 1), String::new(), at as u64 + 1, run.seed);
+        for (position, run) in self.runs.iter().enumerate() {
+            let mut entry =
+                IndexEntry::new(directory(position + 1), String::new(), position as u64 + 1, run.seed);
             entry.finish(run);
             index.runs.push(entry);
         }

@@ -172,9 +172,13 @@ impl Attempt {
         builder.set(&format!("cluster.nodes={}", self.nodes))?;
         builder.set(&format!("phases.measure={}s", (over + END * period).as_secs_f64()))?;
         builder.set(&format!("phases.cool_down={}s", heal.as_secs_f64()))?;
-        self.write_times(traits).into_iter().for_each(|at| builder.add_write(at));
+        for at in self.write_times(traits) {
+            builder.add_write(at);
+        }
         let mut faults = self.faults.clone();
-        faults.iter_mut().for_each(|fault| fault.at += self.age.unwrap_or_default());
+        for fault in &mut faults {
+            fault.at += self.age.unwrap_or_default();
+        }
         if self.checks.crash {
             faults.push(Fault::crash(over + CRASH * period, 1));
         }

@@ -176,7 +176,8 @@ impl Laboratory<'_> {
 
     fn hits_in_first(&self, attempt: &Attempt, invariant: usize, most: u64) -> BreakRate {
         let tested = self.tested.iter().find(|tested| tested.attempt == *attempt);
-        let runs = tested.into_iter().flat_map(|tested| tested.runs_from(self.stage.first)).take(most as usize);
+        let runs =
+            tested.into_iter().flat_map(|tested| tested.runs_from(self.stage.first)).take(most as usize);
         runs.map(|run| run.broken[invariant]).collect()
     }
 
@@ -195,7 +196,11 @@ impl Laboratory<'_> {
     fn chance(&self, attempt: &Attempt, invariant: usize) -> f64 {
         let rate = self.hits(attempt, invariant);
         let Some(baseline) = attempt.baseline() else {
-            return if rate.runs >= SEEDS && rate.hits * BASELINE_FAILURE_DIVISOR >= rate.runs { 0.0 } else { 1.0 };
+            return if rate.runs >= SEEDS && rate.hits * BASELINE_FAILURE_DIVISOR >= rate.runs {
+                0.0
+            } else {
+                1.0
+            };
         };
         let usual = self.hits(&baseline, invariant);
         if rate.hits * usual.runs > usual.hits * rate.runs { rate.fisher(usual) } else { 1.0 }
@@ -208,7 +213,11 @@ impl Laboratory<'_> {
             self.test(&both, seeds)?;
             let BreakRate { hits, runs } = self.hits(attempt, invariant);
             let chance = self.chance(attempt, invariant);
-            if runs < seeds || hits == 0 || chance < SIGNIFICANCE_LEVEL || seeds >= SEEDS && chance > HOPELESS_P_VALUE {
+            if runs < seeds
+                || hits == 0
+                || chance < SIGNIFICANCE_LEVEL
+                || seeds >= SEEDS && chance > HOPELESS_P_VALUE
+            {
                 break;
             }
         }

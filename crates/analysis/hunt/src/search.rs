@@ -240,7 +240,8 @@ impl FaultSearch<'_, '_> {
         let mut larger = larger.into_iter();
         let mut random = generator(stream(1, Purpose::Faults, None));
         while !self.is_done(hunt) {
-            let combined = (0..COMBINATIONS_PER_BATCH).map(|_| self.ladder.combination(nodes, &mut random)).collect();
+            let combined =
+                (0..COMBINATIONS_PER_BATCH).map(|_| self.ladder.combination(nodes, &mut random)).collect();
             self.test_steps(larger.next().into_iter().chain([combined]).collect())?;
         }
         Ok(())
@@ -344,8 +345,8 @@ impl FaultSearch<'_, '_> {
     fn shrink_finds(&mut self, is_fixed: bool) -> Result<Vec<Counterexample>, Error> {
         let mut shrunk = Vec::new();
         for invariant in 0..self.laboratory.invariants.len() {
-            let own = self.found.iter().filter(|found| found.invariant == invariant);
-            if let Some(found) = own.min_by_key(|found| self.size(found)) {
+            let counterexamples = self.found.iter().filter(|found| found.invariant == invariant);
+            if let Some(found) = counterexamples.min_by_key(|found| self.size(found)) {
                 info!("making a find smaller: {}", found.sentence(&self.laboratory));
                 let steps = self.laboratory.shrink(found.attempt.clone(), invariant, is_fixed)?;
                 shrunk.push((invariant, steps));

@@ -137,10 +137,10 @@ impl Published {
 
     /// The metric in a cell, or its multiple of the metric in another cell.
     fn measured_estimate(&self, cells: &[Vec<VariantRuns<'_>>], metric: &Metric) -> Option<Estimate> {
-        let own = estimate(cells, &self.cell, metric)?;
+        let cell_estimate = estimate(cells, &self.cell, metric)?;
         match &self.relative_to {
-            Some(base) => own.relative_to(&estimate(cells, base, metric)?),
-            None => Some(own),
+            Some(base) => cell_estimate.relative_to(&estimate(cells, base, metric)?),
+            None => Some(cell_estimate),
         }
     }
 

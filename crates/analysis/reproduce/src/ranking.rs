@@ -133,15 +133,15 @@ struct Entrant {
 
 impl Entrant {
     fn new(library: String, rows: &[&VariantRuns<'_>], metrics: &[Metric], sizes: &[String]) -> Self {
-        let own: Vec<_> = rows.iter().filter(|row| value(row, LIBRARY) == library).collect();
+        let library_rows: Vec<_> = rows.iter().filter(|row| value(row, LIBRARY) == library).collect();
         let mut places = Vec::new();
         for metric in metrics {
             for size in sizes {
-                let row = own.iter().find(|row| value(row, NODES) == *size);
+                let row = library_rows.iter().find(|row| value(row, NODES) == *size);
                 places.push(row.and_then(|row| Standing::new(row, metric)));
             }
         }
-        let is_blind = own.iter().all(|row| row.estimate(&FALSE_POSITIVES.path()).is_none());
+        let is_blind = library_rows.iter().all(|row| row.estimate(&FALSE_POSITIVES.path()).is_none());
         Self { library, is_blind, places }
     }
 

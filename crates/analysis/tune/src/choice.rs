@@ -181,12 +181,13 @@ impl Choice {
 /// The settings in which presets differ, with their values in one of them.
 fn preset_values(name: &str) -> Vec<(&'static str, SettingValue)> {
     let presets = MemberlistSettings::PRESETS;
-    let own = presets.iter().find(|preset| preset.name == name).map_or(&[][..], |preset| preset.values);
+    let preset_values =
+        presets.iter().find(|preset| preset.name == name).map_or(&[][..], |preset| preset.values);
     let mut values = Vec::new();
     for setting in MemberlistSettings::SETTINGS {
         let is_own = |(name, _): &&(&str, SettingValue)| *name == setting.name;
         if presets.iter().any(|preset| preset.values.iter().any(|value| is_own(&value))) {
-            let value = own.iter().find(is_own).map_or_else(setting.default, |(_, value)| *value);
+            let value = preset_values.iter().find(is_own).map_or_else(setting.default, |(_, value)| *value);
             values.push((setting.name, value));
         }
     }

@@ -52,9 +52,9 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
         // Ten values per second are enough.
         let timeout = ((now.as_secs_f64() * factor * 10.0).round() as u64).max(1) * 100;
         info!(runs = RUNS, "testing a node timeout of {timeout} ms");
-        let mut own = tune.builder.clone();
-        own.set(&format!("node.node_timeout={timeout}ms"))?;
-        let mut series = own.series()?;
+        let mut base_builder = tune.builder.clone();
+        base_builder.set(&format!("node.node_timeout={timeout}ms"))?;
+        let mut series = base_builder.series()?;
         series.repetitions = RUNS;
         let node = series.cells[0].scenario.node.clone();
         let mut plan = Plan::new(&series, registry, |scenario| rumormill_sim::simulated(scenario, registry))?;

@@ -207,7 +207,9 @@ impl TrialRunner<'_> {
         })?;
         self.progress.check_interruption()?;
         let mut all = TrialResult::default();
-        results.iter().flatten().for_each(|result| all.add(result));
+        for result in results.iter().flatten() {
+            all.add(result);
+        }
         debug!(wire = all.wire(), detection_p99 = all.detection(0.99), all.false_deaths, "tested settings");
         Ok(all)
     }

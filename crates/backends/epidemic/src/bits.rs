@@ -52,9 +52,9 @@ impl BitSet {
 
     /// The nodes of one word in ascending order. Unlike `FixedBitSet::ones`, this does not borrow the set, so the caller can
     /// change it meanwhile.
-    pub(crate) fn word(&self, at: usize) -> impl Iterator<Item = u32> + use<> {
-        let mut word = self.bits.as_slice()[at];
-        let first = at as u32 * Block::BITS;
+    pub(crate) fn word(&self, index: usize) -> impl Iterator<Item = u32> + use<> {
+        let mut word = self.bits.as_slice()[index];
+        let first = index as u32 * Block::BITS;
         std::iter::from_fn(move || {
             let node = (word != 0).then(|| first + word.trailing_zeros())?;
             word &= word - 1;

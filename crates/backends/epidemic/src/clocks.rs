@@ -70,7 +70,9 @@ fn phases(nodes: u32, random: &mut Random) -> Vec<f64> {
         })
         .collect();
     sum += exponential(random);
-    phases.iter_mut().for_each(|phase| *phase /= sum);
+    for phase in &mut phases {
+        *phase /= sum;
+    }
     phases
 }
 

@@ -94,11 +94,15 @@ impl<'a> Population<'a> {
     /// All nodes whose calls could transfer a copy make their calls.
     pub(crate) fn call_all(&mut self, random: &mut Random) {
         if self.spread != Spread::Push {
-            (0..self.nodes).for_each(|node| self.call(node, random));
+            for node in 0..self.nodes {
+                self.call(node, random);
+            }
             return;
         }
         for word in 0..self.spreading.words() {
-            self.spreading.word(word).for_each(|node| self.call(node, random));
+            for node in self.spreading.word(word) {
+                self.call(node, random);
+            }
         }
     }
 
@@ -110,8 +114,8 @@ impl<'a> Population<'a> {
             return;
         }
         self.targets.draw(caller, random);
-        for at in 0..self.targets.drawn().len() {
-            let called = self.targets.drawn()[at];
+        for index in 0..self.targets.drawn().len() {
+            let called = self.targets.drawn()[index];
             match self.spread {
                 Spread::Push => self.send(caller, called),
                 Spread::PushPull if self.spreading.contains(caller) => self.send(caller, called),
@@ -142,7 +146,9 @@ impl<'a> Population<'a> {
             return;
         }
         for word in 0..self.spreading.words() {
-            self.spreading.word(word).for_each(|node| self.end_cycle(node, random));
+            for node in self.spreading.word(word) {
+                self.end_cycle(node, random);
+            }
         }
     }
 

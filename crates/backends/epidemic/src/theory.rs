@@ -35,7 +35,8 @@ impl Epidemic {
     }
 
     fn spreading(&self, theory: &mut Theory) {
-        let is_limit = self.nodes >= LARGE_CLUSTER_NODES && u64::from(self.fanout).pow(2) <= u64::from(self.nodes);
+        let is_limit =
+            self.nodes >= LARGE_CLUSTER_NODES && u64::from(self.fanout).pow(2) <= u64::from(self.nodes);
         if self.clock == Clock::Rounds && !is_limit {
             return;
         }

@@ -152,7 +152,8 @@ impl FleetCluster {
         let link = &mut self.agents[number];
         let offset_ns = link.offset_ns(now);
         // 0 means immediately. Real due times are above 0, because the agent's clock started before this run.
-        let due_ns = at.map_or(0, |at| link.schedule_in_order(at, at.nanos().saturating_add_signed(offset_ns).max(1)));
+        let due_ns =
+            at.map_or(0, |at| link.schedule_in_order(at, at.nanos().saturating_add_signed(offset_ns).max(1)));
         link.actions.push(due_ns, node, action);
         if link.actions.is_full() { self.flush() } else { Ok(()) }
     }

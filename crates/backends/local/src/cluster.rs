@@ -212,7 +212,9 @@ impl Cluster for LocalCluster {
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         // This function cannot fail. The next call that can fail reports a shard that has ended.
         let Ok(events) = self.ask(Question::Events) else { return };
-        events.into_iter().flatten().for_each(into);
+        for event in events.into_iter().flatten() {
+            into(event);
+        }
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {

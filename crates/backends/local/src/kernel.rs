@@ -84,7 +84,11 @@ impl KernelWatch {
     fn device(&self, tables: &Tables) -> Option<Device> {
         let name = self.device.as_ref()?;
         let device = Device::parse(name, &tables.dev)?;
-        if name == LOOPBACK { Some(device) } else { Some(device.plus(&Device::parse(LOOPBACK, &tables.dev)?)) }
+        if name == LOOPBACK {
+            Some(device)
+        } else {
+            Some(device.plus(&Device::parse(LOOPBACK, &tables.dev)?))
+        }
     }
 
     fn state(&self, tables: &Tables) -> KernelCounters {
@@ -173,8 +177,12 @@ mod tests {
     fn watch(tables: &Tables) -> KernelWatch {
         let ours = BTreeSet::from([SocketAddr::from(([127, 0, 0, 1], 0xc3b1))]);
         let host = IpAddr::from([127, 0, 0, 1]);
-        let mut watch =
-            KernelWatch { host, device: Some("lo".into()), cluster_addresses: ours, begin: KernelCounters::default() };
+        let mut watch = KernelWatch {
+            host,
+            device: Some("lo".into()),
+            cluster_addresses: ours,
+            begin: KernelCounters::default(),
+        };
         watch.begin = watch.state(tables);
         watch
     }

@@ -73,7 +73,9 @@ impl Port {
     /// Drops all queued packets, because their process has ended.
     pub(crate) fn drop_held(&mut self) {
         let held = self.held.take().into_iter().flatten();
-        held.for_each(|packet| self.egress.withdraw(1, packet.bytes.len()));
+        for packet in held {
+            self.egress.withdraw(1, packet.bytes.len());
+        }
     }
 
     /// The next time at which a packet leaves the modelled network.

@@ -183,7 +183,12 @@ impl RecipeTrial<'_> {
     }
 
     /// The node whose log lacks a line about `node`, and the problem. `None` if all awaited lines have come.
-    fn find_missing_line(&self, node: NodeId, line_kind: LineKind, before: &Matches) -> Option<(NodeId, String)> {
+    fn find_missing_line(
+        &self,
+        node: NodeId,
+        line_kind: LineKind,
+        before: &Matches,
+    ) -> Option<(NodeId, String)> {
         let cluster = &self.cluster;
         let key = self.recipe.key(line_kind);
         // Lines about joins and identities can come before the step that awaits them.

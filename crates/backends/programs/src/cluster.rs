@@ -314,8 +314,10 @@ impl ProgramCluster {
             }
             let name = &self.common.hosts[node.id.index()].name;
             let log = tail(&self.common.reader.file(name));
-            let sentence =
-                format!("{name} ended by itself ({}). The last lines of its log:\n{log}", describe_exit(status));
+            let sentence = format!(
+                "{name} ended by itself ({}). The last lines of its log:\n{log}",
+                describe_exit(status)
+            );
             if !self.has_booted {
                 return Err(ClusterError::Programs(sentence));
             }
@@ -348,7 +350,9 @@ impl ProgramCluster {
                 return match &self.common.recipe.leave {
                     Some(Leave::Command(command)) => node.spawn_command(&self.common, command, None),
                     Some(Leave::Signal(signal)) => {
-                        node.process.iter().for_each(|process| process.send(*signal));
+                        if let Some(process) = &node.process {
+                            process.send(*signal);
+                        }
                         Ok(())
                     }
                     None => Ok(()),
@@ -358,8 +362,9 @@ impl ProgramCluster {
                 node.requested_writes.insert(number);
                 let dot = Dot { writer: id, counter: number };
                 let write = self.common.recipe.write.clone();
-                return write
-                    .map_or(Ok(()), |write| node.spawn_command(&self.common, &write, Some(content(dot, &value))));
+                return write.map_or(Ok(()), |write| {
+                    node.spawn_command(&self.common, &write, Some(content(dot, &value)))
+                });
             }
             Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
         };
@@ -416,8 +421,16 @@ impl Cluster for ProgramCluster {
                 self.nodes[id.index()] = self.nodes[id.index()].next_generation(self.nodes.len());
                 self.common.expected.fetch_add(1, Ordering::Relaxed);
             }
-            Action::Pause => node.process.iter().for_each(|process| process.send(Signal::SIGSTOP)),
-            Action::Resume => node.process.iter().for_each(|process| process.send(Signal::SIGCONT)),
+            Action::Pause => {
+                if let Some(process) = &node.process {
+                    process.send(Signal::SIGSTOP);
+                }
+            }
+            Action::Resume => {
+                if let Some(process) = &node.process {
+                    process.send(Signal::SIGCONT);
+                }
+            }
             Action::Impair { fault, impairment } => self.switch.impair(id.index(), fault, impairment),
             Action::Repair { fault } => self.switch.repair(id.index(), fault),
             // The crate `rumormill` removes faults with these actions from the scenario.
@@ -452,7 +465,9 @@ impl Cluster for ProgramCluster {
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         // An error is reported by a later call.
         let _ = self.poll_programs();
-        self.events.drain(..).for_each(into);
+        for event in self.events.drain(..) {
+            into(event);
+        }
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {

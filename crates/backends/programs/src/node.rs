@@ -61,7 +61,8 @@ impl RunContext {
             let error = error.to_string();
             let why = error.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
             debug!(node = host.name, "the command \"{line:.80}\" failed: {why}");
-            self.reader.append_note(&host.name, &format!("rumormill: the command \"{line:.80}\" failed: {why}"));
+            self.reader
+                .append_note(&host.name, &format!("rumormill: the command \"{line:.80}\" failed: {why}"));
         }
         answer
     }

@@ -42,7 +42,9 @@ impl Groups {
 
     /// Kills all processes of these groups.
     pub(crate) fn kill(&self) {
-        self.all().iter().for_each(|&group| signal(group, Signal::SIGKILL));
+        for &group in self.all().iter() {
+            signal(group, Signal::SIGKILL);
+        }
     }
 }
 

@@ -131,7 +131,9 @@ impl<M: Simulated> SimCluster<M> {
 
     fn fingerprint(&self, select: impl Fn(&Shard<M>) -> Fingerprint) -> Fingerprint {
         let mut sum = Fingerprint::default();
-        self.shards.iter().for_each(|shard| sum.join(select(shard)));
+        for shard in &self.shards {
+            sum.join(select(shard));
+        }
         sum
     }
 }
@@ -139,7 +141,7 @@ impl<M: Simulated> SimCluster<M> {
 /// The address of a simulated node.
 pub fn address(ip: IpVersion, node: NodeId) -> SocketAddr {
     let ip = match ip {
-        IpVersion::V4 => IpAddr::V4(Ipv4Addr::from_bits(10 << 24 | node.0 & 0x00ff_ffff)),
+        IpVersion::V4 => IpAddr::V4(Ipv4Addr::from_bits((10 << 24) | (node.0 & 0x00ff_ffff))),
         IpVersion::V6 => IpAddr::V6(Ipv6Addr::from(PREFIX | u128::from(node.0))),
     };
     SocketAddr::new(ip, PORT)
@@ -216,7 +218,9 @@ impl<M: Simulated> Cluster for SimCluster<M> {
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
-        self.shards.iter_mut().flat_map(|shard| shard.events.drain(..)).for_each(into);
+        for event in self.shards.iter_mut().flat_map(|shard| shard.events.drain(..)) {
+            into(event);
+        }
     }
 
     fn follow(&mut self, nodes: Arc<NodeSet>) {
@@ -227,7 +231,9 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 
     fn drain_transfers(&mut self, into: &mut dyn FnMut(Transfer)) {
         let followed = self.shards.iter_mut().filter_map(|shard| shard.followed.as_mut());
-        followed.flat_map(|followed| followed.transfers.drain(..)).for_each(into);
+        for transfer in followed.flat_map(|followed| followed.transfers.drain(..)) {
+            into(transfer);
+        }
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
@@ -240,7 +246,8 @@ impl<M: Simulated> Cluster for SimCluster<M> {
                 })
                 .to_string(),
             ),
-            packet_hash: M::EVERY_PACKET.then(|| self.fingerprint(|shard| shard.packet_fingerprint).to_string()),
+            packet_hash: M::EVERY_PACKET
+                .then(|| self.fingerprint(|shard| shard.packet_fingerprint).to_string()),
             ..CounterSnapshot::default()
         };
         let now = self.now;
@@ -248,7 +255,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         snapshot.nodes = by_number(nodes);
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
-                shortcut.add_counters_to(id, &mut node.traffic_counters);
+                shortcut.count_in(id, &mut node.traffic_counters);
             }
         }
         Ok(snapshot)
@@ -264,7 +271,9 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let now = self.now;
         let by_shard = self.ask(|shard| {
             let mut sent = TrafficCounters::default();
-            shard.nodes().iter().for_each(|node| node.add_counters_to(now, &mut sent));
+            for node in shard.nodes() {
+                node.count_in(now, &mut sent);
+            }
             (sent, shard.nodes().iter().map(|node| node.lifecycle.look()).collect::<Vec<_>>())
         });
         let mut sent = TrafficCounters::default();
@@ -275,7 +284,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         }
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for id in (0..self.nodes as u32).map(NodeId) {
-                shortcut.add_counters_to(id, &mut sent);
+                shortcut.count_in(id, &mut sent);
             }
         }
         Ok(Look { sent, nodes: by_number(nodes), ..Look::default() })

@@ -13,7 +13,7 @@ pub(crate) struct ConnectionId {
 
 impl ConnectionId {
     pub(crate) fn new(dialler: NodeId, generation: u32, dials: u64) -> Self {
-        Self { dialler, serial: u64::from(generation) << DIAL_BITS | dials }
+        Self { dialler, serial: (u64::from(generation) << DIAL_BITS) | dials }
     }
 
     /// The generation of the client.

@@ -51,10 +51,10 @@ pub(crate) trait ConnectionModel: Sized + Send {
     );
 
     /// The client has confirmed a connection that this node accepted.
-    fn confirmed(_node: &mut ConnectedNode<Self>, _now: Time, _from: NodeId, _name: ConnectionId) {}
+    fn handle_confirmed(_node: &mut ConnectedNode<Self>, _now: Time, _from: NodeId, _name: ConnectionId) {}
 
     /// A connection has ended.
-    fn ended(_node: &mut ConnectedNode<Self>, _now: Time, _end: &Self::End) {}
+    fn handle_ended(_node: &mut ConnectedNode<Self>, _now: Time, _end: &Self::End) {}
 
     /// Handles the expired timeouts of all connections.
     fn expire(node: &mut ConnectedNode<Self>, now: Time);
@@ -69,10 +69,10 @@ pub(crate) trait ConnectionEnd {
 
     fn peer(&self) -> NodeId;
 
-    fn stage(&mut self) -> &mut Stage;
+    fn stage_mut(&mut self) -> &mut Stage;
 
     /// A packet came from the peer.
-    fn heard(&mut self, _now: Time) {}
+    fn record_activity(&mut self, _now: Time) {}
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -239,7 +239,9 @@ impl<T: ConnectionModel> ConnectedNode<T> {
                 Output::Introduce { id, address } => self.directory.introduce(id, address),
                 Output::Send { to, channel, cause, message } => {
                     assert!(to != self.me, "a protocol must not send to itself");
-                    self.traffic_counters.checks += u64::from(cause == Cause::Probe);
+                    if cause == Cause::Probe {
+                        self.traffic_counters.checks += 1;
+                    }
                     let sizes = message.sizes();
                     let queued = T::queue(self, now, OutgoingMessage { channel, cause, sizes, message });
                     match self.links.route(now, to) {
@@ -295,15 +297,15 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     }
 
     pub(crate) fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
-        let answer = match self.ends.get_mut(&connection_id).map(|end| *end.stage()) {
+        let answer = match self.ends.get_mut(&connection_id).map(|end| *end.stage_mut()) {
             Some(Stage::Accepted(_)) => Control::Welcome,
             // A duplicate.
             Some(_) => return,
             None if !self.started || self.ends.len() >= self.model.links.connections => Control::Refusal,
             None => {
-                let give_up = now + self.model.links.dial_timeout;
-                self.ends.insert(connection_id, T::End::new(from, Stage::Accepted(give_up), now));
-                self.wake_by(give_up);
+                let deadline = now + self.model.links.dial_timeout;
+                self.ends.insert(connection_id, T::End::new(from, Stage::Accepted(deadline), now));
+                self.wake_by(deadline);
                 Control::Welcome
             }
         };
@@ -313,11 +315,11 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     /// The server has accepted a connection. Returns false for a duplicate of its answer.
     pub(crate) fn handle_welcome(&mut self, now: Time, connection_id: ConnectionId) -> bool {
         let Some(end) = self.ends.get_mut(&connection_id) else { return false };
-        end.heard(now);
-        if *end.stage() != Stage::Dialling {
+        end.record_activity(now);
+        if *end.stage_mut() != Stage::Dialling {
             return false;
         }
-        *end.stage() = Stage::Up;
+        *end.stage_mut() = Stage::Up;
         let peer = end.peer();
         T::control(self, now, peer, connection_id, Control::Confirm);
         self.links.connected(now, peer, connection_id, self.me);
@@ -330,15 +332,15 @@ impl<T: ConnectionModel> ConnectedNode<T> {
             T::control(self, now, from, connection_id, Control::Unknown);
             return false;
         };
-        end.heard(now);
-        match end.stage() {
+        end.record_activity(now);
+        match end.stage_mut() {
             Stage::Up => return true,
             // This data has overtaken the server's answer.
             Stage::Dialling => return false,
             stage @ Stage::Accepted(_) => *stage = Stage::Up,
         }
         self.links.connected(now, from, connection_id, from);
-        T::confirmed(self, now, from, connection_id);
+        T::handle_confirmed(self, now, from, connection_id);
         // The protocol must learn about the connection before it receives messages on it.
         self.serve_links(now);
         self.ends.contains_key(&connection_id)
@@ -347,7 +349,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     /// Handles a connection that the peer has closed or does not know.
     pub(crate) fn end_lost(&mut self, now: Time, connection_id: ConnectionId) {
         let Some(mut end) = self.forget(now, connection_id) else { return };
-        match end.stage() {
+        match end.stage_mut() {
             Stage::Up => self.links.lost(now, end.peer(), connection_id),
             Stage::Dialling => {
                 self.traffic_counters.handshakes_failed += 1;
@@ -360,8 +362,12 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     /// Closes a connection. The connection policy has removed it or will do so next.
     fn close(&mut self, now: Time, connection_id: ConnectionId, reason: CloseReason) {
         let Some(mut end) = self.forget(now, connection_id) else { return };
-        self.traffic_counters.handshakes_failed += u64::from(*end.stage() != Stage::Up);
-        self.traffic_counters.overflows += u64::from(reason == CloseReason::Overflow);
+        if *end.stage_mut() != Stage::Up {
+            self.traffic_counters.handshakes_failed += 1;
+        }
+        if reason == CloseReason::Overflow {
+            self.traffic_counters.overflows += 1;
+        }
         T::control(self, now, end.peer(), connection_id, Control::Close);
     }
 
@@ -375,7 +381,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
 
     fn forget(&mut self, now: Time, connection_id: ConnectionId) -> Option<T::End> {
         let end = self.ends.remove(&connection_id)?;
-        T::ended(self, now, &end);
+        T::handle_ended(self, now, &end);
         Some(end)
     }
 }

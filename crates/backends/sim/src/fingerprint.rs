@@ -58,7 +58,7 @@ impl std::fmt::Display for Fingerprint {
 }
 
 const fn pair(high: u32, low: u32) -> u64 {
-    (high as u64) << 32 | low as u64
+    ((high as u64) << 32) | low as u64
 }
 
 #[cfg(test)]

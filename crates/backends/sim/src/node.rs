@@ -273,13 +273,13 @@ impl<M: Simulated> SimNode<M> {
         snapshot.traffic_counters.downlink_drops +=
             self.downlink.as_ref().map_or(0, |downlink| downlink.dropped());
         if let Some(cpu) = &self.cpu {
-            cpu.add_counters_to(now, &mut snapshot.traffic_counters);
+            cpu.count_in(now, &mut snapshot.traffic_counters);
         }
         snapshot
     }
 
     /// Adds the traffic of all generations.
-    pub(crate) fn add_counters_to(&self, now: Time, sent: &mut TrafficCounters) {
+    pub(crate) fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.snapshot(now).traffic_counters);
     }
 

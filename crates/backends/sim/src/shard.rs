@@ -89,7 +89,9 @@ impl<M: Simulated> Shard<M> {
                     None => joined.followed = Some(followed),
                 }
             }
-            shard.wheel.drain().for_each(|event| joined.wheel.push(event));
+            for event in shard.wheel.drain() {
+                joined.wheel.push(event);
+            }
             nodes.push(shard.nodes);
             due.push(shard.due);
             armed.push(shard.armed);
@@ -129,7 +131,9 @@ impl<M: Simulated> Shard<M> {
             if woken.is_empty() {
                 return next;
             }
-            next.into_iter().for_each(|entry| self.wheel.push(entry));
+            if let Some(entry) = next {
+                self.wheel.push(entry);
+            }
             for id in woken.drain(..) {
                 self.settle(now, id, self.index(id));
             }
@@ -145,7 +149,9 @@ impl<M: Simulated> Shard<M> {
 
     /// Adds packets from another shard.
     pub(crate) fn import_packets(&mut self, entries: impl Iterator<Item = QueuedEvent<M::Packet>>) {
-        entries.for_each(|entry| self.wheel.push(entry));
+        for entry in entries {
+            self.wheel.push(entry);
+        }
     }
 
     /// The time of the next event, or an earlier time.

@@ -75,7 +75,7 @@ pub(crate) struct SocketNode {
 /// An exchange at its client.
 struct TcpExchange {
     peer: NodeId,
-    gives_up: Time,
+    deadline: Time,
     /// The message to send after the handshake, with its cause.
     request: Option<(Cause, BoxedMessage)>,
     /// Whether there is an answer.
@@ -164,7 +164,7 @@ impl NodeGeneration for SocketNode {
             self.protocol.handle_timeout(now);
         }
         while let Some((&connection_id, _)) =
-            self.dialled.iter().find(|(_, exchange)| exchange.gives_up <= now)
+            self.dialled.iter().find(|(_, exchange)| exchange.deadline <= now)
         {
             self.fail(now, connection_id);
         }
@@ -185,13 +185,18 @@ impl NodeGeneration for SocketNode {
             self.unread.get_or_insert_default();
         } else {
             let unread = self.unread.take().into_iter().flatten();
-            unread.for_each(|(from, content)| self.read(now, from, content));
+            for (from, content) in unread {
+                self.read(now, from, content);
+            }
         }
     }
 
     fn poll_timeout(&self) -> Option<Time> {
-        let gives_up = self.dialled.values().map(|exchange| exchange.gives_up).min();
-        [self.protocol.poll_timeout(), self.delayed_departures.next_at(), gives_up].into_iter().flatten().min()
+        let deadline = self.dialled.values().map(|exchange| exchange.deadline).min();
+        [self.protocol.poll_timeout(), self.delayed_departures.next_at(), deadline]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn count_in(&self, _now: Time, sent: &mut TrafficCounters) {
@@ -394,7 +399,9 @@ impl SocketNode {
 
     fn send(&mut self, now: Time, to: NodeId, channel: Channel, cause: Cause, message: BoxedMessage) {
         assert!(to != self.generation.node, "a protocol must not send to itself");
-        self.traffic_counters.checks += u64::from(cause == Cause::Probe);
+        if cause == Cause::Probe {
+            self.traffic_counters.checks += 1;
+        }
         if channel == Channel::Datagram {
             let sizes = message.sizes();
             if sizes.compressed > DATAGRAM_BYTES_MAX {
@@ -431,14 +438,14 @@ impl SocketNode {
         self.dials += 1;
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
-        let gives_up = now + if has_answer { EXCHANGE_TIMEOUT } else { CONNECTION_TIMEOUT };
-        let exchange = TcpExchange { peer: to, gives_up, request: Some((cause, message)), has_answer };
+        let deadline = now + if has_answer { EXCHANGE_TIMEOUT } else { CONNECTION_TIMEOUT };
+        let exchange = TcpExchange { peer: to, deadline, request: Some((cause, message)), has_answer };
         self.dialled.insert(connection_id, exchange);
         self.push_segments(now, to, FlightContent::Hello(connection_id), 1, tcp::HELLO_BYTES);
     }
 
     fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
-        self.accepted.retain(|_, gives_up| *gives_up > now);
+        self.accepted.retain(|_, deadline| *deadline > now);
         // The process of a node that has left does not run.
         let has_left = self.protocol.poll_timeout().is_none()
             && self.protocol.view().status(self.generation.node) == Status::Left;
@@ -490,7 +497,9 @@ impl SocketNode {
     /// Ends an exchange that will get no answer.
     fn fail(&mut self, now: Time, connection_id: ConnectionId) {
         let Some(exchange) = self.dialled.remove(&connection_id) else { return };
-        self.traffic_counters.handshakes_failed += u64::from(exchange.request.is_some());
+        if exchange.request.is_some() {
+            self.traffic_counters.handshakes_failed += 1;
+        }
         if !exchange.has_answer {
             return;
         }
@@ -593,9 +602,9 @@ impl SocketNode {
         let total_packets = total_packets as usize;
         let mut packets = load.packets as usize;
         let mut bytes = load.bytes as usize;
-        let gives_up =
+        let has_timed_out =
             self.is_current(to, &content).map_or(tries >= tcp::TRIES_MAX, |is_current| !is_current);
-        if gives_up {
+        if has_timed_out {
             return;
         }
         if matches!(content, FlightContent::Message(..)) && packets == total_packets {

@@ -176,7 +176,9 @@ impl Protocol for Heartbeats {
         self.next = Some(if stood_still { now } else { due } + period);
         if stood_still {
             // This node cannot tell whether the others were silent.
-            self.members.values_mut().for_each(|member| member.heard_at = now);
+            for member in self.members.values_mut() {
+                member.heard_at = now;
+            }
         }
         self.check(now);
         self.number += 1;

@@ -54,7 +54,9 @@ fn groups() -> MutexGuard<'static, BTreeSet<i32>> {
 
 /// Ends all libraries, for a caller that is about to end without destructors.
 pub fn end_all() {
-    groups().iter().for_each(|group| kill(*group));
+    for group in groups().iter() {
+        kill(*group);
+    }
 }
 
 /// Ends all processes of a group. Those that have ended already are no error.

@@ -132,7 +132,11 @@ impl Protocol for LibraryNode {
             Command::Warm(warm) => {
                 self.members[..warm.roster.len()].fill((Status::Alive, 0));
                 process.outputs[me.index()].clear();
-                process.send_line(format_args!("start {} {generation} {seed} warm {}", me.0, warm.roster.len()));
+                process.send_line(format_args!(
+                    "start {} {generation} {seed} warm {}",
+                    me.0,
+                    warm.roster.len()
+                ));
             }
             Command::Join { seeds } => {
                 for seed in &seeds {

@@ -458,7 +458,9 @@ impl Central {
             // Other changes answer a repeated report.
             CentralBody::Changes { from, changes, upto, more } if from == self.position => {
                 self.position = upto;
-                changes.into_iter().for_each(|change| self.apply(change));
+                for change in changes {
+                    self.apply(change);
+                }
                 if more {
                     self.report(Cause::Pull);
                 } else {

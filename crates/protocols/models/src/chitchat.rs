@@ -140,11 +140,11 @@ impl Protocol for Chitchat {
         match packet.content {
             Content::Syn(digest) => {
                 self.hear(now, &digest);
-                let own = self.digest(now);
-                let room = ChitchatPacket::room_for_delta(own.bytes);
+                let own_digest = self.digest(now);
+                let room = ChitchatPacket::room_for_delta(own_digest.bytes);
                 if room >= DELTA_BYTES_MIN {
                     let delta = self.delta_for(now, &digest, room);
-                    self.send(from, Content::SynAck(own, delta));
+                    self.send(from, Content::SynAck(own_digest, delta));
                 }
             }
             Content::SynAck(digest, delta) => {
@@ -179,7 +179,9 @@ impl Protocol for Chitchat {
                 self.begin(now);
             }
             Command::Leave => self.next_gossip = None,
-            Command::Put { number, key, value } if self.next_gossip.is_some() => self.put(number, key, &value),
+            Command::Put { number, key, value } if self.next_gossip.is_some() => {
+                self.put(number, key, &value)
+            }
             Command::Delete { number, .. } if self.next_gossip.is_some() => {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
             }
@@ -291,7 +293,9 @@ impl Chitchat {
             }
         }
         // A node can have several generations.
-        [&mut live, &mut dead, &mut known].into_iter().for_each(Vec::dedup);
+        live.dedup();
+        dead.dedup();
+        known.dedup();
         let candidates = if live.is_empty() { &known } else { &live };
         let mut targets: Vec<_> = candidates.sample(&mut self.random, FANOUT).copied().collect();
         let has_seed = targets.iter().any(|target| self.seeds.contains(target));
@@ -386,8 +390,8 @@ impl Chitchat {
             return (true, 0, Reverse(self.writes_after(node.id, node.version).count()));
         }
         let generations = self.members.generations(node.id.node);
-        let own = generations.iter().find(|member| member.id == node.id);
-        (false, own.map_or(0, |member| member.version), Reverse(0))
+        let same_generation = generations.iter().find(|member| member.id == node.id);
+        (false, same_generation.map_or(0, |member| member.version), Reverse(0))
     }
 
     fn writes_after(&self, id: ChitchatId, version: u64) -> impl Iterator<Item = &Entry> {

@@ -299,7 +299,9 @@ impl Foca {
     fn hear_broadcast(&mut self, now: Time, from: NodeId, message: SpreadMessage) {
         self.begin(now);
         let Some(spreader) = &mut self.spreader else { return };
-        self.core.received += u64::from(message.cause() == Cause::Delta);
+        if message.cause() == Cause::Delta {
+            self.core.received += 1;
+        }
         if let Some(payload) = spreader.handle_message(now, from, message) {
             self.core.out.emit(Event::Received(payload.dot));
         }
@@ -358,7 +360,9 @@ impl Foca {
         // The first copy of an own write is the write itself.
         for (dot, is_news) in self.heard.iter().flat_map(Receiver::try_iter) {
             let is_own = dot.writer == me;
-            self.core.received += u64::from(!is_own || !is_news);
+            if !is_own || !is_news {
+                self.core.received += 1;
+            }
             if is_news && !is_own {
                 self.core.out.emit(Event::Received(dot));
             }

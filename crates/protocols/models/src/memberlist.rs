@@ -354,7 +354,9 @@ impl Memberlist {
             };
             (!is_sent).then_some(Refusal::ValueLength)
         });
-        self.written += u64::from(refusal.is_none());
+        if refusal.is_none() {
+            self.written += 1;
+        }
         self.out.emit(match refusal {
             None => Event::Wrote { number, dot },
             Some(refusal) => Event::Refused { number, refusal },

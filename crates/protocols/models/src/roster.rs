@@ -65,9 +65,15 @@ impl Roster {
             return;
         }
         let before = self.member(id);
-        self.known_count += usize::from(before.is_none());
-        self.alive_count += usize::from(member.is_in());
-        self.alive_count -= usize::from(before.is_some_and(|before| before.is_in()));
+        if before.is_none() {
+            self.known_count += 1;
+        }
+        if member.is_in() {
+            self.alive_count += 1;
+        }
+        if before.is_some_and(|before| before.is_in()) {
+            self.alive_count -= 1;
+        }
         self.changed.insert(id, member);
     }
 

@@ -353,7 +353,9 @@ impl Valkey {
         self.members.resize_with(nodes, Member::default);
         self.due.resize(nodes, 0);
         self.answered_at.resize(nodes, Answered::new(0, false));
-        (0..nodes as u32).for_each(|node| self.excluded_from_gossip.insert(NodeId(node)));
+        for node in 0..nodes as u32 {
+            self.excluded_from_gossip.insert(NodeId(node));
+        }
     }
 
     /// Starts a node with the members that it has on disk, or with seed nodes.
@@ -362,7 +364,9 @@ impl Valkey {
         self.serves_from = millis(now) + SERVES_AFTER;
         self.set_refuses(true);
         if self.shard.is_some() {
-            (0..self.config.shards.nodes() as u32).for_each(|node| self.add(NodeId(node)));
+            for node in 0..self.config.shards.nodes() as u32 {
+                self.add(NodeId(node));
+            }
             return;
         }
         self.add(self.start.me);
@@ -389,7 +393,11 @@ impl Valkey {
         let is_out = member.link == Link::Down && !self.is_shard_primary(node);
         let is_untold =
             !member.is_known || member.health == Health::Silent || is_out || node == self.start.me;
-        if is_untold { self.excluded_from_gossip.insert(node) } else { self.excluded_from_gossip.remove(node) }
+        if is_untold {
+            self.excluded_from_gossip.insert(node)
+        } else {
+            self.excluded_from_gossip.remove(node)
+        }
     }
 
     /// Whether a node is the primary of its shard.
@@ -548,7 +556,9 @@ impl Valkey {
             Health::Failed => !is_primary || now - member.failed > 2 * self.timeout,
         };
         if returns {
-            self.alive += usize::from(member.health == Health::Failed);
+            if member.health == Health::Failed {
+                self.alive += 1;
+            }
             self.silent.retain(|silent| *silent != node);
             self.set_health(node, Health::Good);
             self.out.emit(Event::Alive(node));

@@ -76,8 +76,8 @@ impl Writes {
         if log.len() >= MAX_KEYS {
             return false;
         }
-        let at = log.partition_point(|known| known.dot < entry.dot);
-        log.insert(at, entry.clone());
+        let index = log.partition_point(|known| known.dot < entry.dot);
+        log.insert(index, entry.clone());
         true
     }
 

@@ -80,10 +80,10 @@ impl Protocol for Node {
         self.membership.compensate_late_wake(cx, self.wake_at);
         self.membership.record_message_from(cx, from);
         match message.body {
-            Body::Ping { seq, again, check, updates } => {
+            Body::Ping { seq, again, checksum, updates } => {
                 self.membership.apply_updates(cx, from, &updates);
                 self.answer_ping(from, seq, again);
-                self.compare(from, seq, check);
+                self.compare(from, seq, checksum);
             }
             Body::Ack { seq, updates } => {
                 self.membership.apply_updates(cx, from, &updates);
@@ -99,9 +99,9 @@ impl Protocol for Node {
             }
             Body::Nack { seq } => self.membership.handle_nack(seq),
             Body::Updates(updates) => self.membership.apply_updates(cx, from, &updates),
-            Body::Pull { salt, check } => {
-                self.answer_pull(from, salt, check);
-                self.compare(from, salt, check);
+            Body::Pull { salt, checksum } => {
+                self.answer_pull(from, salt, checksum);
+                self.compare(from, salt, checksum);
             }
             Body::Hello(hello) => self.handle_hello(from, &hello),
             Body::Members { first, more, dense, updates } => {
@@ -321,10 +321,18 @@ impl Node {
         }
         let random = &mut cx.random[NodePart::Membership];
         let changes = cx.partners.read(cx.start.me, &cx.members, cx.config.pool.as_deref(), cx.now, random);
-        changes.disconnect.iter().for_each(|peer| self.membership.accuse_openly(cx, *peer));
-        changes.disconnect.iter().for_each(|peer| self.replication.replace_parent(cx, *peer));
-        changes.connect.into_iter().for_each(|peer| cx.output(Output::Connect(peer)));
-        changes.disconnect.into_iter().for_each(|peer| cx.output(Output::Disconnect(peer)));
+        for peer in &changes.disconnect {
+            self.membership.accuse_openly(cx, *peer);
+        }
+        for peer in &changes.disconnect {
+            self.replication.replace_parent(cx, *peer);
+        }
+        for peer in changes.connect {
+            cx.output(Output::Connect(peer));
+        }
+        for peer in changes.disconnect {
+            cx.output(Output::Disconnect(peer));
+        }
         for peer in cx.connected_partners() {
             if cx.partners.handle_link_up(peer, cx.now) {
                 cx.output(Output::Connect(peer));

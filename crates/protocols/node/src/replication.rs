@@ -129,11 +129,12 @@ impl Replication {
             match self.store.resolve_write(dot) {
                 None => cx.emit(Event::Applied(dot)),
                 Some(outcome) => {
-                    outcome.applied.into_iter().for_each(|dot| cx.emit(Event::Applied(dot)));
-                    outcome
-                        .conflicts
-                        .into_iter()
-                        .for_each(|(first, second)| cx.emit(Event::Conflict(first, second)));
+                    for dot in outcome.applied {
+                        cx.emit(Event::Applied(dot));
+                    }
+                    for (first, second) in outcome.conflicts {
+                        cx.emit(Event::Conflict(first, second));
+                    }
                 }
             }
         }
@@ -175,7 +176,10 @@ impl Replication {
     pub(crate) fn handle_full_state(&mut self, cx: &mut Context, from: NodeId, page: &StatePage) {
         // With deltas, even a known write shows that its sender has it.
         if !page.began_as(self.store.state()) || cx.config.carries_deltas() {
-            return page.runs().for_each(|run| self.apply(cx, from, run));
+            for run in page.runs() {
+                self.apply(cx, from, run);
+            }
+            return;
         }
         // Conflicts are checked log by log. Otherwise a write that is merged but not yet checked would already count as known.
         for (log, run) in page.changed_logs() {

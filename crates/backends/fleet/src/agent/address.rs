@@ -20,8 +20,8 @@ pub(super) fn own_address(ip: IpVersion) -> anyhow::Result<IpAddr> {
     let others = names.chain(DEFAULT_ROUTE_PROBES.map(str::to_owned));
     let mut others = others.filter_map(|text| text.split(' ').next()?.parse::<IpAddr>().ok());
     let other = others.find(|address| IpVersion::from_address(*address) == ip);
-    let own = other.and_then(|other| source_address_for(other).ok());
-    own.with_context(|| {
+    let source_address = other.and_then(|other| source_address_for(other).ok());
+    source_address.with_context(|| {
         format!("network.ip is {}, but this host has no {ip} address for other hosts", u8::from(ip))
     })
 }

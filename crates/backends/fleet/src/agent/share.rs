@@ -183,7 +183,9 @@ impl<'a> AgentServer<'a> {
         let running = self.running_mut()?;
         let mut snapshot = running.cluster.snapshot()?;
         let origin = Duration::from_nanos(running.origin_ns);
-        snapshot.stalls.iter_mut().for_each(|stall| stall.began += origin);
+        for stall in &mut snapshot.stalls {
+            stall.began += origin;
+        }
         Ok(Reply::CounterSnapshot { snapshot: self.snapshot.write(snapshot), late_us_max: self.late_us_max })
     }
 

@@ -12,7 +12,7 @@ use std::{
 use thiserror::Error;
 use tracing::debug;
 
-use super::{FleetSpec, Patience, CHECK_INTERVAL, lock};
+use super::{CHECK_INTERVAL, FleetSpec, Patience, lock};
 use crate::{
     AgentPipe,
     clock::OffsetEstimator,
@@ -191,7 +191,9 @@ fn send(
             Err(RecvTimeoutError::Timeout) => {
                 let sent_ns = epoch.get().map(|epoch| epoch.elapsed().as_nanos() as u64);
                 frame::write(&mut input, &AgentRequest::Ping(sent_ns))?;
-                pings += usize::from(sent_ns.is_some());
+                if sent_ns.is_some() {
+                    pings += 1;
+                }
                 let is_first = (1..FIRST_PINGS).contains(&pings);
                 next_ping = Instant::now() + if is_first { FIRST_PING_EVERY } else { PING_EVERY };
             }

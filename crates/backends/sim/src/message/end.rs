@@ -115,11 +115,11 @@ impl<M> ConnectionEnd for End<M> {
         self.peer
     }
 
-    fn stage(&mut self) -> &mut Stage {
+    fn stage_mut(&mut self) -> &mut Stage {
         &mut self.stage
     }
 
-    fn heard(&mut self, now: Time) {
+    fn record_activity(&mut self, now: Time) {
         self.idle_since = now;
         self.sent_since = false;
         self.acks.heard_at = now;
@@ -238,14 +238,14 @@ impl<M> End<M> {
         let (highest, before) = self.received;
         if number > highest {
             let ahead = number - highest;
-            let shifted = if ahead < 64 { before << ahead | 1 << (ahead - 1) } else { 0 };
+            let shifted = if ahead < 64 { (before << ahead) | (1 << (ahead - 1)) } else { 0 };
             // Sets the bit of the previous highest number. Before the first flight there is none.
             let mask = if highest == 0 && ahead < 64 { !(1 << (ahead - 1)) } else { u64::MAX };
             self.received = (number, shifted & mask);
             return true;
         }
         let behind = highest - number;
-        if behind == 0 || behind > 64 || before >> (behind - 1) & 1 == 1 {
+        if behind == 0 || behind > 64 || (before >> (behind - 1)) & 1 == 1 {
             return false;
         }
         self.received.1 |= 1 << (behind - 1);
@@ -325,7 +325,7 @@ mod tests {
         assert_eq!(end.record_received(later, 1), Some(26 + 6), "the first was acknowledged separately");
         assert_eq!(end.record_received(later, 1), None);
         assert!(end.acknowledges_now());
-        end.heard(later);
+        end.record_activity(later);
         assert_eq!(end.send_separate_ack(later), 26 + 5);
         assert_eq!(end.overdue_ack_bytes(later + 2 * ACK_DELAY), None);
     }
@@ -338,7 +338,7 @@ mod tests {
         );
         let mut end = end();
         let mut now = NOW + ms(100);
-        end.heard(now);
+        end.record_activity(now);
         assert_eq!(end.record_received(now, 1), None);
         assert_eq!(end.ack_frame(now, &timeouts), 5, "at once");
         end.record_sent(now);
@@ -346,7 +346,7 @@ mod tests {
         assert_eq!(end.ack_frame(now, &timeouts), 0, "the last ACK frame is 27 ms old");
         now += ms(100);
         assert_eq!(end.ack_frame(now, &timeouts), 6, "the peer's acknowledgement arrived 100 ms ago");
-        end.heard(now);
+        end.record_activity(now);
         assert_eq!(end.record_received(now, 2), None);
         assert_eq!(end.ack_frame(now, &timeouts), 5, "two packets are acknowledged immediately");
     }

@@ -148,7 +148,7 @@ impl ConnectionModel for QuicMessages {
         node.transport.answers.push((to, connection_id, control));
     }
 
-    fn confirmed(node: &mut MessageNode, now: Time, from: NodeId, connection_id: ConnectionId) {
+    fn handle_confirmed(node: &mut MessageNode, now: Time, from: NodeId, connection_id: ConnectionId) {
         if let Some(end) = node.ends.get_mut(&connection_id) {
             end.confirms_handshake = true;
         }
@@ -159,7 +159,7 @@ impl ConnectionModel for QuicMessages {
     }
 
     /// The overdue acknowledgements of an end still count.
-    fn ended(node: &mut MessageNode, now: Time, end: &End<BoxedMessage>) {
+    fn handle_ended(node: &mut MessageNode, now: Time, end: &End<BoxedMessage>) {
         node.transport.acks.extend(end.overdue_ack_bytes(now).map(|bytes| (end.peer, bytes)));
     }
 
@@ -172,7 +172,9 @@ impl ConnectionModel for QuicMessages {
 
     fn count_in(node: &MessageNode, now: Time, sent: &mut TrafficCounters) {
         for end in node.ends.values() {
-            end.overdue_ack_bytes(now).into_iter().for_each(|bytes| node.model.count_ack(sent, end.peer, bytes));
+            if let Some(bytes) = end.overdue_ack_bytes(now) {
+                node.model.count_ack(sent, end.peer, bytes);
+            }
         }
     }
 }
@@ -323,8 +325,8 @@ impl MessageNode {
                 let next = end.hello_at;
                 self.wake_by(next);
             }
-            Stage::Accepted(give_up) if give_up <= now => self.end_lost(now, connection_id),
-            Stage::Accepted(give_up) => self.wake_by(give_up),
+            Stage::Accepted(deadline) if deadline <= now => self.end_lost(now, connection_id),
+            Stage::Accepted(deadline) => self.wake_by(deadline),
             Stage::Up => {
                 let idle_at = end.idle_since + self.model.idle_timeout;
                 if idle_at <= now {

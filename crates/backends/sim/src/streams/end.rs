@@ -138,7 +138,7 @@ impl ConnectionEnd for End {
         self.peer
     }
 
-    fn stage(&mut self) -> &mut Stage {
+    fn stage_mut(&mut self) -> &mut Stage {
         &mut self.stage
     }
 }

@@ -33,7 +33,10 @@ impl StreamNode {
     pub(super) fn hand_over(&mut self, now: Time, connection_id: ConnectionId, queued: QueuedMessage) {
         let queue_length = self.protocol.stream_limits().queue_length;
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        self.dropped += u64::from(!end.wait(queued, queue_length));
+        let is_queued = end.wait(queued, queue_length);
+        if !is_queued {
+            self.dropped += 1;
+        }
         if end.waiting_bytes > self.model.links.backlog_bytes() {
             self.abort(now, connection_id, CloseReason::Overflow);
         } else {
@@ -48,7 +51,9 @@ impl StreamNode {
             if !self.protocol.still_sends(end.peer, &queued.message, now - queued.since) {
                 // A message that the peer does not want is no loss.
                 let has_expired = self.protocol.still_sends(end.peer, &queued.message, Duration::ZERO);
-                self.dropped += u64::from(has_expired);
+                if has_expired {
+                    self.dropped += 1;
+                }
                 end.drop_queued();
             } else if end.has_room() {
                 end.write();

@@ -69,8 +69,8 @@ impl ChitchatId {
 fn address(node: NodeId, ipv6: bool) -> IpAddr {
     let host = node.0 & 0x00ff_ffff;
     if ipv6 {
-        Ipv6Addr::from(0xfd << 120 | u128::from(host)).into()
+        Ipv6Addr::from((0xfd << 120) | u128::from(host)).into()
     } else {
-        Ipv4Addr::from(10 << 24 | host).into()
+        Ipv4Addr::from((10 << 24) | host).into()
     }
 }

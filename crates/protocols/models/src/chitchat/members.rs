@@ -104,8 +104,8 @@ pub(super) struct Members {
 impl Members {
     /// Adds a member that is not known yet.
     pub(super) fn add(&mut self, member: Member) {
-        let at = self.all.partition_point(|known| known.id < member.id);
-        self.all.insert(at, member);
+        let index = self.all.partition_point(|known| known.id < member.id);
+        self.all.insert(index, member);
     }
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Member> {
@@ -113,8 +113,8 @@ impl Members {
     }
 
     pub(super) fn get_mut(&mut self, id: ChitchatId) -> Option<&mut Member> {
-        let at = self.all.binary_search_by_key(&id, |member| member.id).ok()?;
-        Some(&mut self.all[at])
+        let index = self.all.binary_search_by_key(&id, |member| member.id).ok()?;
+        Some(&mut self.all[index])
     }
 
     /// The known generations of a node, in their order.
@@ -141,19 +141,19 @@ impl Members {
         config: &ChitchatConfig,
     ) {
         // Both lists have the same order.
-        let mut at = 0;
+        let mut index = 0;
         for &NodeDigest { id, heartbeat, .. } in &*digest.nodes {
-            while self.all.get(at).is_some_and(|member| member.id < id) {
-                at += 1;
+            while self.all.get(index).is_some_and(|member| member.id < id) {
+                index += 1;
             }
-            if self.all.get(at).is_none_or(|member| member.id != id) {
+            if self.all.get(index).is_none_or(|member| member.id != id) {
                 if !self.try_admit(id, heartbeat) {
                     continue;
                 }
-                self.all.insert(at, Member::new(id));
+                self.all.insert(index, Member::new(id));
             }
             if id != me {
-                self.all[at].hear(now, heartbeat, config);
+                self.all[index].hear(now, heartbeat, config);
             }
         }
     }

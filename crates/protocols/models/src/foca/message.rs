@@ -130,7 +130,9 @@ impl SpreadMessage {
 }
 
 fn put_numbers(out: &mut impl Sink, numbers: &[u32]) {
-    numbers.iter().for_each(|number| out.put(&number.to_le_bytes()));
+    for number in numbers {
+        out.put(&number.to_le_bytes());
+    }
 }
 
 /// Corrosion repeats the sender here. Our connections already show it.

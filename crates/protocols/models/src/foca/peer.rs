@@ -82,7 +82,9 @@ impl Codec<Peer> for Format {
         };
         out.push(kind);
         out.extend(number);
-        third.into_iter().for_each(|peer| peer.put(&mut out));
+        if let Some(peer) = third {
+            peer.put(&mut out);
+        }
         header.src.put(&mut out);
         put_varint(&mut out, u64::from(header.src_incarnation));
         header.dst.put(&mut out);

@@ -63,7 +63,9 @@ impl Dials {
     pub(super) fn draw(&mut self, now: Time, me: NodeId, random: &mut Random) -> Option<NodeId> {
         let mut expected = 0;
         for dialled in &self.dialled {
-            expected += usize::from(dialled.missing.is_none_or(|since| now.since(since) < AWAITED_FOR));
+            if dialled.missing.is_none_or(|since| now.since(since) < AWAITED_FOR) {
+                expected += 1;
+            }
         }
         if expected >= self.wanted.min(self.contacts.len()) {
             return None;

@@ -59,7 +59,9 @@ impl Gossipsub {
                 if excess == 0 || is_outbound && outbound <= d_out {
                     continue;
                 }
-                outbound -= usize::from(is_outbound);
+                if is_outbound {
+                    outbound -= 1;
+                }
                 excess -= 1;
                 self.prune(now, peer, topic);
             }

@@ -123,7 +123,7 @@ const fn field(bytes: usize) -> usize {
 
 /// Begins a field with this many bytes.
 fn put_tag(out: &mut impl Sink, number: u8, bytes: usize) {
-    out.put(&[number << 3 | WITH_LENGTH]);
+    out.put(&[(number << 3) | WITH_LENGTH]);
     put_varint(out, bytes as u64);
 }
 
@@ -155,7 +155,7 @@ fn put_ids(out: &mut impl Sink, field: u8, ids: &[Dot]) {
 fn put_id(out: &mut impl Sink, id: Dot) {
     out.put(&id.writer.0.to_le_bytes());
     out.put(&id.counter.to_le_bytes());
-    out.put(&mix(id.counter ^ u64::from(id.writer.0) << 32).to_le_bytes());
+    out.put(&mix(id.counter ^ (u64::from(id.writer.0) << 32)).to_le_bytes());
 }
 
 /// The rest of the data, whose content does not matter.

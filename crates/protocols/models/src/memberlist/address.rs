@@ -26,7 +26,7 @@ impl Address {
     /// The address of the member `id` with this port.
     pub(super) const fn with_port(id: NodeId, port: u16) -> Self {
         let moves = port.saturating_sub(PORT) as u32;
-        Self(id.0 & ID_MAX | moves << ID_BITS)
+        Self((id.0 & ID_MAX) | (moves << ID_BITS))
     }
 
     pub(super) const fn id(self) -> NodeId {
@@ -36,9 +36,9 @@ impl Address {
     pub(super) fn ip(self, ipv6: bool) -> IpAddr {
         let host = self.id().0 & 0x00ff_ffff;
         if ipv6 {
-            Ipv6Addr::from(0xfd << 120 | u128::from(host)).into()
+            Ipv6Addr::from((0xfd << 120) | u128::from(host)).into()
         } else {
-            Ipv4Addr::from(10 << 24 | host).into()
+            Ipv4Addr::from((10 << 24) | host).into()
         }
     }
 

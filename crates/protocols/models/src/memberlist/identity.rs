@@ -171,7 +171,7 @@ fn put_product_tags(out: &mut impl Sink, id: NodeId, tags: &[&[u8]]) {
 #[inline]
 fn uuid(id: NodeId) -> [u8; 36] {
     let number = u64::from(id.0);
-    let mut digits = u128::from(mix(number)) << 64 | u128::from(mix(!number));
+    let mut digits = (u128::from(mix(number)) << 64) | u128::from(mix(!number));
     std::array::from_fn(|index| {
         if matches!(index, 8 | 13 | 18 | 23) {
             return b'-';

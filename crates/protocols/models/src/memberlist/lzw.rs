@@ -51,30 +51,34 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
     // A hash table with linear probing. An entry is a code, the byte that follows, and the code for both. 0 is empty.
     let mut table = vec![0_u32; (2 * plain.len()).next_power_of_two().min(TABLE_MAX)];
     let mut width = WIDTH_MIN;
-    let mut newest = END;
-    let mut code = u32::from(first);
-    for at in 1..=plain.len() {
-        let byte = plain.get(at).map(|byte| u32::from(*byte));
-        let pair = code << LITERAL_BITS | byte.unwrap_or_default();
-        let mut index = pair.wrapping_mul(HASH_FACTOR) as usize >> HASH_SHIFT & (table.len() - 1);
-        while table[index] != 0 && table[index] >> WIDTH_MAX != pair {
-            index = (index + 1) & (table.len() - 1);
+    let mut newest_code = END;
+    // The code of the longest known prefix of the input that is not written yet.
+    let mut prefix = u32::from(first);
+    // The final `None` matches no entry, so it flushes the last prefix. Like each other code, that one can widen or clear the dictionary.
+    for position in 1..=plain.len() {
+        let byte = plain.get(position).map(|byte| u32::from(*byte));
+        let pair = (prefix << LITERAL_BITS) | byte.unwrap_or_default();
+        let mut slot = (pair.wrapping_mul(HASH_FACTOR) as usize >> HASH_SHIFT) & (table.len() - 1);
+        while table[slot] != 0 && (table[slot] >> WIDTH_MAX) != pair {
+            slot = (slot + 1) & (table.len() - 1);
         }
-        if byte.is_some() && table[index] != 0 {
-            code = table[index] & CODE_MAX;
+        if byte.is_some() && table[slot] != 0 {
+            prefix = table[slot] & CODE_MAX;
             continue;
         }
-        put(code, width);
-        newest += 1;
-        width += u32::from(newest == 1 << width);
-        table[index] = pair << WIDTH_MAX | newest;
-        if newest == CODE_MAX {
+        put(prefix, width);
+        newest_code += 1;
+        if newest_code == 1 << width {
+            width += 1;
+        }
+        table[slot] = (pair << WIDTH_MAX) | newest_code;
+        if newest_code == CODE_MAX {
             put(CLEAR, width);
             width = WIDTH_MIN;
-            newest = END;
+            newest_code = END;
             table.fill(0);
         }
-        code = byte.unwrap_or_default();
+        prefix = byte.unwrap_or_default();
     }
     put(END, width);
 }

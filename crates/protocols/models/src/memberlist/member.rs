@@ -46,7 +46,7 @@ impl Member {
     pub(super) const fn new(state: State, incarnation: u32, life: u32, time: u32) -> Self {
         let incarnation = if incarnation > INCARNATION_MAX { INCARNATION_MAX } else { incarnation };
         let life = if life > LIFE_MAX { LIFE_MAX } else { life };
-        Self { bits: incarnation << 8 | life << 4 | state as u32, time }
+        Self { bits: (incarnation << 8) | (life << 4) | state as u32, time }
     }
 
     pub(super) const fn state(self) -> State {
@@ -65,7 +65,7 @@ impl Member {
     }
 
     pub(super) const fn life(self) -> u32 {
-        self.bits >> 4 & 0xf
+        (self.bits >> 4) & 0xf
     }
 
     /// Whether the member has announced its leave, as Serf's members do.
@@ -128,7 +128,10 @@ mod tests {
             assert_eq!((member.state(), member.incarnation(), member.life()), (state, 77, 3));
             let later = member.with_incarnation(INCARNATION_MAX).with_life(4);
             assert_eq!((later.incarnation(), later.life(), later.is_leaving()), (INCARNATION_MAX, 4, true));
-            assert_eq!((later.state(), later.time, later.with_leaving(false).is_leaving()), (state, 5, false));
+            assert_eq!(
+                (later.state(), later.time, later.with_leaving(false).is_leaving()),
+                (state, 5, false)
+            );
         }
         assert_eq!(size_of::<Member>(), 8);
         assert_eq!(Member::new(State::Dead, u32::MAX, 99, 0).incarnation(), INCARNATION_MAX);

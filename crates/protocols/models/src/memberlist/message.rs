@@ -92,7 +92,9 @@ impl Coordinate {
             put_double(put_field(out, name), *value);
         }
         put_array(put_field(out, "Vec"), vector.len());
-        vector.iter().for_each(|value| put_double(out, *value));
+        for value in vector {
+            put_double(out, *value);
+        }
     }
 
     fn read(bytes: &[u8]) -> Result<Self, DecodeError> {

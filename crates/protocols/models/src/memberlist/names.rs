@@ -109,7 +109,7 @@ impl Letters {
         if self.written == 0 {
             self.rest = number * ENCODER % CODES;
         } else if self.written % LETTERS_PER_DRAW == NUMBER_LETTERS {
-            self.rest = mix(u64::from(self.written) << 32 | number);
+            self.rest = mix((u64::from(self.written) << 32) | number);
         }
         self.written += 1;
         let letter = LETTERS[(self.rest % LETTERS.len() as u64) as usize];

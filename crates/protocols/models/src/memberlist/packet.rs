@@ -99,7 +99,9 @@ impl MemberlistPacket {
         for message in &self.messages {
             out.put(&(message.length(encoding) as u16).to_be_bytes());
         }
-        self.messages.iter().for_each(|message| message.put(out, encoding));
+        for message in &self.messages {
+            message.put(out, encoding);
+        }
     }
 
     fn may_compress(&self) -> bool {

@@ -223,17 +223,23 @@ impl Memberlist {
         if let UserState::Serf(serf) = &state.user {
             self.serf.witness(serf.clock.saturating_sub(1));
         }
-        state.members.iter().for_each(|listed| self.merge(now, *listed));
+        for listed in &state.members {
+            self.merge(now, *listed);
+        }
         match &state.user {
             UserState::Serf(serf) => {
                 if purpose == Some(PushPullPurpose::Join) {
                     self.serf.ignore_events_before(serf.event_clock);
                 }
                 self.serf.witness_event(serf.event_clock.saturating_sub(1));
-                serf.events.iter().for_each(|event| self.hear_event(Arc::clone(event), false));
+                for event in &serf.events {
+                    self.hear_event(Arc::clone(event), false);
+                }
             }
             UserState::Program(messages) => {
-                messages.iter().for_each(|message| self.hear_user_message(Arc::clone(message), false));
+                for message in messages {
+                    self.hear_user_message(Arc::clone(message), false);
+                }
             }
         }
         self.learn_networks(now, from, state, state.joins || purpose == Some(PushPullPurpose::Reconnect));

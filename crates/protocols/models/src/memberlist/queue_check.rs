@@ -58,7 +58,12 @@ impl Memberlist {
             // Serf writes one line about the length, and another one if it drops messages.
             let is_long = queue.len() >= limits.warning;
             let dropped = queue.prune(limits.depth_max);
-            self.queue_checks.warnings += u64::from(is_long) + u64::from(!dropped.is_empty());
+            if is_long {
+                self.queue_checks.warnings += 1;
+            }
+            if !dropped.is_empty() {
+                self.queue_checks.warnings += 1;
+            }
             self.queue_checks.dropped += dropped.len() as u64;
             for message in dropped {
                 if let MemberlistMessage::Event(event) = message {
@@ -87,6 +92,9 @@ mod tests {
     fn only_consul_has_a_limit_that_grows_with_the_cluster() {
         assert_eq!(Limits::for_cluster(Tags::None, 10_000), Limits { warning: 128, depth_max: 4_096 });
         assert_eq!(Limits::for_cluster(Tags::Consul, 100).depth_max, 4_096);
-        assert_eq!(Limits::for_cluster(Tags::Consul, 10_000), Limits { warning: 1_000_000, depth_max: 20_000 });
+        assert_eq!(
+            Limits::for_cluster(Tags::Consul, 10_000),
+            Limits { warning: 1_000_000, depth_max: 20_000 }
+        );
     }
 }

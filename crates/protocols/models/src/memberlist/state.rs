@@ -88,7 +88,9 @@ impl PushPull {
         put_bool(put_field(out, "Join"), self.joins);
         put_number(put_field(out, "Nodes"), listed.clone().count() as u64);
         put_number(put_field(out, "UserStateLen"), length(|out| self.put_user(out, encoding.names)) as u64);
-        listed.for_each(|listed| listed.put(out, encoding));
+        for listed in listed {
+            listed.put(out, encoding);
+        }
         self.put_user(out, encoding.names);
     }
 
@@ -107,7 +109,9 @@ impl PushPull {
         let mut free = 0;
         for events in serf.events.chunk_by(|previous, next| previous.time == next.time) {
             let slot = events[0].time % EVENT_BUFFER;
-            (free..slot).for_each(|_| put_nil(out));
+            for _ in free..slot {
+                put_nil(out);
+            }
             free = slot + 1;
             put_map(out, 2);
             put_array(put_field(out, "Events"), events.len());
@@ -117,11 +121,15 @@ impl PushPull {
             }
             put_number(put_field(out, "LTime"), events[0].time);
         }
-        (free..EVENT_BUFFER).for_each(|_| put_nil(out));
+        for _ in free..EVENT_BUFFER {
+            put_nil(out);
+        }
         put_number(put_field(out, "LTime"), serf.clock);
         let left = self.members.iter().filter(|listed| listed.has_left());
         put_array(put_field(out, "LeftMembers"), left.clone().count());
-        left.for_each(|listed| put_name(out, listed.id(), names));
+        for listed in left {
+            put_name(out, listed.id(), names);
+        }
         put_number(put_field(out, "QueryLTime"), 1);
         put_map(put_field(out, "StatusLTimes"), self.members.len());
         for listed in &self.members {

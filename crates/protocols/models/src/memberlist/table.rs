@@ -54,9 +54,15 @@ impl MemberlistTable {
         }
         let before = std::mem::replace(&mut self.members[id.index()], member).state();
         let state = member.state();
-        self.known_count += usize::from(before == State::Unknown && state != State::Unknown);
-        self.up_count += usize::from(state.is_up());
-        self.up_count -= usize::from(before.is_up());
+        if before == State::Unknown && state != State::Unknown {
+            self.known_count += 1;
+        }
+        if state.is_up() {
+            self.up_count += 1;
+        }
+        if before.is_up() {
+            self.up_count -= 1;
+        }
         if state.is_up() {
             self.gone.remove(&id);
         } else if before.is_up() || !before.is_listed() {

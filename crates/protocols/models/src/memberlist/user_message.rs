@@ -23,10 +23,10 @@ const RECENT_MAX: usize = 4_096;
 const RECENT_BYTES_MAX: usize = 16 << 20;
 
 /// The fields of Alertmanager's protobuf message `Part`, both with a length: the key and the data.
-const KEY: u8 = 1 << 3 | 2;
-const DATA: u8 = 2 << 3 | 2;
+const KEY: u8 = (1 << 3) | 2;
+const DATA: u8 = (2 << 3) | 2;
 /// The field of Alertmanager's `FullState` that contains each part.
-const PART: u8 = 1 << 3 | 2;
+const PART: u8 = (1 << 3) | 2;
 
 /// The longest key: 7 digits of the writer, 11 of the counter, 7 letters such as `~h65535`, and two dots.
 const KEY_BYTES_MAX: usize = 27;

@@ -81,15 +81,15 @@ impl Memberlist {
         let Some(zones) = self.zones.as_deref().filter(|zones| routing.applies(zones, table)) else {
             return table.choose(choice, count, &mut self.random, may);
         };
-        let own = zones.zone(me);
+        let own_zone = zones.zone(me);
         let is_bridge = zones.is_bridge(me);
         let mut chosen = Vec::with_capacity(count);
         if is_bridge {
-            let bridges = zones.bridges_outside(own).filter(|&id| may(id, table.member(id).state()));
+            let bridges = zones.bridges_outside(own_zone).filter(|&id| may(id, table.member(id).state()));
             chosen.extend(bridges.collect::<Vec<_>>().choose(&mut self.random));
         }
         let others = table.choose(choice, count - chosen.len(), &mut self.random, |id, state| {
-            let is_near = zones.zone(id) == own || is_bridge && zones.is_bridge(id);
+            let is_near = zones.zone(id) == own_zone || is_bridge && zones.is_bridge(id);
             is_near && may(id, state) && !chosen.contains(&id)
         });
         chosen.extend(others);

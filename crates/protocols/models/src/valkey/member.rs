@@ -58,7 +58,7 @@ pub(super) struct Answered(u32);
 
 impl Answered {
     pub(super) const fn new(time: Millis, is_well: bool) -> Self {
-        Self(time << 1 | !is_well as u32)
+        Self((time << 1) | !is_well as u32)
     }
 
     pub(super) const fn time(self) -> Millis {

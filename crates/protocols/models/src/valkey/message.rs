@@ -64,7 +64,7 @@ pub(super) struct GossipEntry {
 
 impl GossipEntry {
     pub(super) const fn new(node: NodeId, answered_s: u32, fails: bool) -> Self {
-        Self { node, answered: answered_s << 1 | fails as u32 }
+        Self { node, answered: (answered_s << 1) | fails as u32 }
     }
 
     pub(super) const fn fails(self) -> bool {
@@ -109,7 +109,9 @@ impl Wire for BusMessage {
         let sizes = self.sizes();
         out.push(self.kind());
         let Sender { life, epoch, config_epoch, primary } = self.sender;
-        [life, epoch, config_epoch, primary.0].into_iter().for_each(|number| put_varint(out, number.into()));
+        for number in [life, epoch, config_epoch, primary.0] {
+            put_varint(out, number.into());
+        }
         match &self.body {
             BusBody::Ping(gossip)
             | BusBody::Pong(gossip)
@@ -124,12 +126,14 @@ impl Wire for BusMessage {
             BusBody::Fail(node) => put_varint(out, node.0.into()),
             BusBody::AskVote | BusBody::Vote => {}
             BusBody::Update(primary, epoch) => {
-                [primary.0, *epoch].into_iter().for_each(|number| put_varint(out, number.into()));
+                for number in [primary.0, *epoch] {
+                    put_varint(out, number.into());
+                }
             }
             BusBody::Publish(dot, bytes) => {
-                [dot.writer.0.into(), dot.counter, (*bytes).into()]
-                    .into_iter()
-                    .for_each(|number| put_varint(out, number));
+                for number in [dot.writer.0.into(), dot.counter, (*bytes).into()] {
+                    put_varint(out, number);
+                }
             }
         }
         out.resize(before + sizes.payload, 0);

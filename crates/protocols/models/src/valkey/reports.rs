@@ -22,14 +22,18 @@ impl Reports {
     /// The primary of a shard thinks that the member fails.
     pub(super) fn add(&mut self, shard: u32, now: Millis, valid: Millis) {
         let code = &mut self.codes[shard as usize];
-        self.count += usize::from(*code == 0);
+        if *code == 0 {
+            self.count += 1;
+        }
         *code = (tick(now, valid) % CODES) as u8 + 1;
     }
 
     /// The primary of a shard does not think so any more.
     pub(super) fn remove(&mut self, shard: u32) {
         let code = &mut self.codes[shard as usize];
-        self.count -= usize::from(*code != 0);
+        if *code != 0 {
+            self.count -= 1;
+        }
         *code = 0;
     }
 

@@ -31,7 +31,9 @@ impl ShardLayout {
         }
         let mut shard_by_node = vec![0; nodes];
         for (shard, members) in (0..).zip(&members) {
-            members.iter().for_each(|node| shard_by_node[node.index()] = shard);
+            for node in members {
+                shard_by_node[node.index()] = shard;
+            }
         }
         Self { members, shard_by_node }
     }

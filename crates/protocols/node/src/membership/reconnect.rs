@@ -22,19 +22,19 @@ pub(crate) struct Reconnect {
 impl Reconnect {
     pub(in crate::membership) fn add(&mut self, member: NodeId, now: Time) {
         match self.index(member) {
-            Ok(at) => self.since[at].1 = seconds(now),
-            Err(at) => {
+            Ok(index) => self.since[index].1 = seconds(now),
+            Err(index) => {
                 if self.since.len() == self.since.capacity() {
                     self.since.reserve_exact(1 + self.since.len() / 8);
                 }
-                self.since.insert(at, (member, seconds(now)));
+                self.since.insert(index, (member, seconds(now)));
             }
         }
     }
 
     pub(in crate::membership) fn remove(&mut self, member: NodeId) {
-        if let Ok(at) = self.index(member) {
-            self.since.remove(at);
+        if let Ok(index) = self.index(member) {
+            self.since.remove(index);
         }
         if self.since.is_empty() {
             self.since = Vec::new();
@@ -60,8 +60,8 @@ impl Reconnect {
         if self.since.is_empty() {
             return None;
         }
-        let at = random.random_range(0..self.since.len());
-        Some(self.since[at].0)
+        let index = random.random_range(0..self.since.len());
+        Some(self.since[index].0)
     }
 
     /// At most `count` dead members at random.

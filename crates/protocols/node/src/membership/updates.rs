@@ -102,7 +102,9 @@ impl Membership {
         let lacking = eager & self.lagging_mask();
         if lacking != 0 && self.budget.take(cx.now, period, Cost::Tree) {
             let peers: Vec<NodeId> = cx.links.peers_of(lacking).collect();
-            peers.into_iter().for_each(|peer| self.send_updates(cx, peer));
+            for peer in peers {
+                self.send_updates(cx, peer);
+            }
             self.drop_sent_updates(cx);
         }
     }

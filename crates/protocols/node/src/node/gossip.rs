@@ -5,7 +5,7 @@ use rumormill_protocol::{Cause, Channel, NodeId};
 
 use crate::{
     config::{Dissemination, Peers},
-    node::{Node, NodePart, Stage},
+    node::{Node, NodePart, Stage, links::BitClaim},
     wire::{Body, StateChecksum},
 };
 
@@ -30,34 +30,35 @@ impl Node {
     /// Sends updates to `fanout` partners that lack any. The rounds continue until no partner lacks anything.
     fn gossip_with_partners(&mut self) {
         for peer in self.cx.partners.iter() {
-            if let Some(bit) = self.cx.links.claim_bit(peer, |other| self.cx.partners.contains(other)) {
+            let claim = self.cx.links.claim_bit(peer, |other| self.cx.partners.contains(other));
+            if let BitClaim::Reassigned(bit) = claim {
                 self.replication.forget_link(bit);
                 self.membership.forget_link(bit);
             }
         }
         self.membership.send_along_tree(&mut self.cx);
-        let behind = self.membership.lagging_mask();
-        let eager = self.cx.links.eager_mask();
+        let lagging_mask = self.membership.lagging_mask();
+        let eager_mask = self.cx.links.eager_mask();
         // If there is a tree, partners outside it receive updates with the next message that they get anyway.
-        let recipients = if eager == 0 { behind } else { behind & eager };
+        let recipient_mask = if eager_mask == 0 { lagging_mask } else { lagging_mask & eager_mask };
         let mut waiting = self.cx.connected_partners();
         waiting.retain(|peer| {
-            self.cx.links.bit(*peer) & recipients != 0 || self.replication.has_writes_for(&self.cx, *peer)
+            self.cx.links.bit(*peer) & recipient_mask != 0 || self.replication.has_writes_for(&self.cx, *peer)
         });
         waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
-        let mut later = waiting.split_off(waiting.len().min(self.cx.config.fanout));
+        let mut deferred = waiting.split_off(waiting.len().min(self.cx.config.fanout));
         for peer in waiting {
             if self.replication.has_writes_for(&self.cx, peer) || self.membership.may_send_updates(&self.cx) {
                 self.membership.send_updates(&mut self.cx, peer);
                 self.replication.send_writes(&mut self.cx, peer);
             } else {
-                later.push(peer);
+                deferred.push(peer);
             }
         }
         self.membership.drop_sent_updates(&self.cx);
-        if later.iter().any(|peer| self.replication.has_writes_for(&self.cx, *peer)) {
+        if deferred.iter().any(|peer| self.replication.has_writes_for(&self.cx, *peer)) {
             self.cx.schedule_gossip(self.cx.now);
-        } else if !later.is_empty() {
+        } else if !deferred.is_empty() {
             self.membership.schedule_updates(&mut self.cx);
         }
     }
@@ -89,8 +90,8 @@ impl Node {
         self.next_pull = self.next_after(self.next_pull, self.cx.config.gossip_interval);
         let salt = self.cx.random[NodePart::Replication].random();
         for peer in self.cx.random_members(NodePart::Replication, self.cx.config.fanout) {
-            let check = self.cx.checksum(salt);
-            self.cx.send(peer, Channel::Datagram, Cause::Pull, Body::Pull { salt, check });
+            let checksum = self.cx.checksum(salt);
+            self.cx.send(peer, Channel::Datagram, Cause::Pull, Body::Pull { salt, checksum });
             if self.cx.config.dissemination == Dissemination::PushPull {
                 self.push_to(peer);
             }

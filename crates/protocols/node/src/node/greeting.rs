@@ -129,7 +129,9 @@ impl Node {
         let seeds = std::mem::take(&mut self.seeds);
         let (sending, idle): (Vec<_>, Vec<_>) =
             seeds.into_iter().partition(|seed| self.replication.receives_from(&self.cx, *seed));
-        idle.into_iter().for_each(|seed| self.cx.output(Output::Release(seed)));
+        for seed in idle {
+            self.cx.output(Output::Release(seed));
+        }
         self.release_seeds = (!sending.is_empty()).then(|| self.cx.now + SEED_GRACE);
         self.seeds = sending;
     }

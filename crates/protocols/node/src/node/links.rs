@@ -53,6 +53,17 @@ pub(crate) enum LinkRole {
     Lazy,
 }
 
+/// The outcome of [`PeerLinks::claim_bit`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::node) enum BitClaim {
+    /// The connection is closed, has a bit already, or cannot get one.
+    Unchanged,
+    /// The connection got a free bit.
+    Assigned,
+    /// The connection got this bit from another one. The node must forget what it sent over the bit.
+    Reassigned(LinkSet),
+}
+
 impl PeerLinks {
     /// Opens a connection. Returns the bit of the connection that it replaces.
     pub(in crate::node) fn open(&mut self, now: Time, peer: NodeId) -> LinkSet {
@@ -78,29 +89,31 @@ impl PeerLinks {
         bit
     }
 
-    /// Gives a connection a bit if it has none. If no bit is free, it takes the bit of a peer that does not need one, and returns
-    /// it. The node must then forget what it sent over that bit.
+    /// Gives a connection a bit if it has none. If no bit is free, it takes the bit of a peer that does not need one.
     pub(in crate::node) fn claim_bit(
         &mut self,
         peer: NodeId,
         needs_bit: impl Fn(NodeId) -> bool,
-    ) -> Option<LinkSet> {
+    ) -> BitClaim {
         if !self.is_up(peer) || self.bit(peer) != 0 {
-            return None;
+            return BitClaim::Unchanged;
         }
-        let free = !self.used_mask & self.used_mask.wrapping_add(1);
-        let taken = if free == 0 {
+        let lowest_free_bit = !self.used_mask & self.used_mask.wrapping_add(1);
+        let (bit, claim) = if lowest_free_bit == 0 {
             let mut links = self.links.iter_mut();
-            let (_, spare) = links.find(|(other, link)| link.bit != 0 && !needs_bit(*other))?;
-            Some(std::mem::take(&mut spare.bit))
+            let Some((_, spare)) = links.find(|(other, link)| link.bit != 0 && !needs_bit(*other)) else {
+                return BitClaim::Unchanged;
+            };
+            let bit = std::mem::take(&mut spare.bit);
+            (bit, BitClaim::Reassigned(bit))
         } else {
-            None
+            (lowest_free_bit, BitClaim::Assigned)
         };
-        let bit = taken.unwrap_or(free);
-        self.links.get_mut(peer)?.bit = bit;
+        let Some(link) = self.links.get_mut(peer) else { return BitClaim::Unchanged };
+        link.bit = bit;
         self.used_mask |= bit;
         self.update_eager_mask();
-        taken
+        claim
     }
 
     pub(crate) fn contact(&self, peer: NodeId) -> Option<Liveness> {

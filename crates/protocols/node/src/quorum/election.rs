@@ -92,7 +92,8 @@ impl ElectionState {
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        let own = self.own_term.map(|own| if own.epoch > 0 { own.until.min(own.next_wave) } else { own.until });
+        let own =
+            self.own_term.map(|own| if own.epoch > 0 { own.until.min(own.next_wave) } else { own.until });
         let promise = if own.is_some() { None } else { self.promise.map(|promise| promise.until) };
         let echo = self.wave.as_ref().and_then(|(_, echo)| echo.deadline());
         earliest([own, promise, self.stand_at, echo])
@@ -137,7 +138,10 @@ impl ElectionState {
     fn grants(&self, now: Time, candidacy: Candidacy, electorate: usize, known: usize) -> bool {
         if candidacy.is_poll() {
             let newer = Some((candidacy.epoch, candidacy.by)) > self.poll;
-            return newer && self.own_term.is_none() && self.is_free(now, candidacy.by) && electorate >= known;
+            return newer
+                && self.own_term.is_none()
+                && self.is_free(now, candidacy.by)
+                && electorate >= known;
         }
         if candidacy.epoch == 0 {
             return self.is_free(now, candidacy.by) && candidacy.term > self.voted && electorate >= known;
@@ -165,7 +169,9 @@ impl ElectionState {
     fn position(&self, cx: &Context) -> u32 {
         let me = cx.start.me;
         let before = cx.members.known().filter(|(member, state)| {
-            state.status() == Status::Alive && Some(*member) != self.previous_leader && rank(*member) < rank(me)
+            state.status() == Status::Alive
+                && Some(*member) != self.previous_leader
+                && rank(*member) < rank(me)
         });
         u32::try_from(before.count()).unwrap_or(u32::MAX / 2) + u32::from(self.previous_leader == Some(me))
     }
@@ -179,7 +185,9 @@ impl ElectionState {
         };
         if is_over {
             // If this node's candidate has no majority, this node would not get one either.
-            self.failures += u32::from(self.leader.is_none());
+            if self.leader.is_none() {
+                self.failures += 1;
+            }
             self.promise = None;
             self.follow_nobody(cx);
         } else if self.own_term.is_some_and(|own| own.epoch > 0 && own.next_wave <= cx.now) {
@@ -248,7 +256,8 @@ impl ElectionState {
         let until = cx.now + self.attempt();
         self.voted = term;
         self.promise(cx.start.me, until);
-        self.own_term = Some(OwnTerm { term, epoch: 0, sent: cx.now, until, next_wave: until, next_term: term });
+        self.own_term =
+            Some(OwnTerm { term, epoch: 0, sent: cx.now, until, next_wave: until, next_term: term });
         self.begin_wave(cx, None, Candidacy { term, epoch: 0, by: cx.start.me });
         self.count(cx);
     }
@@ -285,10 +294,10 @@ impl ElectionState {
                 dead.into_iter().filter(|member| !cx.links.is_up(*member)).map(|member| (member, false)),
             );
         }
-        let own = Votes { count: u32::from(cx.now >= self.votes_from), ..self.refusal(candidacy) };
+        let own_vote = Votes { count: u32::from(cx.now >= self.votes_from), ..self.refusal(candidacy) };
         // The node waits this long for silent peers.
         let report_at = cx.now + self.lease / 20;
-        self.wave = Some((candidacy, Echo::new(parent, own, &peers, report_at)));
+        self.wave = Some((candidacy, Echo::new(parent, own_vote, &peers, report_at)));
         let electorate = electorate(cx);
         for (peer, _) in peers {
             send_content(cx, peer, candidacy, ElectionBody::Wave { electorate });

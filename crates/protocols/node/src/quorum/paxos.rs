@@ -272,13 +272,13 @@ impl Consensus {
         let votes = self.votes(number) || number == ROLL_CALL;
         let recalled = is_recall(number).then(|| recollection(self.latest));
         let Some(slot) = self.open_slot(number) else { return };
-        let own = Promises {
+        let own_promise = Promises {
             count: u32::from(votes),
             number: slot.promised.number,
             accepted: recalled.or_else(|| slot.accepted.clone()).filter(|_| !wave.accept),
         };
         let report_at = cx.now + cx.config.gossip_interval;
-        slot.wave = Some((wave, Echo::new(parent, own, &peers, report_at)));
+        slot.wave = Some((wave, Echo::new(parent, own_promise, &peers, report_at)));
         for (peer, _) in peers {
             send_content(cx, peer, number, wave.ballot, content.clone());
         }

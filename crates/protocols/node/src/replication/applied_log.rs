@@ -47,8 +47,8 @@ impl AppliedLog {
 
     /// The write at a position, unless `reader` has it. From now on the reader has it.
     pub(crate) fn read(&mut self, position: u64, reader: LinkSet) -> Option<Dot> {
-        let at = usize::try_from(position.checked_sub(self.first)?).ok()?;
-        let (dot, links) = self.writes.get_mut(at)?;
+        let index = usize::try_from(position.checked_sub(self.first)?).ok()?;
+        let (dot, links) = self.writes.get_mut(index)?;
         let lacks = *links & reader == 0 || reader == 0;
         *links |= reader;
         lacks.then_some(*dot)
@@ -57,7 +57,9 @@ impl AppliedLog {
     /// Forgets what was sent over a connection that ended. The next connection may get the same bit.
     pub(crate) fn forget(&mut self, link: LinkSet) {
         if link != 0 {
-            self.writes.iter_mut().for_each(|(_, links)| *links &= !link);
+            for (_, links) in &mut self.writes {
+                *links &= !link;
+            }
         }
     }
 }

@@ -69,7 +69,8 @@ impl Replication {
 
     /// A peer asks for this node's digest, to send what this node lacks.
     pub(crate) fn handle_digest_request(&mut self, cx: &mut Context, from: NodeId) {
-        if self.request_nothing(from) && !self.catch_up.waiting.contains(&from) {
+        let has_cursor = self.cancel_request(from);
+        if has_cursor && !self.catch_up.waiting.contains(&from) {
             self.catch_up.waiting.push_back(from);
         }
         self.request_next(cx);
@@ -143,7 +144,9 @@ impl Replication {
     pub(super) fn send_after(&mut self, cx: &mut Context, to: NodeId, versions: &[(NodeId, u64)]) {
         for entries in writes_after(versions, &self.store) {
             // Otherwise the log would send the same writes again.
-            entries.iter().for_each(|entry| self.log.record_duplicate(entry.dot, cx.links.bit(to)));
+            for entry in &entries {
+                self.log.record_duplicate(entry.dot, cx.links.bit(to));
+            }
             cx.send(to, Channel::Stream, Cause::Delta, Body::Delta { complete: false, entries });
         }
     }
@@ -169,8 +172,8 @@ impl Replication {
         let here = mine.logs(first, end).filter_map(|(writer, log)| Some((writer, log.last()?.dot.counter)));
         let mut versions: Vec<_> = here
             .map(|(writer, version)| {
-                let at = theirs.binary_search_by_key(&writer, |(writer, _)| *writer);
-                (writer, version, at.map_or(0, |at| theirs[at].1))
+                let lookup = theirs.binary_search_by_key(&writer, |(writer, _)| *writer);
+                (writer, version, lookup.map_or(0, |index| theirs[index].1))
             })
             .collect();
         let unknown = theirs.iter().filter(|(writer, _)| mine.version(*writer) == 0);

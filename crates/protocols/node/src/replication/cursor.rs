@@ -227,8 +227,11 @@ impl Replication {
     }
 
     /// The peer asks for this node's digest, and will then send what is missing. So this node requests nothing when the peer's digest arrives.
-    pub(super) fn request_nothing(&mut self, peer: NodeId) -> bool {
-        self.cursors.get_mut(peer).map(|cursor| cursor.requests = false).is_some()
+    /// Returns whether the peer has a cursor.
+    pub(super) fn cancel_request(&mut self, peer: NodeId) -> bool {
+        let Some(cursor) = self.cursors.get_mut(peer) else { return false };
+        cursor.requests = false;
+        true
     }
 }
 

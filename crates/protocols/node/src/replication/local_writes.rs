@@ -107,7 +107,9 @@ impl Replication {
     }
 
     fn record_local_write(&mut self, cx: &mut Context, dot: Dot) {
-        for (first, second) in self.store.resolve_local_write(dot).into_iter().flat_map(|outcome| outcome.conflicts) {
+        for (first, second) in
+            self.store.resolve_local_write(dot).into_iter().flat_map(|outcome| outcome.conflicts)
+        {
             cx.emit(Event::Conflict(first, second));
         }
         if cx.config.carries_deltas() {

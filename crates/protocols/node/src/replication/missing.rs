@@ -114,7 +114,10 @@ mod tests {
         let lacking = |_| 2;
         let up = |peer| peer != NodeId(2);
         assert!(missing.take_due_requests(Time(9), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
-        assert_eq!(missing.take_due_requests(Time(10), Duration::ZERO, TIMEOUT, lacking, up), [(NodeId(1), vec![WRITER])]);
+        assert_eq!(
+            missing.take_due_requests(Time(10), Duration::ZERO, TIMEOUT, lacking, up),
+            [(NodeId(1), vec![WRITER])]
+        );
         let again = missing.next_deadline().expect("the peer may not answer");
         assert!(missing.take_due_requests(Time(11), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
         assert_eq!(
@@ -148,7 +151,10 @@ mod tests {
             let now = at(10 * counter);
             let version = counter.saturating_sub(6);
             missing.add(WRITER, version, counter, NodeId(1), now + patience);
-            assert!(missing.take_due_requests(now, patience, TIMEOUT, |_| version, up).is_empty(), "at {counter}");
+            assert!(
+                missing.take_due_requests(now, patience, TIMEOUT, |_| version, up).is_empty(),
+                "at {counter}"
+            );
         }
         let stands = |_| 93;
         assert!(missing.take_due_requests(at(1_100), patience, TIMEOUT, stands, up).is_empty());

@@ -256,7 +256,10 @@ mod tests {
         assert!(!tree.is_adrift() && !tree.settles(at(1249)) && tree.settles(at(1250)));
         let next = at(1000) + WAVE_INTERVAL;
         assert!(!tree.is_due(at(1250), 100, 0) && !tree.is_due(next, WRITES_PER_WAVE, 0));
-        assert!(tree.is_due(next, 1 + WRITES_PER_WAVE, 0) && !tree.is_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1));
+        assert!(
+            tree.is_due(next, 1 + WRITES_PER_WAVE, 0)
+                && !tree.is_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1)
+        );
         assert!(tree.is_due(next + ROOT_STAGGER, 3 + WRITES_PER_WAVE, 1));
         assert_eq!(tree.begin(next, SETTLES, 1 + WRITES_PER_WAVE, NodeId(7)).epoch, 1);
     }

@@ -12,5 +12,5 @@ pub(crate) fn mix_bytes(bytes: &[u8]) -> u64 {
 
 /// The number that one writer adds to the hash of a state. `last` is its last write.
 pub(crate) const fn version_hash(last: Dot) -> u64 {
-    mix2(last.writer.0 as u64 | 1 << 40, last.counter)
+    mix2(last.writer.0 as u64 | (1 << 40), last.counter)
 }

@@ -11,21 +11,21 @@ pub(crate) struct MemberMap<T> {
 
 impl<T> MemberMap<T> {
     pub(crate) fn get(&self, member: NodeId) -> Option<&T> {
-        let at = self.index(member).ok()?;
-        Some(&self.values[self.indices[at].1 as usize].1)
+        let index = self.index(member).ok()?;
+        Some(&self.values[self.indices[index].1 as usize].1)
     }
 
     pub(crate) fn get_mut(&mut self, member: NodeId) -> Option<&mut T> {
-        let at = self.index(member).ok()?;
-        Some(&mut self.values[self.indices[at].1 as usize].1)
+        let index = self.index(member).ok()?;
+        Some(&mut self.values[self.indices[index].1 as usize].1)
     }
 
     /// Replaces the previous value.
     pub(crate) fn insert(&mut self, member: NodeId, value: T) {
         match self.index(member) {
-            Ok(at) => self.values[self.indices[at].1 as usize].1 = value,
-            Err(at) => {
-                self.indices.insert(at, (member, self.values.len() as u32));
+            Ok(index) => self.values[self.indices[index].1 as usize].1 = value,
+            Err(index) => {
+                self.indices.insert(index, (member, self.values.len() as u32));
                 self.values.push((member, value));
             }
         }
@@ -35,9 +35,9 @@ impl<T> MemberMap<T> {
         let (_, value) = self.indices.remove(self.index(member).ok()?);
         let (_, removed) = self.values.swap_remove(value as usize);
         if let Some(&(moved, _)) = self.values.get(value as usize)
-            && let Ok(at) = self.index(moved)
+            && let Ok(index) = self.index(moved)
         {
-            self.indices[at].1 = value;
+            self.indices[index].1 = value;
         }
         Some(removed)
     }

@@ -17,41 +17,41 @@ impl<T> PeerMap<T> {
     }
 
     pub(crate) fn get(&self, peer: NodeId) -> Option<&T> {
-        self.index(peer).ok().map(|at| &self.values[at])
+        self.index(peer).ok().map(|index| &self.values[index])
     }
 
     pub(crate) fn get_mut(&mut self, peer: NodeId) -> Option<&mut T> {
-        self.index(peer).ok().map(|at| &mut self.values[at])
+        self.index(peer).ok().map(|index| &mut self.values[index])
     }
 
     pub(crate) fn insert(&mut self, peer: NodeId, value: T) {
         match self.index(peer) {
-            Ok(at) => self.values[at] = value,
-            Err(at) => {
+            Ok(index) => self.values[index] = value,
+            Err(index) => {
                 if self.peers.len() == self.peers.capacity() {
                     self.peers.reserve_exact(4);
                     self.values.reserve_exact(4);
                 }
-                self.peers.insert(at, peer);
-                self.values.insert(at, value);
+                self.peers.insert(index, peer);
+                self.values.insert(index, value);
             }
         }
     }
 
     pub(crate) fn remove(&mut self, peer: NodeId) -> Option<T> {
-        let at = self.index(peer).ok()?;
-        self.peers.remove(at);
-        Some(self.values.remove(at))
+        let index = self.index(peer).ok()?;
+        self.peers.remove(index);
+        Some(self.values.remove(index))
     }
 
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(NodeId) -> bool) {
-        let mut at = 0;
-        while let Some(&peer) = self.peers.get(at) {
+        let mut index = 0;
+        while let Some(&peer) = self.peers.get(index) {
             if keep(peer) {
-                at += 1;
+                index += 1;
             } else {
-                self.peers.remove(at);
-                self.values.remove(at);
+                self.peers.remove(index);
+                self.values.remove(index);
             }
         }
     }

@@ -32,7 +32,7 @@ impl Wire for Message {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
         let start = out.len();
         let kind = kind_of(&self.body);
-        out.push(VERSION << VERSION_SHIFT | kind << 1);
+        out.push((VERSION << VERSION_SHIFT) | (kind << 1));
         Writer { out, names: self.names }.put_body(&self.body);
         let payload = out.len() - start;
         if self.compression == Compression::Zstd
@@ -40,7 +40,7 @@ impl Wire for Message {
             && let Some(shorter) = compressed(&out[start + 1..], payload - 1)
         {
             out.truncate(start);
-            out.push(VERSION << VERSION_SHIFT | kind << 1 | 1);
+            out.push((VERSION << VERSION_SHIFT) | (kind << 1) | 1);
             out.extend_from_slice(&shorter);
         }
         Sizes { payload, compressed: out.len() - start }
@@ -56,7 +56,7 @@ impl Wire for Message {
         if header >> VERSION_SHIFT != VERSION {
             return Err(DecodeError::Version(header >> VERSION_SHIFT));
         }
-        let kind = header >> 1 & 0x1f;
+        let kind = (header >> 1) & 0x1f;
         let body = if header & 1 == 0 {
             read::body(kind, reader)?
         } else {
@@ -134,7 +134,7 @@ mod tests {
         wire::{Digest, Hello, StateChecksum, Update},
     };
 
-    const CHECK: StateChecksum = StateChecksum { members: 0x1234, state: 0xff00 };
+    const CHECKSUM: StateChecksum = StateChecksum { members: 0x1234, state: 0xff00 };
 
     fn encoded(message: &Message) -> Vec<u8> {
         let mut out = Vec::new();
@@ -162,8 +162,8 @@ mod tests {
             },
         ];
         vec![
-            Body::Ping { seq: 7, again: true, check: CHECK, updates: updates.clone() },
-            Body::Pull { salt: 9, check: CHECK },
+            Body::Ping { seq: 7, again: true, checksum: CHECKSUM, updates: updates.clone() },
+            Body::Pull { salt: 9, checksum: CHECKSUM },
             Body::Ack { seq: u16::MAX, updates: Vec::new() },
             Body::Nack { seq: 300 },
             Body::PingRequest { seq: 1, target: NodeId(2), updates: updates.clone() },
@@ -235,7 +235,7 @@ mod tests {
 
     #[test]
     fn an_idle_probe_takes_seven_bytes_at_most() {
-        let ping = Body::Ping { seq: (1 << 13) - 1, again: true, check: CHECK, updates: Vec::new() };
+        let ping = Body::Ping { seq: (1 << 13) - 1, again: true, checksum: CHECKSUM, updates: Vec::new() };
         assert_eq!(
             encoded(&Message { names: Names::Full, compression: Compression::None, body: ping }).len(),
             7

@@ -35,7 +35,7 @@ pub enum Body {
         /// Whether this ping repeats one without an ack. Both it and its ack then use the stream, which is reliable.
         again: bool,
         /// A hash of what the sender holds, with `seq` as salt.
-        check: StateChecksum,
+        checksum: StateChecksum,
         /// Membership updates for the receiver.
         updates: Vec<Update>,
     },
@@ -60,7 +60,7 @@ pub enum Body {
         /// The salt of the check.
         salt: u16,
         /// A hash of what the sender holds.
-        check: StateChecksum,
+        checksum: StateChecksum,
     },
     /// Reports to the sender of a ping request that no ack arrived (Lifeguard).
     Nack {

@@ -36,5 +36,5 @@ pub(super) const HAS_CONTEXT: u64 = 2;
 pub(crate) fn key_field(entry: &Entry) -> u64 {
     let deletes = if entry.tag.deletes() { DELETES } else { 0 };
     let has_context = if entry.tag.context().is_empty() { 0 } else { HAS_CONTEXT };
-    entry.key.len() as u64 | (deletes | has_context) << KEY_LENGTH_BITS
+    entry.key.len() as u64 | ((deletes | has_context) << KEY_LENGTH_BITS)
 }

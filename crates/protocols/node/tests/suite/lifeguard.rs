@@ -11,7 +11,7 @@ use rumormill_protocol::{
 };
 
 const ME: NodeId = NodeId(0);
-const CHECK: StateChecksum = StateChecksum { members: 0, state: 0 };
+const CHECKSUM: StateChecksum = StateChecksum { members: 0, state: 0 };
 
 fn ms(millis: u64) -> Time {
     Time::ZERO + Duration::from_millis(millis)
@@ -118,7 +118,7 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
         let mut node = node_of(Config { lifeguard, peers, ..Config::default() });
         hear(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
         let mut probe = |seq| {
-            let ping = Body::Ping { seq, again: false, check: CHECK, updates: Vec::new() };
+            let ping = Body::Ping { seq, again: false, checksum: CHECKSUM, updates: Vec::new() };
             hear(&mut node, ms(20), 1, ping)
         };
         // Until the suspicion has been sent as often as any update.

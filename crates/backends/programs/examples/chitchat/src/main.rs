@@ -67,8 +67,8 @@ async fn main() -> anyhow::Result<()> {
             changed = members.changed() => {
                 changed?;
                 let now: BTreeSet<String> = members.borrow_and_update().keys().map(|id| id.node_id.to_string()).collect();
-                now.difference(&live).for_each(|member| println!("alive {member}"));
-                live.difference(&now).for_each(|member| println!("dead {member}"));
+for member in now.difference(&live) { println!("alive {member}"); }
+for member in live.difference(&now) { println!("dead {member}"); }
                 live = now;
             }
             accepted = commands.accept() => {

@@ -9,10 +9,10 @@ use crate::{membership::Membership, node::Context};
 /// The greatest local health score (the paper's S).
 const SCORE_MAX: u8 = 8;
 
-/// The share of its time after which a helper reports a missing ack.
+/// A helper sends a nack if no ack has come after this fraction of the probe's remaining time.
 const NACK_TIMEOUT_FRACTION: f64 = 0.8;
 
-/// A node that wakes later than this part of a probe's timeout does not judge others by that probe.
+/// A node that wakes at least `probe_timeout / LATE_WAKE_DIVISOR` late suspects nobody because of the current probe.
 const LATE_WAKE_DIVISOR: u32 = 4;
 
 /// The local health score of a node, from 0 (healthy) to [`SCORE_MAX`] (section 4.1).
@@ -42,10 +42,11 @@ pub(crate) fn nack_timeout(left: Duration) -> Duration {
 }
 
 impl Membership {
-    /// A node that wakes much later than planned was not running, or its machine is overloaded. The silence of others then means nothing:
-    /// the present probe does not count, and all suspicions last longer by the same time. The health score rises too, so that the node
-    /// probes less often. Otherwise each late ack would add to the overload. While the operating system blocks its packets, the node does
-    /// not probe, and nothing is corrected here.
+    /// Discounts the current probe and extends all suspicions if this node woke up late.
+    ///
+    /// Such a node was not running, or its machine is overloaded, so the silence of others means nothing. The health score rises too, so
+    /// that the node probes less often. Otherwise each late ack would add to the overload. While the operating system blocks its packets,
+    /// the node does not probe, and nothing is corrected here.
     pub(crate) fn compensate_late_wake(&mut self, cx: &Context, planned: Option<Time>) {
         if !cx.stall.may_probe() || !cx.config.lifeguard.probe {
             return;

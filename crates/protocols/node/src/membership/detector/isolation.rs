@@ -81,7 +81,9 @@ impl Membership {
                 self.suspicions.forget(member);
                 self.withdraw(cx, member);
             }
-            judged.into_iter().for_each(|member| self.withdraw(cx, member));
+            for member in judged {
+                self.withdraw(cx, member);
+            }
         }
     }
 

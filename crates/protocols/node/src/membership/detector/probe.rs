@@ -85,8 +85,17 @@ impl Prober {
         let helpers = 0;
         let nacked = 0;
         let excused = false;
-        self.current =
-            Some(Probe { target, seq, began_at: began, repeat_at, ask_helpers_at, fails_at, helpers, nacked, excused });
+        self.current = Some(Probe {
+            target,
+            seq,
+            began_at: began,
+            repeat_at,
+            ask_helpers_at,
+            fails_at,
+            helpers,
+            nacked,
+            excused,
+        });
         seq
     }
 

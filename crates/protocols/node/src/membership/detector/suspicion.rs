@@ -99,7 +99,9 @@ impl Suspicions {
             confirmations_needed: term.confirmations_needed.min(CONFIRMATIONS) as u8,
             checked: false,
         };
-        accuser.into_iter().for_each(|accuser| suspicion.add_accuser(accuser));
+        if let Some(accuser) = accuser {
+            suspicion.add_accuser(accuser);
+        }
         let end = now + suspicion.length(term.min, term.max);
         self.open.insert(member, suspicion);
         self.clocks.insert(member, SuspicionClock { since: now, end, min: term.min, max: term.max });
@@ -116,7 +118,8 @@ impl Suspicions {
         accuser: NodeId,
     ) -> bool {
         let Some(suspicion) = self.open.get_mut(member) else { return false };
-        let full = suspicion.accused_by > suspicion.confirmations_needed || suspicion.confirmations_needed == 0;
+        let full =
+            suspicion.accused_by > suspicion.confirmations_needed || suspicion.confirmations_needed == 0;
         if suspicion.suspected_as != suspected_as || full || suspicion.accusers().contains(&accuser) {
             return false;
         }
@@ -130,7 +133,13 @@ impl Suspicions {
     }
 
     /// Limits the length of a suspicion to `most`.
-    pub(crate) fn cap_duration(&mut self, now: Time, member: NodeId, suspected_as: MemberState, most: Duration) {
+    pub(crate) fn cap_duration(
+        &mut self,
+        now: Time,
+        member: NodeId,
+        suspected_as: MemberState,
+        most: Duration,
+    ) {
         if self.holds(member, suspected_as)
             && let Some(clock) = self.clocks.get_mut(member)
         {

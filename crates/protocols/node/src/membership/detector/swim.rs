@@ -73,11 +73,17 @@ impl Membership {
 
     fn next_to_probe(&mut self, cx: &mut Context) -> Option<NodeId> {
         if !cx.config.is_sticky() {
-            return self.probe_order.next_target(cx.start.me, &cx.members, &mut cx.random[NodePart::Membership]);
+            return self.probe_order.next_target(
+                cx.start.me,
+                &cx.members,
+                &mut cx.random[NodePart::Membership],
+            );
         }
         // A partner that others suspect comes first. This node has a connection with it and can check.
         let suspected = cx.partners.iter().find(|peer| self.suspicions.is_to_check(cx.start.me, *peer));
-        suspected.into_iter().for_each(|peer| cx.partners.probe_next(peer));
+        if let Some(peer) = suspected {
+            cx.partners.probe_next(peer);
+        }
         cx.partners.next_to_probe(cx.now)
     }
 
@@ -85,7 +91,9 @@ impl Membership {
     pub(crate) fn ping_dead(&mut self, cx: &mut Context) {
         let period = cx.config.protocol_period;
         let members = cx.members.count();
-        if let Some(dead) = cx.reconnect.next_target(cx.now, period, members, &mut cx.random[NodePart::Membership]) {
+        if let Some(dead) =
+            cx.reconnect.next_target(cx.now, period, members, &mut cx.random[NodePart::Membership])
+        {
             let updates = self.piggyback(cx, dead);
             cx.send(dead, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
             cx.stall.record_probe();
@@ -102,8 +110,8 @@ impl Membership {
     ) {
         let updates = self.piggyback(cx, target);
         let again = channel == Channel::Stream;
-        let check = cx.checksum(seq);
-        cx.send(target, channel, cause, Body::Ping { seq, again, check, updates });
+        let checksum = cx.checksum(seq);
+        cx.send(target, channel, cause, Body::Ping { seq, again, checksum, updates });
     }
 
     /// Sends an ack: this node, or the member that it pinged for `to`, is alive.
@@ -148,8 +156,8 @@ impl Membership {
         if cx.members.state(target).is_member() {
             let patience = nack_timeout(cx.config.protocol_period - cx.config.probe_timeout);
             let nack_at = cx.config.lifeguard.probe.then(|| cx.now + patience);
-            let own = self.prober.relay(requester, seq, target, nack_at);
-            self.ping(cx, target, Channel::Datagram, own, Cause::Indirect);
+            let relay_seq = self.prober.relay(requester, seq, target, nack_at);
+            self.ping(cx, target, Channel::Datagram, relay_seq, Cause::Indirect);
         }
     }
 

@@ -19,7 +19,12 @@ pub(crate) struct ProbeOrder {
 
 impl ProbeOrder {
     /// The next member to probe. `None` if there is no other member.
-    pub(crate) fn next_target(&mut self, me: NodeId, members: &Members, random: &mut Random) -> Option<NodeId> {
+    pub(crate) fn next_target(
+        &mut self,
+        me: NodeId,
+        members: &Members,
+        random: &mut Random,
+    ) -> Option<NodeId> {
         let length = u64::from(members.numbers());
         // The rest of this round, and at most one more round.
         for _ in 0..2 * length {

@@ -72,7 +72,7 @@ impl RingIndex {
 impl Ring {
     fn has_moved(&self, member: NodeId, now: Time) -> bool {
         let mover = self.movers.binary_search_by_key(&member, |(mover, _)| *mover);
-        mover.is_ok_and(|at| self.movers[at].1 <= now)
+        mover.is_ok_and(|index| self.movers[index].1 <= now)
     }
 }
 

@@ -118,11 +118,11 @@ impl Rings {
 
     fn place_at_phase(&self, member: NodeId, phase: u64, ring: usize, now: Time) -> u64 {
         let epoch = self.shifted_time(phase, ring, now) / self.stay_ns;
-        let position = mix2((ring as u64 + 1) << 56 | epoch, u64::from(member.0));
+        let position = mix2(((ring as u64 + 1) << 56) | epoch, u64::from(member.0));
         match &self.zones {
             Some(zones) if ring > 0 || position.is_multiple_of(4) => {
                 let zone = zones.get(member.index()).copied().unwrap_or_default();
-                u64::from(zone) << 56 | position >> 8
+                (u64::from(zone) << 56) | (position >> 8)
             }
             _ => position,
         }

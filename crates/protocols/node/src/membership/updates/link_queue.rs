@@ -63,13 +63,13 @@ impl LinkQueue {
 
     /// Removes the update of a member from the queue. Returns whether there was one.
     fn remove(&mut self, member: NodeId) -> bool {
-        let at = self.index(member).ok().and_then(|index| self.position(self.by_member[index].number));
-        if let Some(at) = at {
-            self.waiting.remove(at);
-            self.numbers.remove(at);
-            self.sent.remove(at);
+        let slot = self.index(member).ok().and_then(|index| self.position(self.by_member[index].number));
+        if let Some(slot) = slot {
+            self.waiting.remove(slot);
+            self.numbers.remove(slot);
+            self.sent.remove(slot);
         }
-        at.is_some()
+        slot.is_some()
     }
 
     /// Drops the update of a member, which was wrong.
@@ -101,9 +101,9 @@ impl LinkQueue {
         let Some(latest) = self.index(member).ok().map(|index| self.by_member[index]) else { return };
         if links != 0
             && latest.state == state
-            && let Some(at) = self.position(latest.number)
+            && let Some(slot) = self.position(latest.number)
         {
-            self.sent[at] |= links;
+            self.sent[slot] |= links;
         }
     }
 
@@ -131,13 +131,13 @@ impl LinkQueue {
         }
         let mut kept = 0;
         let mut dropped = Vec::new();
-        for at in 0..self.waiting.len() {
-            if links & !self.sent[at] == 0 {
-                dropped.push(self.waiting[at].member);
+        for slot in 0..self.waiting.len() {
+            if links & !self.sent[slot] == 0 {
+                dropped.push(self.waiting[slot].member);
             } else {
-                self.waiting[kept] = self.waiting[at];
-                self.numbers[kept] = self.numbers[at];
-                self.sent[kept] = self.sent[at];
+                self.waiting[kept] = self.waiting[slot];
+                self.numbers[kept] = self.numbers[slot];
+                self.sent[kept] = self.sent[slot];
                 kept += 1;
             }
         }
@@ -154,7 +154,9 @@ impl LinkQueue {
 
     /// A connection ended. The next connection with the same bit receives all updates again.
     pub(crate) fn forget(&mut self, link: LinkSet) {
-        self.sent.iter_mut().for_each(|sent| *sent &= !link);
+        for sent in &mut self.sent {
+            *sent &= !link;
+        }
     }
 }
 

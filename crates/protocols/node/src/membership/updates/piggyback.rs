@@ -45,7 +45,9 @@ impl Piggyback {
         self.levels[0].push_back(Waiting { member, number, state, accuser, from });
         if self.levels.iter().map(VecDeque::len).sum::<usize>() > 2 * MAX_WAITING {
             let latest = &self.latest;
-            self.levels.iter_mut().for_each(|level| level.retain(|waiting| waiting.is_valid(latest)));
+            for level in &mut self.levels {
+                level.retain(|waiting| waiting.is_valid(latest));
+            }
         }
     }
 
@@ -78,7 +80,9 @@ impl Piggyback {
             }
             let rising = self.take_from(level, to, most, &mut taken);
             let waiting = &mut self.levels[level];
-            risen.into_iter().rev().for_each(|update| waiting.push_front(update));
+            for update in risen.into_iter().rev() {
+                waiting.push_front(update);
+            }
             risen = rising;
             if risen.is_empty() && taken.len() == most {
                 break;
@@ -114,7 +118,9 @@ impl Piggyback {
             taken.push(Update { accuser: waiting.accuser, ..Update::new(waiting.member, waiting.state) });
             rising.push(waiting);
         }
-        skipped.into_iter().rev().for_each(|waiting| level.push_front(waiting));
+        for waiting in skipped.into_iter().rev() {
+            level.push_front(waiting);
+        }
         rising
     }
 

@@ -234,9 +234,7 @@ impl Siblings {
         for dot in ready.iter().map(|entry| entry.dot) {
             outcome.applied.push(dot);
             if !ready.iter().any(|entry| supersedes(entry, dot)) {
-                outcome
-                    .conflicts
-                    .extend(self.current.iter().map(|other| (dot.min(*other), dot.max(*other))));
+                outcome.conflicts.extend(self.current.iter().map(|other| (dot.min(*other), dot.max(*other))));
                 self.current.push(dot);
             }
         }

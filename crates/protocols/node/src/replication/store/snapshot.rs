@@ -33,7 +33,7 @@ impl Snapshot {
     /// The writes of a writer that no later write has replaced, ascending.
     pub(crate) fn log(&self, writer: NodeId) -> &[Entry] {
         match self.index(writer) {
-            Ok(at) => &self.changed[at].1,
+            Ok(index) => &self.changed[index].1,
             Err(_) => self.boot.as_ref().map_or(&[], |boot| boot.warm.log(writer)),
         }
     }
@@ -41,13 +41,13 @@ impl Snapshot {
     /// A write, unless a later one has replaced it.
     pub(crate) fn entry(&self, dot: Dot) -> Option<&Entry> {
         let log = self.log(dot.writer);
-        log.binary_search_by_key(&dot.counter, |entry| entry.dot.counter).ok().map(|at| &log[at])
+        log.binary_search_by_key(&dot.counter, |entry| entry.dot.counter).ok().map(|index| &log[index])
     }
 
     /// The counter of a writer's last write.
     pub(crate) fn version(&self, writer: NodeId) -> u64 {
         match self.index(writer) {
-            Ok(at) => self.changed[at].1.version(),
+            Ok(index) => self.changed[index].1.version(),
             Err(_) => self.boot.as_ref().map_or(0, |boot| boot.warm.version(writer)),
         }
     }
@@ -60,11 +60,11 @@ impl Snapshot {
 
     /// Replaces the log of a writer. Earlier copies of this state keep the old one.
     pub(crate) fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
-        let index = self.index(writer);
+        let lookup = self.index(writer);
         let changed = Arc::make_mut(&mut self.changed);
-        match index {
-            Ok(at) => changed[at].1 = log,
-            Err(at) => changed.insert(at, (writer, log)),
+        match lookup {
+            Ok(index) => changed[index].1 = log,
+            Err(index) => changed.insert(index, (writer, log)),
         }
     }
 

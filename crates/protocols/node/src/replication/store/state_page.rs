@@ -113,7 +113,9 @@ impl StatePage {
     /// The logs that changed since the warm boot, each with its entries in this message.
     pub(crate) fn changed_logs(&self) -> impl Iterator<Item = (&Arc<WriterLog>, &[Entry])> {
         let changed = match &self.0 {
-            Source::Shared { state, from, to } => Some((state.changed_logs(from.writer, end_of(*to)), *from, *to)),
+            Source::Shared { state, from, to } => {
+                Some((state.changed_logs(from.writer, end_of(*to)), *from, *to))
+            }
             Source::Read(_) => None,
         };
         changed
@@ -142,8 +144,8 @@ impl StatePage {
     fn boot_page(&self) -> Option<&BootPage> {
         let Source::Shared { state, from, to } = &self.0 else { return None };
         let pages = state.boot()?.pages();
-        let at = pages.binary_search_by_key(&from.writer, |page| page.first).ok()?;
-        let page = &pages[at];
+        let index = pages.binary_search_by_key(&from.writer, |page| page.first).ok()?;
+        let page = &pages[index];
         ((start_of(page.first), start_of(page.end)) == (*from, *to)).then_some(page)
     }
 
@@ -158,7 +160,8 @@ impl StatePage {
     /// The changed logs, and what each was in the warm boot.
     fn replaced_logs(&self) -> impl Iterator<Item = (&[Entry], &Arc<WriterLog>)> {
         let boot = self.boot();
-        self.changed_logs().map(move |(log, _)| (boot.map_or(&[][..], |boot| boot.warm.log(log.writer())), log))
+        self.changed_logs()
+            .map(move |(log, _)| (boot.map_or(&[][..], |boot| boot.warm.log(log.writer())), log))
     }
 
     /// The approximate compressed length of the message. It starts with the length of the same page of the warm boot. Each changed log adds

@@ -89,8 +89,10 @@ impl LogBuilder {
                 self.entries.iter().position(|known| known.as_ref().is_some_and(|known| known.key == *key))
             }
         };
-        self.gaps += usize::from(index.is_some());
-        index.map(|index| self.entries[index] = None).is_some()
+        let Some(index) = index else { return false };
+        self.entries[index] = None;
+        self.gaps += 1;
+        true
     }
 
     pub(crate) fn push(&mut self, entry: Entry) {

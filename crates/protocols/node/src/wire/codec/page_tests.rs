@@ -61,7 +61,7 @@ fn bytes(hexadecimal: &str) -> Vec<u8> {
 
 #[test]
 fn the_examples_are_what_is_written() {
-    let check = StateChecksum { members: 0x1234, state: 0xff00 };
+    let checksum = StateChecksum { members: 0x1234, state: 0xff00 };
     let entry = |counter| Entry {
         dot: Dot { writer: NodeId(1), counter },
         key: Arc::from("key"),
@@ -72,7 +72,7 @@ fn the_examples_are_what_is_written() {
     let versions = vec![(NodeId(2), 8), (NodeId(40), 1)];
     let dot = |counter| Dot { writer: NodeId(1), counter };
     let bodies = [
-        Body::Ping { seq: 7, again: true, check, updates: Vec::new() },
+        Body::Ping { seq: 7, again: true, checksum, updates: Vec::new() },
         Body::Ack { seq: 7, updates: Vec::new() },
         Body::PingRequest { seq: 1, target: NodeId(2), updates: Vec::new() },
         Body::Updates(vec![Update::new(NodeId(3), alive)]),
@@ -100,7 +100,7 @@ fn the_examples_are_what_is_written() {
         Body::Digest(Digest { first: 2, end: u32::MAX, versions: versions.into() }),
         Body::Delta { complete: true, entries: vec![entry(1)] },
         Body::FullState(vec![entry(1)].into()),
-        Body::Pull { salt: 9, check },
+        Body::Pull { salt: 9, checksum },
         Body::Rumors(vec![entry(9)]),
         Body::Rumors(vec![Entry {
             value: Arc::from([]),

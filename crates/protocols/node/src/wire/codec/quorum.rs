@@ -25,7 +25,7 @@ impl<S: Sink> Writer<'_, S> {
         match election.content {
             ElectionBody::Wave { electorate } => self.put_number(u64::from(electorate) << 1),
             ElectionBody::Echo(votes) => {
-                self.put_number(u64::from(votes.count) << 1 | 1);
+                self.put_number((u64::from(votes.count) << 1) | 1);
                 self.put_number(votes.term);
             }
         }

@@ -24,10 +24,10 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::PING => {
             let number = reader.varint_u32()?;
             let seq = u16::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
-            let check = checksum(&mut reader)?;
-            Body::Ping { seq, again: number & 1 == 1, check, updates: updates(&mut reader)? }
+            let checksum = checksum(&mut reader)?;
+            Body::Ping { seq, again: number & 1 == 1, checksum, updates: updates(&mut reader)? }
         }
-        kind::PULL => Body::Pull { salt: seq(&mut reader)?, check: checksum(&mut reader)? },
+        kind::PULL => Body::Pull { salt: seq(&mut reader)?, checksum: checksum(&mut reader)? },
         kind::ACK => Body::Ack { seq: seq(&mut reader)?, updates: updates(&mut reader)? },
         kind::PING_REQUEST => Body::PingRequest {
             seq: seq(&mut reader)?,

@@ -173,7 +173,7 @@ mod tests {
     }
 
     fn bodies() -> impl Strategy<Value = Body> {
-        let check = any::<(u16, u16)>().prop_map(|(members, state)| StateChecksum { members, state });
+        let checksum = any::<(u16, u16)>().prop_map(|(members, state)| StateChecksum { members, state });
         let settled = any::<u64>();
         let meet = (any::<[u64; 3]>(), any::<[bool; 2]>(), any::<u32>(), settled).prop_map(
             |([roster, members, state], [answer, joining], generation, settled)| Hello {
@@ -204,15 +204,15 @@ mod tests {
             });
         let states = proptest::collection::vec((1u32..1000).prop_map(MemberState::alive), 0..100);
         prop_oneof![
-            (any::<u16>(), any::<bool>(), check.clone(), updates())
-                .prop_map(|(seq, again, check, updates)| Body::Ping { seq, again, check, updates }),
+            (any::<u16>(), any::<bool>(), checksum.clone(), updates())
+                .prop_map(|(seq, again, checksum, updates)| Body::Ping { seq, again, checksum, updates }),
             (any::<u16>(), updates()).prop_map(|(seq, updates)| Body::Ack { seq, updates }),
             (any::<u16>(), 0u32..300, updates()).prop_map(|(seq, target, updates)| Body::PingRequest {
                 seq,
                 target: NodeId(target),
                 updates
             }),
-            (any::<u16>(), check).prop_map(|(salt, check)| Body::Pull { salt, check }),
+            (any::<u16>(), checksum).prop_map(|(salt, checksum)| Body::Pull { salt, checksum }),
             updates().prop_map(Body::Updates),
             meet.prop_map(Body::Hello),
             (any::<u32>(), states, updates()).prop_map(|(first, dense, updates)| Body::Members {

@@ -10,18 +10,18 @@ pub(super) struct Writer<'a, S> {
 impl<S: Sink> Writer<'_, S> {
     pub(super) fn put_body(&mut self, body: &Body) {
         match body {
-            Body::Ping { seq, again, check, updates } => {
-                self.put_number(u64::from(*seq) << 1 | u64::from(*again));
-                self.put_checksum(*check);
+            Body::Ping { seq, again, checksum, updates } => {
+                self.put_number((u64::from(*seq) << 1) | u64::from(*again));
+                self.put_checksum(*checksum);
                 self.put_updates(updates);
             }
             Body::Ack { seq, updates } => {
                 self.put_number(u64::from(*seq));
                 self.put_updates(updates);
             }
-            Body::Pull { salt, check } => {
+            Body::Pull { salt, checksum } => {
                 self.put_number(u64::from(*salt));
-                self.put_checksum(*check);
+                self.put_checksum(*checksum);
             }
             Body::PingRequest { seq, target, updates } => {
                 self.put_number(u64::from(*seq));
@@ -34,14 +34,14 @@ impl<S: Sink> Writer<'_, S> {
                 for hash in [meet.roster, meet.members, meet.state] {
                     self.out.put(&hash.to_le_bytes());
                 }
-                let flags = u64::from(meet.joining) << 1 | u64::from(meet.answer);
-                self.put_number(u64::from(meet.generation) << 2 | flags);
+                let flags = (u64::from(meet.joining) << 1) | u64::from(meet.answer);
+                self.put_number((u64::from(meet.generation) << 2) | flags);
                 if meet.settled != 0 {
                     self.out.put(&meet.settled.to_le_bytes());
                 }
             }
             Body::Members { first, more, dense, updates } => {
-                self.put_number(u64::from(*first) << 1 | u64::from(*more));
+                self.put_number((u64::from(*first) << 1) | u64::from(*more));
                 self.put_number(dense.len() as u64);
                 for state in dense {
                     self.put_number(u64::from(state.to_wire()));
@@ -75,15 +75,19 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_name(wave.root);
                 self.put_number(u64::from(wave.distance));
             }
-            Body::FullState(part) => part.runs().for_each(|run| self.put_run(run)),
+            Body::FullState(part) => {
+                for run in part.runs() {
+                    self.put_run(run);
+                }
+            }
             Body::Election(election) => self.put_election(election),
             Body::Proposal(proposal) => self.put_proposal(proposal),
         }
     }
 
-    fn put_checksum(&mut self, check: StateChecksum) {
-        self.out.put(&check.members.to_le_bytes());
-        self.out.put(&check.state.to_le_bytes());
+    fn put_checksum(&mut self, checksum: StateChecksum) {
+        self.out.put(&checksum.members.to_le_bytes());
+        self.out.put(&checksum.state.to_le_bytes());
     }
 
     pub(super) fn put_number(&mut self, number: u64) {
@@ -105,8 +109,8 @@ impl<S: Sink> Writer<'_, S> {
     fn put_updates(&mut self, updates: &[Update]) {
         for update in updates {
             self.put_name(update.member);
-            let flags = u64::from(update.accuser.is_some()) << 1 | u64::from(update.address.is_some());
-            self.put_number(u64::from(update.state.to_wire()) << 2 | flags);
+            let flags = (u64::from(update.accuser.is_some()) << 1) | u64::from(update.address.is_some());
+            self.put_number((u64::from(update.state.to_wire()) << 2) | flags);
             if let Some(accuser) = update.accuser {
                 self.put_name(accuser);
             }
@@ -144,9 +148,9 @@ impl<S: Sink> Writer<'_, S> {
 
     /// Encodes the writes, which fill the rest of the message. Consecutive writes of one writer make a run with one name.
     fn put_entries(&mut self, entries: &[Entry]) {
-        entries
-            .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)
-            .for_each(|run| self.put_run(run));
+        for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
+            self.put_run(run);
+        }
     }
 
     /// Ascending writes of one writer. Each counter is encoded as the difference to the previous one.
