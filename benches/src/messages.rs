@@ -11,7 +11,7 @@ pub fn ping() -> Body {
     Body::Ping {
         seq: 4_711,
         again: false,
-        check: StateChecksum { members: 1, state: 2 },
+        checksum: StateChecksum { members: 1, state: 2 },
         updates: Vec::new(),
     }
 }

@@ -71,7 +71,7 @@ impl Store {
     }
 }
 
-/// Writes the metrics of a result, with its scenario file. [`Store::kept`] reads them.
+/// Writes the metrics of a result, with its scenario file. [`Store::load_kept`] reads them.
 pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> Result<(), Error> {
     directory.write(Index::NAME, index.json().as_bytes())?;
     directory.write(SCENARIO, scenario.as_bytes())

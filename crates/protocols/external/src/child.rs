@@ -135,7 +135,7 @@ impl ChildProcess {
         })
     }
 
-    /// Adds a line to the inputs. The process gets them when [`line`](Self::line) waits for its answer.
+    /// Adds a line to the inputs. The process gets them when [`Self::read_line`] waits for its answer.
     pub(crate) fn queue_line(&mut self, line: Arguments<'_>) {
         // Writing to memory cannot fail.
         let _ = writeln!(self.unsent, "{line}");

@@ -51,7 +51,7 @@ impl Missing {
         self.next = Some(self.next.map_or(missing.ask_at, |next| next.min(missing.ask_at)));
     }
 
-    /// The next time for [`due`](Self::due).
+    /// The next time for [`Self::take_due_requests`].
     pub(crate) const fn next_deadline(&self) -> Option<Time> {
         self.next
     }

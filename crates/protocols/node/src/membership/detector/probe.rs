@@ -170,7 +170,7 @@ impl Prober {
         }
     }
 
-    /// The next time for [`unanswered`](Self::unanswered), [`overdue`](Self::overdue) or [`nack`](Self::nack).
+    /// The next time for [`Self::poll_ping_retry`], [`Self::poll_indirect_probe`] or [`nack`](Self::nack).
     pub(crate) fn next_deadline(&self) -> Option<Time> {
         let probe = self.current.as_ref();
         let (repeat_at, ask_helpers_at) =

@@ -47,7 +47,7 @@ struct SuspicionClock {
 pub(crate) struct Timeouts {
     min: Duration,
     max: Duration,
-    /// The number of confirmations after which it lasts `least`, at most [`CONFIRMATIONS`].
+    /// The number of confirmations after which it lasts `min`, at most [`CONFIRMATIONS`].
     confirmations_needed: usize,
 }
 
@@ -58,12 +58,12 @@ impl Timeouts {
     }
 
     /// Lifeguard: confirmations shorten the suspicion. A cluster with too few members to confirm it uses plain SWIM.
-    pub(crate) fn until_confirmed(least: Duration, most_mult: f64, members: usize) -> Self {
+    pub(crate) fn until_confirmed(min: Duration, max_mult: f64, members: usize) -> Self {
         // The suspect and this node do not confirm it.
         if members.saturating_sub(2) < CONFIRMATIONS {
-            return Self::fixed(least);
+            return Self::fixed(min);
         }
-        Self { min: least, max: least.mul_f64(most_mult), confirmations_needed: CONFIRMATIONS }
+        Self { min, max: min.mul_f64(max_mult), confirmations_needed: CONFIRMATIONS }
     }
 
     /// The same suspicion if at most `confirmations` can arrive.
@@ -72,14 +72,14 @@ impl Timeouts {
     }
 }
 
-/// The length of a suspicion after `confirmations` of at most `enough` (section 4.2 of Lifeguard): `most` at first, and `least` with
-/// enough confirmations. If `enough` is 0, nobody can confirm it, and it lasts `least`.
-fn length(least: Duration, most: Duration, confirmations: usize, enough: usize) -> Duration {
+/// The length of a suspicion after `confirmations` of at most `enough` (section 4.2 of Lifeguard): `max` at first, and `min` with
+/// enough confirmations. If `enough` is 0, nobody can confirm it, and it lasts `min`.
+fn length(min: Duration, max: Duration, confirmations: usize, enough: usize) -> Duration {
     if confirmations >= enough {
-        return least;
+        return min;
     }
     let share = (confirmations as f64 + 1.0).ln() / (enough as f64 + 1.0).ln();
-    most.saturating_sub(most.saturating_sub(least).mul_f64(share)).max(least)
+    max.saturating_sub(max.saturating_sub(min).mul_f64(share)).max(min)
 }
 
 impl Suspicions {
@@ -132,20 +132,20 @@ impl Suspicions {
         true
     }
 
-    /// Limits the length of a suspicion to `most`.
+    /// Limits the length of a suspicion to `max`.
     pub(crate) fn cap_duration(
         &mut self,
         now: Time,
         member: NodeId,
         suspected_as: MemberState,
-        most: Duration,
+        max: Duration,
     ) {
         if self.holds(member, suspected_as)
             && let Some(clock) = self.clocks.get_mut(member)
         {
-            clock.min = clock.min.min(most);
-            clock.max = clock.max.min(most);
-            let end = (clock.since + most).max(now);
+            clock.min = clock.min.min(max);
+            clock.max = clock.max.min(max);
+            let end = (clock.since + max).max(now);
             if end < clock.end {
                 clock.end = end;
                 self.ends.push(Reverse((end, member)));
@@ -246,9 +246,9 @@ impl Suspicion {
         &self.accusers[..self.accused_by as usize]
     }
 
-    fn length(&self, least: Duration, most: Duration) -> Duration {
+    fn length(&self, min: Duration, max: Duration) -> Duration {
         let confirmations = self.accused_by.saturating_sub(1);
-        length(least, most, usize::from(confirmations), usize::from(self.confirmations_needed))
+        length(min, max, usize::from(confirmations), usize::from(self.confirmations_needed))
     }
 }
 

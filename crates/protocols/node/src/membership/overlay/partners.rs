@@ -14,7 +14,7 @@ use crate::{
 const DIAL_GRACE: Duration = Duration::from_secs(10);
 
 /// The longest time without a probe for a partner that was never connected. Its connection may still be under way. If partners change
-/// fast, the time is shorter: the time that a member keeps its place on a ring, divided by `SETTLE_PART`. Otherwise dead partners would
+/// fast, the time is shorter: the time that a member keeps its place on a ring, divided by `SETTLE_DIVISOR`. Otherwise dead partners would
 /// be replaced before anyone probes them.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
 const SETTLE_DIVISOR: u32 = 8;

@@ -41,7 +41,7 @@ impl ProbeOrder {
         None
     }
 
-    /// The member that the next call of [`next`](Self::next) will return, if it belongs to the present round.
+    /// The member that the next call of [`Self::next_target`] will return, if it belongs to the present round.
     pub(crate) fn peek_target(&self, me: NodeId, members: &Members) -> Option<NodeId> {
         if self.length != u64::from(members.numbers()) {
             return None;

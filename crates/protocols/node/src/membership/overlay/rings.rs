@@ -129,7 +129,7 @@ impl Rings {
     }
 }
 
-/// The search for the two places nearest to `mine`, in both directions around the ring.
+/// The search for the two places nearest to `own_position`, in both directions around the ring.
 pub(crate) struct Search {
     own_position: u64,
     nearest: Option<(u64, NodeId)>,

@@ -5,7 +5,7 @@
 //!
 //! - A message with one write saves the same number of bytes as that write alone. The error is a few bytes of names and positions.
 //! - The length of a state page follows from the page of the warm boot and the changed logs
-//!   ([`StatePage::squeezed`](crate::StatePage)). With values that do not compress, the error is below 1 %.
+//!   ([`StatePage::compressed_bytes`](crate::StatePage)). With values that do not compress, the error is below 1 %.
 //! - The length of a digest is the mean of similar states. The error is 2 % on average, and at most a fifth for each message.
 
 use std::cell::RefCell;
