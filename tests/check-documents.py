@@ -100,10 +100,11 @@ def run(commands: str, home: str) -> tuple[int, str]:
 
 
 def small(text: str) -> str:
-    """The same commands or file with at most 20 nodes. Different sizes stay different. Real nodes run for 6 s."""
+    """The same commands or file with at most 20 nodes. Different sizes stay different. Real nodes run for 6 s, and load tests end early."""
     text = re.sub(r"nodes[ =]+[\d\[][\d, ]*", lambda nodes: re.sub(r"\d{2,}", few, nodes[0]), text)
     lines = text.replace("cargo run --release -- ", "rumormill ").split("\n")
-    return "\n".join(line if re.search("--on sim|epidemic|--print", line) else quick(line) for line in lines)
+    lines = [line if re.search("--on sim|epidemic|--print", line) else quick(line) for line in lines]
+    return "\n".join(lines).replace("rumormill load", "rumormill load --max-rate 20")
 
 
 def few(number: re.Match) -> str:
@@ -113,7 +114,7 @@ def few(number: re.Match) -> str:
 def quick(line: str) -> str:
     line = re.sub(r" --duration \S+", "", line)
     size = "--duration 6s" if "--nodes" in line else "--duration 6s --nodes 20"
-    return re.sub(r"rumormill (run|compare)", rf"\g<0> {size}", line)
+    return re.sub(r"rumormill (run|compare|load)", rf"\g<0> {size}", line)
 
 
 def steps(workflow: str) -> str:

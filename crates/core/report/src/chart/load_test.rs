@@ -9,12 +9,12 @@ use super::{
 use crate::load_test::{LoadResult, LoadStep, StepTime, VariantLoad, rate};
 
 /// Rates and bandwidths get a logarithmic axis if they differ at least by this factor.
-const FAR_APART: f64 = 50.0;
+const FAR_APART: f64 = 200.0;
 
 /// Both charts as one SVG file. `None` if no step has finished.
 pub(crate) fn load_chart(result: &LoadResult) -> Option<String> {
     let charts = load_charts(result);
-    let heading = format!("Load test: {} Open marks are broken steps.", result.conditions());
+    let heading = format!("Load test: {}", result.conditions());
     let legend = legend(result);
     (!charts.is_empty()).then(|| arrange(&heading, "", &legend, false, &[charts]))
 }
@@ -63,8 +63,8 @@ fn bandwidth(result: &LoadResult) -> Option<Chart> {
     }
     Some(Chart {
         kind: "load-bandwidth",
-        title: "Bandwidth".to_owned(),
-        caption: "The lower line is cheaper at this rate. Open marks are broken steps.".to_owned(),
+        title: "Bandwidth. Open marks are broken steps".to_owned(),
+        caption: "The lower line is cheaper at this rate.".to_owned(),
         legend: legend(result),
         svg: frame.svg,
     })
