@@ -35,8 +35,11 @@ impl<T> WriteSample<T> {
         }
     }
 
+    /// The values in the order of the writes' numbers.
     pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
-        self.values.iter().map(|(_, value)| value)
+        let mut sorted: Vec<_> = self.values.iter().collect();
+        sorted.sort_unstable_by_key(|(number, _)| *number);
+        sorted.into_iter().map(|(_, value)| value)
     }
 }
 

@@ -20,6 +20,9 @@ const GROWTH_MIN: f64 = 0.01;
 /// The smallest share of the rise between two neighbouring thirds. A fault causes a single step.
 const STEP_SHARE_MIN: f64 = 0.2;
 
+/// The smallest share of the rise between the upper quartile of the first third and the lower quartile of the last one.
+const GAP_SHARE_MIN: f64 = 0.2;
+
 /// The latency of one write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WriteLatency {
@@ -62,7 +65,7 @@ impl Backlog {
         let is_large = rise >= RISE_SECONDS_MIN.max(RISE_SHARE_MIN * first.median) && growth >= GROWTH_MIN;
         let is_steady =
             (middle.median - first.median).min(last.median - middle.median) >= STEP_SHARE_MIN * rise;
-        let exceeds_noise = last.lower > first.upper;
+        let exceeds_noise = last.lower - first.upper >= GAP_SHARE_MIN * rise;
         Self { grows: is_large && is_steady && exceeds_noise, growth }
     }
 }
