@@ -78,7 +78,7 @@ impl Gate {
         say: &mut dyn FnMut(&str),
     ) -> Result<GateReport, Error> {
         let home = NewDirectory::claim(self.out.as_deref(), "gate")?;
-        let copies = Copies::new(home.builder.path())?;
+        let copies = Copies::new(home.staging.path())?;
         let programs = match &self.library {
             Some(library) => Programs {
                 old: copies.starter("library-0", library, &programs.old)?,
@@ -91,7 +91,7 @@ impl Gate {
         let began = Instant::now();
         let within = self.duration_max();
         let runs_within = if self.hunt { within / RUN_BUDGET_DIVISOR } else { within };
-        let growths = repeat(self, &home.builder, &mut old, &mut new, runs_within, say)?;
+        let growths = repeat(self, &home.staging, &mut old, &mut new, runs_within, say)?;
         let obstacle = obstacle(&growths, &old, &new);
         let mut findings = Findings { growths, broken: describe_exceeded_limits(self, &new.runs), obstacle };
         if self.hunt {
@@ -199,14 +199,14 @@ fn finish(
     let Findings { growths, broken, obstacle } = findings;
     let obstacle = obstacle.as_deref();
     for version in [old, new] {
-        home.builder.within(version.name)?.write_all(version.index().exports())?;
+        home.staging.within(version.name)?.write_all(version.index().exports())?;
     }
     let command = advice::command(gate, growths, old, new, home.path());
     let inside = advice::command(gate, growths, old, new, Path::new(""));
     let versions = Versions { growths, broken, runs: old.runs.len(), command: &command, obstacle };
     // The comment is read where the results are an archive of their own.
-    home.builder.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
-    home.builder.write(CHART, versions.svg().as_bytes())?;
+    home.staging.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
+    home.staging.write(CHART, versions.svg().as_bytes())?;
     home.finish()?;
     let verdict = match obstacle {
         _ if versions.is_worse() => GateVerdict::Worse,

@@ -79,13 +79,13 @@ pub(crate) fn compare(
     let mut worse = Vec::new();
     for (number, found) in regressions(&tried).into_iter().enumerate() {
         let name = format!("fault-{}", number + 1);
-        home.builder.write(&format!("{name}.toml"), found.trial.file.as_bytes())?;
+        home.staging.write(&format!("{name}.toml"), found.trial.file.as_bytes())?;
         // The run that shows it.
         let place =
             tried.iter().position(|tried| std::ptr::eq(&tried.trial, found.trial)).unwrap_or_default();
         let version = format!("{}-{}", numbers[place], new.name);
         let run = scratch.path().join(version).join(directory(found.example + 1));
-        let kept = home.builder.within(&name)?;
+        let kept = home.staging.within(&name)?;
         for file in [RESULT, SCENARIO] {
             let text = fs::read(run.join(file))
                 .map_err(|error| failed(&run.join(file).display().to_string(), &error))?;

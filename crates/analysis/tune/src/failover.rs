@@ -59,7 +59,7 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
         let node = series.cells[0].scenario.node.clone();
         let mut plan = Plan::new(&series, registry, |scenario| rumormill_sim::simulated(scenario, registry))?;
         plan.commit = tune.commit;
-        let directory = home.builder.within(&format!("{timeout}ms"))?;
+        let directory = home.staging.within(&format!("{timeout}ms"))?;
         let results =
             rumormill_sweep::results(&plan, Some(&directory), &mut Quiet::new(progress.interruption()))?;
         let mut change = import::change(&scenario.node, &node, product);

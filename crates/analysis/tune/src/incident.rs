@@ -65,7 +65,7 @@ pub(crate) fn recommend(
     let mut search = IncidentSearch {
         tune,
         limits,
-        home: &home.builder,
+        home: &home.staging,
         progress,
         incident: shortened(series.clone())?,
         whole: with_crashes(series)?,

@@ -23,7 +23,7 @@ impl Recommendation {
     /// # Errors
     /// If a file cannot be written or moved.
     pub fn save(&self) -> Result<PathBuf, Error> {
-        self.home.builder.write(PAGE, tradeoff_page(&self.page).as_bytes())?;
+        self.home.staging.write(PAGE, tradeoff_page(&self.page).as_bytes())?;
         self.home.finish()?;
         Ok(self.home.path().join(PAGE))
     }

@@ -22,7 +22,7 @@ use crate::{
 use fleet::{FleetOptions, VERSION};
 
 /// Creates the experiment of a scenario in virtual time: an epidemic, or one simulated cluster.
-pub(crate) fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
+pub(crate) fn simulated_experiment(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
     rumormill_epidemic::experiment(&scenario).unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
 }
 

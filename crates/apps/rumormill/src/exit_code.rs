@@ -15,7 +15,7 @@ pub(crate) const NOT_COMPARABLE: u8 = 4;
 pub(crate) const FAILED: u8 = 5;
 
 /// The exit code after a failure.
-pub(crate) const fn after(failure: &Error) -> u8 {
+pub(crate) const fn for_error(failure: &Error) -> u8 {
     match failure {
         Error::BadInput(_) => 2,
         Error::Interrupted => NOT_VALID,

@@ -205,7 +205,7 @@ impl RunOptions {
     }
 
     /// The treatment of an earlier result.
-    pub(crate) const fn existing(&self) -> Existing {
+    pub(crate) const fn existing_policy(&self) -> Existing {
         match (self.overwrite, self.resume) {
             (true, _) => Existing::Overwrite,
             (false, true) => Existing::Resume,

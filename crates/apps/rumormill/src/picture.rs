@@ -20,12 +20,12 @@ pub(crate) fn save_chart(file: &Path, svg: &str) -> Result<(), Error> {
         let problem = format!("--picture {}: the name must end in .svg, .pdf or .png", file.display());
         return Err(Error::BadInput(problem));
     }
-    let content = if extension == "svg" { svg.as_bytes().to_vec() } else { converted(svg, &extension)? };
+    let content = if extension == "svg" { svg.as_bytes().to_vec() } else { convert_svg(svg, &extension)? };
     write(file, &content).map_err(|error| unusable(&format!("cannot write {}", file.display()), &error))
 }
 
 /// Converts an SVG chart to `pdf` or `png`. A PNG has twice the size, so that it is sharp on slides.
-fn converted(svg: &str, format: &str) -> Result<Vec<u8>, Error> {
+fn convert_svg(svg: &str, format: &str) -> Result<Vec<u8>, Error> {
     let zoom = if format == "png" { "--zoom=2" } else { "--zoom=1" };
     let started = Command::new(CONVERTER)
         .args(["--format", format, zoom])

@@ -30,10 +30,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use crate::terminal::output;
 
 /// The time that a page has to read the end of a run.
-const PATIENCE: Duration = Duration::from_secs(1);
+const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Lines that wait for a page. A simulation waits if the page is slower.
-const LINES_WAITING: usize = 16;
+const QUEUED_LINES_MAX: usize = 16;
 
 /// A running server. It ends when it is dropped.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ impl Server {
                 let served = axum::serve(listener, routes).with_graceful_shutdown(dropped(stopped.clone()));
                 select! {
                     ended = served.into_future() => ended,
-                    () = async { dropped(stopped).await; sleep(PATIENCE).await } => Ok(()),
+                    () = async { dropped(stopped).await; sleep(FINAL_READ_TIMEOUT).await } => Ok(()),
                 }
             })
         });
@@ -149,7 +149,7 @@ pub(crate) struct Gone;
 impl Lines {
     /// Creates the sender, and the answer to the page.
     pub(crate) fn answer() -> (Self, Response) {
-        let (sender, receiver) = mpsc::channel(LINES_WAITING);
+        let (sender, receiver) = mpsc::channel(QUEUED_LINES_MAX);
         (Self(sender), Body::from_stream(ReceiverStream::new(receiver)).into_response())
     }
 
@@ -160,7 +160,7 @@ impl Lines {
 
     /// Sends a message, and waits if the page is slow.
     pub(crate) fn send(&self, message: &impl Serialize) -> Result<(), Gone> {
-        self.send_bytes(line(message).as_bytes())
+        self.send_bytes(json_line(message).as_bytes())
     }
 
     /// Sends a part of a file whose lines are messages.
@@ -170,7 +170,7 @@ impl Lines {
 }
 
 /// A message as a line of JSON.
-pub(crate) fn line(message: &impl Serialize) -> String {
+pub(crate) fn json_line(message: &impl Serialize) -> String {
     let json = serde_json::to_string(message);
     json.expect("messages have only text keys") + "\n"
 }

@@ -39,7 +39,7 @@ pub(crate) fn measure_and_print(
     }
     tracing::debug!(jobs = ?plan.jobs, limits = plan.limits.len(), "the input is valid");
     let mut monitor = Monitor::open(options.output.quiet)?;
-    let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing())?;
+    let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
         monitor.live = Some(open_page(&plan, port, registry)?);
     }

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use crate::{
     options::values,
-    server::{Gone, Lines, Server, line},
+    server::{Gone, Lines, Server, json_line},
     terminal::output,
 };
 
@@ -73,7 +73,7 @@ struct WatchedVariant {
 struct KeptChanges {
     file: File,
     /// The bytes that still fit.
-    left: usize,
+    bytes_left: usize,
 }
 
 impl Live {
@@ -91,7 +91,9 @@ impl Live {
 
     /// Shows the clusters of an experiment on this page.
     pub(crate) fn follow(&self, experiment: &mut Experiment) {
-        experiment.variants.iter_mut().for_each(|variant| self.watch.follow(variant));
+        for variant in &mut experiment.variants {
+            self.watch.follow(variant);
+        }
     }
 
     /// A variant begins, which keeps its files below `directory`.
@@ -107,7 +109,7 @@ impl Live {
             ..WatchedVariant::default()
         };
         match made {
-            Ok(file) => self.kept = Some(KeptChanges { file, left: KEPT_BYTES_MAX }),
+            Ok(file) => self.kept = Some(KeptChanges { file, bytes_left: KEPT_BYTES_MAX }),
             Err(error) => {
                 output::complain(&format!(
                     "the page does not show {variant}: {}: {error}",
@@ -146,7 +148,7 @@ impl Live {
 
     fn keep(&mut self, part: &Part) {
         if let Some(kept) = &mut self.kept
-            && let Err(why) = kept.add(&line(part))
+            && let Err(why) = kept.add(&json_line(part))
         {
             output::complain(&format!("the page does not show the rest of this variant: {why}"));
             self.kept = None;
@@ -156,7 +158,7 @@ impl Live {
 
 impl KeptChanges {
     fn add(&mut self, line: &str) -> anyhow::Result<()> {
-        self.left = self.left.checked_sub(line.len()).context("it keeps at most 50 MB")?;
+        self.bytes_left = self.bytes_left.checked_sub(line.len()).context("it keeps at most 50 MB")?;
         Ok(self.file.write_all(line.as_bytes())?)
     }
 }

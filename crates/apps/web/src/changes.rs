@@ -4,10 +4,10 @@ use rumormill_harness::{Action, TimedEvent};
 use rumormill_protocol::{Command, Dot, Event, NodeId, Time};
 use serde::Serialize;
 
-use crate::opinions::Opinions;
+use crate::opinions::OpinionCounts;
 
 /// Changes of opinions are summed up over this time. A partition of 1,000 nodes changes a million of them.
-const SUMMED_OVER: Duration = Duration::from_millis(10);
+const SUM_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A change that the page shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -61,13 +61,13 @@ impl From<PageUpdate> for [u32; 4] {
 #[derive(Default)]
 pub(crate) struct PageUpdates {
     /// Events and actions that are not yet among the changes.
-    happened: Vec<(Time, NodeId, Happening)>,
+    pending: Vec<(Time, NodeId, Happening)>,
     new: Vec<PageUpdate>,
     /// The writes of the run with their numbers.
     writes: BTreeMap<Dot, u32>,
-    opinions: Opinions,
+    opinions: OpinionCounts,
     /// When the opinions were last summed up.
-    summed: Time,
+    summed_at: Time,
 }
 
 /// Something that happened to a node.
@@ -79,7 +79,7 @@ enum Happening {
 
 impl PageUpdates {
     /// Notes a change of the whole run.
-    pub(crate) fn note(&mut self, at: Time, kind: UpdateKind, value: u32) {
+    pub(crate) fn record_run_change(&mut self, at: Time, kind: UpdateKind, value: u32) {
         self.add(at, kind, NodeId(0), value);
     }
 
@@ -88,27 +88,27 @@ impl PageUpdates {
     }
 
     /// Notes an action on a node.
-    pub(crate) fn action(&mut self, at: Time, node: NodeId, action: &Action) {
+    pub(crate) fn record_action(&mut self, at: Time, node: NodeId, action: &Action) {
         let happening = match action {
             Action::Command(Command::Warm(_) | Command::Join { .. }) => Happening::Started,
             Action::Crash | Action::Restart { .. } | Action::Command(Command::Leave) => Happening::Stopped,
             _ => return,
         };
-        self.happened.push((at, node, happening));
+        self.pending.push((at, node, happening));
     }
 
     /// Notes an event of a node.
-    pub(crate) fn event(&mut self, &TimedEvent { at, node, event, .. }: &TimedEvent) {
-        self.happened.push((at, node, Happening::Event(event)));
+    pub(crate) fn record_event(&mut self, &TimedEvent { at, node, event, .. }: &TimedEvent) {
+        self.pending.push((at, node, Happening::Event(event)));
     }
 
     /// Takes everything that happened until this time into the changes. Events of real nodes arrive late and in any order.
     pub(crate) fn settle(&mut self, until: Time) {
         // A stable sort keeps the order of each node.
-        self.happened.sort_by_key(|(at, ..)| *at);
-        let later = self.happened.split_off(self.happened.partition_point(|(at, ..)| *at <= until));
-        for (at, node, happening) in std::mem::replace(&mut self.happened, later) {
-            if at - self.summed >= SUMMED_OVER {
+        self.pending.sort_by_key(|(at, ..)| *at);
+        let later = self.pending.split_off(self.pending.partition_point(|(at, ..)| *at <= until));
+        for (at, node, happening) in std::mem::replace(&mut self.pending, later) {
+            if at - self.summed_at >= SUM_INTERVAL {
                 self.sum_up(at);
             }
             match happening {
@@ -135,17 +135,17 @@ impl PageUpdates {
                     self.add(at, UpdateKind::Received, node, number);
                 }
             }
-            Event::Suspected(member) => self.opinions.suspects(node, member),
-            Event::DeclaredDead(member) => self.opinions.declares_dead(node, member),
-            Event::Alive(member) | Event::Left(member) => self.opinions.trusts(node, member),
+            Event::Suspected(member) => self.opinions.record_suspicion(node, member),
+            Event::DeclaredDead(member) => self.opinions.record_declared_dead(node, member),
+            Event::Alive(member) | Event::Left(member) => self.opinions.record_alive(node, member),
             _ => {}
         }
     }
 
     /// Adds the opinions that changed.
     fn sum_up(&mut self, at: Time) {
-        self.summed = at;
-        for (member, suspected_by, dead_by) in self.opinions.changed() {
+        self.summed_at = at;
+        for (member, suspected_by, dead_by) in self.opinions.take_changed() {
             self.add(at, UpdateKind::Suspected, member, suspected_by);
             self.add(at, UpdateKind::Dead, member, dead_by);
         }

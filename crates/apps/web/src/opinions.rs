@@ -5,7 +5,7 @@ use rumormill_protocol::{NodeId, NodeSet};
 /// The opinions of all nodes about each other. For each member, this counts the nodes that suspect it, and those that believe that it
 /// is dead.
 #[derive(Default)]
-pub(crate) struct Opinions {
+pub(crate) struct OpinionCounts {
     suspected: Counted,
     dead: Counted,
     /// Members whose counts changed.
@@ -21,16 +21,16 @@ struct Counted {
     counts: Vec<u32>,
 }
 
-impl Opinions {
-    pub(crate) fn suspects(&mut self, node: NodeId, member: NodeId) {
+impl OpinionCounts {
+    pub(crate) fn record_suspicion(&mut self, node: NodeId, member: NodeId) {
         self.change(node, member, true, false);
     }
 
-    pub(crate) fn declares_dead(&mut self, node: NodeId, member: NodeId) {
+    pub(crate) fn record_declared_dead(&mut self, node: NodeId, member: NodeId) {
         self.change(node, member, false, true);
     }
 
-    pub(crate) fn trusts(&mut self, node: NodeId, member: NodeId) {
+    pub(crate) fn record_alive(&mut self, node: NodeId, member: NodeId) {
         self.change(node, member, false, false);
     }
 
@@ -43,15 +43,15 @@ impl Opinions {
     /// A stopped node has no opinions.
     pub(crate) fn forget(&mut self, node: NodeId) {
         for member in 0..self.suspected.counts.len() as u32 {
-            if self.suspected.has(node, NodeId(member)) || self.dead.has(node, NodeId(member)) {
-                self.trusts(node, NodeId(member));
+            if self.suspected.contains(node, NodeId(member)) || self.dead.contains(node, NodeId(member)) {
+                self.record_alive(node, NodeId(member));
             }
         }
     }
 
     /// The members whose counts changed since the last call. For each, the number of nodes that suspect it, and of those that
     /// believe that it is dead.
-    pub(crate) fn changed(&mut self) -> Vec<(NodeId, u32, u32)> {
+    pub(crate) fn take_changed(&mut self) -> Vec<(NodeId, u32, u32)> {
         let mut changed = Vec::new();
         for member in std::mem::take(&mut self.changed) {
             changed.push((member, self.suspected.count(member), self.dead.count(member)));
@@ -61,7 +61,7 @@ impl Opinions {
 }
 
 impl Counted {
-    fn has(&self, node: NodeId, member: NodeId) -> bool {
+    fn contains(&self, node: NodeId, member: NodeId) -> bool {
         self.members.get(node.index()).is_some_and(|members| members.contains(member))
     }
 
@@ -73,7 +73,7 @@ impl Counted {
         if self.counts.len() <= member.index() {
             self.counts.resize(member.index() + 1, 0);
         }
-        if self.has(node, member) == holds {
+        if self.contains(node, member) == holds {
             return;
         }
         if self.members.len() <= node.index() {
@@ -96,16 +96,16 @@ mod tests {
     #[test]
     fn opinions_of_stopped_nodes_do_not_count() {
         let [one, two, three] = [1, 2, 3].map(NodeId);
-        let mut opinions = Opinions::default();
-        opinions.suspects(one, three);
-        opinions.suspects(two, three);
-        assert_eq!(opinions.changed(), [(three, 2, 0)]);
-        opinions.declares_dead(one, three);
-        opinions.declares_dead(one, three);
-        assert_eq!(opinions.changed(), [(three, 1, 1)]);
+        let mut opinions = OpinionCounts::default();
+        opinions.record_suspicion(one, three);
+        opinions.record_suspicion(two, three);
+        assert_eq!(opinions.take_changed(), [(three, 2, 0)]);
+        opinions.record_declared_dead(one, three);
+        opinions.record_declared_dead(one, three);
+        assert_eq!(opinions.take_changed(), [(three, 1, 1)]);
         opinions.forget(one);
-        assert_eq!(opinions.changed(), [(three, 1, 0)]);
-        opinions.trusts(two, three);
-        assert_eq!(opinions.changed(), [(three, 0, 0)]);
+        assert_eq!(opinions.take_changed(), [(three, 1, 0)]);
+        opinions.record_alive(two, three);
+        assert_eq!(opinions.take_changed(), [(three, 0, 0)]);
     }
 }

@@ -35,7 +35,9 @@ pub fn simulate(text: &str, registry: &Registry, page: &mut dyn Page) -> Result<
     let scenario = outline::scenario(text, registry)?;
     let mut experiment = rumormill_sim::simulated(scenario, registry)?;
     let watch = Watch::new(registry);
-    experiment.variants.iter_mut().for_each(|variant| watch.follow(variant));
+    for variant in &mut experiment.variants {
+        watch.follow(variant);
+    }
     let mut viewer = Viewer { watch, page };
     let (result, records) = experiment.measure_variants(registry, &mut viewer)?;
     if viewer.interrupted() {

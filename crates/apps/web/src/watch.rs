@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Events of real nodes can arrive this much later than they happened.
-const LATENESS: Duration = Duration::from_millis(500);
+const EVENT_DELAY_MAX: Duration = Duration::from_millis(500);
 
 /// Collects the changes of a cluster for a page. The run does not notice it.
 #[derive(Clone)]
@@ -67,7 +67,7 @@ impl Watch {
         if phase == Phase::Measure {
             let mut watched = self.lock();
             let now = watched.now;
-            watched.changes.note(now, UpdateKind::Measured, 0);
+            watched.changes.record_run_change(now, UpdateKind::Measured, 0);
         }
     }
 
@@ -75,21 +75,25 @@ impl Watch {
     pub fn tick(&self, snapshot: &LiveStatus) -> Part {
         let mut watched = self.lock();
         let now = watched.now;
-        watched.changes.note(now, UpdateKind::Traffic, snapshot.wire_bytes_per_node_per_second as u32);
+        watched.changes.record_run_change(
+            now,
+            UpdateKind::Traffic,
+            snapshot.wire_bytes_per_node_per_second as u32,
+        );
         let until = earlier(now, watched.lateness);
-        watched.part(until)
+        watched.take_part(until)
     }
 
     /// Returns the rest of a run that has ended.
     pub fn rest(&self) -> Part {
         let mut watched = self.lock();
         let now = watched.now;
-        watched.part(now)
+        watched.take_part(now)
     }
 }
 
 impl Watched {
-    fn part(&mut self, until: Time) -> Part {
+    fn take_part(&mut self, until: Time) -> Part {
         let changes = self.changes.take(until);
         Part { outline: self.outline.take(), until: milliseconds(until), changes }
     }
@@ -101,17 +105,17 @@ fn earlier(time: Time, by: Duration) -> Time {
 
 impl Observer for Watch {
     fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
-        let lateness = if cluster.capabilities().real_time { LATENESS } else { Duration::ZERO };
+        let lateness = if cluster.capabilities().real_time { EVENT_DELAY_MAX } else { Duration::ZERO };
         let outline = Some(PageControls::from_scenario(scenario, &self.registry));
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
     }
 
     fn acted(&self, at: Time, node: NodeId, action: &Action) {
-        self.lock().changes.action(at, node, action);
+        self.lock().changes.record_action(at, node, action);
     }
 
     fn happened(&self, event: &TimedEvent) {
-        self.lock().changes.event(event);
+        self.lock().changes.record_event(event);
     }
 
     fn advanced(&self, now: Time, _cluster: &mut dyn Cluster) {

@@ -10,8 +10,8 @@ use std::{
 use rumormill_harness::TransitTimes;
 use rumormill_net::{Carrier, Generation, NetworkConfig, NodeGeneration, TrafficCounters};
 use rumormill_protocol::{
-    AnyNode, BoxedMessage, Cause, Channel, Command, Event, ExternalDriver, Later, LinkEvent, NodeId, Output,
-    Sizes, Status, Time, Transport, View,
+    AnyNode, BoxedMessage, Cause, Channel, Command, DelayQueue, Event, ExternalDriver, LinkEvent, NodeId,
+    Output, Sizes, Status, Time, Transport, View,
 };
 
 use crate::{
@@ -62,7 +62,7 @@ pub(crate) struct SocketNode {
     unread: Option<Vec<(NodeId, FlightContent)>>,
     ready: Vec<Departure>,
     /// Segments that are sent later: retransmissions, and messages that wait for the TCP window.
-    delayed_departures: Later<Departure>,
+    delayed_departures: DelayQueue<Departure>,
     /// Requests of the protocol that `transmit` carries out.
     requests: VecDeque<Output<BoxedMessage>>,
     events: VecDeque<Event>,
@@ -149,7 +149,7 @@ impl NodeGeneration for SocketNode {
             unanswered: Vec::new(),
             unread: None,
             ready: Vec::new(),
-            delayed_departures: Later::new(),
+            delayed_departures: DelayQueue::new(),
             requests: VecDeque::new(),
             events: VecDeque::new(),
             traffic_counters: TrafficCounters::default(),
@@ -328,7 +328,7 @@ impl Simulated for SocketNode {
         for (peer, connection_id) in std::mem::take(&mut self.unanswered) {
             self.answer(now, peer, connection_id, None);
         }
-        while let Some(departure) = self.delayed_departures.pop(now) {
+        while let Some(departure) = self.delayed_departures.pop_due(now) {
             self.ready.push(departure);
         }
         for departure in std::mem::take(&mut self.ready) {

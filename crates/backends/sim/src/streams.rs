@@ -4,7 +4,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_harness::TransitTimes;
 use rumormill_net::{CloseReason, Generation};
-use rumormill_protocol::{Event, Later, NodeId, Time};
+use rumormill_protocol::{DelayQueue, Event, NodeId, Time};
 
 use crate::{
     connection_id::ConnectionId,
@@ -37,7 +37,7 @@ pub(crate) struct TcpStreams {
     /// When the sender's rate allows the next burst of a ready connection.
     next_turn: Option<Time>,
     /// Segments by the time at which they leave.
-    delayed_departures: Later<Departure>,
+    delayed_departures: DelayQueue<Departure>,
 }
 
 /// The segments of a message, or a single segment.
@@ -90,7 +90,7 @@ impl ConnectionModel for TcpStreams {
     type Queued = QueuedMessage;
 
     fn new(_generation: Generation, _port: u16) -> Self {
-        Self { ready: VecDeque::new(), next_turn: None, delayed_departures: Later::new() }
+        Self { ready: VecDeque::new(), next_turn: None, delayed_departures: DelayQueue::new() }
     }
 
     fn poll_timeout(&self) -> Option<Time> {
@@ -195,7 +195,7 @@ impl Simulated for StreamNode {
         loop {
             self.serve_protocol(now);
             let mut is_done = !self.serve_links(now) && !self.take_turns(now, outbox);
-            while let Some(departure) = self.transport.delayed_departures.pop(now) {
+            while let Some(departure) = self.transport.delayed_departures.pop_due(now) {
                 self.depart(now, departure, outbox);
                 is_done = false;
             }

@@ -17,18 +17,18 @@ use crate::{
 use rumormill_scenario::{Boot, Scenario};
 
 /// Shortest interval between two checks of a booting cluster.
-const POLL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
 
 /// Nodes that start one after the other do so in steps of this time.
-const TOGETHER: Duration = Duration::from_millis(20);
+const START_STEP: Duration = Duration::from_millis(20);
 
 /// Number of consecutive checks that must find all nodes up. A single check can succeed by chance during the
 /// boot.
-const LOOKS: usize = 2;
+const CONSECUTIVE_CHECKS: usize = 2;
 
 /// Time over which nodes with a discovery service start. A late node then joins nodes that already have enough peers, as in a real network.
 /// 50 real nodes on two cores need about as long.
-const STARTS_OVER: Duration = Duration::from_secs(5);
+const START_SPREAD: Duration = Duration::from_secs(5);
 
 /// The age of a cluster after a warm boot.
 const HISTORY: Duration = Duration::from_secs(3_600);
@@ -62,21 +62,21 @@ pub(crate) fn boot(
     let common = Arc::new(warm_boot(scenario, &contacts));
     let mut looks = Looks::new(cluster.now(), contacts.len(), scenario, report);
     for seed in seeds {
-        ticker.check()?;
+        ticker.check_interruption()?;
         cluster.act(seed.id, Action::Command(Command::Warm(common.clone())))?;
     }
     let began = cluster.now();
     for (number, other) in (0..).zip(others) {
-        ticker.check()?;
-        let starts_at = began + STARTS_OVER * number / others.len() as u32;
-        if has_discovery && starts_at >= cluster.now() + TOGETHER {
+        ticker.check_interruption()?;
+        let starts_at = began + START_SPREAD * number / others.len() as u32;
+        if has_discovery && starts_at >= cluster.now() + START_STEP {
             ticker.go_on(&mut **cluster, starts_at)?;
         }
         let chosen = random_members(scenario, &contacts, other.id, Duration::ZERO);
         join(scenario, cluster, other.id, chosen.as_deref().unwrap_or(seeds))?;
     }
     // Times count from the start of the last node.
-    looks.began = cluster.now();
+    looks.began_at = cluster.now();
     looks.wait(cluster, ticker, record)
 }
 
@@ -177,7 +177,7 @@ pub(crate) fn random_members(
 
 /// Progress of a booting cluster.
 struct Looks<'a> {
-    began: Time,
+    began_at: Time,
     report: &'a mut BootReport,
     /// By node number, whether the node was ever seen to consider all members alive.
     knew_all: Vec<bool>,
@@ -194,7 +194,7 @@ impl<'a> Looks<'a> {
         let was_linked = vec![false; nodes];
         let traits = scenario.node.traits;
         let ip = scenario.network.ip;
-        Self { began, report, knew_all, was_linked, know_all: Histogram::default(), traits, ip }
+        Self { began_at: began, report, knew_all, was_linked, know_all: Histogram::default(), traits, ip }
     }
 
     fn wait(
@@ -204,16 +204,16 @@ impl<'a> Looks<'a> {
         record: &mut dyn FnMut(TimedEvent),
     ) -> Result<(), Abort> {
         let nodes = self.knew_all.len();
-        let give_up = self.began + cluster.boot_max(nodes);
+        let deadline = self.began_at + cluster.boot_max(nodes);
         let mut in_a_row = 0;
-        while in_a_row < LOOKS && cluster.now() < give_up {
-            ticker.check()?;
-            let until = cluster.now() + ticker.pause(POLL);
+        while in_a_row < CONSECUTIVE_CHECKS && cluster.now() < deadline {
+            ticker.check_interruption()?;
+            let until = cluster.now() + ticker.pause(POLL_INTERVAL_MIN);
             ticker.go_on(&mut **cluster, until)?;
             // Events of the boot count in no metric. Drain them so that they do not use memory.
             cluster.drain_events(record);
             let now = cluster.now();
-            let look = ticker.look(&mut **cluster)?;
+            let look = ticker.timed_look(&mut **cluster)?;
             if ticker.is_due(now) {
                 ticker.tick(now, &look, None);
             }
@@ -221,26 +221,26 @@ impl<'a> Looks<'a> {
             in_a_row = if self.nodes_up(&look) == nodes { in_a_row + 1 } else { 0 };
             // The second check only confirms the first, so the first one sets the boot time.
             if !(was_up && in_a_row > 0) {
-                self.see(now, &look);
+                self.record_look(now, &look);
             }
         }
         Ok(())
     }
 
-    fn see(&mut self, now: Time, look: &Look) {
+    fn record_look(&mut self, now: Time, look: &Look) {
         let nodes = self.knew_all.len();
         let nodes_up = self.nodes_up(look) as u64;
         for (node, knew_all) in look.nodes.iter().zip(&mut self.knew_all) {
             if !*knew_all && is_member(&self.traits, node.alive, nodes) {
                 *knew_all = true;
-                self.know_all.record(now - self.began);
+                self.know_all.record(now - self.began_at);
             }
         }
         let wire_bytes = look.sent.wire_bytes(self.ip);
         let report = &mut *self.report;
         report.nodes_up = nodes_up;
         report.known_pairs = look.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
-        report.seconds = (now - self.began).as_secs_f64();
+        report.seconds = (now - self.began_at).as_secs_f64();
         report.know_all_us = self.know_all.summary();
         report.wire_bytes = wire_bytes;
         report.by_cause_bytes = bytes_by_cause(&look.sent, self.ip);
@@ -253,7 +253,9 @@ impl<'a> Looks<'a> {
         for (node, was_linked) in look.nodes.iter().zip(&mut self.was_linked) {
             let knows_all = is_member(&self.traits, node.alive, all) && !node.crashed;
             *was_linked |= knows_all && node.links_pending == 0;
-            up += usize::from(knows_all && *was_linked);
+            if knows_all && *was_linked {
+                up += 1;
+            }
         }
         up
     }

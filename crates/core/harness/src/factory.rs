@@ -81,14 +81,14 @@ impl NodeFactory {
 
     /// Keys that the user set but that do not affect this protocol.
     pub(crate) fn settings_without_effect(&self, scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
-        let own = setup(scenario, scenario.run.on);
+        let original = setup(scenario, scenario.run.on);
         let mut idle = without_effect(scenario, protocols, |node| {
             let other = NodeSetup {
                 values: node.values().to_vec(),
                 texts: node.texts(),
-                cluster: own.cluster.clone(),
+                cluster: original.cluster.clone(),
             };
-            self.spec.is_same(&own, &other)
+            self.spec.is_same(&original, &other)
         });
         let has_own_sockets = matches!(self.spec.transport(), Transport::Sockets | Transport::Tcp);
         if scenario.run.fidelity == Fidelity::Quic && has_own_sockets {

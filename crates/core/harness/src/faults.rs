@@ -34,24 +34,27 @@ impl<'a> FaultInjector<'a> {
             return Vec::new();
         }
         match fault.kind {
-            FaultKind::Crash | FaultKind::Restart => each(&fault.nodes, &Action::Crash),
-            FaultKind::Leave => each(&fault.nodes, &Action::Command(Command::Leave)),
-            FaultKind::Pause | FaultKind::Block => each(&fault.nodes, &hold(fault)),
+            FaultKind::Crash | FaultKind::Restart => action_for_each(&fault.nodes, &Action::Crash),
+            FaultKind::Leave => action_for_each(&fault.nodes, &Action::Command(Command::Leave)),
+            FaultKind::Pause | FaultKind::Block => action_for_each(&fault.nodes, &hold_action(fault)),
             FaultKind::Partition
             | FaultKind::Loss
             | FaultKind::Slow
             | FaultKind::Filter
             | FaultKind::Rekey => self.impair(number),
-            FaultKind::Skew => self.pace(fault, fault.at),
+            FaultKind::Skew => self.clock_speed_actions(fault, fault.at),
             FaultKind::JoinStorm => fault.nodes.iter().flat_map(|&node| self.join(node, fault.at)).collect(),
         }
     }
 
     /// A new node joins at a time after the start of the measured phase, and writes its own keys.
     pub(crate) fn join(&self, node: NodeId, at: Duration) -> Vec<(NodeId, Action)> {
-        let own = entries(self.scenario, node).into_iter();
-        let puts =
-            own.map(|entry| Command::Put { number: INITIAL_WRITE, key: entry.key, value: entry.value });
+        let initial_entries = entries(self.scenario, node).into_iter();
+        let puts = initial_entries.map(|entry| Command::Put {
+            number: INITIAL_WRITE,
+            key: entry.key,
+            value: entry.value,
+        });
         let join = Command::Join { seeds: self.seeds(node, at) };
         std::iter::once(join).chain(puts).map(|command| (node, Action::Command(command))).collect()
     }
@@ -69,7 +72,7 @@ impl<'a> FaultInjector<'a> {
         }
         let mut contacts = Vec::new();
         for id in seeds {
-            let address = moved(self.contacts[id.index()].address, self.moves(id, at));
+            let address = moved(self.contacts[id.index()].address, self.address_changes(id, at));
             contacts.push(Contact { id, address });
         }
         contacts
@@ -96,23 +99,23 @@ impl<'a> FaultInjector<'a> {
             is_up[node.index()] = true;
         }
         for fault in self.all().iter().filter(|fault| fault.kind == FaultKind::JoinStorm && fault.at <= at) {
-            fault.nodes.iter().for_each(|node| is_up[node.index()] = true);
+            for node in &fault.nodes {
+                is_up[node.index()] = true;
+            }
         }
         for (_, node) in plan.leaves.iter().filter(|(left, _)| head_start + *left <= at) {
             is_up[node.index()] = false;
         }
         for fault in self.all().iter().filter(|fault| fault.kind.ends_life()) {
-            fault
-                .nodes
-                .iter()
-                .filter(|node| fault.is_down(**node, at))
-                .for_each(|node| is_up[node.index()] = false);
+            for node in fault.nodes.iter().filter(|node| fault.is_down(**node, at)) {
+                is_up[node.index()] = false;
+            }
         }
         self.contacts.iter().filter(|contact| is_up[contact.id.index()]).copied().collect()
     }
 
     /// How often the address of a node has changed, up to a time after the beginning of the measured phase.
-    fn moves(&self, node: NodeId, until: Duration) -> u16 {
+    fn address_changes(&self, node: NodeId, until: Duration) -> u16 {
         let mut moves = 0u16;
         for fault in self.all().iter().filter(|fault| fault.moves() && fault.nodes.contains(&node)) {
             let end = fault.at + fault.lasts.unwrap_or_default();
@@ -123,7 +126,7 @@ impl<'a> FaultInjector<'a> {
 
     /// Sets the clock speed of a fault's nodes, at a time after the start of the measured phase. Overlapping
     /// clock skews of one node multiply.
-    fn pace(&self, fault: &PlannedFault, at: Duration) -> Vec<(NodeId, Action)> {
+    fn clock_speed_actions(&self, fault: &PlannedFault, at: Duration) -> Vec<(NodeId, Action)> {
         let mut actions = Vec::new();
         for &node in &fault.nodes {
             let mut pace = 1.0;
@@ -148,7 +151,7 @@ impl<'a> FaultInjector<'a> {
             FaultKind::Leave | FaultKind::Restart => {
                 let mut actions = Vec::new();
                 for &node in &fault.nodes {
-                    actions.push((node, Action::Restart { moves: self.moves(node, at) }));
+                    actions.push((node, Action::Restart { moves: self.address_changes(node, at) }));
                     let join = Command::Join { seeds: self.seeds(node, at) };
                     actions.push((node, Action::Command(join)));
                 }
@@ -161,15 +164,17 @@ impl<'a> FaultInjector<'a> {
             | FaultKind::Loss
             | FaultKind::Slow
             | FaultKind::Filter
-            | FaultKind::Rekey => each(&self.senders(fault), &Action::Repair { fault: as_u32(number) }),
-            FaultKind::Skew => self.pace(fault, at),
+            | FaultKind::Rekey => {
+                action_for_each(&self.senders(fault), &Action::Repair { fault: as_u32(number) })
+            }
+            FaultKind::Skew => self.clock_speed_actions(fault, at),
         }
     }
 
     /// The action when a recurring fault begins at one of its nodes, given by the index of the node.
     pub(crate) fn begin_period(&self, number: usize, index: usize) -> (NodeId, Action) {
         let fault = &self.all()[number];
-        (fault.nodes[index], hold(fault))
+        (fault.nodes[index], hold_action(fault))
     }
 
     /// The action when one period of a recurring fault ends at one of its nodes, at a time after the start
@@ -239,12 +244,12 @@ fn is_active(fault: &PlannedFault, node: NodeId, at: Duration) -> bool {
     at.checked_sub(fault.at).is_some_and(|since| fault.disturbs(node, since, Duration::ZERO))
 }
 
-fn each(nodes: &[NodeId], action: &Action) -> Vec<(NodeId, Action)> {
+fn action_for_each(nodes: &[NodeId], action: &Action) -> Vec<(NodeId, Action)> {
     nodes.iter().map(|&node| (node, action.clone())).collect()
 }
 
 /// The action that begins a pause or a block.
-fn hold(fault: &PlannedFault) -> Action {
+fn hold_action(fault: &PlannedFault) -> Action {
     let reading = fault.settings.reading;
     if fault.kind == FaultKind::Block { Action::Block { reading } } else { Action::Pause }
 }

@@ -5,7 +5,8 @@ use rumormill_protocol::{Event, NodeId};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Phase, TimedEvent, boot::boot, observer::ObservedCluster, progress::Ticker, steady::settle, stop::Abort,
+    Phase, TimedEvent, boot::boot, observer::ObservedCluster, progress::Ticker, steady::wait_until_steady,
+    stop::Abort,
 };
 
 /// A cluster that has formed.
@@ -32,7 +33,7 @@ impl Formed {
         ticker: &mut Ticker<'_>,
     ) -> Result<(), Abort> {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
-        ticker.note(newcomers.map(|number| NodeId(number as u32)), false);
+        ticker.set_presence(newcomers.map(|number| NodeId(number as u32)), false);
         ticker.begin(Phase::Boot, cluster.now(), None);
         let mut roles = BTreeMap::new();
         let mut initial = BTreeMap::new();
@@ -48,7 +49,7 @@ impl Formed {
         };
         boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
-        self.is_steady = settle(scenario, cluster, ticker, &mut self.boot, &mut record)?;
+        self.is_steady = wait_until_steady(scenario, cluster, ticker, &mut self.boot, &mut record)?;
         self.events = roles.into_values().chain(initial.into_values()).collect();
         Ok(())
     }

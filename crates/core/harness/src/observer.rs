@@ -35,27 +35,35 @@ impl<'a> ObservedCluster<'a> {
         cluster: &'a mut dyn Cluster,
         observers: &'a [Arc<dyn Observer>],
     ) -> Self {
-        observers.iter().for_each(|observer| observer.launched(scenario, cluster));
+        for observer in observers {
+            observer.launched(scenario, cluster);
+        }
         Self { cluster, observers }
     }
 
     /// See [`Cluster::act`].
     pub(crate) fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
         let now = self.cluster.now();
-        self.observers.iter().for_each(|observer| observer.acted(now, node, &action));
+        for observer in self.observers {
+            observer.acted(now, node, &action);
+        }
         self.cluster.act(node, action)
     }
 
     /// See [`Cluster::act_at`].
     pub(crate) fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        self.observers.iter().for_each(|observer| observer.acted(at, node, &action));
+        for observer in self.observers {
+            observer.acted(at, node, &action);
+        }
         self.cluster.act_at(at, node, action)
     }
 
     /// See [`Cluster::drain_events`].
     pub(crate) fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         self.cluster.drain_events(&mut |event| {
-            self.observers.iter().for_each(|observer| observer.happened(&event));
+            for observer in self.observers {
+                observer.happened(&event);
+            }
             into(event);
         });
         for observer in self.observers {

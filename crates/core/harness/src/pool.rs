@@ -30,7 +30,10 @@ pub fn pool<N: Send>(
     if threads <= 1 {
         let listen = RefCell::new(listen);
         let tell = |news| (*listen.borrow_mut())(Some(news));
-        return (0..count).for_each(|number| job(number, &tell));
+        for number in 0..count {
+            job(number, &tell);
+        }
+        return;
     }
     let next = AtomicUsize::new(0);
     let (tell, told) = mpsc::channel();

@@ -14,14 +14,14 @@ use rumormill_scenario::{Phases, Scenario};
 /// Interval between two reports of the progress.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Reading the state of thousands of real nodes delays them. At most 1/50 of the time goes into it.
-const LOOK_SHARE: u32 = 50;
+/// Reading the state of thousands of real nodes delays them. The pause after a reading is at least this many times its duration.
+const LOOK_PAUSE_FACTOR: u32 = 50;
 
 /// Approximate wall-clock interval between two checks for interruption.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 
 /// The first and shortest step of cluster time between two checks for interruption.
-const STEP_LEAST: Duration = Duration::from_micros(100);
+const STEP_MIN: Duration = Duration::from_micros(100);
 
 /// The directory for logs that are written during a run, below [`Progress::directory`]. Each variant has a directory in it.
 pub const NEW_LOGS: &str = "logs.new";
@@ -185,7 +185,7 @@ impl Strain {
 pub(crate) struct Ticker<'a> {
     progress: &'a mut dyn Progress,
     phase: Phase,
-    began: Time,
+    began_at: Time,
     /// The phases so far with their start times.
     timeline: Vec<(Phase, Time)>,
     lasts: Option<Duration>,
@@ -199,7 +199,7 @@ pub(crate) struct Ticker<'a> {
     /// How much cluster time the last look took.
     look_took: Duration,
     /// Nodes that have not joined yet or have left. They count as down.
-    absent: NodeSet,
+    absent_nodes: NodeSet,
     series: TimeSeries,
     ip: IpVersion,
     wall: Instant,
@@ -221,7 +221,7 @@ impl<'a> Ticker<'a> {
             progress,
             phases: scenario.phases.clone(),
             phase: Phase::Boot,
-            began: now,
+            began_at: now,
             timeline: Vec::new(),
             lasts: None,
             last: now,
@@ -230,18 +230,18 @@ impl<'a> Ticker<'a> {
             last_drops: 0,
             last_lag: Histogram::default(),
             look_took: Duration::ZERO,
-            absent: NodeSet::default(),
+            absent_nodes: NodeSet::default(),
             series: TimeSeries::new(ip),
             ip,
             wall: Instant::now(),
-            step: STEP_LEAST,
+            step: STEP_MIN,
             gauge: real_time.then(Gauge::start),
         }
     }
 
     pub(crate) fn begin(&mut self, phase: Phase, now: Time, lasts: Option<Duration>) {
         self.phase = phase;
-        self.began = now;
+        self.began_at = now;
         self.lasts = lasts;
         self.timeline.push((phase, now));
         if phase == Phase::Measure {
@@ -251,18 +251,18 @@ impl<'a> Ticker<'a> {
     }
 
     /// Notes that nodes joined or left.
-    pub(crate) fn note(&mut self, nodes: impl IntoIterator<Item = NodeId>, there: bool) {
+    pub(crate) fn set_presence(&mut self, nodes: impl IntoIterator<Item = NodeId>, there: bool) {
         for node in nodes {
             if there {
-                self.absent.remove(node);
+                self.absent_nodes.remove(node);
             } else {
-                self.absent.insert(node);
+                self.absent_nodes.insert(node);
             }
         }
     }
 
     /// Returns [`Abort::Interrupted`] if the user wants the run to end.
-    pub(crate) fn check(&self) -> Result<(), Abort> {
+    pub(crate) fn check_interruption(&self) -> Result<(), Abort> {
         if self.progress.interrupted() { Err(Abort::Interrupted) } else { Ok(()) }
     }
 
@@ -275,12 +275,12 @@ impl<'a> Ticker<'a> {
             let now = cluster.now();
             let end = until.min(now + self.step);
             cluster.advance_to(end)?;
-            self.progress.clock(end - self.began);
-            self.check()?;
+            self.progress.clock(end - self.began_at);
+            self.check_interruption()?;
             let took = began.elapsed();
             if took > CHECK_EVERY {
                 let share = CHECK_EVERY.as_secs_f64() / took.as_secs_f64();
-                self.step = (end - now).mul_f64(share).max(STEP_LEAST);
+                self.step = (end - now).mul_f64(share).max(STEP_MIN);
             } else if took < CHECK_EVERY / 4 {
                 self.step = (self.step * 2).min(TICK);
             }
@@ -297,11 +297,11 @@ impl<'a> Ticker<'a> {
 
     /// The time until the next look. It is at least `pause`, and longer if looks are slow.
     pub(crate) fn pause(&self, pause: Duration) -> Duration {
-        pause.max(self.look_took * LOOK_SHARE)
+        pause.max(self.look_took * LOOK_PAUSE_FACTOR)
     }
 
     /// Reads the state of the cluster and measures how long that takes.
-    pub(crate) fn look(&mut self, cluster: &mut dyn Cluster) -> Result<Look, ClusterError> {
+    pub(crate) fn timed_look(&mut self, cluster: &mut dyn Cluster) -> Result<Look, ClusterError> {
         let began = cluster.now();
         let look = cluster.look()?;
         self.look_took = cluster.now() - began;
@@ -311,7 +311,7 @@ impl<'a> Ticker<'a> {
     /// The nodes that are up.
     fn live<'b>(&self, look: &'b Look) -> impl Iterator<Item = &'b NodeLook> {
         let nodes = (0..).map(NodeId).zip(&look.nodes);
-        nodes.filter(|(id, node)| !node.crashed && !self.absent.contains(*id)).map(|(_, node)| node)
+        nodes.filter(|(id, node)| !node.crashed && !self.absent_nodes.contains(*id)).map(|(_, node)| node)
     }
 
     /// Whether all live nodes consider exactly as many members alive as there are.
@@ -349,19 +349,19 @@ impl<'a> Ticker<'a> {
         self.progress.tick(&LiveStatus {
             at: now,
             phase: self.phase,
-            elapsed: now - self.began,
+            elapsed: now - self.began_at,
             lasts: self.lasts,
             nodes_up,
             links_up,
             wire_bytes_per_node_per_second: if node_seconds > 0.0 { new_bytes / node_seconds } else { 0.0 },
             lag_p99_us,
             nodes_agreed,
-            left: self.left(now),
+            left: self.time_left(now),
             writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
             strain: self
                 .gauge
                 .as_mut()
-                .map(|gauge| Strain::from_load(lag_p99_us, &gauge.look(), dropped_share)),
+                .map(|gauge| Strain::from_load(lag_p99_us, &gauge.take_report(), dropped_share)),
         });
         self.last = now;
         self.last_wire_bytes = wire_bytes;
@@ -390,14 +390,14 @@ impl<'a> Ticker<'a> {
     }
 
     /// The longest time until the end of the cool-down. `None` before the warm-up.
-    fn left(&self, now: Time) -> Option<Duration> {
+    fn time_left(&self, now: Time) -> Option<Duration> {
         let later = match self.phase {
             Phase::Boot | Phase::Settle => self.phases.warm_up + self.phases.measure + self.phases.cool_down,
             Phase::WarmUp => self.phases.measure + self.phases.cool_down,
             Phase::Measure => self.phases.cool_down,
             Phase::CoolDown => Duration::ZERO,
         };
-        Some(self.lasts?.saturating_sub(now - self.began) + later)
+        Some(self.lasts?.saturating_sub(now - self.began_at) + later)
     }
 }
 

@@ -96,7 +96,7 @@ impl<'a> BootedCluster<'a> {
             recorder,
             load: None,
             load_report: LoadReport::default(),
-            early: Vec::new(),
+            future_events: Vec::new(),
         };
         if !self.is_interrupted {
             self.is_interrupted = was_interrupted(run.pass_phases())?;
@@ -146,7 +146,7 @@ struct Run<'run, 'a> {
     load: Option<LoadMeter>,
     load_report: LoadReport,
     /// Events with a time in the future, because the clocks of several hosts differ.
-    early: Vec<TimedEvent>,
+    future_events: Vec<TimedEvent>,
 }
 
 impl Run<'_, '_> {
@@ -205,7 +205,7 @@ impl Run<'_, '_> {
             if stop == end {
                 return Ok(());
             }
-            self.ticker.check()?;
+            self.ticker.check_interruption()?;
             slice = self.cluster.now() + SLICE;
         }
     }
@@ -236,8 +236,8 @@ impl Run<'_, '_> {
                 ScheduledStep::Begin(number) => {
                     let fault = &self.scenario.plan.faults[number];
                     match fault.kind {
-                        FaultKind::JoinStorm => self.ticker.note(fault.nodes.iter().copied(), true),
-                        FaultKind::Leave => self.ticker.note(fault.nodes.iter().copied(), false),
+                        FaultKind::JoinStorm => self.ticker.set_presence(fault.nodes.iter().copied(), true),
+                        FaultKind::Leave => self.ticker.set_presence(fault.nodes.iter().copied(), false),
                         _ => {}
                     }
                     let actions = self.faults.begin(number);
@@ -246,18 +246,18 @@ impl Run<'_, '_> {
                 ScheduledStep::End(fault) => {
                     let planned = &self.scenario.plan.faults[fault];
                     if planned.kind == FaultKind::Leave {
-                        self.ticker.note(planned.nodes.iter().copied(), true);
+                        self.ticker.set_presence(planned.nodes.iter().copied(), true);
                     }
                     let actions = self.faults.end(fault);
                     self.change_fault(intended, actions, |recorder, now| recorder.end(fault, now))?;
                 }
                 ScheduledStep::Join(node, at) => {
-                    self.ticker.note([node], true);
+                    self.ticker.set_presence([node], true);
                     let actions = self.faults.join(node, at);
                     self.change_fault(intended, actions, |recorder, now| recorder.joined(node, now))?;
                 }
                 ScheduledStep::Leave(node) => {
-                    self.ticker.note([node], false);
+                    self.ticker.set_presence([node], false);
                     let actions = vec![(node, Action::Command(Command::Leave))];
                     self.change_fault(intended, actions, |recorder, now| recorder.left(node, now))?;
                 }
@@ -317,7 +317,7 @@ impl Run<'_, '_> {
 
     fn act_on_all(&mut self, at: Time, actions: Vec<(NodeId, Action)>) -> Result<(), Abort> {
         for (node, action) in actions {
-            self.ticker.check()?;
+            self.ticker.check_interruption()?;
             self.cluster.act_at(at, node, action)?;
         }
         Ok(())
@@ -333,7 +333,7 @@ impl Run<'_, '_> {
             if done && self.all_agree()? {
                 return Ok(());
             }
-            self.ticker.check()?;
+            self.ticker.check_interruption()?;
             self.advance((self.cluster.now() + SLICE).min(end))?;
         }
         Ok(())
@@ -345,7 +345,7 @@ impl Run<'_, '_> {
         if self.cluster.capabilities().has_partial_views(self.scenario) {
             return Ok(true);
         }
-        let look = self.ticker.look(&mut **self.cluster)?;
+        let look = self.ticker.timed_look(&mut **self.cluster)?;
         if !self.ticker.all_agree(&look) {
             return Ok(false);
         }
@@ -363,7 +363,7 @@ impl Run<'_, '_> {
         self.drain();
         let now = self.cluster.now();
         if self.ticker.is_due(now) {
-            let look = self.ticker.look(&mut **self.cluster)?;
+            let look = self.ticker.timed_look(&mut **self.cluster)?;
             self.ticker.tick(now, &look, Some(self.recorder.take_recent()));
             self.recorder.look(now, &look);
         }
@@ -376,12 +376,12 @@ impl Run<'_, '_> {
 
     /// Records all events before `end`. Clocks of several hosts differ slightly, so later events wait.
     fn drain_until(&mut self, end: Time) {
-        let mut events = std::mem::take(&mut self.early);
+        let mut events = std::mem::take(&mut self.future_events);
         self.cluster.drain_events(&mut |event| events.push(event));
         // Events are ordered only per node, and a stable sort keeps that order. Events of one instant are
         // sorted by node, so that the order does not depend on the number of shards.
         events.sort_by_key(|event| (event.at, event.node));
-        self.early = events.split_off(events.partition_point(|event| event.at < end));
+        self.future_events = events.split_off(events.partition_point(|event| event.at < end));
         for event in events {
             self.recorder.event(event);
         }
@@ -409,12 +409,12 @@ impl Run<'_, '_> {
             self.recorder.doubted()
         };
         for members in members.chunks(INSPECTED_AT_ONCE) {
-            self.ticker.check()?;
+            self.ticker.check_interruption()?;
             let inspections = self.cluster.inspect(members, &[])?;
             self.recorder.inspected_members(now, members, &inspections);
         }
         for writers in self.recorder.writers().chunks(INSPECTED_AT_ONCE) {
-            self.ticker.check()?;
+            self.ticker.check_interruption()?;
             let inspections = self.cluster.inspect(&[], writers)?;
             self.recorder.inspected_writers(writers, &inspections);
         }

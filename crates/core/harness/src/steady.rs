@@ -6,7 +6,7 @@ use crate::{TimedEvent, observer::ObservedCluster, progress::Ticker, stop::Abort
 use rumormill_scenario::Scenario;
 
 /// The shortest window for comparing traffic.
-const WINDOW_LEAST: Duration = Duration::from_secs(1);
+const WINDOW_MIN: Duration = Duration::from_secs(1);
 
 /// After this many windows the run continues, even if traffic is not steady.
 const WINDOWS_MAX: usize = 15;
@@ -22,26 +22,26 @@ const SLICE: Duration = Duration::from_millis(200);
 
 /// Waits until the cluster's total traffic is about the same in two consecutive windows. Returns whether that
 /// happened. A window covers two protocol periods, so that each contains the same number of probes.
-pub(crate) fn settle(
+pub(crate) fn wait_until_steady(
     scenario: &Scenario,
     cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
     report: &mut BootResult,
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<bool, Abort> {
-    let window = WINDOW_LEAST.max(2 * scenario.node.traits.period);
+    let window = WINDOW_MIN.max(2 * scenario.node.traits.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
     let began = cluster.now();
     let mut sent = cluster.look()?.sent.wire_bytes(scenario.network.ip);
     let mut last = None;
     for _ in 0..WINDOWS_MAX {
-        pass(cluster, ticker, window, record)?;
+        run_idle(cluster, ticker, window, record)?;
         let total = cluster.look()?.sent.wire_bytes(scenario.network.ip);
         let now = total.saturating_sub(sent);
         sent = total;
         report.settle_seconds = (cluster.now() - began).as_secs_f64();
         if let Some(before) = last.replace(now) {
-            let change = change(before, now);
+            let change = relative_change(before, now);
             report.last_change = Some(change);
             if change <= CHANGE_MAX || before.max(now) < tiny {
                 return Ok(true);
@@ -52,7 +52,7 @@ pub(crate) fn settle(
 }
 
 /// Runs the cluster for `time` without actions, and passes its events to `record`.
-fn pass(
+fn run_idle(
     cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
     time: Duration,
@@ -60,13 +60,13 @@ fn pass(
 ) -> Result<(), Abort> {
     let end = cluster.now() + time;
     while cluster.now() < end {
-        ticker.check()?;
+        ticker.check_interruption()?;
         let until = (cluster.now() + SLICE).min(end);
         ticker.go_on(&mut **cluster, until)?;
         cluster.drain_events(record);
         let now = cluster.now();
         if ticker.is_due(now) {
-            let look = ticker.look(&mut **cluster)?;
+            let look = ticker.timed_look(&mut **cluster)?;
             ticker.tick(now, &look, None);
         }
     }
@@ -74,7 +74,7 @@ fn pass(
 }
 
 /// The relative difference between two windows, as a share of the larger.
-fn change(before: u64, after: u64) -> f64 {
+fn relative_change(before: u64, after: u64) -> f64 {
     let larger = before.max(after);
     if larger == 0 { 0.0 } else { before.abs_diff(after) as f64 / larger as f64 }
 }
@@ -85,6 +85,14 @@ mod tests {
 
     #[test]
     fn the_change_is_relative_to_the_larger_window() {
-        assert_eq!([change(90, 100), change(100, 90), change(0, 5), change(0, 0)], [0.1, 0.1, 1.0, 0.0]);
+        assert_eq!(
+            [
+                relative_change(90, 100),
+                relative_change(100, 90),
+                relative_change(0, 5),
+                relative_change(0, 0)
+            ],
+            [0.1, 0.1, 1.0, 0.0]
+        );
     }
 }

@@ -174,7 +174,9 @@ impl Variant {
         variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
         variant.bandwidth.reduction = self.reduction;
         variant.replication = self.replication;
-        self.warnings.iter().cloned().for_each(|problem| variant.verdict.add(problem));
+        for problem in self.warnings.iter().cloned() {
+            variant.verdict.add(problem);
+        }
         let record = Record {
             histograms: recording.histograms,
             spans: recording.series.spans(),

@@ -145,7 +145,9 @@ impl Bandwidth {
 
         let mut total = TrafficCounters::default();
         // Includes nodes that left at the beginning of the phase, because their leave messages count.
-        per_node.iter().for_each(|traffic_counters| total.add(traffic_counters));
+        for traffic_counters in per_node {
+            total.add(traffic_counters);
+        }
         let node_seconds: f64 = lived().map(|(_, seconds)| seconds).sum();
         let rate = |count: f64| if node_seconds > 0.0 { count / node_seconds } else { 0.0 };
         let departed = total.departed();

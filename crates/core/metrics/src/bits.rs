@@ -17,7 +17,7 @@ impl Bits {
         self.0.union_with(&other.0);
     }
 
-    pub(crate) fn without(&self, other: &Self) -> Self {
+    pub(crate) fn difference(&self, other: &Self) -> Self {
         let mut rest = self.0.clone();
         rest.difference_with(&other.0);
         Self(rest)

@@ -13,37 +13,37 @@ const PRECISION: f64 = 0.01;
 /// Without the missing events, a slow protocol would look fast, because only its quickest times would count.
 #[derive(Clone, Debug, Default)]
 pub struct CensoredHistogram {
-    came: Histogram,
-    waited: Histogram,
+    observed: Histogram,
+    censored: Histogram,
 }
 
 impl CensoredHistogram {
     /// Records an event that happened after this time.
     pub fn came(&mut self, after: Duration) {
-        self.came.record(after);
+        self.observed.record(after);
     }
 
     /// Records an event that had not happened after this time, when the run ended.
     pub fn missing(&mut self, waited: Duration) {
-        self.waited.record(waited);
+        self.censored.record(waited);
     }
 
     /// The number of events that happened.
     pub fn count(&self) -> u64 {
-        self.came.count()
+        self.observed.count()
     }
 
     /// All events. A missing event counts with its waiting time, so every percentile is a lower bound of the
     /// true one.
     pub fn at_least(&self) -> Histogram {
-        let mut all = self.came.clone();
-        all.add(&self.waited);
+        let mut all = self.observed.clone();
+        all.add(&self.censored);
         all
     }
 
     /// The summary for a result.
     pub fn summary(&self) -> Summary {
-        let missing = self.waited.count();
+        let missing = self.censored.count();
         let at_least = (missing > 0).then(|| {
             let all = self.at_least();
             let Summary { p50, p90, p99, p999, max, .. } = all.summary();
@@ -51,26 +51,26 @@ impl CensoredHistogram {
             let from = from.map_or(max, |share| all.counts().value_at_quantile(share));
             AtLeast { missing, from, p50, p90, p99, p999, max }
         });
-        Summary { at_least, ..self.came.summary() }
+        Summary { at_least, ..self.observed.summary() }
     }
 
     /// Whether the missing events decide this percentile, so that its true value could be longer.
     fn is_open(&self, all: &Histogram, share: f64) -> bool {
         let rank = share * all.count() as f64;
-        let share_of_came = rank / self.came.count() as f64;
-        rank > self.came.count() as f64
-            || self.came.quantile(share_of_came) as f64 > all.quantile(share) as f64 * (1.0 + PRECISION)
+        let share_of_came = rank / self.observed.count() as f64;
+        rank > self.observed.count() as f64
+            || self.observed.quantile(share_of_came) as f64 > all.quantile(share) as f64 * (1.0 + PRECISION)
     }
 
     /// The times of the events that happened.
     pub fn into_came(self) -> Histogram {
-        self.came
+        self.observed
     }
 }
 
 impl From<Histogram> for CensoredHistogram {
     fn from(came: Histogram) -> Self {
-        Self { came, waited: Histogram::default() }
+        Self { observed: came, censored: Histogram::default() }
     }
 }
 

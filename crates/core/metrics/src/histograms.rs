@@ -7,7 +7,7 @@ use crate::{CensoredHistogram, Histogram, Percentiles, Summary, metrics};
 #[derive(Clone, Debug, Default)]
 pub struct Histograms {
     /// By the path of the row.
-    kept: BTreeMap<&'static str, Histogram>,
+    by_path: BTreeMap<&'static str, Histogram>,
 }
 
 impl Histograms {
@@ -27,14 +27,14 @@ impl Histograms {
         let times = times.into();
         let summary = times.summary();
         if summary.count > 0 {
-            self.kept.insert(row.path(), times.into_came());
+            self.by_path.insert(row.path(), times.into_came());
         }
         summary
     }
 
     /// The distribution of a row, if it has any times.
     pub fn get(&self, row: Percentiles) -> Option<&Histogram> {
-        self.kept.get(row.path())
+        self.by_path.get(row.path())
     }
 
     /// All stored distributions, in the order of [`rows`](Self::rows).

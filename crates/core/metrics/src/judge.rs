@@ -158,25 +158,25 @@ pub struct RealTime {
 /// Decides whether the metrics of a variant can be trusted. Each problem is named once.
 pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     let mut verdict = Verdict::default();
-    completeness(&mut verdict, variant, conditions);
+    judge_completeness(&mut verdict, variant, conditions);
     if let Some(real_time) = &conditions.real_time {
         machine::judge(&mut verdict, variant, real_time, conditions.held_up);
     } else {
         variant.utilization.judge_simulation(&mut verdict);
     }
-    writes(&mut verdict, variant, conditions);
-    transport(&mut verdict, variant, conditions);
-    agreement(&mut verdict, variant, conditions);
+    judge_writes(&mut verdict, variant, conditions);
+    judge_transport(&mut verdict, variant, conditions);
+    judge_agreement(&mut verdict, variant, conditions);
     // A user who interrupts a run knows that it was unfinished.
     if !conditions.interrupted {
         unfinished::judge(&mut verdict, variant, conditions);
     }
-    circumstances(&mut verdict, variant, conditions);
-    traffic(&mut verdict, variant, conditions);
+    judge_circumstances(&mut verdict, variant, conditions);
+    judge_traffic(&mut verdict, variant, conditions);
     verdict
 }
 
-fn completeness(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+fn judge_completeness(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     let nodes = variant.nodes;
     let interrupted = conditions.interrupted;
     let measuring_began = !interrupted || variant.measured_seconds > 0.0;
@@ -237,7 +237,7 @@ const fn cause(refusal: Refusal) -> &'static str {
     }
 }
 
-fn writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+fn judge_writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     let refused = variant.convergence.refused_writes;
     let due = conditions.writes_due;
     // Without any writes, the refusals already made the run invalid.
@@ -251,7 +251,7 @@ fn writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Condition
     }
 }
 
-fn transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+fn judge_transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     let transport = &variant.transport;
     if transport.crowded_out > 0 {
         verdict.add(Problem::warning(format!(
@@ -280,7 +280,7 @@ fn transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &Condit
         }));
     }
     if let Some(depths) = variant.queues {
-        queues(verdict, depths);
+        judge_queues(verdict, depths);
     }
     if transport.overflows > 0 {
         let advice = if conditions.held_up || conditions.cut_off {
@@ -296,7 +296,10 @@ fn transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &Condit
 }
 
 /// Messages that waited in the queues of memberlist and Serf.
-fn queues(verdict: &mut Verdict, QueueDepths { members, intents, writes, warnings, dropped }: QueueDepths) {
+fn judge_queues(
+    verdict: &mut Verdict,
+    QueueDepths { members, intents, writes, warnings, dropped }: QueueDepths,
+) {
     if writes.max > 0 && members.mean > MESSAGES_PER_PACKET {
         verdict.add(Problem::warning(format!(
             "Writes waited because messages about members filled the packets, and agents send those first. {} of them waited in a \
@@ -320,7 +323,7 @@ fn queues(verdict: &mut Verdict, QueueDepths { members, intents, writes, warning
     }
 }
 
-fn agreement(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+fn judge_agreement(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     if let Some(why) = conditions.leaderless {
         verdict.add(Problem::warning(why.to_string()));
     }
@@ -343,7 +346,7 @@ fn agreement(verdict: &mut Verdict, variant: &VariantResult, conditions: &Condit
 }
 
 /// Conditions under which the metrics describe another cluster than the reader may expect.
-fn circumstances(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+fn judge_circumstances(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     if let Some(change) = variant.boot.last_change
         && !conditions.steady
     {
@@ -392,7 +395,7 @@ fn circumstances(verdict: &mut Verdict, variant: &VariantResult, conditions: &Co
     }
 }
 
-fn traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+fn judge_traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     let reported = variant.bandwidth.handed_over_wire_bytes;
     if let Some(kernel) = variant.bandwidth.kernel_wire_bytes
         && kernel.abs_diff(reported) as f64 > reported as f64 * KERNEL_WARNING_SHARE

@@ -85,7 +85,7 @@ pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::MembershipResult;
 pub use metric::{Better, Item, Level, Metric, Section};
 pub use metric_spec::{MetricSpec, Percentiles};
-pub(crate) use noise::{Part, alarm_errors, time_errors};
+pub(crate) use noise::{PartCounts, alarm_errors, time_errors};
 pub use phase::Phase;
 pub use problem::Problem;
 pub use queues::{QueueDepth, QueueDepths};

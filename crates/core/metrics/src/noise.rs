@@ -15,7 +15,7 @@ use crate::{
 
 /// The counts of one part of the measured phase, for all nodes together. All parts have the same length.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Part {
+pub(crate) struct PartCounts {
     /// Traffic that was sent.
     pub(crate) traffic_counters: TrafficCounters,
     /// The part of the traffic that was sent to other zones.
@@ -23,7 +23,7 @@ pub(crate) struct Part {
     /// How long the nodes were up, in seconds over all nodes.
     pub(crate) node_seconds: f64,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.
-    pub(crate) applied: u64,
+    pub(crate) applied_writes: u64,
     /// Live nodes that became suspected.
     pub(crate) false_suspicions: u64,
     /// Live nodes that were declared dead.
@@ -36,13 +36,17 @@ pub(crate) struct Part {
 /// between equally long parts of the measured phase. `node_seconds` is the total time that all nodes were up.
 ///
 /// Bytes that follow from the number of writes are not noise. [`diff`](crate::diff()) corrects for them too.
-pub(crate) fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion) -> BTreeMap<String, f64> {
+pub(crate) fn bandwidth_errors(
+    parts: &[PartCounts],
+    node_seconds: f64,
+    ip: IpVersion,
+) -> BTreeMap<String, f64> {
     if node_seconds <= 0.0 {
         return BTreeMap::new();
     }
     let mut batches = BTreeMap::<String, Vec<Batch>>::new();
     for part in parts {
-        let writes = part.applied as f64;
+        let writes = part.applied_writes as f64;
         for (cause, bytes) in wire_bytes_by_cause(&part.traffic_counters, ip) {
             let amount = bytes as f64;
             let for_writes = if CAUSES_OF_WRITES.contains(&cause) { amount } else { 0.0 };
@@ -61,7 +65,7 @@ pub(crate) fn bandwidth_errors(parts: &[Part], node_seconds: f64, ip: IpVersion)
 }
 
 /// The contribution of each part to the bytes per node and second, corrected for the number of writes.
-pub(crate) fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Vec<f64> {
+pub(crate) fn wire_parts(parts: &[PartCounts], node_seconds: f64, ip: IpVersion) -> Vec<f64> {
     let mut batches = Vec::new();
     for part in parts {
         let by_cause = wire_bytes_by_cause(&part.traffic_counters, ip)
@@ -69,7 +73,7 @@ pub(crate) fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Ve
         batches.push(Batch {
             amount: part.traffic_counters.wire_bytes(ip) as f64,
             for_writes: by_cause.map(|(_, bytes)| bytes as f64).sum(),
-            writes: part.applied as f64,
+            writes: part.applied_writes as f64,
         });
     }
     without_writes(&batches).into_iter().map(|bytes| bytes / node_seconds).collect()
@@ -81,7 +85,7 @@ pub(crate) fn wire_parts(parts: &[Part], node_seconds: f64, ip: IpVersion) -> Ve
 pub(crate) fn seed_differences(
     counters_by_node: &[TrafficCounters],
     seconds: &[f64],
-    parts: &[Part],
+    parts: &[PartCounts],
     suspicions_error: f64,
     ip: IpVersion,
 ) -> BTreeMap<String, f64> {
@@ -122,21 +126,21 @@ pub(crate) fn error_of_count(events: u64) -> f64 {
 
 /// The share of these causes in the bytes of all messages.
 fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&str]) -> f64 {
-    let mut own = 0;
+    let mut cause_bytes = 0;
     let mut all = 0;
     for traffic_counters in counters_by_node {
         for cause in Cause::ALL {
             let bytes = traffic_counters.compressed[cause.index()];
             all += bytes;
-            own += if causes.contains(&cause.name()) { bytes } else { 0 };
+            cause_bytes += if causes.contains(&cause.name()) { bytes } else { 0 };
         }
     }
-    if all == 0 { 0.0 } else { own as f64 / all as f64 }
+    if all == 0 { 0.0 } else { cause_bytes as f64 / all as f64 }
 }
 
 /// The standard errors of the numbers of false alarms, by their paths in a variant. False alarms come in
 /// bursts, so the parts of a run differ strongly.
-pub(crate) fn alarm_errors(parts: &[Part]) -> BTreeMap<String, f64> {
+pub(crate) fn alarm_errors(parts: &[PartCounts]) -> BTreeMap<String, f64> {
     let suspicions = error_of_counts(parts.iter().map(|part| part.false_suspicions));
     let positives = error_of_counts(parts.iter().map(|part| part.false_positives));
     let healthy_deaths = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
@@ -179,7 +183,7 @@ mod tests {
             for _ in 0..probes {
                 traffic_counters.message(Cause::Probe, Sizes { payload: 10, compressed: 10 });
             }
-            Part { traffic_counters, applied: writes, ..Part::default() }
+            PartCounts { traffic_counters, applied_writes: writes, ..PartCounts::default() }
         };
         let errors = bandwidth_errors(&[part(3, 5), part(1, 7), part(2, 3), part(4, 5)], 40.0, IpVersion::V4);
         assert!(errors[&cause_path("delta")] < 1e-9, "{errors:?}");
@@ -198,8 +202,10 @@ mod tests {
             ..TrafficCounters::default()
         };
         let counters_by_node: Vec<_> = nodes.iter().map(sent).collect();
-        let parts: Vec<_> =
-            parts.iter().map(|sum| Part { traffic_counters: sent(sum), ..Part::default() }).collect();
+        let parts: Vec<_> = parts
+            .iter()
+            .map(|sum| PartCounts { traffic_counters: sent(sum), ..PartCounts::default() })
+            .collect();
         let seconds = vec![1.0; nodes.len()];
         seed_differences(&counters_by_node, &seconds, &parts, 0.0, IpVersion::V4)[&WIRE.path()]
     }
@@ -216,7 +222,7 @@ mod tests {
 
     #[test]
     fn the_error_of_a_single_burst_is_as_large_as_the_burst() {
-        let part = |false_suspicions| Part { false_suspicions, ..Part::default() };
+        let part = |false_suspicions| PartCounts { false_suspicions, ..PartCounts::default() };
         let burst: Vec<_> = [0, 0, 40, 0, 0].map(part).into();
         let errors = alarm_errors(&burst);
         assert!((errors[&FALSE_SUSPICIONS.path()] - 40.0).abs() < 1e-9, "{errors:?}");

@@ -62,7 +62,7 @@ pub struct Recorder<'a> {
     /// Writes requested in the measured phase.
     writes_due: u64,
     /// Writes applied so far, summed over all nodes.
-    applied: u64,
+    applied_writes: u64,
     folds: FoldSchedule,
     recent: RecentWrites,
     roles: Roles,
@@ -79,14 +79,14 @@ impl<'a> Recorder<'a> {
             GroundTruth::new(residents, start.nodes - residents, measured, start.initial_writes, faults);
         for (writer, &replaced) in (0..residents as u32).map(NodeId).zip(&start.replaced_writes) {
             if replaced > 0 {
-                truth.writes.began_with(Dot { writer, counter: start.initial_writes + replaced });
+                truth.writes.record_initial_write(Dot { writer, counter: start.initial_writes + replaced });
             }
         }
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.topics = scenario.topics();
         truth.writes.from_origin = start.capabilities.writes_count_from_origin;
         if scenario.workload.counted == CountedNodes::Healthy {
-            truth.writes.ignored = truth.faults.all_hit();
+            truth.writes.ignored_nodes = truth.faults.all_hit();
         }
         // A probe that began during a fault can fail up to one protocol period later.
         truth.faults.late_alarms = scenario.node.traits.period;
@@ -102,7 +102,7 @@ impl<'a> Recorder<'a> {
             collectors: Collectors::new(scenario, &truth),
             meter: None,
             writes_due: 0,
-            applied: 0,
+            applied_writes: 0,
             folds: FoldSchedule::new(start.capabilities.real_time, truth.lives.nodes()),
             recent: RecentWrites::new(&truth),
             roles: Roles::default(),
@@ -113,18 +113,18 @@ impl<'a> Recorder<'a> {
 
     /// The warm-up ends and the measured phase begins with this snapshot. False alarms that exist at this moment count.
     pub fn begin_measured(&mut self, snapshot: TimedSnapshot) {
-        for member in self.truth.suspicions.members().collect::<Vec<_>>() {
-            self.truth.suspicions.count(member);
+        for member in self.truth.false_suspicions.members().collect::<Vec<_>>() {
+            self.truth.false_suspicions.count(member);
         }
-        for member in self.truth.deaths.members().collect::<Vec<_>>() {
-            for observer in self.truth.deaths.holders(member) {
+        for member in self.truth.false_deaths.members().collect::<Vec<_>>() {
+            for observer in self.truth.false_deaths.holders(member) {
                 self.observe(
                     self.truth.measured.start,
                     Observation::FalsePositive(Pair { observer, member }),
                 );
             }
         }
-        self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied));
+        self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied_writes));
     }
 
     /// The time at which the recorder needs the next call of [`end_second`](Self::end_second). `None` if it needs no more.
@@ -145,7 +145,7 @@ impl<'a> Recorder<'a> {
     pub fn end_part(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
         if let Some(meter) = &mut self.meter {
             let alarms = self.collectors.detection.alarms(&self.truth);
-            meter.end_part(&self.truth, time, snapshot, self.applied, alarms);
+            meter.end_part(&self.truth, time, snapshot, self.applied_writes, alarms);
         }
     }
 
@@ -158,8 +158,10 @@ impl<'a> Recorder<'a> {
 
     /// A node will be asked to write a key. `at` is the scheduled time. Returns the number of the write.
     pub fn intend(&mut self, writer: NodeId, at: Time, key: &Key) -> u64 {
-        self.writes_due += u64::from(self.is_measuring());
-        self.recent.offered();
+        if self.is_measuring() {
+            self.writes_due += 1;
+        }
+        self.recent.record_offer();
         self.truth.writes.intend(WriteRequest { writer, at, key: key.clone() })
     }
 
@@ -201,7 +203,9 @@ impl<'a> Recorder<'a> {
     pub fn end(&mut self, fault: usize, at: Time) {
         let planned = self.truth.faults.end(fault, at);
         if planned.kind.ends_life() {
-            planned.nodes.clone().into_iter().for_each(|node| self.come_up(node, at));
+            for node in planned.nodes.clone() {
+                self.come_up(node, at);
+            }
         }
         self.observe(at, Observation::FaultEnded(fault));
         self.check_recovery(at);
@@ -245,7 +249,7 @@ impl<'a> Recorder<'a> {
 
     fn join(&mut self, node: NodeId, at: Time) {
         self.come_up(node, at);
-        self.truth.joins.joined(at, node, &self.truth.lives);
+        self.truth.joins.record_join(at, node, &self.truth.lives);
     }
 
     fn come_up(&mut self, node: NodeId, at: Time) {
@@ -260,21 +264,21 @@ impl<'a> Recorder<'a> {
             node,
             kind,
             was_throughout: truth.lives.is_throughout(node),
-            was_suspected: !truth.suspicions.holders(node).is_empty(),
-            declared_dead_by: truth.deaths.holders(node),
+            was_suspected: !truth.false_suspicions.holders(node).is_empty(),
+            declared_dead_by: truth.false_deaths.holders(node),
         };
-        truth.joins.gone(at, node, departure.was_throughout);
+        truth.joins.record_down(at, node, departure.was_throughout);
         truth.lives.end(node, at);
-        truth.writes.gone(node);
-        truth.catch_up.gone(node);
-        truth.suspicions.gone(node);
+        truth.writes.record_down(node);
+        truth.catch_up.record_down(node);
+        truth.false_suspicions.record_down(node);
         for &observer in &departure.declared_dead_by {
-            self.give_up_death(at, Pair { observer, member: node });
+            self.retract_false_death(at, Pair { observer, member: node });
         }
-        for member in self.truth.deaths.members().collect::<Vec<_>>() {
-            self.give_up_death(at, Pair { observer: node, member });
+        for member in self.truth.false_deaths.members().collect::<Vec<_>>() {
+            self.retract_false_death(at, Pair { observer: node, member });
         }
-        self.truth.deaths.gone(node);
+        self.truth.false_deaths.record_down(node);
         self.observe(at, Observation::Down(&departure));
     }
 
@@ -285,7 +289,7 @@ impl<'a> Recorder<'a> {
 
     /// Call this after each event and each action that changes the truth.
     fn check_recovery(&mut self, at: Time) {
-        self.collectors.recovery.check(at, &self.truth);
+        self.collectors.recovery.update_healed(at, &self.truth);
     }
 }
 

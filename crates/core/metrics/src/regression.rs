@@ -23,7 +23,7 @@ use crate::{
     churn, detection, mean,
     statistics::{Moderated, fisher, holm, mann_whitney, median, repetitions_needed, smallest},
 };
-use metric::{Kind, OWN_FREEDOM, SampleValue, Samples, is_bound};
+use metric::{Kind, RUN_DEGREES_OF_FREEDOM, SampleValue, Samples, is_bound};
 use sides::Sides;
 
 /// The default for the smallest relative change that counts.
@@ -200,8 +200,8 @@ impl Diff {
 /// Compares two results. `min_effect` is the smallest change that counts, relative to the old value. The
 /// default is 0 for simulations with the same messages, and 5 % otherwise.
 pub fn diff(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Compared {
-    let incomparable = comparable::incomparable(old, new);
-    if incomparable.is_empty() || !comparable::invalid(old, new).is_empty() {
+    let incomparable = comparable::incomparable_reasons(old, new);
+    if incomparable.is_empty() || !comparable::invalid_results(old, new).is_empty() {
         return across(old, new, min_effect);
     }
     Compared::NotComparable(incomparable)
@@ -210,7 +210,7 @@ pub fn diff(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>)
 /// Compares two settings of one experiment. Unlike [`diff`], this allows the settings to differ. Cells and
 /// variants are matched by name, and `new` must contain each of `old`.
 pub fn across(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Compared {
-    let invalid = comparable::invalid(old, new);
+    let invalid = comparable::invalid_results(old, new);
     if invalid.is_empty() { Compared::Done(judge(old, new, min_effect)) } else { Compared::NotValid(invalid) }
 }
 
@@ -227,7 +227,7 @@ fn judge(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) ->
         Sides { old, new }.map(|cells| cells.iter().map(|cell| cell.runs.len()).min().unwrap_or(0));
     let rules = Rules { method, level: FAMILY_LEVEL, min_effect: &|_| min_effect };
     let mut rows = rows(tests, &rules, repetitions);
-    outweigh(&mut rows);
+    excuse_category_growth(&mut rows);
     Diff {
         method,
         repetitions: [repetitions.old, repetitions.new],
@@ -262,7 +262,7 @@ fn cell_tests(old: &ComparedCell, new: &ComparedCell) -> Vec<Test> {
     let mut tests = Vec::new();
     for VariantResult { name, .. } in old.runs.first().into_iter().flat_map(|run| &run.variants) {
         let all = [old.variants(name), new.variants(name)].concat();
-        let sides = Sides { old, new }.map(|cell| side(&cell.runs, name));
+        let sides = Sides { old, new }.map(|cell| runs_with_variant(&cell.runs, name));
         for metric in sections(&all).into_iter().flat_map(|section| section.metrics) {
             let samples =
                 metric.is_compared().then(|| Samples::new(metric, sides.as_ref().map(Vec::as_slice)));
@@ -273,7 +273,7 @@ fn cell_tests(old: &ComparedCell, new: &ComparedCell) -> Vec<Test> {
 }
 
 /// The runs that have a variant with this name.
-fn side<'a>(runs: &'a [RunResult], name: &str) -> Vec<(&'a RunResult, &'a VariantResult)> {
+fn runs_with_variant<'a>(runs: &'a [RunResult], name: &str) -> Vec<(&'a RunResult, &'a VariantResult)> {
     let all = runs.iter().flat_map(|run| run.variants.iter().map(move |variant| (run, variant)));
     all.filter(|(_, variant)| variant.name == name).collect()
 }
@@ -324,7 +324,7 @@ impl Test {
             Kind::Count(cases) => {
                 // Events that come in bursts vary more than independent ones. The larger p-value counts.
                 let in_bursts = moderated.map_or(0.0, |moderated| moderated.tail(difference));
-                (Some(independent(cases).max(in_bursts)), None)
+                (Some(p_value_if_independent(cases).max(in_bursts)), None)
             }
             Kind::Size => match moderated {
                 Some(moderated) => (Some(moderated.tail(difference)), None),
@@ -337,13 +337,14 @@ impl Test {
             Kind::Unreached(_) => Finding::NotJudged,
             _ if olds == news => Finding::Same,
             // False alarms have one case per node and second, so all cases can never be hits.
-            Kind::Count(cases) if !metric.is_false_alarm() => turned(cases, metric.better),
-            _ if is_once_per_run(metric) => turned(&unreached(values), metric.better),
+            Kind::Count(cases) if !metric.is_false_alarm() => all_or_nothing_change(cases, metric.better),
+            _ if is_once_per_run(metric) => all_or_nothing_change(&unreached_by_run(values), metric.better),
             _ => Finding::NotJudged,
         };
-        let middles = values.as_ref().map(|side| middle(kind, side));
+        let middles = values.as_ref().map(|side| middle_value(kind, side));
         let sized = *kind == Kind::Size;
-        let noise = moderated.and_then(|moderated| share(moderated.noise(), middles.old.adjusted));
+        let noise =
+            moderated.and_then(|moderated| relative_distance(moderated.noise(), middles.old.adjusted));
         Self {
             cell: cell.to_owned(),
             variant: variant.to_owned(),
@@ -360,12 +361,12 @@ impl Test {
     /// The change relative to the old value. `None` if the old value is 0.
     fn change(&self) -> Option<f64> {
         let Sides { old, new } = self.middles.map(|middle| middle.adjusted);
-        share(new - old, old)
+        relative_distance(new - old, old)
     }
 
     /// Judges a metric of runs that simulated the same messages. If the middle does not show a regression, the row shows the run that changed
     /// most.
-    fn exactly(mut self, rules: &Rules<'_>) -> ComparedMetric {
+    fn judge_exactly(mut self, rules: &Rules<'_>) -> ComparedMetric {
         let Samples { metric, values, kind, .. } = &self.samples;
         let min_effect = (rules.min_effect)(metric);
         let sign = if metric.better == Better::Higher { -1.0 } else { 1.0 };
@@ -424,7 +425,7 @@ impl Test {
 /// them. Otherwise the large number of other metrics could hide their change.
 fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: Sides<usize>) -> Vec<ComparedMetric> {
     if rules.method == Method::Exact {
-        return tests.into_iter().map(|test| test.exactly(rules)).collect();
+        return tests.into_iter().map(|test| test.judge_exactly(rules)).collect();
     }
     let mut decisions = Vec::new();
     for Test { probability, finding, .. } in &tests {
@@ -434,14 +435,15 @@ fn rows(tests: Vec<Test>, rules: &Rules<'_>, repetitions: Sides<usize>) -> Vec<C
     }
     // A metric that is 0 on both sides needs no test (Tarone 1990, Biometrics 46).
     let mut judged: Vec<usize> = (0..tests.len()).collect();
-    judged.retain(|&at| {
-        tests[at].probability.is_some() && tests[at].middles.iter().any(|middle| middle.adjusted != 0.0)
+    judged.retain(|&index| {
+        tests[index].probability.is_some() && tests[index].middles.iter().any(|middle| middle.adjusted != 0.0)
     });
-    let (wire, others) = judged.into_iter().partition::<Vec<_>, _>(|&at| tests[at].samples.metric.is(WIRE));
+    let (wire, others) =
+        judged.into_iter().partition::<Vec<_>, _>(|&index| tests[index].samples.metric.is(WIRE));
     for places in [wire, others] {
-        let family: Vec<_> = places.iter().map(|&at| &tests[at]).collect();
-        for (at, decision) in places.into_iter().zip(decide(&family, rules, repetitions)) {
-            decisions[at] = decision;
+        let family: Vec<_> = places.iter().map(|&index| &tests[index]).collect();
+        for (index, decision) in places.into_iter().zip(decide(&family, rules, repetitions)) {
+            decisions[index] = decision;
         }
     }
     tests.into_iter().zip(decisions).map(|(test, decision)| test.row(decision)).collect()
@@ -472,7 +474,7 @@ fn decide(family: &[&Test], rules: &Rules<'_>, repetitions: Sides<usize>) -> Vec
             (false, _) if !beyond_noise => Finding::Chance,
             (_, false) => Finding::Small,
             (false, true) => Finding::CannotTell,
-            (true, true) => changed(new.adjusted > old.adjusted, metric.better),
+            (true, true) => finding_for_change(new.adjusted > old.adjusted, metric.better),
         };
         let level = rules.level / FAMILIES / family.len() as f64;
         let needed =
@@ -488,7 +490,7 @@ fn decide(family: &[&Test], rules: &Rules<'_>, repetitions: Sides<usize>) -> Vec
 }
 
 /// The p-value of two numbers of events, if all events are independent.
-fn independent(sides: &Sides<Vec<(u64, u64)>>) -> f64 {
+fn p_value_if_independent(sides: &Sides<Vec<(u64, u64)>>) -> f64 {
     let Sides { old, new } = sides
         .as_ref()
         .map(|side| side.iter().fold((0, 0), |sum, (hits, cases)| (sum.0 + hits, sum.1 + cases)));
@@ -496,7 +498,7 @@ fn independent(sides: &Sides<Vec<(u64, u64)>>) -> f64 {
 }
 
 /// The middle of the values of one side. If fewer than half of the runs have a count above 0, the median would hide them.
-fn middle(kind: &Kind, side: &[SampleValue]) -> SampleValue {
+fn middle_value(kind: &Kind, side: &[SampleValue]) -> SampleValue {
     let adjusted = average(kind, side.iter().map(|value| value.adjusted));
     SampleValue {
         measured: average(kind, side.iter().map(|value| value.measured)),
@@ -513,29 +515,29 @@ fn average(kind: &Kind, values: impl Iterator<Item = f64>) -> f64 {
 }
 
 /// A distance as a share of the old value. `None` if the old value is 0.
-fn share(distance: f64, old: f64) -> Option<f64> {
+fn relative_distance(distance: f64, old: f64) -> Option<f64> {
     Some(distance / old.abs()).filter(|share| share.is_finite())
 }
 
 /// Finds a change from no hits to hits in all cases, or back. It counts even with few cases, because many
 /// runs have only one failure.
-fn turned(sides: &Sides<Vec<(u64, u64)>>, better: Better) -> Finding {
+fn all_or_nothing_change(sides: &Sides<Vec<(u64, u64)>>, better: Better) -> Finding {
     let no_hits = sides.as_ref().map(|side| side.iter().all(|&(hits, cases)| hits == 0 && cases > 0));
     let all_hits = sides.as_ref().map(|side| side.iter().all(|&(hits, cases)| hits == cases && cases > 0));
     match (no_hits.old && all_hits.new, all_hits.old && no_hits.new) {
-        (true, _) => changed(true, better),
-        (_, true) => changed(false, better),
+        (true, _) => finding_for_change(true, better),
+        (_, true) => finding_for_change(false, better),
         _ => Finding::NotJudged,
     }
 }
 
 /// For each run, whether it ended before this time was over.
-fn unreached(values: &Sides<Vec<SampleValue>>) -> Sides<Vec<(u64, u64)>> {
+fn unreached_by_run(values: &Sides<Vec<SampleValue>>) -> Sides<Vec<(u64, u64)>> {
     values.as_ref().map(|side| side.iter().map(|value| (u64::from(value.is_bound), 1)).collect())
 }
 
 /// The finding for a metric that grew or shrank.
-fn changed(grew: bool, better: Better) -> Finding {
+fn finding_for_change(grew: bool, better: Better) -> Finding {
     if grew == (better == Better::Higher) { Finding::Better } else { Finding::Worse }
 }
 
@@ -543,7 +545,7 @@ fn changed(grew: bool, better: Better) -> Finding {
 fn own_noise(samples: &Samples) -> Option<(f64, f64)> {
     let errors: Option<Vec<f64>> = samples.values.iter().flatten().map(|value| value.error).collect();
     let squares: Vec<f64> = errors?.iter().map(|error| error * error).collect();
-    Some((mean(&squares).0, OWN_FREEDOM))
+    Some((mean(&squares).0, RUN_DEGREES_OF_FREEDOM))
 }
 
 /// An assumed variance for single runs without their own estimate. It is based on the smaller value, so that
@@ -552,11 +554,11 @@ fn assumed_noise(olds: &[f64], news: &[f64]) -> Option<(f64, f64)> {
     let [old] = olds else { return None };
     let [new] = news else { return None };
     let smaller = old.min(*new);
-    (smaller > 0.0).then(|| ((ASSUMED_ERROR * smaller).powi(2), OWN_FREEDOM))
+    (smaller > 0.0).then(|| ((ASSUMED_ERROR * smaller).powi(2), RUN_DEGREES_OF_FREEDOM))
 }
 
 /// If total bytes went down, growth in a single category is not a regression.
-fn outweigh(rows: &mut [ComparedMetric]) {
+fn excuse_category_growth(rows: &mut [ComparedMetric]) {
     let mut shrank = BTreeSet::new();
     for row in rows.iter().filter(|row| row.metric.is(WIRE) && row.finding == Finding::Better) {
         shrank.insert((row.cell.clone(), row.variant.clone()));

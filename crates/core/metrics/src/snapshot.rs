@@ -32,7 +32,9 @@ impl CounterSnapshot {
     /// The traffic of all nodes together.
     pub(crate) fn total(&self) -> TrafficCounters {
         let mut total = TrafficCounters::default();
-        self.nodes.iter().for_each(|node| total.add(&node.traffic_counters));
+        for node in &self.nodes {
+            total.add(&node.traffic_counters);
+        }
         total
     }
 

@@ -9,7 +9,7 @@ use crate::{Histogram, LongestStall, Phase, StallEffect};
 
 /// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a node
 /// that stalls for longer.
-const LONG_STALL_LEAST: Duration = Duration::from_millis(500);
+const LONG_STALL_MIN: Duration = Duration::from_millis(500);
 
 /// A time in which a thread should have run but did not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct Stall {
 }
 
 /// Joins overlapping stalls of several threads, and sorts them by time.
-pub(crate) fn merged(mut stalls: Vec<Stall>) -> Vec<Stall> {
+pub(crate) fn merge_overlapping(mut stalls: Vec<Stall>) -> Vec<Stall> {
     stalls.sort_unstable_by_key(|stall| stall.began);
     let mut merged: Vec<Stall> = Vec::new();
     for stall in stalls {
@@ -33,7 +33,7 @@ pub(crate) fn merged(mut stalls: Vec<Stall>) -> Vec<Stall> {
     merged
 }
 
-/// The time between `began` and `end` in which no stall held up the cluster. `stalls` are [`merged`].
+/// The time between `began` and `end` in which no stall held up the cluster. `stalls` are [`merge_overlapping`].
 fn time_without(stalls: &[Stall], began: Time, end: Time) -> Duration {
     let mut time = end - began;
     for stall in stalls {
@@ -52,7 +52,7 @@ pub(crate) fn longest_stall(
     among: impl Fn(Phase) -> bool,
 ) -> Option<LongestStall> {
     let mut stalls =
-        merged(stalls.iter().copied().filter(|stall| stall.lasted >= LONG_STALL_LEAST).collect());
+        merge_overlapping(stalls.iter().copied().filter(|stall| stall.lasted >= LONG_STALL_MIN).collect());
     stalls
         .retain(|stall| phase_at(phases, stall.began + stall.lasted).is_some_and(|(phase, _)| among(phase)));
     let longest = stalls.iter().max_by_key(|stall| stall.lasted)?;
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn a_time_loses_the_part_in_which_the_cluster_stood_still() {
         let stall = |began, lasted| Stall { began: at(began), lasted: Duration::from_millis(lasted) };
-        let stalls = merged(vec![stall(5_000, 440), stall(1_000, 440)]);
+        let stalls = merge_overlapping(vec![stall(5_000, 440), stall(1_000, 440)]);
         let without = |began, end| time_without(&stalls, at(began), at(end)).as_millis();
         assert_eq!([without(1_143, 1_441), without(900, 950), without(900, 5_220)], [1, 50, 3_660]);
     }

@@ -10,7 +10,8 @@ use rumormill_protocol::{Cause, Counter, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    CounterSnapshot, FleetResult, Histogram, NodeTraffic, Part, TimedSnapshot, TransportCounts, WritesAt,
+    CounterSnapshot, FleetResult, Histogram, NodeTraffic, PartCounts, TimedSnapshot, TransportCounts,
+    WritesAt,
     statistics::BATCHES,
     time::micros,
     truth::{GroundTruth, ZoneMap},
@@ -22,14 +23,14 @@ pub(crate) struct Traffic<'a> {
     pub(crate) scenario: &'a Scenario,
     /// Snapshots at the start, in the middle and at the end of the phase. The middle is missing if the run was interrupted before.
     pub(crate) before: TimedSnapshot,
-    pub(crate) half: Option<CounterSnapshot>,
+    pub(crate) midpoint: Option<CounterSnapshot>,
     pub(crate) after: TimedSnapshot,
     /// The traffic of each node.
     pub(crate) counters_by_node: Vec<TrafficCounters>,
     /// How long each node was up, in seconds.
     pub(crate) live_seconds: Vec<f64>,
     /// The traffic in each part of the phase, if the run finished it.
-    pub(crate) parts: Vec<Part>,
+    pub(crate) parts: Vec<PartCounts>,
     /// The bytes that one node sent in one second. Empty if the run was interrupted before the phase.
     pub(crate) sent_per_second: Histogram,
 }
@@ -55,7 +56,7 @@ impl<'a> Traffic<'a> {
             parts: Vec::new(),
             sent_per_second: Histogram::default(),
             before,
-            half: None,
+            midpoint: None,
             after,
         }
     }
@@ -65,7 +66,7 @@ impl<'a> Traffic<'a> {
     }
 
     /// Whether a node sent a message with this cause at any time of the run.
-    pub(crate) fn has(&self, cause: Cause) -> bool {
+    pub(crate) fn has_cause(&self, cause: Cause) -> bool {
         self.after.snapshot.nodes.iter().any(|node| node.traffic_counters.messages[cause.index()] > 0)
     }
 
@@ -108,7 +109,7 @@ impl<'a> Traffic<'a> {
             let writes: u64 = over_time.iter().filter(|at| is_in_tenth(at)).map(|at| at.writes).sum();
             let control: u64 =
                 CONTROL.iter().map(|cause| part.traffic_counters.messages[cause.index()]).sum();
-            let duplicates = self.duplicates(&part.traffic_counters, part.applied);
+            let duplicates = self.duplicates(&part.traffic_counters, part.applied_writes);
             for at in over_time.iter_mut().filter(|at| is_in_tenth(at)) {
                 at.control_messages_per_write = Some(control as f64 / writes as f64);
                 at.duplicates_per_write = duplicates;
@@ -146,10 +147,11 @@ impl<'a> Traffic<'a> {
         let ip = self.scenario.network.ip;
         for agent in &mut fleet.agents {
             let nodes = agent.first_node as usize..(agent.first_node + agent.nodes) as usize;
-            let own = self.counters_by_node.get(nodes).unwrap_or_default();
-            agent.wire_bytes = own.iter().map(|traffic_counters| traffic_counters.wire_bytes(ip)).sum();
+            let agent_counters = self.counters_by_node.get(nodes).unwrap_or_default();
+            agent.wire_bytes =
+                agent_counters.iter().map(|traffic_counters| traffic_counters.wire_bytes(ip)).sum();
             agent.handed_over_wire_bytes =
-                own.iter().map(|traffic_counters| traffic_counters.kernel_bytes(ip)).sum();
+                agent_counters.iter().map(|traffic_counters| traffic_counters.kernel_bytes(ip)).sum();
         }
         fleet
     }

@@ -47,9 +47,9 @@ pub(crate) struct GroundTruth {
     pub(crate) disappeared: Disappeared,
     pub(crate) catch_up: CatchUp,
     /// Suspicions of live members.
-    pub(crate) suspicions: FalseAlarms,
+    pub(crate) false_suspicions: FalseAlarms,
     /// Live members that observers consider dead.
-    pub(crate) deaths: FalseAlarms,
+    pub(crate) false_deaths: FalseAlarms,
     pub(crate) zones: ZoneMap,
     /// Whether each node knows only some members. In that case the run does not wait until all nodes know about joins, leaves and failures.
     pub(crate) has_partial_views: bool,
@@ -72,8 +72,8 @@ impl GroundTruth {
             writes: Writes::new(measured.clone(), booted),
             disappeared: Disappeared::default(),
             catch_up: CatchUp::new(residents, booted > 0),
-            suspicions: FalseAlarms::new(measured.clone()),
-            deaths: FalseAlarms::new(measured.clone()),
+            false_suspicions: FalseAlarms::new(measured.clone()),
+            false_deaths: FalseAlarms::new(measured.clone()),
             zones: ZoneMap::default(),
             has_partial_views: false,
             measured,

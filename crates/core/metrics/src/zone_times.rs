@@ -22,9 +22,9 @@ impl ZoneTimes {
     /// Adds the time `came` after which an event reached a node. `None` means that the event was still missing when the run ended,
     /// `waited` after its start.
     pub(crate) fn add(&mut self, from: NodeId, to: NodeId, came: Option<Duration>, waited: Duration) {
-        let Some(to) = self.zones.number(to) else { return };
+        let Some(to) = self.zones.zone_index(to) else { return };
         let by_origin = self.times.entry(to).or_default();
-        for origin in [None, self.zones.number(from)] {
+        for origin in [None, self.zones.zone_index(from)] {
             let times = by_origin.entry(origin).or_default();
             match came {
                 Some(time) => times.came(time),
@@ -46,7 +46,7 @@ impl ZoneTimes {
         let mut last = BTreeMap::<u8, Option<Duration>>::new();
         for (to, came) in by_node {
             self.add(from, to, came, waited);
-            if let Some(zone) = self.zones.number(to) {
+            if let Some(zone) = self.zones.zone_index(to) {
                 let last = last.entry(zone).or_insert(Some(Duration::ZERO));
                 // One missing node decides.
                 *last = last.zip(came).map(|(last, came)| last.max(came));

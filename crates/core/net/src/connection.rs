@@ -49,7 +49,7 @@ pub(crate) enum Stage {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Received {
     /// Whether there were messages.
-    pub(crate) any: bool,
+    pub(crate) has_messages: bool,
     /// Whether the peer must be told that it may send more.
     pub(crate) credit: bool,
 }
@@ -72,13 +72,13 @@ impl Connection {
         }
     }
 
-    /// The time limit of the current stage, if there is one.
-    pub(crate) fn give_up(&mut self) -> Option<Time> {
+    /// Returns the deadline of the current stage, if there is one. Clears `confirm_by` once the peer has confirmed the handshake.
+    pub(crate) fn refresh_deadline(&mut self) -> Option<Time> {
         if self.confirm_by.is_some() && self.quic.stats().frame_rx.handshake_done > 0 {
             self.confirm_by = None;
         }
         match self.stage {
-            Stage::Accepting(give_up) => Some(give_up),
+            Stage::Accepting(deadline) => Some(deadline),
             Stage::Up(_) => self.confirm_by,
             Stage::Dialling(_) | Stage::Closed => None,
         }
@@ -156,8 +156,11 @@ impl Connection {
         let mut received = Received::default();
         let mut garbage = 0;
         let mut deliver = |message| {
-            received.any = true;
-            garbage += u32::from(!deliver(message));
+            received.has_messages = true;
+            let is_valid = deliver(message);
+            if !is_valid {
+                garbage += 1;
+            }
         };
         while let Some(datagram) = self.quic.datagrams().recv() {
             deliver(datagram);

@@ -11,10 +11,10 @@ pub const MAX_ADDRESSES: usize = 1 << 20;
 /// shared book takes only one bit.
 #[derive(Debug)]
 pub struct Directory {
-    book: Arc<[SocketAddr]>,
+    address_book: Arc<[SocketAddr]>,
     /// The nodes that were introduced with the address in the book.
     introduced: NodeSet,
-    warm: Option<Arc<WarmBoot>>,
+    warm_boot: Option<Arc<WarmBoot>>,
     others: BTreeMap<NodeId, SocketAddr>,
 }
 
@@ -22,13 +22,13 @@ impl Directory {
     /// An empty directory. `book` has the addresses of nodes by node number. It only saves memory and can be
     /// empty.
     pub const fn new(book: Arc<[SocketAddr]>) -> Self {
-        Self { book, introduced: NodeSet::new(), warm: None, others: BTreeMap::new() }
+        Self { address_book: book, introduced: NodeSet::new(), warm_boot: None, others: BTreeMap::new() }
     }
 
     /// Adds the addresses in a command.
     pub fn learn(&mut self, command: &Command) {
         match command {
-            Command::Warm(boot) => self.warm = Some(boot.clone()),
+            Command::Warm(boot) => self.warm_boot = Some(boot.clone()),
             Command::Join { seeds } => {
                 for seed in seeds {
                     self.introduce(seed.id, seed.address);
@@ -40,7 +40,7 @@ impl Directory {
 
     /// Sets the address of a node. The last one counts.
     pub fn introduce(&mut self, node: NodeId, address: SocketAddr) {
-        if self.book.get(node.index()) == Some(&address) {
+        if self.address_book.get(node.index()) == Some(&address) {
             self.others.remove(&node);
             self.introduced.insert(node);
         } else if self.others.len() < MAX_ADDRESSES || self.others.contains_key(&node) {
@@ -54,9 +54,9 @@ impl Directory {
             return Some(address);
         }
         if self.introduced.contains(node) {
-            return self.book.get(node.index()).copied();
+            return self.address_book.get(node.index()).copied();
         }
-        let contact = self.warm.as_ref()?.roster.get(node.index())?;
+        let contact = self.warm_boot.as_ref()?.roster.get(node.index())?;
         (contact.id == node).then_some(contact.address)
     }
 }

@@ -23,7 +23,7 @@ pub struct FrameReader {
     limit: usize,
     length: PartialLength,
     /// Length of the incomplete message. `None` while the length itself is incomplete.
-    expected: Option<usize>,
+    expected_length: Option<usize>,
     partial: BytesMut,
 }
 
@@ -36,7 +36,7 @@ struct PartialLength {
 impl FrameReader {
     /// A reader for messages of at most `limit` bytes, below 2²⁸.
     pub fn new(limit: usize) -> Self {
-        Self { limit, length: PartialLength::default(), expected: None, partial: BytesMut::new() }
+        Self { limit, length: PartialLength::default(), expected_length: None, partial: BytesMut::new() }
     }
 
     /// Removes the next complete message from `chunk`. `None` if the chunk has no complete message.
@@ -44,15 +44,15 @@ impl FrameReader {
     /// # Errors
     /// If the stream announces a message over the limit.
     pub fn read(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, Oversized> {
-        let expected = match self.expected {
+        let expected = match self.expected_length {
             Some(expected) => expected,
             None => match self.length.read(chunk, self.limit)? {
-                Some(expected) => *self.expected.insert(expected),
+                Some(expected) => *self.expected_length.insert(expected),
                 None => return Ok(None),
             },
         };
         if self.partial.is_empty() && chunk.len() >= expected {
-            self.expected = None;
+            self.expected_length = None;
             return Ok(Some(chunk.split_to(expected)));
         }
         let missing = (expected - self.partial.len()).min(chunk.len());
@@ -60,7 +60,7 @@ impl FrameReader {
         if self.partial.len() < expected {
             return Ok(None);
         }
-        self.expected = None;
+        self.expected_length = None;
         Ok(Some(std::mem::take(&mut self.partial).freeze()))
     }
 }

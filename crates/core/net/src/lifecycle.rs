@@ -98,7 +98,7 @@ pub struct Lifecycle<M> {
     /// of the run.
     clock: Option<Box<NodeClock>>,
     /// Counters of earlier generations. `None` before the first crash.
-    past: Option<Box<Past>>,
+    past_counters: Option<Box<Past>>,
 }
 
 /// Traffic and dropped messages of earlier generations.
@@ -121,7 +121,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
     pub fn new(template: &M::Template, node: NodeId) -> Self {
         let generation = Generation::first(node);
         let state = State::Running(M::new(template, generation, Time::ZERO));
-        Self { generation, state, clock: None, past: None }
+        Self { generation, state, clock: None, past_counters: None }
     }
 
     /// The number of the node.
@@ -140,9 +140,9 @@ impl<M: NodeGeneration> Lifecycle<M> {
     /// The current generation and the time of its clock. `None` if the node is paused or has crashed.
     #[inline]
     pub fn running(&mut self, now: Time) -> Option<(&mut M, Time)> {
-        let own = self.own_time(now);
+        let local_time = self.local_time(now);
         match &mut self.state {
-            State::Running(current) => Some((current, own)),
+            State::Running(current) => Some((current, local_time)),
             State::Paused(..) | State::Crashed => None,
         }
     }
@@ -155,15 +155,15 @@ impl<M: NodeGeneration> Lifecycle<M> {
     /// The next timeout of the node, as a time of the run.
     pub fn poll_timeout(&self) -> Option<Time> {
         let State::Running(current) = &self.state else { return None };
-        let own = current.poll_timeout()?;
-        Some(self.clock.as_ref().map_or(own, |clock| clock.when(own)))
+        let local_time = current.poll_timeout()?;
+        Some(self.clock.as_ref().map_or(local_time, |clock| clock.when(local_time)))
     }
 
     /// Handles a command, or keeps it until the end of a pause. A crashed node ignores it.
     pub fn handle_command(&mut self, now: Time, command: Command) {
-        let own = self.own_time(now);
+        let local_time = self.local_time(now);
         match &mut self.state {
-            State::Running(current) => current.handle_command(own, command),
+            State::Running(current) => current.handle_command(local_time, command),
             State::Paused(_, waiting) => waiting.push(command),
             State::Crashed => {}
         }
@@ -176,10 +176,10 @@ impl<M: NodeGeneration> Lifecycle<M> {
 
     /// Ends the current generation. Its counters stay.
     pub fn crash(&mut self, now: Time) {
-        let own = self.own_time(now);
+        let local_time = self.local_time(now);
         let (State::Running(current) | State::Paused(current, _)) = &self.state else { return };
-        let past = self.past.get_or_insert_default();
-        current.count_in(own, &mut past.traffic_counters);
+        let past = self.past_counters.get_or_insert_default();
+        current.count_in(local_time, &mut past.traffic_counters);
         past.traffic_counters.add_counters(current.view());
         past.messages_dropped += current.messages_dropped();
         self.state = State::Crashed;
@@ -191,15 +191,15 @@ impl<M: NodeGeneration> Lifecycle<M> {
         self.crash(now);
         self.generation.number += 1;
         self.generation.moves = moves;
-        self.state = State::Running(M::new(template, self.generation, self.own_time(now)));
+        self.state = State::Running(M::new(template, self.generation, self.local_time(now)));
     }
 
     /// Suspends the node until [`resume`](Self::resume).
     pub fn pause(&mut self, now: Time) {
-        let own = self.own_time(now);
+        let local_time = self.local_time(now);
         self.state = match std::mem::replace(&mut self.state, State::Crashed) {
             State::Running(mut current) => {
-                current.handle_paused(own, true);
+                current.handle_paused(local_time, true);
                 State::Paused(current, Vec::new())
             }
             other => other,
@@ -209,11 +209,11 @@ impl<M: NodeGeneration> Lifecycle<M> {
     /// Ends a pause. Returns the commands that arrived since then. They must be handled after the waiting
     /// packets and timeouts. `None` if the node was not paused.
     pub fn resume(&mut self, now: Time, blocked: bool) -> Option<Vec<Command>> {
-        let own = self.own_time(now);
+        let local_time = self.local_time(now);
         match std::mem::replace(&mut self.state, State::Crashed) {
             State::Paused(mut current, commands) => {
-                current.handle_paused(own, false);
-                current.handle_blocked(own, blocked);
+                current.handle_paused(local_time, false);
+                current.handle_blocked(local_time, blocked);
                 self.state = State::Running(current);
                 Some(commands)
             }
@@ -228,7 +228,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
     pub fn snapshot(&self, now: Time) -> NodeSnapshot {
         let NodeLook { links_up, links_pending, alive, crashed, queues, meshes } = self.look();
         let messages_dropped = self.current().map_or(0, M::messages_dropped)
-            + self.past.as_ref().map_or(0, |past| past.messages_dropped);
+            + self.past_counters.as_ref().map_or(0, |past| past.messages_dropped);
         let mut traffic_counters = TrafficCounters::default();
         self.count_in(now, &mut traffic_counters);
         NodeSnapshot {
@@ -246,10 +246,10 @@ impl<M: NodeGeneration> Lifecycle<M> {
     /// Adds the traffic of all generations.
     pub fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
         if let Some(current) = self.current() {
-            current.count_in(self.own_time(now), sent);
+            current.count_in(self.local_time(now), sent);
             sent.add_counters(current.view());
         }
-        if let Some(past) = &self.past {
+        if let Some(past) = &self.past_counters {
             sent.add(&past.traffic_counters);
         }
     }
@@ -280,7 +280,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
         })
     }
 
-    fn own_time(&self, now: Time) -> Time {
+    fn local_time(&self, now: Time) -> Time {
         self.clock.as_ref().map_or(now, |clock| clock.read(now))
     }
 }

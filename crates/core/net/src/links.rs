@@ -30,7 +30,7 @@ pub enum CloseReason {
     /// Another connection to the same peer is kept.
     Duplicate = 1,
     /// The peer did not answer in time.
-    Late = 2,
+    TimedOut = 2,
     /// The peer has the wrong identity.
     Identity = 3,
     /// The peer violated the framing, or sent too many invalid messages.
@@ -75,7 +75,7 @@ pub struct Links<K, M> {
 
 #[derive(Debug)]
 struct Peer<K, M> {
-    pinned: bool,
+    is_pinned: bool,
     up: Option<Up<K>>,
     dial: Dial<K>,
     /// Number of failed dials and short connections since the last long one.
@@ -88,14 +88,14 @@ struct Up<K> {
     key: K,
     dialler: NodeId,
     since: Time,
-    used: Time,
+    used_at: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Dial<K> {
     None,
     Queued,
-    Active { key: Option<K>, give_up: Time },
+    Active { key: Option<K>, deadline: Time },
     BackOff { until: Time },
 }
 
@@ -128,19 +128,23 @@ impl<K: Copy + Eq, M> Links<K, M> {
             self.actions.push_back(LinkAction::Tell(id, LinkEvent::DialFailed));
             return;
         };
-        let newly = !std::mem::replace(&mut peer.pinned, true);
+        let newly = !std::mem::replace(&mut peer.is_pinned, true);
         let is_pending = newly && peer.up.is_none();
-        self.pending += usize::from(is_pending);
-        self.want(now, id);
+        if is_pending {
+            self.pending += 1;
+        }
+        self.request_dial(now, id);
     }
 
     /// The protocol no longer needs the connection to a peer. It is closed when it has been idle.
     pub fn unpin(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
-        let was_pinned = std::mem::take(&mut peer.pinned);
-        self.pending -= usize::from(was_pinned && peer.up.is_none());
+        let was_pinned = std::mem::take(&mut peer.is_pinned);
+        if was_pinned && peer.up.is_none() {
+            self.pending -= 1;
+        }
         if let Some(up) = peer.up {
-            self.wake_by(up.used + self.config.linger);
+            self.wake_by(up.used_at + self.config.linger);
             self.close_surplus(now);
             return;
         }
@@ -157,7 +161,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
 
     /// Closes the connection to a peer immediately, unless the protocol has requested it.
     pub fn release(&mut self, id: NodeId) {
-        if self.peers.get(&id).is_some_and(|peer| !peer.pinned) {
+        if self.peers.get(&id).is_some_and(|peer| !peer.is_pinned) {
             self.close(id);
         }
     }
@@ -165,7 +169,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
     /// The connection for a message to a peer, if there is one. This counts as use.
     pub fn route(&mut self, now: Time, id: NodeId) -> Option<K> {
         let up = self.peers.get_mut(&id)?.up.as_mut()?;
-        up.used = now;
+        up.used_at = now;
         Some(up.key)
     }
 
@@ -180,7 +184,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
         };
         let gave_way = peer.waiting.push(bytes, message, messages_max, bytes_max);
         self.dropped += gave_way;
-        self.want(now, id);
+        self.request_dial(now, id);
     }
 
     /// Removes and returns the oldest message that waits for this peer.
@@ -241,9 +245,13 @@ impl<K: Copy + Eq, M> Links<K, M> {
             }
             _ => {
                 let peer = self.peers.entry(id).or_default();
-                peer.up = Some(Up { key, dialler, since: now, used: now });
-                self.pending -= usize::from(peer.pinned && old.is_none());
-                self.up += usize::from(old.is_none());
+                peer.up = Some(Up { key, dialler, since: now, used_at: now });
+                if peer.is_pinned && old.is_none() {
+                    self.pending -= 1;
+                }
+                if old.is_none() {
+                    self.up += 1;
+                }
                 if let Some(old) = old {
                     self.actions.push_back(LinkAction::Close(old.key, CloseReason::Duplicate));
                     self.actions.push_back(LinkAction::Tell(id, LinkEvent::Down));
@@ -264,7 +272,9 @@ impl<K: Copy + Eq, M> Links<K, M> {
             peer.failures = 0;
         }
         self.up -= 1;
-        self.pending += usize::from(peer.pinned);
+        if peer.is_pinned {
+            self.pending += 1;
+        }
         self.actions.push_back(LinkAction::Tell(id, LinkEvent::Down));
         if peer.dial == Dial::None {
             self.back_off(now, id);
@@ -336,7 +346,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
     }
 
     /// Queues a dial, unless there is a connection, a dial or a back-off time.
-    fn want(&mut self, now: Time, id: NodeId) {
+    fn request_dial(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         if peer.up.is_none() && peer.dial == Dial::None {
             peer.dial = Dial::Queued;
@@ -349,17 +359,17 @@ impl<K: Copy + Eq, M> Links<K, M> {
         while self.may_dial && self.active < self.config.dials_at_once {
             let Some(id) = self.queue.pop_front() else { return };
             let Some(peer) = self.peers.get_mut(&id) else { continue };
-            let give_up = now + self.config.dial_timeout;
-            peer.dial = Dial::Active { key: None, give_up };
+            let deadline = now + self.config.dial_timeout;
+            peer.dial = Dial::Active { key: None, deadline };
             self.active += 1;
             self.actions.push_back(LinkAction::Dial(id));
-            self.wake_by(give_up);
+            self.wake_by(deadline);
         }
     }
 
     fn back_off(&mut self, now: Time, id: NodeId) {
-        let Some(peer) = self.peers.get_mut(&id).filter(|peer| peer.pinned) else { return };
-        let until = now + self.config.back_off(peer.failures, u64::from(self.me.0) << 32 | u64::from(id.0));
+        let Some(peer) = self.peers.get_mut(&id).filter(|peer| peer.is_pinned) else { return };
+        let until = now + self.config.back_off(peer.failures, (u64::from(self.me.0) << 32) | u64::from(id.0));
         peer.failures = peer.failures.saturating_add(1);
         peer.dial = Dial::BackOff { until };
         self.wake_by(until);
@@ -378,8 +388,8 @@ impl<K: Copy + Eq, M> Links<K, M> {
     /// requested or that are in use are kept.
     fn close_surplus(&mut self, now: Time) {
         while self.up > self.config.unpinned {
-            let unpinned = self.peers.iter().filter(|(_, peer)| !peer.pinned);
-            let unpinned = unpinned.filter_map(|(&id, peer)| Some((peer.up.as_ref()?.used, id)));
+            let unpinned = self.peers.iter().filter(|(_, peer)| !peer.is_pinned);
+            let unpinned = unpinned.filter_map(|(&id, peer)| Some((peer.up.as_ref()?.used_at, id)));
             let (count, oldest) = unpinned.fold((0, None), |(count, oldest): (usize, Option<_>), next| {
                 (count + 1, Some(oldest.map_or(next, |oldest| next.min(oldest))))
             });
@@ -407,15 +417,15 @@ impl<K: Copy + Eq, M> Links<K, M> {
     fn expire(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         match peer.dial {
-            Dial::Active { key, give_up } if give_up <= now => {
+            Dial::Active { key, deadline } if deadline <= now => {
                 if let Some(key) = key {
-                    self.actions.push_back(LinkAction::Close(key, CloseReason::Late));
+                    self.actions.push_back(LinkAction::Close(key, CloseReason::TimedOut));
                 }
                 self.dial_failed(now, id);
             }
             Dial::BackOff { until } if until <= now => {
                 peer.dial = Dial::None;
-                self.want(now, id);
+                self.request_dial(now, id);
             }
             _ => {}
         }
@@ -431,7 +441,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
         if peer.is_unused() {
             self.peers.remove(&id);
         } else if !peer.waiting.is_empty() {
-            self.want(now, id);
+            self.request_dial(now, id);
         }
     }
 
@@ -442,7 +452,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
 
 impl<K: Copy + Eq, M> Peer<K, M> {
     fn is_unused(&self) -> bool {
-        !self.pinned && self.up.is_none() && self.dial == Dial::None && self.waiting.is_empty()
+        !self.is_pinned && self.up.is_none() && self.dial == Dial::None && self.waiting.is_empty()
     }
 
     fn is_due(&self, now: Time, config: &LinkConfig) -> bool {
@@ -451,7 +461,7 @@ impl<K: Copy + Eq, M> Peer<K, M> {
 
     fn deadline(&self, config: &LinkConfig) -> Option<Time> {
         let dial = match self.dial {
-            Dial::Active { give_up, .. } => Some(give_up),
+            Dial::Active { deadline, .. } => Some(deadline),
             Dial::BackOff { until } => Some(until),
             Dial::None | Dial::Queued => None,
         };
@@ -459,13 +469,19 @@ impl<K: Copy + Eq, M> Peer<K, M> {
     }
 
     fn lingers_until(&self, config: &LinkConfig) -> Option<Time> {
-        let up = self.up.as_ref().filter(|_| !self.pinned)?;
-        Some(up.used + config.linger)
+        let up = self.up.as_ref().filter(|_| !self.is_pinned)?;
+        Some(up.used_at + config.linger)
     }
 }
 
 impl<K, M> Default for Peer<K, M> {
     fn default() -> Self {
-        Self { pinned: false, up: None, dial: Dial::None, failures: 0, waiting: WaitingMessages::default() }
+        Self {
+            is_pinned: false,
+            up: None,
+            dial: Dial::None,
+            failures: 0,
+            waiting: WaitingMessages::default(),
+        }
     }
 }

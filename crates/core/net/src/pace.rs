@@ -22,37 +22,37 @@ impl Pace {
 pub struct NodeClock {
     /// The time of the last change of speed. `since` is the time of the run, and `own` that of this clock.
     since: Time,
-    own: Time,
+    local_time: Time,
     pace: Pace,
 }
 
 impl Default for NodeClock {
     /// A clock with the correct speed.
     fn default() -> Self {
-        Self { since: Time::ZERO, own: Time::ZERO, pace: Pace::RIGHT }
+        Self { since: Time::ZERO, local_time: Time::ZERO, pace: Pace::RIGHT }
     }
 }
 
 impl NodeClock {
     /// Sets the speed. The clock keeps its current offset.
     pub fn run_at(&mut self, now: Time, pace: Pace) {
-        *self = Self { since: now, own: self.read(now), pace };
+        *self = Self { since: now, local_time: self.read(now), pace };
     }
 
     /// The time of this clock at the run's time `now`, which must not be before the last change of speed.
     pub fn read(&self, now: Time) -> Time {
         if self.pace == Pace::RIGHT {
-            return self.own + (now - self.since);
+            return self.local_time + (now - self.since);
         }
         let passed = u128::from(now.nanos().saturating_sub(self.since.nanos()));
-        let own = passed * u128::from(self.pace.0.get()) / u128::from(Pace::RIGHT.0.get());
-        Time(self.own.nanos().saturating_add(u64::try_from(own).unwrap_or(u64::MAX)))
+        let local_passed = passed * u128::from(self.pace.0.get()) / u128::from(Pace::RIGHT.0.get());
+        Time(self.local_time.nanos().saturating_add(u64::try_from(local_passed).unwrap_or(u64::MAX)))
     }
 
     /// Converts a time of this node's clock to the time of the run. The result is never before the last change of the clock's
     /// speed.
-    pub fn when(&self, own: Time) -> Time {
-        let left = own - self.own;
+    pub fn when(&self, local_time: Time) -> Time {
+        let left = local_time - self.local_time;
         if self.pace == Pace::RIGHT {
             return self.since + left;
         }

@@ -98,7 +98,7 @@ pub struct QuicNode {
     /// Maximum number of connections, including closing ones.
     connections_max: usize,
     /// Whether the node was started. Before that it refuses connections.
-    started: bool,
+    is_started: bool,
     links: Links<ConnectionHandle, QueuedMessage<Box<[u8]>>>,
     directory: Directory,
     connections: ConnectionTable,
@@ -132,9 +132,9 @@ impl QuicNode {
         let mut answer = Vec::new();
         match self.endpoint.handle(self.clock.instant(now), from, None, ecn, data, &mut answer) {
             Some(DatagramEvent::ConnectionEvent(handle, event)) => {
-                if let Some(connection) = self.connections.at(handle) {
+                if let Some(connection) = self.connections.get_mut(handle) {
                     connection.quic.handle_event(event);
-                    self.connections.mark(handle);
+                    self.connections.mark_needs_transmit(handle);
                 }
             }
             Some(DatagramEvent::NewConnection(incoming)) => self.accept(now, incoming),
@@ -159,7 +159,7 @@ impl QuicNode {
                 self.settle(now, handle);
             }
             self.drain(now);
-            self.connections.sender()?;
+            self.connections.next_to_transmit()?;
         }
     }
 
@@ -207,8 +207,8 @@ impl QuicNode {
             return Some(response.transmit);
         }
         let instant = self.clock.instant(now);
-        while let Some(handle) = self.connections.sender() {
-            if let Some(Connection { quic, unsent, .. }) = self.connections.at(handle) {
+        while let Some(handle) = self.connections.next_to_transmit() {
+            if let Some(Connection { quic, unsent, .. }) = self.connections.get_mut(handle) {
                 let state = ConnectionPhase::from_connection(quic);
                 let before = quic.stats().frame_tx;
                 if let Some(transmit) = quic.poll_transmit(instant, 1, buf) {
@@ -222,14 +222,14 @@ impl QuicNode {
                     return Some(Transmit::new(&transmit));
                 }
             }
-            self.connections.sent_all();
+            self.connections.finish_transmit();
         }
         None
     }
 
     fn accept(&mut self, now: Time, incoming: Incoming) {
         let mut answer = Vec::new();
-        if !self.started || self.connections.len() >= self.connections_max {
+        if !self.is_started || self.connections.len() >= self.connections_max {
             let transmit = self.endpoint.refuse(incoming, &mut answer);
             self.respond(&transmit, Class::Handshake, answer);
             return;
@@ -280,7 +280,7 @@ impl NodeGeneration for QuicNode {
             identify: template.identify,
             accept_timeout: links.dial_timeout,
             connections_max: links.connections,
-            started: false,
+            is_started: false,
             links: Links::new(start.me, links),
             directory: Directory::new(template.book.clone()),
             connections: ConnectionTable::default(),
@@ -305,7 +305,7 @@ impl NodeGeneration for QuicNode {
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        self.started |= matches!(command, Command::Warm(_) | Command::Join { .. });
+        self.is_started |= matches!(command, Command::Warm(_) | Command::Join { .. });
         self.directory.learn(&command);
         self.protocol.handle_command(now, command);
         self.drain(now);

@@ -44,7 +44,7 @@ impl ConnectionTable {
         self.slots.iter().flatten().map(|slot| slot.connection.unsent.bytes()).sum()
     }
 
-    /// Adds a connection and marks it.
+    /// Adds a connection and queues it for transmission.
     pub(crate) fn insert(&mut self, handle: ConnectionHandle, connection: Connection) {
         if self.slots.len() <= handle.0 {
             self.slots.resize_with(handle.0 + 1, || None);
@@ -54,7 +54,7 @@ impl ConnectionTable {
         let before = self.slots[handle.0].replace(slot);
         assert!(before.is_none(), "a handle is reused only after its connection has ended");
         self.len += 1;
-        self.mark(handle);
+        self.mark_needs_transmit(handle);
     }
 
     pub(crate) fn remove(&mut self, handle: ConnectionHandle) {
@@ -67,12 +67,12 @@ impl ConnectionTable {
         self.settling.retain(|&other| other != handle);
     }
 
-    pub(crate) fn at(&mut self, handle: ConnectionHandle) -> Option<&mut Connection> {
+    pub(crate) fn get_mut(&mut self, handle: ConnectionHandle) -> Option<&mut Connection> {
         Some(&mut *self.slots.get_mut(handle.0)?.as_mut()?.connection)
     }
 
-    /// Marks a connection, because an event may have caused packets.
-    pub(crate) fn mark(&mut self, handle: ConnectionHandle) {
+    /// Queues a connection for transmission, because an event may have caused packets.
+    pub(crate) fn mark_needs_transmit(&mut self, handle: ConnectionHandle) {
         let Some(slot) = self.slots.get_mut(handle.0).and_then(Option::as_mut) else { return };
         match slot.attention {
             Attention::Sending => return,
@@ -83,22 +83,22 @@ impl ConnectionTable {
         self.sending.push_back(handle);
     }
 
-    /// Marks the connections with an expired timeout.
+    /// Queues the connections with an expired timeout for transmission.
     pub(crate) fn mark_due(&mut self, now: Time) {
         for index in 0..self.deadlines.len() {
             if self.deadlines[index] <= now {
-                self.mark(ConnectionHandle(index));
+                self.mark_needs_transmit(ConnectionHandle(index));
             }
         }
     }
 
     /// The next connection that may have packets.
-    pub(crate) fn sender(&self) -> Option<ConnectionHandle> {
+    pub(crate) fn next_to_transmit(&self) -> Option<ConnectionHandle> {
         self.sending.front().copied()
     }
 
     /// Records that the first connection has no more packets. Its timers and events are next.
-    pub(crate) fn sent_all(&mut self) {
+    pub(crate) fn finish_transmit(&mut self) {
         let Some(handle) = self.sending.pop_front() else { return };
         if let Some(slot) = &mut self.slots[handle.0] {
             slot.attention = Attention::Settling;

@@ -271,11 +271,19 @@ impl TrafficCounters {
         let (their_by_cause, their_single, their_counters, their_zones) = parts!(other);
         // Plain loops over arrays are several times as fast as one chained iterator.
         for (mine, theirs) in by_cause.into_iter().zip(their_by_cause) {
-            mine.iter_mut().zip(theirs).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
+            for (mine, theirs) in mine.iter_mut().zip(theirs) {
+                *mine = join(*mine, *theirs);
+            }
         }
-        single.into_iter().zip(their_single).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
-        counters.iter_mut().zip(their_counters).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
-        zones.iter_mut().zip(their_zones).for_each(|(mine, theirs)| *mine = join(*mine, *theirs));
+        for (mine, theirs) in single.into_iter().zip(their_single) {
+            *mine = join(*mine, *theirs);
+        }
+        for (mine, theirs) in counters.iter_mut().zip(their_counters) {
+            *mine = join(*mine, *theirs);
+        }
+        for (mine, theirs) in zones.iter_mut().zip(their_zones) {
+            *mine = join(*mine, *theirs);
+        }
     }
 }
 

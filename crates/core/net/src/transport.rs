@@ -95,18 +95,18 @@ fn endpoint_seed(seed: u64) -> [u8; 32] {
 /// Creates connection IDs of 8 bytes from a seed, so that runs are repeatable.
 struct Ids {
     seed: u64,
-    drawn: AtomicU64,
+    generated_count: AtomicU64,
 }
 
 impl Ids {
     const BYTES: usize = 8;
 
     const fn new(seed: u64) -> Self {
-        Self { seed, drawn: AtomicU64::new(0) }
+        Self { seed, generated_count: AtomicU64::new(0) }
     }
 
     fn next(&self) -> ConnectionId {
-        let draw = self.drawn.fetch_add(1, Ordering::Relaxed);
+        let draw = self.generated_count.fetch_add(1, Ordering::Relaxed);
         ConnectionId::new(&stream(self.seed.wrapping_add(draw), Purpose::Network, None).to_be_bytes())
     }
 }

@@ -164,11 +164,11 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
     }
 
     fn still_sends(&self, to: NodeId, message: &BoxedMessage, waited: Duration) -> bool {
-        typed(message).is_none_or(|message| self.0.still_sends(to, message, waited))
+        downcast_message(message).is_none_or(|message| self.0.still_sends(to, message, waited))
     }
 
     fn is_urgent(&self, message: &BoxedMessage) -> bool {
-        typed(message).is_some_and(P::is_urgent)
+        downcast_message(message).is_some_and(P::is_urgent)
     }
 
     fn stream_limits(&self) -> StreamLimits {
@@ -197,7 +197,7 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
     }
 }
 
-fn typed<M: 'static>(message: &BoxedMessage) -> Option<&M> {
+fn downcast_message<M: 'static>(message: &BoxedMessage) -> Option<&M> {
     let message: &dyn Any = message.as_ref();
     message.downcast_ref()
 }

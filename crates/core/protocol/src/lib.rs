@@ -9,11 +9,11 @@ mod any_spec;
 mod cause;
 mod command;
 mod configs;
+mod delay_queue;
 mod event;
 mod footprint;
 mod id;
 mod ip;
-mod later;
 mod link_config;
 mod node_kind;
 mod node_set;
@@ -43,11 +43,11 @@ pub use command::{
     Value, WarmBoot, is_shared,
 };
 pub use configs::Configs;
+pub use delay_queue::DelayQueue;
 pub use event::{Dot, Event, Refusal};
 pub use footprint::{Footprint, PacketRates, StateExchange};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};
-pub use later::Later;
 pub use link_config::{BACKLOG_BYTES, LinkConfig, connections_kept};
 pub use node_kind::{NodeKind, RECIPE_SUFFIX};
 pub use node_set::NodeSet;

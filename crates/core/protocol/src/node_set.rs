@@ -3,7 +3,7 @@ use fixedbitset::{Block, FixedBitSet};
 use crate::NodeId;
 
 /// A set grows by this number of bits, because each step is a slow call.
-const GROWTH: usize = 128;
+const GROWTH_BITS: usize = 128;
 
 /// A set of nodes with one bit per node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,7 +25,7 @@ impl NodeSet {
     #[inline]
     pub fn insert(&mut self, node: NodeId) {
         if node.index() >= self.0.len() {
-            self.0.grow((node.index() + 1).next_multiple_of(GROWTH));
+            self.0.grow((node.index() + 1).next_multiple_of(GROWTH_BITS));
         }
         self.0.insert(node.index());
     }
@@ -52,7 +52,9 @@ impl NodeSet {
 impl FromIterator<NodeId> for NodeSet {
     fn from_iter<I: IntoIterator<Item = NodeId>>(nodes: I) -> Self {
         let mut set = Self::default();
-        nodes.into_iter().for_each(|node| set.insert(node));
+        for node in nodes {
+            set.insert(node);
+        }
         set
     }
 }

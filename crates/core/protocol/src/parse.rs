@@ -74,7 +74,7 @@ const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
 /// # Errors
 /// If the text is no number, is negative, or has a fraction.
 pub fn parse_count(text: &str) -> Result<u64, ParseNumberError> {
-    let exact = ungrouped(text.trim()).and_then(|digits| digits.parse().ok());
+    let exact = strip_thousands_separators(text.trim()).and_then(|digits| digits.parse().ok());
     let count = exact.or_else(|| whole(with_suffix(text, NUMBER)?));
     count.ok_or_else(|| ParseNumberError::new(text, "a whole number such as 100, 10,000 or 10k"))
 }
@@ -126,14 +126,14 @@ pub(crate) fn with_suffix(text: &str, suffixes: &[Suffix]) -> Option<f64> {
     let text = text.trim();
     let (digits, unit) = text.split_at(text.trim_end_matches(|c: char| !c.is_ascii_digit()).len());
     let suffix = suffixes.iter().find(|suffix| suffix.name == unit.trim_start())?;
-    let number: f64 = ungrouped(digits)?.parse().ok()?;
+    let number: f64 = strip_thousands_separators(digits)?.parse().ok()?;
     // The parser rounds only once, so 0.7 % is the same number as 0.007. A multiplication would round twice.
     let scaled: f64 = format!("{number}e{}", suffix.exponent).parse().ok()?;
     Some(scaled * suffix.factor).filter(|value| value.is_finite())
 }
 
 /// Removes the commas between thousands. `None` if a comma stands elsewhere, as in `1,5`, `0,500` or `100,1000`.
-fn ungrouped(number: &str) -> Option<String> {
+fn strip_thousands_separators(number: &str) -> Option<String> {
     let Some((first, rest)) = number.split_once(',') else { return Some(number.to_owned()) };
     let (groups, fraction) = rest.split_once('.').unwrap_or((rest, ""));
     let first = first.trim_start_matches(['+', '-']);

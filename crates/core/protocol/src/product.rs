@@ -123,9 +123,9 @@ impl Product {
     }
 
     /// The preset with this name if the product has it, and otherwise the default of the product. `None` if it has no presets.
-    pub fn preset(&self, asked: Option<&str>) -> Option<&'static str> {
-        let own = self.presets.iter().find(|own| Some(**own) == asked);
-        own.or(self.presets.first()).copied()
+    pub fn preset(&self, requested: Option<&str>) -> Option<&'static str> {
+        let known = self.presets.iter().find(|known| Some(**known) == requested);
+        known.or(self.presets.first()).copied()
     }
 }
 

@@ -58,9 +58,9 @@ impl Topics {
         let mut topics = TopicSet::default();
         let mut random = mix(self.seed ^ u64::from(node.0));
         // Few draws find the topics of a small set, and those that are missing in a large one.
-        let own = self.count_of(node);
-        let is_large = own > self.count / 2;
-        let drawn = if is_large { self.count - own } else { own };
+        let topic_count = self.count_of(node);
+        let is_large = topic_count > self.count / 2;
+        let drawn = if is_large { self.count - topic_count } else { topic_count };
         while topics.len() < usize::from(drawn) {
             topics.insert((random % u64::from(self.count)) as u8);
             random = mix(random);
@@ -76,8 +76,8 @@ impl Topics {
 
     /// The topic whose subscribers a node looks for at this attempt to find a peer. It takes its topics in turn.
     pub fn next_of(&self, node: NodeId, turn: usize) -> u8 {
-        let own = self.node_topics(node);
-        own.iter().nth(turn % own.len()).unwrap_or_default()
+        let subscribed = self.node_topics(node);
+        subscribed.iter().nth(turn % subscribed.len()).unwrap_or_default()
     }
 }
 
@@ -99,7 +99,7 @@ impl TopicSet {
 
     /// Whether the set has a topic.
     pub const fn contains(self, topic: u8) -> bool {
-        (topic as usize) < Topics::MAX && self.0 >> topic & 1 == 1
+        (topic as usize) < Topics::MAX && (self.0 >> topic) & 1 == 1
     }
 
     /// Adds a topic below [`Topics::MAX`].

@@ -3,7 +3,7 @@
 
 /// Bytes in decimal units: `57.0 B`, `1.23 kB`, `4.00 MB`.
 pub fn bytes(bytes: f64) -> String {
-    scaled(bytes, &["B", "kB", "MB", "GB", "TB", "PB"])
+    format_scaled(bytes, &["B", "kB", "MB", "GB", "TB", "PB"])
 }
 
 /// Bytes per second: `1.23 kB/s`.
@@ -13,17 +13,17 @@ pub fn bytes_per_second(rate: f64) -> String {
 
 /// Bytes per second as bits per second: `9.84 kbit/s`.
 pub fn bits_per_second(bytes_per_second: f64) -> String {
-    scaled(bytes_per_second * 8.0, &["bit/s", "kbit/s", "Mbit/s", "Gbit/s", "Tbit/s"])
+    format_scaled(bytes_per_second * 8.0, &["bit/s", "kbit/s", "Mbit/s", "Gbit/s", "Tbit/s"])
 }
 
 /// A duration: `85.0 µs`, `1.23 ms`, `61.4 s`.
 pub fn duration_us(us: u64) -> String {
-    scaled(us as f64, &["µs", "ms", "s"])
+    format_scaled(us as f64, &["µs", "ms", "s"])
 }
 
 /// Seconds: `0 s`, `1.50 s`, `30.0 s`.
 pub fn seconds(seconds: f64) -> String {
-    scaled(seconds, &["s"])
+    format_scaled(seconds, &["s"])
 }
 
 /// A count with thousands separators: `12,345`.
@@ -77,7 +77,7 @@ pub fn precise(value: f64) -> String {
 }
 
 /// Formats a value in the largest unit in which it is at least 1. Each unit is 1,000 times the previous one.
-fn scaled(value: f64, units: &[&str]) -> String {
+fn format_scaled(value: f64, units: &[&str]) -> String {
     let mut value = value;
     let mut unit = 0;
     // 999.6 would be rounded to four digits, so the next unit is used.

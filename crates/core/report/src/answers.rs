@@ -23,7 +23,8 @@ use crate::{
     chart_bar::{Bar, bar},
     estimates::{VariantRuns, cells},
     metrics::{
-        LONGER, SLOW_WRITES, busiest, has_slow_writes, is_mostly_handshakes, plus_minus, share_of_handshakes,
+        LOWER_BOUND_MARK, SLOW_WRITES, busiest_node_rate, has_slow_writes, is_mostly_handshakes, plus_minus,
+        share_of_handshakes,
     },
     outcome::deaths as mean_deaths,
     purposes::purposes,
@@ -83,7 +84,7 @@ impl Answer {
 
 /// The worst thing that happened in a run, as a sentence. `None` if nothing went wrong.
 pub fn worst(result: &RunResult) -> Option<String> {
-    if let Some(sentence) = leading(result) {
+    if let Some(sentence) = leading_sentence(result) {
         return Some(format!("{sentence}."));
     }
     let anomalies = result.variants.iter().filter_map(|variant| {
@@ -96,7 +97,7 @@ pub fn worst(result: &RunResult) -> Option<String> {
 }
 
 /// The sentence about live nodes that were declared dead, or that still are at the end, if nothing worse happened to the only variant.
-fn leading(result: &RunResult) -> Option<String> {
+fn leading_sentence(result: &RunResult) -> Option<String> {
     let [only] = &result.variants[..] else { return None };
     let deaths = only.detection.deaths_in_reach.filter(|deaths| deaths.nodes > 0)?;
     let is_worst = only.anomalies.first().is_none_or(|anomaly| anomaly.kind >= AnomalyKind::FalseDeath);
@@ -146,7 +147,7 @@ fn all_answers(result: &RunResult) -> String {
         }
         VerdictStatus::Invalid => return "The run is incomplete. The metrics are not valid.".to_owned(),
     };
-    let first = leading(result);
+    let first = leading_sentence(result);
     let sentences = answers.into_iter().filter_map(|answer| answer.sentence);
     let sentences =
         sentences.filter(|sentence| Some(sentence) != first.as_ref()).map(|sentence| sentence + ".");
@@ -161,7 +162,7 @@ pub(crate) fn summarise_index(index: &Index) -> String {
     let mut rows: Vec<_> = cells(index).into_iter().flatten().filter(VariantRuns::is_valid).collect();
     let answer = match &rows[..] {
         [] => return runs,
-        [only] => repeated(only),
+        [only] => repetition_sentences(only),
         _ => {
             rows.retain(|row| row.estimate(&WIRE.path()).is_some());
             costs(&rows)
@@ -179,9 +180,10 @@ pub(crate) fn summarise_index(index: &Index) -> String {
 }
 
 /// Sentences about the repetitions of one scenario.
-fn repeated(row: &VariantRuns<'_>) -> String {
+fn repetition_sentences(row: &VariantRuns<'_>) -> String {
     let mut sentences = Vec::new();
-    let deaths: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(&DEATHS_IN_REACH.path())).collect();
+    let deaths: Vec<f64> =
+        row.runs.iter().filter_map(|(_, run)| run.metric_value(&DEATHS_IN_REACH.path())).collect();
     let with_deaths = deaths.iter().filter(|deaths| **deaths > 0.0).count();
     if with_deaths > 0 {
         let mean = mean_deaths(deaths.iter().sum::<f64>() / deaths.len() as f64);
@@ -213,7 +215,7 @@ fn mean_sentence(row: &VariantRuns<'_>, metric: MetricSpec, sentence: &str) -> O
 
 /// The runs in which a count is above 0, such as `2 of 5`. `None` if there are none.
 fn runs_with(row: &VariantRuns<'_>, count: MetricSpec) -> Option<String> {
-    let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.at(&count.path())).collect();
+    let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.metric_value(&count.path())).collect();
     let above_zero = counts.iter().filter(|count| **count > 0.0).count();
     (above_zero > 0).then(|| format!("{above_zero} of {}", counts.len()))
 }
@@ -255,19 +257,21 @@ pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
     }
     let start = if variants.iter().all(is_about_the_start) { times(&START, variants) } else { None };
     let mut answers = vec![
-        refused(variants),
+        refusal_answer(variants),
         cost(variants, records),
         start,
         detection(variants),
         partition(variants),
         false_deaths(variants),
         recovery(variants),
-        writes(variants),
+        writes_answer(variants),
     ];
     answers.extend(OTHERS.iter().map(|question| times(question, variants)));
     let mut answers: Vec<_> = answers.into_iter().flatten().collect();
     if variants.len() > 1 {
-        answers.iter_mut().for_each(|answer| colour_by_variant(answer, variants));
+        for answer in &mut answers {
+            colour_by_variant(answer, variants);
+        }
     }
     answers
 }
@@ -282,9 +286,9 @@ fn colour_by_variant(answer: &mut Answer, variants: &[VariantResult]) {
 }
 
 /// How long all queries were refused. `None` if clients did not notice it, because they repeat a query for some time.
-fn refused(variants: &[VariantResult]) -> Option<Answer> {
+fn refusal_answer(variants: &[VariantResult]) -> Option<Answer> {
     let is_noticed = |variant: &VariantResult| {
-        measured(variant, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_US)
+        measured_value(variant, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_US)
     };
     times(&REFUSED, variants).filter(|_| variants.iter().any(is_noticed))
 }
@@ -316,7 +320,7 @@ fn partition(variants: &[VariantResult]) -> Option<Answer> {
     times(if all_know { &PARTITION } else { &SHORT_PARTITION }, variants)
 }
 
-fn writes(variants: &[VariantResult]) -> Option<Answer> {
+fn writes_answer(variants: &[VariantResult]) -> Option<Answer> {
     let mut answer = times(&WRITES, variants)?;
     if variants.iter().any(|variant| WRITES.unfinished(variant).is_some()) {
         return Some(answer);
@@ -326,7 +330,7 @@ fn writes(variants: &[VariantResult]) -> Option<Answer> {
     }
     if let [only] = variants
         && has_slow_writes(only)
-        && let Some(most) = measured(only, SLOW_WRITES).filter(|(_, most)| !most.is_bound)
+        && let Some(most) = measured_value(only, SLOW_WRITES).filter(|(_, most)| !most.is_bound)
     {
         answer.sentence = Some(format!(
             "Half of the writes reach all nodes within {}, and 99 % within {}",
@@ -341,7 +345,7 @@ fn is_about_the_start(variant: &VariantResult) -> bool {
     variant.boot.mode == "join" && variant.convergence.writes == 0 && variant.faults.is_empty()
 }
 
-fn measured(variant: &VariantResult, row: MetricSpec) -> Option<(Unit, MetricValue)> {
+fn measured_value(variant: &VariantResult, row: MetricSpec) -> Option<(Unit, MetricValue)> {
     // With few failures, tables have the longest time instead of the median.
     let metric = row.metric();
     let are_few = metric.family == Family::Detection && !variant.detection.each.is_empty();
@@ -356,7 +360,7 @@ fn metric_bar(name: &str, (unit, measured): (Unit, MetricValue)) -> Bar {
 }
 
 fn text((unit, measured): (Unit, MetricValue)) -> String {
-    format!("{}{}", if measured.is_bound { LONGER } else { "" }, unit.show(measured.value))
+    format!("{}{}", if measured.is_bound { LOWER_BOUND_MARK } else { "" }, unit.show(measured.value))
 }
 
 /// Answers a question about times. A time that is only a lower bound never stands in a sentence about an event that happened.
@@ -366,7 +370,7 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     let mut happened = Vec::new();
     let mut unfinished = Vec::new();
     for variant in variants {
-        let found = measured(variant, main);
+        let found = measured_value(variant, main);
         bars.extend(found.map(|found| metric_bar(&variant.name, found)));
         if let Some(sentence) = question.unfinished(variant) {
             let is_named = variants.len() == 1 || sentence.starts_with(&variant.name);
@@ -397,10 +401,10 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     if let [only] = variants {
         bars.clear();
         for &(name, row) in question.steps {
-            bars.extend(measured(only, row).map(|found| metric_bar(name, found)));
+            bars.extend(measured_value(only, row).map(|found| metric_bar(name, found)));
         }
         if let Some((sentence, row)) = question.also
-            && let Some(also) = measured(only, row).filter(|(_, also)| !also.is_bound)
+            && let Some(also) = measured_value(only, row).filter(|(_, also)| !also.is_bound)
             && text(also) != value
         {
             meaning += &format!(". {}", sentence.replace("{}", &text(also)));
@@ -411,12 +415,12 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
         let have = if names.len() == 1 { "has" } else { "have" };
         meaning += &format!(". Only {} {have} this metric", list(&names));
     }
-    if happened.is_empty() && value.starts_with(LONGER) {
+    if happened.is_empty() && value.starts_with(LOWER_BOUND_MARK) {
         meaning = unfinished;
     } else if !unfinished.is_empty() {
         meaning += &format!(". {unfinished}");
     }
-    Some(Answer { question: question.question, value, meaning, sentence, shown: informative(bars) })
+    Some(Answer { question: question.question, value, meaning, sentence, shown: bars_if_informative(bars) })
 }
 
 /// The least and the largest value as text. `None` without bars.
@@ -431,14 +435,14 @@ fn range(bars: &[Bar]) -> Option<String> {
 }
 
 /// The meaning of the strong colour. Empty if no bar has it.
-pub(crate) fn strong_colour(answers: &[Answer]) -> &'static str {
+pub(crate) fn strong_colour_meaning(answers: &[Answer]) -> &'static str {
     let is_strong =
         |answer: &Answer| matches!(&answer.shown, Shown::Bars(bars) if bars.iter().any(|bar| bar.is_main));
     if answers.iter().any(is_strong) { "Dark bars: the numbers on the left." } else { "" }
 }
 
 /// Leaves out a chart whose bars are all the same.
-fn informative(bars: Vec<Bar>) -> Shown {
+fn bars_if_informative(bars: Vec<Bar>) -> Shown {
     let differ = bars.iter().any(|bar| bar.text != bars[0].text);
     if differ { Shown::Bars(bars) } else { Shown::Nothing }
 }
@@ -456,7 +460,7 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
     let mut meaning = "sent per node".to_owned();
     let named: Vec<_> = bars.iter().map(|bar| format!("{} with {}", bar.text, bar.name)).collect();
     let mut sent = list(&named);
-    let mut shown = informative(bars);
+    let mut shown = bars_if_informative(bars);
     if let [only] = variants {
         value += &plus_minus(only.seed_differences.get(&WIRE.path()).copied());
         sent.clone_from(&value);
@@ -479,11 +483,11 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
         }
         let changes = only.faults.iter().any(|fault| fault.kind != FaultKind::Crash)
             && records.first().is_some_and(|record| record.spans.len() > 2);
-        shown = if changes { Shown::Traffic } else { informative(purposes(only)) };
+        shown = if changes { Shown::Traffic } else { bars_if_informative(purposes(only)) };
     }
     let mut sentence = format!("Each node sends {sent}");
     if let [only] = variants
-        && let Some(most) = busiest(only)
+        && let Some(most) = busiest_node_rate(only)
     {
         let most = format!(", but the busiest one sends {}", units::bytes_per_second(most));
         meaning += &most;

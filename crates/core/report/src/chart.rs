@@ -71,13 +71,13 @@ pub(crate) struct Chart {
 pub(crate) type Drawn<'a, T> = (usize, &'a VariantResult, T);
 
 /// The variants of a chart: of the first [`VARIANTS_MAX`] variants, those with data to draw.
-fn drawn<'a, T>(
+fn drawn_variants<'a, T>(
     variants: &'a [VariantResult],
     records: &'a [Record],
-    of: impl Fn(&'a VariantResult, &'a Record) -> Option<T>,
+    select: impl Fn(&'a VariantResult, &'a Record) -> Option<T>,
 ) -> Vec<Drawn<'a, T>> {
     let all = variants.iter().zip(records).take(VARIANTS_MAX).enumerate();
-    all.filter_map(|(index, (variant, record))| Some((index, variant, of(variant, record)?))).collect()
+    all.filter_map(|(index, (variant, record))| Some((index, variant, select(variant, record)?))).collect()
 }
 
 /// The colours of the variants.

@@ -13,7 +13,7 @@ use crate::{
     differences::differences,
     epidemic,
     histograms::histograms,
-    metrics::{MARK, PLUS_MINUS, key_metrics, plus_minus, sections, shown},
+    metrics::{MARK, PLUS_MINUS, format_metric, key_metrics, plus_minus, sections},
     notes::{Detail, notes},
     strategies::{explanations, warm_ups},
     table::Table,
@@ -107,7 +107,7 @@ fn line_of_zeros(zeros: &[Metric], result: &RunResult) -> String {
 
 fn rows(table: &mut Table, indent: &str, metrics: &[Metric], variants: &[VariantResult]) {
     for metric in metrics {
-        let mut cells: Vec<_> = variants.iter().map(|variant| shown(variant, metric)).collect();
+        let mut cells: Vec<_> = variants.iter().map(|variant| format_metric(variant, metric)).collect();
         // Several variants have the same writes and faults, so another seed changes them in the same way.
         if let [only] = variants {
             cells[0] += &plus_minus(metric.seed_difference(only));

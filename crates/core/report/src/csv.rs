@@ -5,7 +5,7 @@ use rumormill_protocol::printable_lines;
 use crate::error::FileProblem;
 
 /// The largest number that a table may contain, in seconds or bytes per second. No cluster sends a petabyte per second.
-pub(crate) const LARGEST: f64 = 1e15;
+pub(crate) const NUMBER_MAX: f64 = 1e15;
 
 /// Formats a field, with quotes if necessary. Control characters are escaped. An apostrophe in front of `=`, `+`, `-`, `@` or a tab
 /// prevents spreadsheets from running the text as a formula.
@@ -32,7 +32,7 @@ pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, FileProblem> {
 }
 
 /// Formats a number with at most 3 decimals and no trailing zeros.
-pub(crate) fn number(value: f64) -> String {
+pub(crate) fn format_number(value: f64) -> String {
     // Adding 0 turns -0 into 0.
     let text = format!("{:.3}", (value * 1e3).round() / 1e3 + 0.0);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -66,6 +66,6 @@ mod tests {
 
     #[test]
     fn numbers_are_short() {
-        assert_eq!([1.0, 0.5, 1234.5678, 0.0].map(number), ["1", "0.5", "1234.568", "0"]);
+        assert_eq!([1.0, 0.5, 1234.5678, 0.0].map(format_number), ["1", "0.5", "1234.568", "0"]);
     }
 }

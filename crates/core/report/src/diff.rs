@@ -3,12 +3,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use rumormill_metrics::{Better, ComparedMetric, Diff, Finding, Level, Method, Metric};
 use rumormill_protocol::{Unit, printable, text::paragraph, units};
 
-use crate::{markup, metrics::LONGER, table::Table};
+use crate::{markup, metrics::LOWER_BOUND_MARK, table::Table};
 
 /// Formats the comparison of two results for the terminal. If the user set limits, they decide, and `broken` explains those
 /// that are not kept.
 pub fn diff(diff: &Diff, broken: Option<&[String]>) -> String {
-    compared(diff) + &broken.map_or_else(|| verdict(diff), limits)
+    comparison_table(diff) + &broken.map_or_else(|| verdict(diff), limits)
 }
 
 /// Formats the comparison of two settings. It says how the main metrics changed, and leaves the judgement to the reader.
@@ -25,7 +25,7 @@ pub fn settings_diff(diff: &Diff) -> String {
     if changes.is_empty() {
         "  No main metric changed by more than chance.\n".clone_into(&mut changes);
     }
-    format!("{}What the second setting changes\n{changes}", compared(diff))
+    format!("{}What the second setting changes\n{changes}", comparison_table(diff))
 }
 
 /// A change in words, such as `99 % fewer false deaths of live nodes (8 → 0.1)`.
@@ -55,7 +55,7 @@ fn change_in_words(row: &ComparedMetric) -> String {
 }
 
 /// The table of all metrics, with notes.
-fn compared(diff: &Diff) -> String {
+fn comparison_table(diff: &Diff) -> String {
     let mut text = String::new();
     if !diff.is_same() {
         text += &paragraph("", &method(diff));
@@ -147,8 +147,8 @@ fn metrics(rows: &[ComparedMetric]) -> String {
 fn cells(row: &ComparedMetric) -> [String; COLUMNS.len()] {
     let unit = row.metric.unit;
     [
-        marked(row.old_is_bound, unit.show(row.old)),
-        marked(row.new_is_bound, unit.show(row.new)),
+        mark_lower_bound(row.old_is_bound, unit.show(row.old)),
+        mark_lower_bound(row.new_is_bound, unit.show(row.new)),
         row.change.map_or_else(|| "from 0".to_owned(), units::change),
         row.noise.map_or_else(String::new, units::percent),
         row.finding.to_string(),
@@ -161,8 +161,8 @@ fn run_name(ComparedMetric { cell, variant, .. }: &ComparedMetric) -> String {
 }
 
 /// Marks a value that is a lower bound.
-fn marked(is_bound: bool, time: String) -> String {
-    if is_bound { LONGER.to_owned() + &time } else { time }
+fn mark_lower_bound(is_bound: bool, time: String) -> String {
+    if is_bound { LOWER_BOUND_MARK.to_owned() + &time } else { time }
 }
 
 fn notes(diff: &Diff) -> String {

@@ -7,10 +7,10 @@ use rumormill_metrics::{
 };
 use rumormill_protocol::Unit;
 
-use crate::{chart::Scale, metrics::shown};
+use crate::{chart::Scale, metrics::format_metric};
 
 /// From this ratio of the largest to the smallest value on, bins have a logarithmic scale.
-const FAR_APART: f64 = 20.0;
+const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// One of the three main histograms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,13 +79,13 @@ impl Distribution {
         for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
             let metric = self.metric().at(statistic).metric();
             metric.get(variant)?;
-            texts.push(format!("{} {}", statistic.key(), shown(variant, &metric)));
+            texts.push(format!("{} {}", statistic.key(), format_metric(variant, &metric)));
         }
         Some(texts)
     }
 
     /// The number of events that had not happened when the run ended. The histogram does not contain them.
-    pub(crate) fn missing(self, variant: &VariantResult) -> u64 {
+    pub(crate) fn missing_count(self, variant: &VariantResult) -> u64 {
         self.metric().summary(variant).at_least.map_or(0, |all| all.missing)
     }
 }
@@ -101,7 +101,7 @@ pub(crate) fn range<'a>(histograms: impl IntoIterator<Item = &'a Histogram>) -> 
 
 /// A logarithmic scale for a wide range of values. `None` for a narrow one.
 pub(crate) fn log_scale(range: &Range<f64>) -> Option<Scale> {
-    (range.end / range.start >= FAR_APART).then_some(Scale::Log(range.start, range.end))
+    (range.end / range.start >= LOG_SCALE_RATIO).then_some(Scale::Log(range.start, range.end))
 }
 
 /// A part of a histogram. It begins where the one before ends.

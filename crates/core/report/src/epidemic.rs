@@ -4,7 +4,7 @@ use rumormill_protocol::{text::paragraph, units, units::precise};
 use crate::{csv::field, metrics::MARK, table::Table};
 
 /// Shown if there is no value.
-const NOTHING: &str = "–";
+const NO_VALUE: &str = "–";
 
 /// The epidemics of a result. Each has a table, with the theoretical values in the last column.
 pub(crate) fn epidemics(result: &RunResult) -> String {
@@ -75,12 +75,12 @@ fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
         let has_mean = rounds.reached > 0;
         let has_spread = rounds.reached > 1;
         let cells = vec![
-            shown(has_mean.then_some(rounds.mean), mark),
-            shown(has_spread.then_some(rounds.standard_error), mark),
-            shown(has_spread.then_some(rounds.sd), mark),
-            shown(has_mean.then_some(rounds.p99), mark),
+            format_value(has_mean.then_some(rounds.mean), mark),
+            format_value(has_spread.then_some(rounds.standard_error), mark),
+            format_value(has_spread.then_some(rounds.sd), mark),
+            format_value(has_mean.then_some(rounds.p99), mark),
             units::count(rounds.reached),
-            shown(theory, ""),
+            format_value(theory, ""),
         ];
         table.row(label.to_owned(), cells);
     }
@@ -95,9 +95,9 @@ fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
         }
         if label != RESIDUE_BY_TRAFFIC || theory.is_some() {
             let mut cells = vec![String::new(); 6];
-            cells[0] = shown(Some(*value), mark);
-            cells[1] = shown((*repetitions > 1).then_some(error), mark);
-            cells[5] = shown(theory, "");
+            cells[0] = format_value(Some(*value), mark);
+            cells[1] = format_value((*repetitions > 1).then_some(error), mark);
+            cells[5] = format_value(theory, "");
             table.row(label.to_owned(), cells);
         }
     }
@@ -107,8 +107,8 @@ fn table(epidemic: &EpidemicResult, status: VerdictStatus) -> Table {
 /// A row that only epidemics with a formula for it have.
 const RESIDUE_BY_TRAFFIC: &str = "  residue, compared with e^-traffic";
 
-fn shown(value: Option<f64>, mark: &str) -> String {
-    value.map_or_else(|| NOTHING.to_owned(), |value| precise(value) + mark)
+fn format_value(value: Option<f64>, mark: &str) -> String {
+    value.map_or_else(|| NO_VALUE.to_owned(), |value| precise(value) + mark)
 }
 
 /// The formulas of the theoretical values.

@@ -11,7 +11,7 @@ use rumormill_protocol::Unit;
 use crate::{
     Index, IndexEntry, VariantOutline,
     chart::escape,
-    metrics::{LONGER, MARK},
+    metrics::{LOWER_BOUND_MARK, MARK},
 };
 
 /// The finished runs of one variant in one cell.
@@ -43,7 +43,7 @@ pub struct Estimate {
 impl Estimate {
     /// Formats the mean.
     pub fn shown(&self, unit: Unit) -> String {
-        format!("{}{}", if self.is_bound { LONGER } else { "" }, unit.show(self.interval.mean))
+        format!("{}{}", if self.is_bound { LOWER_BOUND_MARK } else { "" }, unit.show(self.interval.mean))
     }
 
     /// Formats the ends of the interval. `None` for a single run.
@@ -74,13 +74,13 @@ impl Estimate {
 
     /// This estimate as a multiple of another. The relative errors of both are independent.
     pub fn relative_to(&self, base: &Self) -> Option<Self> {
-        let own = self.interval;
+        let this = self.interval;
         let other = base.interval;
         if other.mean <= 0.0 {
             return None;
         }
-        let mean = own.mean / other.mean;
-        let error = (own.high - own.mean).hypot((other.high - other.mean) * mean) / other.mean;
+        let mean = this.mean / other.mean;
+        let error = (this.high - this.mean).hypot((other.high - other.mean) * mean) / other.mean;
         Some(Self {
             runs: self.runs.min(base.runs),
             interval: Interval { mean, low: (mean - error).max(0.0), high: mean + error },
@@ -144,13 +144,13 @@ impl VariantRuns<'_> {
     }
 
     /// The number of valid runs.
-    pub(crate) fn valid(&self) -> usize {
+    pub(crate) fn valid_runs(&self) -> usize {
         self.runs.iter().filter(|(_, outline)| outline.verdict.is_valid()).count()
     }
 
     /// Whether at least one run is valid.
     pub fn is_valid(&self) -> bool {
-        self.valid() > 0
+        self.valid_runs() > 0
     }
 
     /// Whether the estimate of a metric comes only from runs in which it is valid.
@@ -167,7 +167,7 @@ impl VariantRuns<'_> {
         let is_bound = runs.clone().any(|outline| outline.bounds.contains(path));
         // The run of an epidemic contains many repetitions.
         let error = runs.clone().find_map(|outline| outline.errors.get(path)?.as_f64());
-        let values: Vec<f64> = runs.filter_map(|outline| outline.at(path)).collect();
+        let values: Vec<f64> = runs.filter_map(|outline| outline.metric_value(path)).collect();
         let interval = match (&values[..], error) {
             (&[mean], Some(error)) => Interval::with_error(mean, error),
             _ => Interval::from_values(&values)?,
@@ -184,7 +184,7 @@ impl VariantRuns<'_> {
     }
 
     /// Whether the row has a value for a metric that says something. Without writes or failures, no number of missing ones does.
-    pub(crate) fn has(&self, metric: &Metric) -> bool {
+    pub(crate) fn has_value(&self, metric: &Metric) -> bool {
         let has_value = self.estimate(&metric.path).is_some();
         let cases = if metric.is(convergence::UNCONVERGED) {
             convergence::WRITES
@@ -197,7 +197,7 @@ impl VariantRuns<'_> {
     }
 
     /// The mean of a metric with its confidence interval.
-    pub(crate) fn shown(&self, metric: &Metric) -> String {
+    pub(crate) fn format_metric(&self, metric: &Metric) -> String {
         let Some(estimate) = self.estimate(&metric.path) else { return "–".to_owned() };
         let mark = if self.trusts(metric) { "" } else { MARK };
         let margin = estimate.margin().filter(|_| metric.is_compared());
@@ -208,7 +208,7 @@ impl VariantRuns<'_> {
     /// The longest time of several runs as text. Empty for other metrics than times without service.
     pub(crate) fn worst_shown(&self, metric: &Metric) -> String {
         self.worst(metric).map_or_else(String::new, |worst| {
-            let bound = if worst.is_bound { LONGER } else { "" };
+            let bound = if worst.is_bound { LOWER_BOUND_MARK } else { "" };
             format!(", worst {bound}{}", metric.unit.show(worst.max))
         })
     }
@@ -231,7 +231,7 @@ impl VariantRuns<'_> {
         let worst =
             self.runs.iter().map(|(_, outline)| outline.verdict).max().unwrap_or(VerdictStatus::Invalid);
         let all = self.runs.len();
-        let other = self.runs.len() - self.valid();
+        let other = self.runs.len() - self.valid_runs();
         if other > 0 && all > 1 { format!("{worst}, {other} of {all}") } else { worst.to_string() }
     }
 }

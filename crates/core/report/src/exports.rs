@@ -37,7 +37,7 @@ const GAUGES: &str = "metrics.prom";
 pub const PAGE: &str = "report.html";
 
 /// Metrics that have their own files with percentiles. The log contains all metrics.
-const PLOTTED: [(Percentiles, &str); 5] = [
+const PLOTTED_METRICS: [(Percentiles, &str); 5] = [
     (bandwidth::PER_SECOND, "bandwidth"),
     (convergence::T100, "convergence"),
     (convergence::DELIVERY, "delivery"),
@@ -57,7 +57,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
         if let Some(content) = hlog::write(variant, &record.histograms) {
             exports.push(Export { name: format!("{stem}.hlog"), content });
         }
-        for (metric, name) in PLOTTED {
+        for (metric, name) in PLOTTED_METRICS {
             if let Some(histogram) = record.histograms.get(metric) {
                 let content = hgrm::write(histogram, metric).into_bytes();
                 exports.push(Export { name: format!("{stem}.{name}.hgrm"), content });
@@ -102,7 +102,7 @@ pub fn export_names(result: &RunResult) -> Vec<String> {
             names.push(format!("{stem}.hlog"));
         }
         for metric in timed {
-            let plot = PLOTTED.into_iter().find(|(plotted, _)| *plotted == metric);
+            let plot = PLOTTED_METRICS.into_iter().find(|(plotted, _)| *plotted == metric);
             names.extend(plot.map(|(_, plot)| format!("{stem}.{plot}.hgrm")));
         }
     }
@@ -115,7 +115,7 @@ pub fn possible_names<'a>(variants: impl IntoIterator<Item = &'a str>, is_epidem
     if !is_epidemic {
         for stem in stems(variants) {
             names.push(format!("{stem}.hlog"));
-            names.extend(PLOTTED.map(|(_, plot)| format!("{stem}.{plot}.hgrm")));
+            names.extend(PLOTTED_METRICS.map(|(_, plot)| format!("{stem}.{plot}.hgrm")));
         }
     }
     names

@@ -24,7 +24,7 @@ pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
         while 100.0 * until as f64 / total as f64 >= percent {
             text += &format!(
                 "{} {:14.2}\n",
-                line(step.value_iterated_to() as f64 / scale, percent, until),
+                format_line(step.value_iterated_to() as f64 / scale, percent, until),
                 100.0 / (100.0 - percent)
             );
             percent = next(percent);
@@ -34,7 +34,7 @@ pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
         }
     }
     // The last line has no value of 1/(1-Percentile), which would be infinite. Plotters ignore this line.
-    text += &(line(counts.max() as f64 / scale, 100.0, total) + "\n");
+    text += &(format_line(counts.max() as f64 / scale, 100.0, total) + "\n");
     let mean = counts.mean() / scale;
     let deviation = counts.stdev() / scale;
     let max = counts.max() as f64 / scale;
@@ -42,7 +42,7 @@ pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
     text + &format!("#[Max     = {max:12.3}, Total count    = {total:12}]\n")
 }
 
-fn line(value: f64, percent: f64, until: u64) -> String {
+fn format_line(value: f64, percent: f64, until: u64) -> String {
     format!("{value:12.3} {:2.12} {until:10}", percent / 100.0)
 }
 

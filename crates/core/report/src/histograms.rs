@@ -20,7 +20,7 @@ pub(crate) fn histograms(variant: &VariantResult, record: Option<&Record>) -> St
         let Some(percentiles) = distribution.percentiles(variant) else { continue };
         let mut block = format!("{}\n  {}\n", distribution.title(), percentiles.join("   "));
         if let Some(histogram) = record.and_then(|record| distribution.histogram(record)) {
-            block += &lines(histogram, distribution.unit(), distribution.missing(variant));
+            block += &lines(histogram, distribution.unit(), distribution.missing_count(variant));
         }
         blocks.push(block);
     }

@@ -54,13 +54,13 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
         };
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
         let Some(metric) = Histograms::rows().find(|metric| metric.path() == tag) else { continue };
-        let histogram = decoded(&mut deserializer, interval.encoded_histogram());
+        let histogram = decode(&mut deserializer, interval.encoded_histogram());
         histograms.keep(metric, histogram.ok_or(FileProblem::NoHistogram(tag))?);
     }
     Ok(histograms)
 }
 
-fn decoded(deserializer: &mut Deserializer, encoded: &str) -> Option<Histogram> {
+fn decode(deserializer: &mut Deserializer, encoded: &str) -> Option<Histogram> {
     let bytes = STANDARD.decode(Some(encoded).filter(|text| text.len() <= ENCODED_MAX)?).ok()?;
     Histogram::from_counts(deserializer.deserialize(&mut bytes.as_slice()).ok()?)
 }

@@ -17,7 +17,7 @@ pub(crate) use matrix::write as matrix;
 
 use crate::{
     Distribution,
-    answers::{answers, strong_colour, without_worst, worst},
+    answers::{answers, strong_colour_meaning, without_worst, worst},
     chart::{self, Chart, Svg},
     comparison::{facts, settings},
     differences::differences,
@@ -83,7 +83,7 @@ pub(crate) fn page(title: &str, body: Markup, json: Option<&str>) -> String {
             body {
                 main { (PreEscaped(without_hidden(&body.into_string()))) }
                 @if let Some(json) = json {
-                    (embedded(json))
+                    (embed_json(json))
                 }
             }
         }
@@ -178,7 +178,7 @@ fn answer_section(result: &RunResult, records: &[Record]) -> Markup {
     if answers.is_empty() {
         return Markup::default();
     }
-    let colour = strong_colour(&answers);
+    let colour = strong_colour_meaning(&answers);
     html! {
         section id="answers" {
             @for answer in &answers {
@@ -334,7 +334,7 @@ fn swatch(colour: &str) -> Markup {
 }
 
 /// The mark of a metric that is not valid.
-fn mark() -> Markup {
+fn invalid_mark() -> Markup {
     html! { span class="mark" { (MARK) } }
 }
 
@@ -364,7 +364,7 @@ fn footer(result: &RunResult) -> Markup {
 }
 
 /// The result as embedded JSON. Escapes keep it from ending the script element.
-fn embedded(json: &str) -> Markup {
+fn embed_json(json: &str) -> Markup {
     let json = json.trim_end().replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026");
     html! { script type="application/json" id="result" { (PreEscaped(json)) } }
 }

@@ -177,7 +177,7 @@ fn pairs(cell: &str) -> impl Iterator<Item = (&str, &str)> {
 
 impl VariantOutline {
     /// The metric with this path.
-    pub(crate) fn at(&self, path: &str) -> Option<f64> {
+    pub(crate) fn metric_value(&self, path: &str) -> Option<f64> {
         self.metrics.get(path)?.as_f64()
     }
 }

@@ -182,20 +182,20 @@ impl LoadResult {
 
     /// The answer of each variant, with its name if there are several.
     fn answers(&self) -> Vec<String> {
-        self.variants.iter().map(|variant| self.about(variant, &variant.answer)).collect()
+        self.variants.iter().map(|variant| self.sentence_about(variant, &variant.answer)).collect()
     }
 
     /// The notes of all variants, and then those of the test.
     fn all_notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         for variant in &self.variants {
-            notes.extend(variant.notes.iter().map(|note| self.about(variant, note)));
+            notes.extend(variant.notes.iter().map(|note| self.sentence_about(variant, note)));
         }
         notes.extend(self.notes.iter().cloned());
         notes
     }
 
-    fn about(&self, variant: &VariantLoad, sentence: &str) -> String {
+    fn sentence_about(&self, variant: &VariantLoad, sentence: &str) -> String {
         if self.variants.len() > 1 { format!("{}: {sentence}", variant.name) } else { sentence.to_owned() }
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     answers::in_words,
     comparison::{facts, machine, settings},
     markup::escape,
-    metrics::{key_metrics, sections, shown},
+    metrics::{format_metric, key_metrics, sections},
     notes::{consequence, merged_sentences},
     strategies::explanations,
     table::Table,
@@ -48,7 +48,10 @@ pub(crate) fn write(result: &RunResult) -> String {
 fn table(title: &str, metrics: &[Metric], variants: &[VariantResult]) -> String {
     let mut table = Table::new(variants.iter().map(|variant| variant.name.clone()).collect());
     for metric in metrics {
-        table.row(metric.label.clone(), variants.iter().map(|variant| shown(variant, metric)).collect());
+        table.row(
+            metric.label.clone(),
+            variants.iter().map(|variant| format_metric(variant, metric)).collect(),
+        );
     }
     table.markdown(title)
 }

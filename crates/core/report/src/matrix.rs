@@ -7,12 +7,12 @@ use crate::{
     Index, IndexEntry,
     answers::summarise_index,
     estimates::{Estimate, VariantRuns, cells},
-    metrics::LONGER,
+    metrics::LOWER_BOUND_MARK,
     table::Table,
 };
 
 /// A metric differs widely if its largest value is this many times the smallest one.
-const WIDE: f64 = 2.0;
+const WIDE_RATIO: f64 = 2.0;
 
 /// The metrics of the table: the main ones and those with a limit, if a row has them. Without writes, there is no column for missing writes.
 pub(crate) fn columns(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Vec<Metric> {
@@ -22,12 +22,12 @@ pub(crate) fn columns(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Vec<Metr
             metrics.extend(Metric::find(path));
         }
     }
-    metrics.retain(|metric| cells.iter().flatten().any(|row| row.has(metric)));
+    metrics.retain(|metric| cells.iter().flatten().any(|row| row.has_value(metric)));
     metrics
 }
 
 /// The meaning of the columns.
-pub(crate) fn explained(columns: &[Metric]) -> String {
+pub(crate) fn column_legend(columns: &[Metric]) -> String {
     let terms: Vec<_> = columns.iter().map(|metric| format!("{}: {}.", metric.name, metric.label)).collect();
     terms.join(" ")
 }
@@ -39,7 +39,7 @@ pub fn matrix(index: &Index) -> String {
     let metrics = columns(index, &cells);
     let (table, terms) = match &cells[..] {
         [rows] if keys(index).next().is_none() => (repetitions(rows, &metrics), String::new()),
-        _ => (table(index, &cells, &metrics), explained(&metrics)),
+        _ => (table(index, &cells, &metrics), column_legend(&metrics)),
     };
     let mut text = paragraph("", &summarise_index(index)) + "\n" + &table.render();
     text += &paragraph("", &format!("{}{RULE} {terms}", ranges(index, &cells)));
@@ -48,7 +48,7 @@ pub fn matrix(index: &Index) -> String {
 
 /// The table of a matrix.
 fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>], metrics: &[Metric]) -> Table {
-    let all_valid = cells.iter().flatten().all(|row| row.valid() == row.runs.len());
+    let all_valid = cells.iter().flatten().all(|row| row.valid_runs() == row.runs.len());
     let mut columns: Vec<String> = keys(index).map(str::to_owned).collect();
     let keys = columns.len();
     columns.push("runs".to_owned());
@@ -60,7 +60,7 @@ fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>], metrics: &[Metric]) -> T
     for row in cells.iter().flatten() {
         let mut line: Vec<String> = row.cell_settings().map(|(_, value)| value.to_owned()).collect();
         line.push(row.runs.len().to_string());
-        line.extend(metrics.iter().map(|metric| row.shown(metric)));
+        line.extend(metrics.iter().map(|metric| row.format_metric(metric)));
         if !all_valid {
             line.push(row.verdict());
         }
@@ -75,9 +75,9 @@ fn repetitions(rows: &[VariantRuns<'_>], metrics: &[Metric]) -> Table {
     let width = metrics.iter().map(|metric| metric.name.len()).max().unwrap_or(0);
     for metric in metrics {
         let label = format!("{:width$}  {}", metric.name, metric.label);
-        table.row(label, rows.iter().map(|row| row.shown(metric)).collect());
+        table.row(label, rows.iter().map(|row| row.format_metric(metric)).collect());
     }
-    if rows.iter().any(|row| row.valid() < row.runs.len()) {
+    if rows.iter().any(|row| row.valid_runs() < row.runs.len()) {
         table.row("verdict".to_owned(), rows.iter().map(VariantRuns::verdict).collect());
     }
     table
@@ -93,11 +93,11 @@ pub(crate) fn ranges(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> String {
             let Some(Estimate { min, max, median, is_bound, .. }) = row.estimate(&metric.path) else {
                 continue;
             };
-            if max > WIDE * min {
+            if max > WIDE_RATIO * min {
                 let low = metric.unit.show(min);
                 let high = metric.unit.show(max);
                 let median = metric.unit.show(median);
-                let bound = if is_bound { LONGER } else { "" };
+                let bound = if is_bound { LOWER_BOUND_MARK } else { "" };
                 let name = &metric.name;
                 let variant = row.variant;
                 ranges += &format!("{name} of {variant}: {low} to {bound}{high}, median {median}. ");

@@ -11,7 +11,7 @@ use rumormill_protocol::Unreported;
 pub const MARK: &str = " !";
 
 /// Marks a lower bound, because the run ended before the event.
-pub(crate) const LONGER: &str = "> ";
+pub(crate) const LOWER_BOUND_MARK: &str = "> ";
 
 /// The longest time until all nodes knew of a dead node.
 const SLOWEST: MetricSpec = detection::ALL_DEAD.at(Max);
@@ -50,15 +50,15 @@ pub(crate) fn plus_minus(share: Option<f64>) -> String {
 }
 
 /// If 1 % of the writes take this many times as long as the median, the median alone would mislead.
-const UNEVEN: f64 = 10.0;
+const SLOW_TAIL_RATIO: f64 = 10.0;
 
 /// The busiest node has its own row and words, if it sends this many times the mean.
-const BUSY: f64 = 5.0;
+const BUSIEST_NODE_RATIO: f64 = 5.0;
 
 /// The bytes of the busiest node per second, if it sends much more than the others.
-pub(crate) fn busiest(variant: &VariantResult) -> Option<f64> {
+pub(crate) fn busiest_node_rate(variant: &VariantResult) -> Option<f64> {
     let SpreadResult { mean, max, .. } = variant.bandwidth.wire_bytes_per_node_per_second;
-    (max > BUSY * mean).then_some(max)
+    (max > BUSIEST_NODE_RATIO * mean).then_some(max)
 }
 
 /// The time until 99 % of the writes have reached all nodes.
@@ -67,17 +67,17 @@ pub(crate) const SLOW_WRITES: MetricSpec = convergence::T100.at(P99);
 /// Whether a few writes took much longer than the others.
 pub(crate) fn has_slow_writes(variant: &VariantResult) -> bool {
     let Summary { p50, p99, .. } = variant.convergence.t100_us.including_missing();
-    p99 as f64 > UNEVEN * p50 as f64
+    p99 as f64 > SLOW_TAIL_RATIO * p50 as f64
 }
 
 /// Formats a metric. A variant without the metric has a dash.
-pub(crate) fn shown(variant: &VariantResult, metric: &Metric) -> String {
+pub(crate) fn format_metric(variant: &VariantResult, metric: &Metric) -> String {
     if metric.is_unreported(variant) {
         let is_blind = metric.family == Family::Detection && variant.lacks(Unreported::Deaths);
         return if is_blind { "does not detect" } else { "not reported" }.to_owned();
     }
     let Some(measured) = metric.get(variant) else { return "–".to_owned() };
-    let bound = if measured.is_bound { LONGER } else { "" };
+    let bound = if measured.is_bound { LOWER_BOUND_MARK } else { "" };
     let mark = if variant.verdict.trusts(metric.basis) { "" } else { MARK };
     format!("{bound}{}{mark}", metric.unit.show(measured.value))
 }
@@ -123,7 +123,7 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
         let is_quoted = if metric.cause() == Some("quic-handshake") {
             is_mostly_handshakes(variants)
         } else if metric.is(bandwidth::BUSIEST_NODE) {
-            matches!(variants, [only] if busiest(only).is_some())
+            matches!(variants, [only] if busiest_node_rate(only).is_some())
         } else {
             is_among(metric, &STRATEGY_METRICS)
                 && variants.iter().any(|variant| variant.replication.is_some())

@@ -4,7 +4,7 @@
 
 use rumormill_metrics::{NodeTraffic, Record, RunResult};
 
-use crate::csv::{field, number};
+use crate::csv::{field, format_number};
 
 const HEAD: &str = "variant,node,zone,up_s,sent_bytes,received_bytes\n";
 
@@ -18,7 +18,7 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
             let zone = zone.as_deref().map(field).unwrap_or_default();
             rows += &format!(
                 "{name},{node},{zone},{},{sent_wire_bytes},{received_wire_bytes}\n",
-                number(*up_seconds)
+                format_number(*up_seconds)
             );
         }
     }

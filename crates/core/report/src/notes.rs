@@ -60,7 +60,7 @@ fn sentences_by_variant(
     variants: &[VariantResult],
     describe: fn(&VariantResult) -> Option<String>,
 ) -> Vec<String> {
-    gathered(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), describe(variant)?))))
+    merge_equal(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), describe(variant)?))))
 }
 
 /// What limits the time until all nodes have a write. `None` if the backend does not know it.
@@ -154,14 +154,14 @@ pub(crate) fn merged_sentences(sentences: &[String], variants: &[VariantResult])
     let mut problems: Vec<Vec<Note<'_>>> = Vec::new();
     for sentence in sentences {
         let (name, text) = split_name(sentence, variants);
-        let note = Note { name, words: words(&text) };
+        let note = Note { name, words: split_words(&text) };
         match problems.iter_mut().find(|problem| problem.iter().all(|other| other.is_like(&note))) {
             Some(problem) => problem.push(note),
             None => problems.push(vec![note]),
         }
     }
-    gathered(problems.iter().flat_map(|problem| {
-        let text = joined(problem);
+    merge_equal(problems.iter().flat_map(|problem| {
+        let text = join_similar(problem);
         problem.iter().map(move |note| (note.name, text.clone()))
     }))
 }
@@ -188,7 +188,7 @@ fn is_number(word: &str) -> bool {
 }
 
 /// The words of a text. A number and its unit are one word.
-fn words(text: &str) -> Vec<String> {
+fn split_words(text: &str) -> Vec<String> {
     const UNITS: [&str; 8] = ["%", "µs", "ms", "s", "B", "kB", "MB", "GB"];
     let mut words: Vec<String> = Vec::new();
     for word in text.split(' ') {
@@ -205,7 +205,7 @@ fn without_punctuation(word: &str) -> &str {
 }
 
 /// One text for sentences that differ only in their numbers.
-fn joined(problem: &[Note<'_>]) -> String {
+fn join_similar(problem: &[Note<'_>]) -> String {
     let Some((last, others)) = problem.split_last() else { return String::new() };
     let mut words = Vec::new();
     for (position, word) in last.words.iter().enumerate() {
@@ -250,7 +250,7 @@ fn split_name<'a>(sentence: &'a str, variants: &[VariantResult]) -> (Option<&'a 
 }
 
 /// Merges equal sentences of several variants.
-fn gathered<'a>(sentences: impl Iterator<Item = (Option<&'a str>, String)>) -> Vec<String> {
+fn merge_equal<'a>(sentences: impl Iterator<Item = (Option<&'a str>, String)>) -> Vec<String> {
     let mut gathered = Vec::<(Vec<&str>, String)>::new();
     for (name, text) in sentences {
         match gathered.iter_mut().find(|(_, known)| *known == text) {

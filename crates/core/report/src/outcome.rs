@@ -36,7 +36,9 @@ impl IncidentOutcome {
         let mut outcome = Self { runs: results.len(), ..Self::default() };
         for variant in results.iter().filter_map(|result| result.variants.first()) {
             let dead = variant.detection.deaths_in_reach.unwrap_or_default().nodes;
-            outcome.runs_with_deaths += usize::from(dead > 0);
+            if dead > 0 {
+                outcome.runs_with_deaths += 1;
+            }
             deaths.push(dead as f64);
             quiet.extend(variant.bandwidth.undisturbed_wire_bytes_per_node_per_second);
             outcome.crashes += variant.detection.failures;

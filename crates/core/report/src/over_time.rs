@@ -6,7 +6,7 @@
 
 use rumormill_metrics::{RunResult, WritesAt};
 
-use crate::csv::{field, number};
+use crate::csv::{field, format_number};
 
 const HEAD: &str = "variant,time_s,writes,reliability,reach_95_s,hops,duplicates,control\n";
 
@@ -15,15 +15,16 @@ pub(crate) fn write(result: &RunResult) -> Option<String> {
     for variant in &result.variants {
         for at in &variant.convergence.over_time {
             let WritesAt { from_us, writes, reliability, t95_us, last_hops, .. } = at;
-            let mut fields = vec![field(&variant.name), number(*from_us as f64 / 1e6), writes.to_string()];
-            fields.push(number(*reliability));
+            let mut fields =
+                vec![field(&variant.name), format_number(*from_us as f64 / 1e6), writes.to_string()];
+            fields.push(format_number(*reliability));
             for metric in [
                 t95_us.map(|time| time as f64 / 1e6),
                 *last_hops,
                 at.duplicates_per_write,
                 at.control_messages_per_write,
             ] {
-                fields.push(metric.map(number).unwrap_or_default());
+                fields.push(metric.map(format_number).unwrap_or_default());
             }
             table += &(fields.join(",") + "\n");
         }

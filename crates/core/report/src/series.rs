@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, str::FromStr};
 use rumormill_metrics::{FaultReport, Record, RunResult, Span};
 
 use crate::{
-    csv::{LARGEST, field, number, rows},
+    csv::{NUMBER_MAX, field, format_number, rows},
     error::FileProblem,
 };
 
@@ -37,20 +37,20 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
             let time = span.time_seconds;
             let mut fields = vec![
                 field(&variant.name),
-                number(time),
-                number(span.run_seconds),
-                number(span.wall_seconds),
+                format_number(time),
+                format_number(span.run_seconds),
+                format_number(span.wall_seconds),
                 field(&span.phase),
                 span.nodes_up.to_string(),
                 span.known_pairs.to_string(),
                 span.links_up.to_string(),
                 span.lag_p99_us.to_string(),
                 field(&under_way(&variant.faults, time)),
-                number(span.wire_bytes_per_second),
+                format_number(span.wire_bytes_per_second),
             ];
             for cause in &causes {
                 let rate = span.by_cause_bytes_per_second.iter().find(|(name, _)| name == cause);
-                fields.push(number(rate.map_or(0.0, |(_, rate)| *rate)));
+                fields.push(format_number(rate.map_or(0.0, |(_, rate)| *rate)));
             }
             table += &(fields.join(",") + "\n");
         }
@@ -79,21 +79,21 @@ struct Line<'a> {
 
 impl<'a> Line<'a> {
     fn text(&self, name: &str) -> Result<&'a String, FileProblem> {
-        let at = self.head.iter().position(|other| other == name);
-        at.map(|at| &self.fields[at]).ok_or_else(|| FileProblem::MissingColumn(name.to_owned()))
+        let column = self.head.iter().position(|other| other == name);
+        column.map(|column| &self.fields[column]).ok_or_else(|| FileProblem::MissingColumn(name.to_owned()))
     }
 
-    fn real(&self, name: &str) -> Result<f64, FileProblem> {
+    fn parse_float(&self, name: &str) -> Result<f64, FileProblem> {
         let text = self.text(name)?;
         let number: f64 = text.parse().map_err(|_| FileProblem::NoNumber(text.clone()))?;
-        if number.abs() <= LARGEST {
+        if number.abs() <= NUMBER_MAX {
             Ok(number)
         } else {
             Err(FileProblem::Impossible { text: text.clone(), column: name.to_owned() })
         }
     }
 
-    fn whole<N: FromStr>(&self, name: &str) -> Result<N, FileProblem> {
+    fn parse_integer<N: FromStr>(&self, name: &str) -> Result<N, FileProblem> {
         let text = self.text(name)?;
         text.parse().map_err(|_| FileProblem::NoWholeNumber(text.clone()))
     }
@@ -108,21 +108,21 @@ pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Re
         let mut by_cause = Vec::new();
         for name in head {
             if let Some(cause) = name.strip_prefix(CAUSE_PREFIX) {
-                by_cause.push((cause.to_owned(), row.real(name)?));
+                by_cause.push((cause.to_owned(), row.parse_float(name)?));
             }
         }
         by_cause.retain(|(_, rate)| *rate != 0.0);
         let span = Span {
-            time_seconds: row.real("time_s")?,
-            run_seconds: row.real("run_s")?,
-            wall_seconds: row.real("wall_s")?,
+            time_seconds: row.parse_float("time_s")?,
+            run_seconds: row.parse_float("run_s")?,
+            wall_seconds: row.parse_float("wall_s")?,
             phase: row.text("phase")?.clone(),
-            wire_bytes_per_second: row.real(WIRE)?,
+            wire_bytes_per_second: row.parse_float(WIRE)?,
             by_cause_bytes_per_second: by_cause,
-            nodes_up: row.whole("live_nodes")?,
-            links_up: row.whole("links")?,
-            known_pairs: row.whole("known_pairs")?,
-            lag_p99_us: row.whole("lag_p99_us")?,
+            nodes_up: row.parse_integer("live_nodes")?,
+            links_up: row.parse_integer("links")?,
+            known_pairs: row.parse_integer("known_pairs")?,
+            lag_p99_us: row.parse_integer("lag_p99_us")?,
         };
         if let Some(record) = find_record(row.text("variant")?, result, records) {
             record.spans.push(span);

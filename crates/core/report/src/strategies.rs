@@ -7,7 +7,7 @@ use rumormill_metrics::{
 };
 use rumormill_protocol::{text::list, units};
 
-use crate::{chart::time, metrics::shown};
+use crate::{chart::time, metrics::format_metric};
 
 /// Two bandwidths count as the same if they differ by less than this share, even if the run shows less noise. Seeds differ by as much.
 const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
@@ -42,8 +42,8 @@ impl Column<'_> {
         format!("{}{rest} {verb}{ending}", first.to_uppercase())
     }
 
-    fn shown(&self, metric: MetricSpec) -> String {
-        shown(self.variant, &metric.metric())
+    fn format_metric(&self, metric: MetricSpec) -> String {
+        format_metric(self.variant, &metric.metric())
     }
 
     /// Whether all writes reached all nodes, and the times are valid.
@@ -109,18 +109,18 @@ pub(crate) fn answer(result: &RunResult) -> Option<String> {
     let mut sentences = vec![ratio(more, less), conditions(more)];
     sentences.push(format!(
         "The whole cluster sends {} against {}.",
-        more.shown(CLUSTER),
-        less.shown(CLUSTER)
+        more.format_metric(CLUSTER),
+        less.format_metric(CLUSTER)
     ));
     sentences.extend(longer_interval(result));
     sentences.extend(convergence(more, less));
     for other in others {
         let converges = if other.has_converged() {
-            format!(", with convergence after {}", other.shown(CONVERGENCE))
+            format!(", with convergence after {}", other.format_metric(CONVERGENCE))
         } else {
             String::new()
         };
-        sentences.push(format!("{} {}{converges}.", other.subject("need"), other.shown(WIRE)));
+        sentences.push(format!("{} {}{converges}.", other.subject("need"), other.format_metric(WIRE)));
     }
     Some(sentences.join(" "))
 }
@@ -138,8 +138,8 @@ fn ratio(more: Column<'_>, less: Column<'_>) -> String {
         "{} {relation} {}: {} against {} per node.",
         more.subject("need"),
         less.noun(),
-        more.shown(WIRE),
-        less.shown(WIRE)
+        more.format_metric(WIRE),
+        less.format_metric(WIRE)
     )
 }
 
@@ -168,8 +168,8 @@ fn convergence(left: Column<'_>, right: Column<'_>) -> Option<String> {
     if !left.has_converged() || !right.has_converged() {
         return None;
     }
-    let first = left.shown(CONVERGENCE);
-    let second = right.shown(CONVERGENCE);
+    let first = left.format_metric(CONVERGENCE);
+    let second = right.format_metric(CONVERGENCE);
     let times = if is_same(CONVERGENCE, CONVERGENCE_NOISE_SHARE, left, right) {
         format!("is about the same: {first} and {second}")
     } else {

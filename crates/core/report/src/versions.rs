@@ -7,7 +7,7 @@ use rumormill_protocol::{
     units,
 };
 
-use crate::{chart::growths_chart, markup, metrics::LONGER, table::Table};
+use crate::{chart::growths_chart, markup, metrics::LOWER_BOUND_MARK, table::Table};
 
 const COLUMNS: [&str; 6] = ["old", "new", "change", "chance", "limit", "answer"];
 
@@ -108,7 +108,7 @@ pub(crate) fn labels(growths: &[Growth], answer: VersionAnswer) -> Vec<String> {
     let mut labels = Vec::new();
     for growth in growths.iter().filter(|growth| growth.answer == answer) {
         let change = if matches!(answer, VersionAnswer::Worse | VersionAnswer::Better) {
-            format!(" ({})", change(growth))
+            format!(" ({})", format_change(growth))
         } else {
             String::new()
         };
@@ -118,13 +118,13 @@ pub(crate) fn labels(growths: &[Growth], answer: VersionAnswer) -> Vec<String> {
 }
 
 /// The change in percent. For counts, or if the old value is 0 or a time is a lower bound, both values say more.
-fn change(growth: &Growth) -> String {
+fn format_change(growth: &Growth) -> String {
     let is_bound = growth.values.iter().flatten().any(|value| value.is_bound);
     let is_count = growth.metric.unit == Unit::Count;
     match growth.growth.filter(|_| !is_bound && !is_count) {
         Some(change) => units::change(change),
         None => {
-            format!("{} → {}", shown(growth, growth.values[0]), shown(growth, growth.values[1]))
+            format!("{} → {}", format_value(growth, growth.values[0]), format_value(growth, growth.values[1]))
         }
     }
 }
@@ -132,8 +132,8 @@ fn change(growth: &Growth) -> String {
 fn cells(growth: &Growth) -> [String; COLUMNS.len()] {
     let is_count = growth.metric.unit == Unit::Count;
     [
-        shown(growth, growth.values[0]),
-        shown(growth, growth.values[1]),
+        format_value(growth, growth.values[0]),
+        format_value(growth, growth.values[1]),
         growth.growth.map_or_else(String::new, units::change),
         growth.noise.map_or_else(String::new, units::percent),
         if is_count { String::new() } else { limit(growth.limit) },
@@ -154,17 +154,17 @@ fn limit(share: f64) -> String {
 }
 
 /// The value of one version as text.
-fn shown(growth: &Growth, value: Option<MetricValue>) -> String {
+fn format_value(growth: &Growth, value: Option<MetricValue>) -> String {
     match value {
         Some(MetricValue { value, is_bound, .. }) => {
-            format!("{}{}", if is_bound { LONGER } else { "" }, growth.metric.unit.show(value))
+            format!("{}{}", if is_bound { LOWER_BOUND_MARK } else { "" }, growth.metric.unit.show(value))
         }
         None => "?".to_owned(),
     }
 }
 
 /// Half the width of the chart, in columns.
-const HALF: f64 = 24.0;
+const HALF_WIDTH: f64 = 24.0;
 
 /// A line for each metric: its change as a dot, and the range that chance can explain.
 fn chart(growths: &[Growth]) -> String {
@@ -203,5 +203,5 @@ fn chart(growths: &[Growth]) -> String {
 }
 
 fn column(share: f64) -> usize {
-    (HALF + HALF * share.clamp(-1.0, 1.0)).round() as usize
+    (HALF_WIDTH + HALF_WIDTH * share.clamp(-1.0, 1.0)).round() as usize
 }

@@ -26,7 +26,7 @@ const DEPTH_MAX: usize = 8;
 pub struct ScenarioBuilder {
     pub(crate) protocols: Protocols,
     /// The protocols to compare. Empty if there is only one.
-    pub(crate) compared: Vec<String>,
+    pub(crate) compared_protocols: Vec<String>,
     /// The keys that the layers set.
     pub(crate) explicit: Table,
     /// The keys of the matrix.
@@ -56,7 +56,7 @@ impl ScenarioBuilder {
     pub fn new(protocols: Protocols) -> Self {
         Self {
             protocols,
-            compared: Vec::new(),
+            compared_protocols: Vec::new(),
             explicit: Table::new(),
             axes: Vec::new(),
             has_usual_writes: false,
@@ -71,12 +71,14 @@ impl ScenarioBuilder {
 
     /// The name and the text of the file that a key names. The value can also be the text itself, which has several lines.
     fn file(&self, key: &str, value: &Value) -> Result<(String, String), ScenarioError> {
-        let Some(text) = value.as_str() else { return Err(ScenarioError::unfit(key, value, keys::FILE)) };
+        let Some(text) = value.as_str() else {
+            return Err(ScenarioError::invalid_value(key, value, keys::FILE));
+        };
         if text.contains('\n') {
             return Ok((key.to_owned(), text.to_owned()));
         }
         let Some((directory, read)) = &self.files else {
-            return Err(ScenarioError::unfit(
+            return Err(ScenarioError::invalid_value(
                 key,
                 value,
                 "a text with the table itself, because pages and published results name no files",
@@ -177,7 +179,7 @@ impl ScenarioBuilder {
     /// If the text is not valid TOML, a key is unknown, or a value is not allowed.
     pub fn overlay(&mut self, text: &str) -> Result<(), ScenarioError> {
         let layer: Table = toml::from_str(text).map_err(|error| syntax(text, &error))?;
-        self.merge(layer).map_err(|error| location::located(text, error, &self.protocols))
+        self.merge(layer).map_err(|error| location::with_location(text, error, &self.protocols))
     }
 
     fn merge(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
@@ -188,21 +190,21 @@ impl ScenarioBuilder {
         layer.remove("question");
         let matrix = layer.remove("matrix");
         let mut topology = layer.get("topology").map(topology::keys).transpose()?;
-        if let Some(matrix) = taken(&mut layer, regions::KEY) {
+        if let Some(matrix) = take_value(&mut layer, regions::KEY) {
             let (name, text) = self.file(regions::KEY, &matrix)?;
             topology = Some(Some(regions::read(TextFile { name: &name, text: &text })?));
         }
-        if let Some(trace) = taken(&mut layer, trace::KEY) {
+        if let Some(trace) = take_value(&mut layer, trace::KEY) {
             let (name, text) = self.file(trace::KEY, &trace)?;
-            let trace = trace::written(&trace::read(TextFile { name: &name, text: &text })?);
-            merge("", &mut self.explicit, nested(trace::KEY, trace), &self.protocols)?;
+            let trace = trace::to_toml_value(&trace::read(TextFile { name: &name, text: &text })?);
+            merge("", &mut self.explicit, nest_value(trace::KEY, trace), &self.protocols)?;
         }
         if layer.get("workload").is_some_and(|workload| workload.get("write_bytes").is_some()) {
             self.has_usual_writes = false;
         }
         if layer.contains_key(stages::KEY) {
             // Stages replace the duration of an earlier layer.
-            taken(&mut self.explicit, "phases.measure");
+            take_value(&mut self.explicit, "phases.measure");
         }
         // A key with a single value is removed from the matrix.
         self.axes.retain(|axis| !axis.is_in(&layer));
@@ -245,7 +247,7 @@ impl ScenarioBuilder {
         }
         if path.split('.').count() > DEPTH_MAX {
             let nearest = keys::nearest(path, &self.protocols);
-            return Err(keys::unknown(path.to_owned(), nearest));
+            return Err(keys::unknown_key_error(path.to_owned(), nearest));
         }
         let value = text.parse().unwrap_or_else(|_| Value::String(text.to_owned()));
         self.set_value(path, value)
@@ -256,7 +258,7 @@ impl ScenarioBuilder {
         if let Some((list, number, name)) = keys::in_list(path) {
             return self.change_table(path, (list, number, name), value);
         }
-        self.merge(nested(path, value))
+        self.merge(nest_value(path, value))
     }
 
     /// Replaces all faults.
@@ -311,7 +313,7 @@ impl ScenarioBuilder {
         };
         table.insert(name.to_owned(), value);
         if list == stages::KEY {
-            taken(&mut self.explicit, "phases.measure");
+            take_value(&mut self.explicit, "phases.measure");
         }
         self.axes.retain(|axis| !axis.has_key(path));
         let tables = Table::from_iter([(list.to_owned(), Value::Array(tables))]);
@@ -326,7 +328,7 @@ impl ScenarioBuilder {
         if let Some(first) = names.first() {
             self.set(&format!("protocol={first}"))?;
         }
-        names.clone_into(&mut self.compared);
+        names.clone_into(&mut self.compared_protocols);
         for name in names {
             // A product, such as Consul, has values that its protocol does not have. The scenario file needs them.
             let protocol = self.protocols.find(name)?;
@@ -334,7 +336,7 @@ impl ScenarioBuilder {
                 self.refuse_shared_default(name, protocol, key)?;
                 let node = self.explicit.entry("node").or_insert_with(|| Value::Table(Table::new()));
                 let node = node.as_table_mut().expect("`node` is always a table");
-                node.entry(*key).or_insert_with(|| values::written(*value));
+                node.entry(*key).or_insert_with(|| values::to_toml_value(*value));
             }
         }
         Ok(())
@@ -347,7 +349,7 @@ impl ScenarioBuilder {
         protocol: &DeclaredProtocol,
         key: &str,
     ) -> Result<(), ScenarioError> {
-        for name in &self.compared {
+        for name in &self.compared_protocols {
             let other = self.protocols.find(name)?;
             if other.name != protocol.name && other.takes(key).is_some() {
                 let problem = format!("has another default with {product}, and {name} has this setting too");
@@ -399,15 +401,16 @@ impl ScenarioBuilder {
     /// The protocols that the layers name.
     fn protocol_names(&self) -> Vec<String> {
         let mut names = self.axes.iter().find_map(Axis::protocols).unwrap_or_default();
-        names.extend(self.compared.iter().cloned());
+        names.extend(self.compared_protocols.iter().cloned());
         names.extend(self.explicit.get("protocol").and_then(Value::as_str).map(str::to_owned));
         names
     }
 
     /// Rejects settings that none of the scenario's protocols has.
     fn refuse_foreign(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
-        let own = std::slice::from_ref(&scenario.protocol);
-        let names = if self.compared.is_empty() { own } else { &self.compared };
+        let single_protocol = std::slice::from_ref(&scenario.protocol);
+        let names =
+            if self.compared_protocols.is_empty() { single_protocol } else { &self.compared_protocols };
         let protocols = names.iter().map(|name| self.protocols.find(name)).collect::<Result<Vec<_>, _>>()?;
         if protocols.iter().any(|protocol| protocol.kind == NodeKind::Library) {
             return Ok(());
@@ -462,14 +465,14 @@ impl ScenarioBuilder {
 }
 
 /// A table with one value at a dotted path.
-fn nested(path: &str, value: Value) -> Table {
+fn nest_value(path: &str, value: Value) -> Table {
     let (rest, last) = path.rsplit_once('.').unwrap_or(("", path));
     let table = Table::from_iter([(last.to_owned(), value)]);
-    if rest.is_empty() { table } else { nested(rest, Value::Table(table)) }
+    if rest.is_empty() { table } else { nest_value(rest, Value::Table(table)) }
 }
 
 /// Removes the value of a key such as `network.matrix`.
-fn taken(layer: &mut Table, path: &str) -> Option<Value> {
+fn take_value(layer: &mut Table, path: &str) -> Option<Value> {
     let (table, key) = path.split_once('.')?;
     layer.get_mut(table)?.as_table_mut()?.remove(key)
 }
@@ -485,7 +488,7 @@ fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) ->
         let path = join(prefix, &name);
         let value = if keys::is_key(&path, protocols) {
             keys::accept(&path, &path, value, protocols)?
-        } else if keys::LISTED.contains(&path.as_str()) {
+        } else if keys::TABLE_LISTS.contains(&path.as_str()) {
             tables(&path, value, protocols)?
         } else if path == "zones" {
             zones::accept(value)?
@@ -495,14 +498,14 @@ fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) ->
             lists::groups(value, protocols)?
         } else if keys::is_table(&path) {
             let Value::Table(layer) = value else {
-                return Err(ScenarioError::unfit(&path, &value, "a table".to_owned()));
+                return Err(ScenarioError::invalid_value(&path, &value, "a table".to_owned()));
             };
             let inner = base.entry(name).or_insert_with(|| Value::Table(Table::new()));
             let inner = inner.as_table_mut().expect("this path only has tables");
             merge(&path, inner, layer, protocols)?;
             continue;
         } else {
-            return Err(unknown(path, &value, protocols));
+            return Err(unknown_path_error(path, &value, protocols));
         };
         base.insert(name, value);
     }
@@ -512,7 +515,7 @@ fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) ->
 /// Checks a list of faults, stages or writes.
 fn tables(list: &str, value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
     let unfit = |value: &Value| {
-        ScenarioError::unfit(list, value, format!("a list of tables such as {}", example(list)))
+        ScenarioError::invalid_value(list, value, format!("a list of tables such as {}", example(list)))
     };
     let Value::Array(values) = value else { return Err(unfit(&value)) };
     let mut tables = Vec::new();
@@ -553,10 +556,10 @@ pub(crate) fn join(prefix: &str, name: &str) -> String {
 }
 
 /// The error for an unknown path. It names the innermost key as long as each table has only one.
-fn unknown(path: String, value: &Value, protocols: &Protocols) -> ScenarioError {
+fn unknown_path_error(path: String, value: &Value, protocols: &Protocols) -> ScenarioError {
     match value.as_table().map(|table| (table.len(), table.iter().next())) {
-        Some((1, Some((name, inner)))) => unknown(join(&path, name), inner, protocols),
-        _ => keys::unknown(path.clone(), keys::nearest_at_top(&path, protocols)),
+        Some((1, Some((name, inner)))) => unknown_path_error(join(&path, name), inner, protocols),
+        _ => keys::unknown_key_error(path.clone(), keys::nearest_at_top(&path, protocols)),
     }
 }
 

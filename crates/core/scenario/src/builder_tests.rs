@@ -495,7 +495,7 @@ fn every_preset_of_a_protocol_is_valid() {
         builder.set(&format!("node.preset={}", preset.name)).expect("a preset");
         let scenario = builder.finish().expect("a valid scenario");
         for (key, value) in preset.values {
-            let written = values::written(*value);
+            let written = values::to_toml_value(*value);
             let own = scenario.node.keys().find(|(name, _)| name == key).map(|(_, value)| value);
             assert_eq!(own, Some(written.clone()), "{key}");
             testing::builder()

@@ -7,7 +7,7 @@ use toml::{Table, Value};
 use crate::{Protocols, ScenarioBuilder, epidemic::MARK, error::shortened, keys, protocols::PRESET};
 
 /// Keys that every report shows in its title.
-const SHOWN: [&str; 6] = ["name", "seed", "on", "fidelity", "protocol", "cluster.nodes"];
+const TITLE_KEYS: [&str; 6] = ["name", "seed", "on", "fidelity", "protocol", "cluster.nodes"];
 
 /// The list of changed keys names single pairs of zones up to this number. A matrix has many.
 const PAIRS_NAMED: usize = 6;
@@ -34,7 +34,7 @@ impl KeyDifference {
         let is_in_list = self.path.contains(' ');
         let set = format!("{}=", self.path);
         let is_set = changed.into_iter().flatten().any(|setting| setting.starts_with(&set));
-        !is_in_list && !is_set && !SHOWN.contains(&self.path.as_str())
+        !is_in_list && !is_set && !TITLE_KEYS.contains(&self.path.as_str())
     }
 }
 
@@ -52,7 +52,8 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
     let defaults = pairs(&defaults(&table, protocols));
     let mut changed = pairs(&table);
     let usual = ("node.preset".to_owned(), "\"lan\"".to_owned());
-    changed.retain(|pair| !defaults.contains(pair) && *pair != usual && !SHOWN.contains(&pair.0.as_str()));
+    changed
+        .retain(|pair| !defaults.contains(pair) && *pair != usual && !TITLE_KEYS.contains(&pair.0.as_str()));
     let names: Vec<String> =
         tables(zones).iter().filter_map(|zone| Some(zone.get("name")?.as_str()?.to_owned())).collect();
     let zones = (!names.is_empty()).then(|| shortened(&format!("zones={}", names.join(","))));
@@ -74,13 +75,13 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
 /// The default scenario for the kind, backend, protocol and node preset of `table`.
 fn defaults(table: &Table, protocols: &Protocols) -> Table {
     let node = table.get("node").and_then(|node| node.get(PRESET)).map(|preset| ("node.preset", preset));
-    let own = ["on", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
+    let identifying_keys = ["on", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
     let kind = if table.contains_key(MARK) { "epidemic" } else { "idle" };
     let mut builder = ScenarioBuilder::new(protocols.clone());
     builder.lay_preset(kind).expect("the preset exists");
     // In a comparison of protocols, the node preset can belong to any of them.
-    builder.compared = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
-    for (key, value) in own.chain(node) {
+    builder.compared_protocols = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
+    for (key, value) in identifying_keys.chain(node) {
         // The scenario can name a protocol that this program lacks, such as a library. It has no defaults.
         let _ = builder.set_value(key, value.clone());
     }

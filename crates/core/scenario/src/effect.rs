@@ -31,7 +31,7 @@ pub fn without_effect(
         // Tries all names, because two of them may have the same meaning.
         let values = match setting.range {
             Range::OneOf(names) => names.iter().map(|(name, _)| Value::from(*name)).collect(),
-            _ => vec![values::written(default)],
+            _ => vec![values::to_toml_value(default)],
         };
         // The node settings with another value for this setting.
         let mut others = Vec::new();
@@ -72,8 +72,10 @@ fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
         if *value == (setting.default)() {
             continue;
         }
-        let own = explicit.get(setting.name).and_then(|own| values::read(&setting.range, own));
-        if own.is_none_or(|own| own == *value) {
+        let explicit_value = explicit
+            .get(setting.name)
+            .and_then(|explicit_value| values::read(&setting.range, explicit_value));
+        if explicit_value.is_none_or(|explicit_value| explicit_value == *value) {
             return false;
         }
         replaces = true;

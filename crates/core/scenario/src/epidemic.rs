@@ -96,9 +96,9 @@ impl Stop {
 
 /// Rejects keys that belong to the other kind of scenario.
 pub(crate) fn refuse_foreign(explicit: &Table) -> Result<(), ScenarioError> {
-    let mut own = EpidemicSettings::SETTINGS.iter().map(|setting| setting.name);
+    let mut epidemic_keys = EpidemicSettings::SETTINGS.iter().map(|setting| setting.name);
     if !explicit.contains_key(MARK) {
-        return match own.find(|key| explicit.contains_key(*key)) {
+        return match epidemic_keys.find(|key| explicit.contains_key(*key)) {
             Some(key) => Err(ScenarioError::conflict(
                 key,
                 "belongs to an epidemic, but this scenario is a cluster".to_owned(),

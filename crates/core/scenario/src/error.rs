@@ -105,7 +105,7 @@ pub enum ScenarioError {
 
 impl ScenarioError {
     /// The error for a value that its key does not allow.
-    pub(crate) fn unfit(key: &str, value: &Value, wanted: impl Into<String>) -> Self {
+    pub(crate) fn invalid_value(key: &str, value: &Value, wanted: impl Into<String>) -> Self {
         let text = match value {
             Value::String(text) => format!("{text:?}"),
             other => other.to_string().replace('\n', " "),

@@ -93,14 +93,14 @@ impl Fault {
         for (setting, value) in FaultSettings::SETTINGS.iter().zip(self.settings.values()) {
             let is_used = self.recurs() || !RECURRENCE.contains(&setting.name);
             if is_used && keys.iter().any(|(name, _)| *name == setting.name) {
-                table.insert(setting.name.to_owned(), values::written(value));
+                table.insert(setting.name.to_owned(), values::to_toml_value(value));
             }
         }
         table
     }
 
     /// All nodes that the scenario lists for the fault, in ascending order. `None` if they are selected at random.
-    pub(crate) fn named(&self) -> Option<Vec<NodeId>> {
+    pub(crate) fn listed_nodes(&self) -> Option<Vec<NodeId>> {
         let others = self.apart_from.as_ref().and_then(Victims::named);
         let mut nodes = [self.nodes.named()?, others.unwrap_or_default()].concat();
         nodes.sort_unstable();
@@ -148,14 +148,14 @@ const RECURRENCE: [&str; 3] = ["every", "during", "timing"];
 pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
     for name in ["at", "kind"] {
         if !fault.contains_key(name) {
-            return Err(missing(name));
+            return Err(missing_key_error(name));
         }
     }
     let kind = kind_of(fault);
     let keys = keys_of(kind);
     let has_sides = fault.contains_key("between") && kind.concerns_links();
     if !has_sides && !fault.contains_key("nodes") {
-        return Err(missing("nodes"));
+        return Err(missing_key_error("nodes"));
     }
     if has_sides && fault.contains_key("nodes") {
         let problem = "names groups of nodes, and fault.nodes does too".to_owned();
@@ -169,7 +169,7 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
     }
     if RECURRENCE.into_iter().any(|name| fault.contains_key(name)) {
         if let Some(name) = ["every", "during"].into_iter().find(|name| !fault.contains_key(*name)) {
-            return Err(missing(name));
+            return Err(missing_key_error(name));
         }
         if fault.contains_key("over") {
             let problem = "has no effect on a recurring fault".to_owned();
@@ -178,12 +178,12 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
         }
     }
     match keys.into_iter().find(|(name, need)| *need == Need::Required && !fault.contains_key(*name)) {
-        Some((name, _)) => Err(missing(name)),
+        Some((name, _)) => Err(missing_key_error(name)),
         None => Ok(()),
     }
 }
 
-fn missing(name: &str) -> ScenarioError {
-    let wanted = key(name).as_ref().map(FaultKey::wanted).unwrap_or_default();
+fn missing_key_error(name: &str) -> ScenarioError {
+    let wanted = key(name).as_ref().map(FaultKey::expected_text).unwrap_or_default();
     ScenarioError::Missing { key: format!("fault.{name}"), wanted }
 }

@@ -60,13 +60,13 @@ impl Group {
                 connections: connections.and_then(|count| usize::try_from(count).ok()),
                 subscribers: value.get("subscribers").and_then(Value::as_float),
             };
-            groups.push(group.resolved(common, protocol)?);
+            groups.push(group.for_protocol(common, protocol)?);
         }
         Ok(groups)
     }
 
     /// The same group for another protocol: its settings are those of `common`, and the changes of the group.
-    pub(crate) fn resolved(
+    pub(crate) fn for_protocol(
         &self,
         common: &Table,
         protocol: &DeclaredProtocol,
@@ -81,17 +81,17 @@ impl Group {
     /// The group in the format of a scenario file.
     pub(crate) fn to_toml(&self) -> String {
         let rate = |rate: Rate| Value::from(rate.to_string());
-        let own = [
+        let group_keys = [
             self.up.map(rate),
             self.down.map(rate),
             self.connections.map(|count| Value::Integer(count as i64)),
             self.subscribers.map(Value::Float),
         ];
         let mut text = format!("\n[[group]]\nnodes = {}\n", Value::from(self.nodes.clone()));
-        for ((name, _), value) in KEYS.into_iter().zip(&own) {
+        for ((name, _), value) in KEYS.into_iter().zip(&group_keys) {
             text.extend(value.iter().map(|value| format!("{name} = {value}\n")));
         }
-        if !self.set.is_empty() || own.iter().all(Option::is_none) {
+        if !self.set.is_empty() || group_keys.iter().all(Option::is_none) {
             text += "\n[group.node]\n";
             text.extend(self.set.iter().map(|(name, value)| format!("{name} = {value}\n")));
         }

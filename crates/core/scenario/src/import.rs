@@ -13,10 +13,10 @@ use thiserror::Error;
 
 use crate::{Protocols, Scenario, ScenarioBuilder, ScenarioError};
 use hcl::{HclEntry, HclValue};
-pub use writing::{SettingsChange, change, changes, nothing_in, shown};
+pub use writing::{ChangedSetting, SettingsChange, change, changes, nothing_in, shown};
 
 /// The product whose file is expected if the builder has no protocol.
-const USUAL: &str = "consul";
+const DEFAULT_PRODUCT: &str = "consul";
 
 /// A configuration file that was applied.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +47,7 @@ pub enum ImportError {
 }
 
 impl ImportError {
-    fn at(line: usize, problem: impl Into<String>) -> Self {
+    fn at_line(line: usize, problem: impl Into<String>) -> Self {
         Self::AtLine { line, problem: problem.into() }
     }
 }
@@ -59,7 +59,7 @@ impl ImportError {
 pub fn apply(builder: &mut ScenarioBuilder, text: &str) -> Result<Imported, ImportError> {
     if builder.product()?.is_none() {
         let is_redis_file = text.lines().any(|line| line.trim_start().starts_with("cluster-"));
-        let usual = if is_redis_file { "valkey" } else { USUAL };
+        let usual = if is_redis_file { "valkey" } else { DEFAULT_PRODUCT };
         builder.set(&format!("protocol={usual}"))?;
     }
     let product = builder.product()?.expect("the builder has a product");
@@ -86,9 +86,9 @@ pub fn apply(builder: &mut ScenarioBuilder, text: &str) -> Result<Imported, Impo
         let Some(value) = scenario_value(key, &entry, &entries)? else { continue };
         builder.set(&format!("node.{}={value}", key.setting)).map_err(|error| match error {
             ScenarioError::Unfit { found, wanted, .. } => {
-                ImportError::at(entry.line, format!("{} is {found}, but must be {wanted}", key.path))
+                ImportError::at_line(entry.line, format!("{} is {found}, but must be {wanted}", key.path))
             }
-            other => ImportError::at(entry.line, other.to_string()),
+            other => ImportError::at_line(entry.line, other.to_string()),
         })?;
         has_settings = true;
     }
@@ -115,7 +115,8 @@ fn refuse_unknown(product: &Product, entries: &[HclEntry]) -> Result<(), ImportE
         let HclValue::Table(inner) = &entry.value else { continue };
         let table = format!("{}.", entry.name);
         let known: Vec<_> = product.keys.iter().filter_map(|key| key.path.strip_prefix(&table)).collect();
-        let Some(HclEntry { line, name, .. }) = inner.iter().find(|own| !known.contains(&own.name.as_str()))
+        let Some(HclEntry { line, name, .. }) =
+            inner.iter().find(|inner_entry| !known.contains(&inner_entry.name.as_str()))
         else {
             continue;
         };
@@ -123,7 +124,10 @@ fn refuse_unknown(product: &Product, entries: &[HclEntry]) -> Result<(), ImportE
             [] => "name the product of this file with --protocol".to_owned(),
             known => format!("remove it, or use one of {}", known.join(", ")),
         };
-        return Err(ImportError::at(*line, format!("{} has no setting {table}{name}: {fix}", product.title)));
+        return Err(ImportError::at_line(
+            *line,
+            format!("{} has no setting {table}{name}: {fix}", product.title),
+        ));
     }
     Ok(())
 }
@@ -135,7 +139,7 @@ fn scenario_value(
     entries: &[HclEntry],
 ) -> Result<Option<String>, ImportError> {
     let HclValue::Text(text) = &entry.value else {
-        return Err(ImportError::at(
+        return Err(ImportError::at_line(
             entry.line,
             format!("{} is a table or list, but must be one value", key.path),
         ));
@@ -151,13 +155,13 @@ fn scenario_value(
         (Notation::YesNo, "yes") => "true".to_owned(),
         (Notation::YesNo, "no") => "false".to_owned(),
         (Notation::YesNo, other) => {
-            return Err(ImportError::at(
+            return Err(ImportError::at_line(
                 entry.line,
                 format!("{} is {other:?}, but must be yes or no", key.path),
             ));
         }
         (Notation::Flag(..), other) => {
-            return Err(ImportError::at(
+            return Err(ImportError::at_line(
                 entry.line,
                 format!("{} is {other:?}, but must be true or false", key.path),
             ));

@@ -23,7 +23,7 @@ const SAME_TABLE: f64 = 0.25;
 const OTHER_TABLE: f64 = 0.75;
 
 /// Lists of tables whose keys have a path, such as `fault.nodes`. A matrix can vary them.
-pub(crate) const LISTED: [&str; 3] = ["fault", "stage", "write"];
+pub(crate) const TABLE_LISTS: [&str; 3] = ["fault", "stage", "write"];
 
 /// The allowed values of keys that name a file.
 pub(crate) const FILE: &str =
@@ -87,8 +87,8 @@ fn tables() -> [(&'static str, &'static [Setting]); 5] {
 fn setting(path: &str) -> Option<&'static Setting> {
     let (table, name) = path.rsplit_once('.').unwrap_or(("", path));
     let epidemic_settings = [("", EpidemicSettings::SETTINGS)];
-    let own = tables().into_iter().chain(epidemic_settings).filter(|(other, _)| *other == table);
-    own.flat_map(|(_, settings)| settings).find(|setting| setting.name == name)
+    let matching_tables = tables().into_iter().chain(epidemic_settings).filter(|(other, _)| *other == table);
+    matching_tables.flat_map(|(_, settings)| settings).find(|setting| setting.name == name)
 }
 
 /// Whether a table with this path exists.
@@ -118,18 +118,18 @@ pub(crate) fn accept(
     protocols: &Protocols,
 ) -> Result<Value, ScenarioError> {
     let (accepted, wanted) = match path.split_once('.') {
-        Some(("node", name)) => (protocols.accept(name, &value), protocols.wanted(name)),
+        Some(("node", name)) => (protocols.accept(name, &value), protocols.expected_text(name)),
         Some(("fault", name)) => {
             let key = fault::key(name).expect("the key exists");
-            (key.accept(&value), key.wanted())
+            (key.accept(&value), key.expected_text())
         }
         Some(("stage", name)) => {
             let range = &stages::setting(name).expect("the key exists").range;
-            (values::read(range, &value).map(values::written), values::wanted(range))
+            (values::read(range, &value).map(values::to_toml_value), values::expected_text(range))
         }
         Some(("write", name)) => {
             let range = writes::range(name).expect("the key exists");
-            (writes::accept(name, &range, &value), writes::wanted(name, &range))
+            (writes::accept(name, &range, &value), writes::expected_text(name, &range))
         }
         _ if path == "name" => {
             (value.as_str().filter(|text| values::is_name(text)).map(Value::from), NAME.to_owned())
@@ -142,19 +142,19 @@ pub(crate) fn accept(
         }
         _ => {
             let range = &setting(path).expect("the key exists").range;
-            let listed = if path == seeds::KEY { seeds::listed(&value) } else { None };
-            let listed = listed.map(|nodes| seeds::written(&nodes));
-            (listed.or_else(|| values::read(range, &value).map(values::written)), takes(path, range))
+            let listed = if path == seeds::KEY { seeds::parse_list(&value) } else { None };
+            let listed = listed.map(|nodes| seeds::to_toml_value(&nodes));
+            (listed.or_else(|| values::read(range, &value).map(values::to_toml_value)), takes(path, range))
         }
     };
-    accepted.ok_or_else(|| ScenarioError::unfit(shown, &value, wanted))
+    accepted.ok_or_else(|| ScenarioError::invalid_value(shown, &value, wanted))
 }
 
 /// Splits the path of a key in a list of tables into the list, the number of the table if there is one, and the name: `fault.2.nodes`
 /// or `fault.nodes`. `None` for other keys.
 pub(crate) fn in_list(path: &str) -> Option<(&'static str, Option<usize>, &str)> {
     let (list, rest) = path.split_once('.')?;
-    let list = LISTED.into_iter().find(|own| *own == list)?;
+    let list = TABLE_LISTS.into_iter().find(|known| *known == list)?;
     Some(match rest.split_once('.').map(|(number, name)| (number.parse(), name)) {
         Some((Ok(number), name)) => (list, Some(number), name),
         _ => (list, None, rest),
@@ -162,7 +162,7 @@ pub(crate) fn in_list(path: &str) -> Option<(&'static str, Option<usize>, &str)>
 }
 
 /// The allowed values of a key, for an error message.
-pub(crate) fn wanted(path: &str, protocols: &Protocols) -> String {
+pub(crate) fn expected_text(path: &str, protocols: &Protocols) -> String {
     keys(protocols).into_iter().find(|key| key.path == path).map(|key| key.takes).unwrap_or_default()
 }
 
@@ -208,7 +208,7 @@ pub(crate) fn nearest_at_top(path: &str, protocols: &Protocols) -> String {
 }
 
 /// The error for a key that does not exist.
-pub(crate) fn unknown(key: String, nearest: String) -> ScenarioError {
+pub(crate) fn unknown_key_error(key: String, nearest: String) -> ScenarioError {
     ScenarioError::UnknownKey { key, neighbours: neighbours(&nearest), nearest }
 }
 
@@ -271,7 +271,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
             ..ScenarioKey::new(
                 "topology",
                 "Built-in zones and the network between them. `run --print` shows their latencies as settings that you can change.",
-                &topology::wanted(),
+                &topology::expected_text(),
             )
         },
         ScenarioKey::new(
@@ -281,7 +281,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         ),
     ];
     for (table, settings) in tables() {
-        all.extend(settings.iter().map(|setting| explained(table, setting)));
+        all.extend(settings.iter().map(|setting| describe_setting(table, setting)));
         if table == "cluster" {
             all.extend(zone_keys());
             all.extend(node_keys(protocols));
@@ -299,14 +299,14 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     }
     all.extend(fault::keys().iter().map(fault_key));
     all.extend(EpidemicSettings::SETTINGS.iter().map(|setting| {
-        let key = explained("", setting);
+        let key = describe_setting("", setting);
         // The key `spread` has no default, because it turns a scenario into an epidemic.
         ScenarioKey { default: key.default.filter(|_| setting.name != epidemic::MARK), ..key }
     }));
     all
 }
 
-fn owned(names: &[(&str, &str)]) -> Vec<(String, String)> {
+fn to_owned_pairs(names: &[(&str, &str)]) -> Vec<(String, String)> {
     names.iter().map(|(name, meaning)| ((*name).to_owned(), meaning.trim().to_owned())).collect()
 }
 
@@ -326,7 +326,7 @@ fn zone_keys() -> [ScenarioKey; 2] {
 /// The keys of `[[stage]]`.
 fn stage_keys() -> impl Iterator<Item = ScenarioKey> {
     Stage::SETTINGS.iter().map(|setting| {
-        let key = explained(stages::KEY, setting);
+        let key = describe_setting(stages::KEY, setting);
         ScenarioKey { default: key.default.filter(|_| !stages::REQUIRED.contains(&setting.name)), ..key }
     })
 }
@@ -335,7 +335,7 @@ fn stage_keys() -> impl Iterator<Item = ScenarioKey> {
 fn write_keys() -> impl Iterator<Item = ScenarioKey> {
     writes::KEYS.into_iter().map(|(name, meaning, range)| ScenarioKey {
         default: (name == "count").then(|| "1".to_owned()),
-        ..ScenarioKey::new(&format!("write.{name}"), meaning, &writes::wanted(name, &range))
+        ..ScenarioKey::new(&format!("write.{name}"), meaning, &writes::expected_text(name, &range))
     })
 }
 
@@ -377,7 +377,7 @@ fn group_keys() -> [ScenarioKey; 6] {
 
 /// The allowed values of a setting outside `[node]`.
 fn allowed_values(path: &str) -> String {
-    values::wanted(&setting(path).expect("the key exists").range)
+    values::expected_text(&setting(path).expect("the key exists").range)
 }
 
 /// The keys of `[[network.between]]`. Without one, the value of `[network]` holds.
@@ -387,17 +387,19 @@ fn zone_pair_keys() -> Vec<ScenarioKey> {
         "The two zones. Name one zone twice for the network inside it.",
         "a list of two names",
     );
-    let own = NetworkSettings::SETTINGS.iter().filter(|setting| zones::PAIR_KEYS.contains(&setting.name));
-    let own = own.map(|setting| ScenarioKey { default: None, ..explained("network.between", setting) });
-    std::iter::once(zones).chain(own).collect()
+    let pair_settings =
+        NetworkSettings::SETTINGS.iter().filter(|setting| zones::PAIR_KEYS.contains(&setting.name));
+    let pair_settings = pair_settings
+        .map(|setting| ScenarioKey { default: None, ..describe_setting("network.between", setting) });
+    std::iter::once(zones).chain(pair_settings).collect()
 }
 
 /// The allowed values of a setting outside `[node]`.
 fn takes(path: &str, range: &Range) -> String {
-    if path == seeds::KEY { seeds::WANTED.to_owned() } else { values::wanted(range) }
+    if path == seeds::KEY { seeds::WANTED.to_owned() } else { values::expected_text(range) }
 }
 
-fn explained(table: &str, setting: &Setting) -> ScenarioKey {
+fn describe_setting(table: &str, setting: &Setting) -> ScenarioKey {
     let names: &[_] = if let Range::OneOf(names) = setting.range { names } else { &[] };
     let rule = if setting.scope == Scope::Cluster { " All nodes need the same value." } else { "" };
     let path = if table.is_empty() { setting.name.to_owned() } else { format!("{table}.{}", setting.name) };
@@ -405,8 +407,8 @@ fn explained(table: &str, setting: &Setting) -> ScenarioKey {
         meaning: format!("{}{rule}", setting.meaning.trim()),
         takes: takes(&path, &setting.range),
         path,
-        default: Some(values::written((setting.default)()).to_string()),
-        values: owned(names),
+        default: Some(values::to_toml_value((setting.default)()).to_string()),
+        values: to_owned_pairs(names),
         ..ScenarioKey::default()
     }
 }
@@ -422,7 +424,7 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
             meaning: "Set of published values. They are the defaults of the other settings in this table."
                 .to_owned(),
             default: Some(format!("\"{}\"", first.name)),
-            takes: protocol.takes(PRESET).map(|taken| taken.wanted()).unwrap_or_default(),
+            takes: protocol.takes(PRESET).map(|taken| taken.expected_text()).unwrap_or_default(),
             values: protocol
                 .presets
                 .iter()
@@ -430,7 +432,7 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
                 .collect(),
             ..ScenarioKey::default()
         });
-        let settings = protocol.settings.iter().map(|setting| explained("node", setting));
+        let settings = protocol.settings.iter().map(|setting| describe_setting("node", setting));
         let mut keys: Vec<ScenarioKey> = preset.into_iter().chain(settings).collect();
         for key in &mut keys {
             key.products = product_names(last(&key.path), protocol.products);
@@ -443,7 +445,9 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         names[index].push(protocol.name);
     }
     for (keys, names) in all.iter_mut().zip(names) {
-        keys.iter_mut().for_each(|key| key.protocols.clone_from(&names));
+        for key in keys.iter_mut() {
+            key.protocols.clone_from(&names);
+        }
     }
     all.concat()
 }
@@ -465,18 +469,20 @@ fn fault_key(key: &fault::FaultKey) -> ScenarioKey {
     let mut kinds = fault::kinds_with(key.name);
     // The default of all kinds that accept the key, if they have the same.
     let mut default = kinds.first().and_then(|(_, default)| default.clone());
-    if kinds.iter().any(|(_, own)| *own != default) {
+    if kinds.iter().any(|(_, kind_default)| *kind_default != default) {
         default = None;
     } else {
-        kinds.iter_mut().for_each(|(_, own)| *own = None);
+        for (_, kind_default) in &mut kinds {
+            *kind_default = None;
+        }
     }
     let names: &[_] = if let Takes::In(Range::OneOf(names)) = key.takes { names } else { &[] };
     ScenarioKey {
         path: format!("fault.{}", key.name),
         meaning: key.meaning.to_owned(),
-        takes: key.wanted(),
+        takes: key.expected_text(),
         default: default.map(|text| format!("\"{text}\"")),
-        values: owned(names),
+        values: to_owned_pairs(names),
         kinds,
         ..ScenarioKey::default()
     }

@@ -13,12 +13,12 @@ use crate::{
 pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
     const WANTED: &str = "a list of tables such as [{zones = [\"a\", \"b\"], latency = \"40ms\"}]";
     let Value::Array(list) = value else {
-        return Err(ScenarioError::unfit("network.between", &value, WANTED));
+        return Err(ScenarioError::invalid_value("network.between", &value, WANTED));
     };
     let mut pairs = Vec::new();
     for pair in list {
         let Some(Between { set, .. }) = Between::read(&pair) else {
-            return Err(ScenarioError::unfit("network.between", &pair, WANTED));
+            return Err(ScenarioError::invalid_value("network.between", &pair, WANTED));
         };
         let mut accepted = Table::from_iter([("zones".to_owned(), pair["zones"].clone())]);
         for (name, value) in set {
@@ -26,7 +26,7 @@ pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, Scenar
             let shown = format!("network.between.{name}");
             if !PAIR_KEYS.contains(&name.as_str()) {
                 let nearest = keys::nearest(&shown, protocols);
-                return Err(keys::unknown(shown, nearest));
+                return Err(keys::unknown_key_error(shown, nearest));
             }
             accepted.insert(name, keys::accept(&path, &shown, value, protocols)?);
         }
@@ -39,7 +39,7 @@ pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, Scenar
 pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
     const WANTED: &str =
         "a list of tables such as [{nodes = \"50%\", node = {fanout = 4}}] or [{nodes = 5, up = \"50mbit\"}]";
-    let Value::Array(list) = value else { return Err(ScenarioError::unfit("group", &value, WANTED)) };
+    let Value::Array(list) = value else { return Err(ScenarioError::invalid_value("group", &value, WANTED)) };
     if list.len() > GROUPS_MAX {
         let problem = format!("is a list of {}, over the limit of {GROUPS_MAX}", list.len());
         return Err(ScenarioError::conflict("group", problem, "leave some out"));
@@ -47,7 +47,7 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
     let mut groups = Vec::new();
     for value in list {
         let Value::Table(mut own) = value.clone() else {
-            return Err(ScenarioError::unfit("group", &value, WANTED));
+            return Err(ScenarioError::invalid_value("group", &value, WANTED));
         };
         let nodes = own.remove("nodes");
         let node = own.remove("node");
@@ -61,18 +61,23 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
         let has_changes = node.is_some() || !group.is_empty();
         let node = node.unwrap_or_else(|| Value::Table(Table::new()));
         let Some(nodes) = nodes.filter(|_| has_changes && own.is_empty()) else {
-            return Err(ScenarioError::unfit("group", &value, WANTED));
+            return Err(ScenarioError::invalid_value("group", &value, WANTED));
         };
-        let Value::Table(node) = node else { return Err(ScenarioError::unfit("group", &value, WANTED)) };
+        let Value::Table(node) = node else {
+            return Err(ScenarioError::invalid_value("group", &value, WANTED));
+        };
         if !matches!(Victims::try_from(nodes.clone()), Ok(victims) if victims != Victims::Leader) {
             let wanted = "a count, a percentage or a list of node numbers";
-            return Err(ScenarioError::unfit("group.nodes", &nodes, wanted.to_owned()));
+            return Err(ScenarioError::invalid_value("group.nodes", &nodes, wanted.to_owned()));
         }
         let mut accepted = Table::new();
         for (name, value) in node {
             let path = format!("node.{name}");
             if !keys::is_key(&path, protocols) {
-                return Err(keys::unknown(format!("group.{path}"), keys::nearest(&path, protocols)));
+                return Err(keys::unknown_key_error(
+                    format!("group.{path}"),
+                    keys::nearest(&path, protocols),
+                ));
             }
             let value = keys::accept(&path, &format!("group.{path}"), value.clone(), protocols)?;
             accepted.insert(name.clone(), value);

@@ -10,7 +10,7 @@ use toml::{
 use crate::{Protocols, ScenarioError, builder::one_table};
 
 /// Adds the line to an error, if it can be found.
-pub(crate) fn located(text: &str, error: ScenarioError, protocols: &Protocols) -> ScenarioError {
+pub(crate) fn with_location(text: &str, error: ScenarioError, protocols: &Protocols) -> ScenarioError {
     let Some(span) = key(&error).and_then(|key| span(text, &key, protocols)) else { return error };
     let before = text.get(..span.start).unwrap_or_default();
     ScenarioError::AtLine { line: 1 + before.matches('\n').count(), error: Box::new(error) }
@@ -37,7 +37,7 @@ fn span(text: &str, key: &str, protocols: &Protocols) -> Option<Range<usize>> {
         found = Some(own.span());
         match value.get_ref() {
             DeValue::Table(inner) => table = inner,
-            DeValue::Array(list) if crate::keys::LISTED.contains(&name.as_str()) => {
+            DeValue::Array(list) if crate::keys::TABLE_LISTS.contains(&name.as_str()) => {
                 // The error refers to the first table that is not valid.
                 let index = wrong_table(text, &name, protocols)?;
                 let wrong = list.get(index)?;

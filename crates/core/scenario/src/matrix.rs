@@ -51,7 +51,7 @@ pub struct MatrixCell {
 impl Axis {
     /// Whether this is the axis of a key. `fault.nodes` and `fault.1.nodes` are the same.
     pub(crate) fn has_key(&self, key: &str) -> bool {
-        self.key == key || in_list(&self.key).is_some_and(|own| Some(own) == in_list(key))
+        self.key == key || in_list(&self.key).is_some_and(|axis_key| Some(axis_key) == in_list(key))
     }
 
     /// Whether a table contains this key.
@@ -151,7 +151,7 @@ impl Matrix {
 /// of a path if that is unique.
 pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Value, protocols: &Protocols) -> Result<(), ScenarioError> {
     let Value::Table(table) = matrix else {
-        return Err(ScenarioError::unfit("matrix", &matrix, WANTED.to_owned()));
+        return Err(ScenarioError::invalid_value("matrix", &matrix, WANTED.to_owned()));
     };
     let mut added = Vec::new();
     add_axes(&mut added, "", table, protocols)?;
@@ -201,14 +201,16 @@ fn axis(path: &str, value: Value, protocols: &Protocols) -> Result<Axis, Scenari
     let list = match value {
         Value::Array(list) if (1..=VALUES_MAX).contains(&list.len()) => list,
         value => {
-            let wanted =
-                format!("a list of 1 to {VALUES_MAX} values, each {}", keys::wanted(&plain(&key), protocols));
-            return Err(ScenarioError::unfit(&shown, &value, wanted));
+            let wanted = format!(
+                "a list of 1 to {VALUES_MAX} values, each {}",
+                keys::expected_text(&path_without_index(&key), protocols)
+            );
+            return Err(ScenarioError::invalid_value(&shown, &value, wanted));
         }
     };
     let mut values: Vec<Value> = Vec::with_capacity(list.len());
     for value in list {
-        let value = keys::accept(&plain(&key), &shown, value, protocols)?;
+        let value = keys::accept(&path_without_index(&key), &shown, value, protocols)?;
         if value.is_array() {
             // Names of cells separate their values by commas.
             let problem = format!("has the list {value} as a value");
@@ -225,7 +227,7 @@ fn axis(path: &str, value: Value, protocols: &Protocols) -> Result<Axis, Scenari
 }
 
 /// The path of a key without the number of a fault or write.
-fn plain(key: &str) -> String {
+fn path_without_index(key: &str) -> String {
     in_list(key).map_or_else(|| key.to_owned(), |(list, _, name)| format!("{list}.{name}"))
 }
 
@@ -237,7 +239,7 @@ fn in_list(key: &str) -> Option<(&'static str, usize, &str)> {
 
 /// The key that a path of the matrix refers to.
 fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
-    if keys::is_key(&plain(path), protocols) {
+    if keys::is_key(&path_without_index(path), protocols) {
         return Ok(path.to_owned());
     }
     let mut fitting = keys::paths(protocols);
@@ -250,7 +252,7 @@ fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
     fitting.dedup();
     let shown = join("matrix", path);
     match fitting.as_slice() {
-        [] => Err(keys::unknown(shown, keys::nearest(path, protocols))),
+        [] => Err(keys::unknown_key_error(shown, keys::nearest(path, protocols))),
         [only] => Ok(only.clone()),
         [first, second, ..] => Err(ScenarioError::InMatrix {
             key: shown,
@@ -291,7 +293,7 @@ impl ScenarioBuilder {
         let cells =
             (0..count).map(|number| self.cell(&axes, number, repetitions)).collect::<Result<_, _>>()?;
         let matrix = axes.into_iter().map(|axis| (axis.key, Value::Array(axis.values))).collect();
-        Ok(Matrix { cells, repetitions, matrix, compares_protocols: self.compared.len() > 1 })
+        Ok(Matrix { cells, repetitions, matrix, compares_protocols: self.compared_protocols.len() > 1 })
     }
 
     /// The cell with this number. The last axis changes fastest.
@@ -306,7 +308,7 @@ impl ScenarioBuilder {
             values.push((axis.key.clone(), shown));
         }
         values.reverse();
-        match builder.finish().and_then(|scenario| checked(scenario, repetitions)) {
+        match builder.finish().and_then(|scenario| check_repetitions(scenario, repetitions)) {
             Ok(scenario) => Ok(MatrixCell { values, scenario }),
             Err(error) if values.is_empty() => Err(error),
             Err(error) => {
@@ -318,7 +320,7 @@ impl ScenarioBuilder {
 }
 
 /// Checks all repetitions of a scenario, because another seed can make more nodes leave than are available.
-fn checked(scenario: Scenario, repetitions: u64) -> Result<Scenario, ScenarioError> {
+fn check_repetitions(scenario: Scenario, repetitions: u64) -> Result<Scenario, ScenarioError> {
     for number in 1..repetitions {
         scenario.repetition(number)?;
     }

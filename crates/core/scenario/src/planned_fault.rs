@@ -52,7 +52,9 @@ impl PlannedFault {
             }
         } else if fault.over.is_zero() {
             let mut apart = fault.apart_from.as_ref().and(fault.nodes.named()).map(<[NodeId]>::to_vec);
-            apart.iter_mut().for_each(|side| side.sort_unstable());
+            if let Some(side) = &mut apart {
+                side.sort_unstable();
+            }
             planned.push(Self { apart, recurrence, ..Self::new(fault, fault.at, nodes) });
         } else if fault.kind == FaultKind::Rekey {
             nodes.shuffle(random);
@@ -83,7 +85,9 @@ impl PlannedFault {
     pub fn spare(&mut self, spared: NodeId) {
         let Ok(index) = self.nodes.binary_search(&spared) else { return };
         self.nodes.remove(index);
-        self.recurrence.iter_mut().for_each(|recurrence| recurrence.remove(index));
+        if let Some(recurrence) = &mut self.recurrence {
+            recurrence.remove(index);
+        }
         if let Some(side) = &mut self.apart {
             side.retain(|node| *node != spared);
             if side.is_empty() || side.len() == self.nodes.len() {

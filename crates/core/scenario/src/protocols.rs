@@ -20,9 +20,9 @@ pub(crate) const PRESET: &str = "preset";
 #[derive(Clone, Debug, Default)]
 pub struct Protocols {
     /// Each protocol with its own name and with those of its products.
-    named: Vec<(&'static str, DeclaredProtocol)>,
+    by_name: Vec<(&'static str, DeclaredProtocol)>,
     /// Names that are no protocols, and what to use for them.
-    elsewhere: Vec<(&'static str, String)>,
+    advice_by_name: Vec<(&'static str, String)>,
 }
 
 /// A protocol and its settings.
@@ -58,24 +58,24 @@ impl Protocols {
     fn declare(&mut self, protocol: DeclaredProtocol) {
         let name = protocol.name;
         let products = protocol.products;
-        self.named.retain(|(_, other)| other.name != name);
+        self.by_name.retain(|(_, other)| other.name != name);
         // A product can have the name of its protocol.
         let product = products.iter().find(|product| product.name == name);
-        self.named.push((name, DeclaredProtocol { product, ..protocol }));
+        self.by_name.push((name, DeclaredProtocol { product, ..protocol }));
         for product in products.iter().filter(|product| product.name != name) {
-            self.named.push((product.name, DeclaredProtocol { product: Some(product), ..protocol }));
+            self.by_name.push((product.name, DeclaredProtocol { product: Some(product), ..protocol }));
         }
     }
 
     /// Explains a name that is no protocol, such as that of a program. `fix` says what to use, and errors about unknown protocols
     /// repeat it.
     pub fn explain(&mut self, name: &'static str, fix: String) {
-        self.elsewhere.push((name, fix));
+        self.advice_by_name.push((name, fix));
     }
 
     /// The protocols in the order in which they were added.
     pub fn iter(&self) -> impl Iterator<Item = &DeclaredProtocol> {
-        self.named.iter().filter(|(name, protocol)| *name == protocol.name).map(|(_, protocol)| protocol)
+        self.by_name.iter().filter(|(name, protocol)| *name == protocol.name).map(|(_, protocol)| protocol)
     }
 
     /// The products of all protocols.
@@ -92,8 +92,8 @@ impl Protocols {
         if NodeKind::from_name(name) == NodeKind::Program {
             return Ok(&PROGRAM);
         }
-        let found = self.named.iter().find(|(own, _)| *own == name);
-        found.map(|(_, protocol)| protocol).ok_or_else(|| self.unknown(name))
+        let found = self.by_name.iter().find(|(own, _)| *own == name);
+        found.map(|(_, protocol)| protocol).ok_or_else(|| self.unknown_protocol_error(name))
     }
 
     /// The name of the protocol or product that is nearest to this software.
@@ -106,9 +106,9 @@ impl Protocols {
     }
 
     /// The error for an unknown protocol. It says what to use instead, if the name belongs to other software.
-    fn unknown(&self, name: &str) -> ScenarioError {
+    fn unknown_protocol_error(&self, name: &str) -> ScenarioError {
         let software = name.to_lowercase();
-        if self.named.iter().any(|(own, _)| *own == software) {
+        if self.by_name.iter().any(|(candidate, _)| *candidate == software) {
             return ScenarioError::conflict(
                 "protocol",
                 format!("is {name:?}"),
@@ -121,11 +121,17 @@ impl Protocols {
             .into_iter()
             .collect();
         // `redis` means `redis-cluster`.
-        let is_meant = |own: &str| own.split('-').next() == Some(&software) || own == software;
-        fixes.extend(self.elsewhere.iter().filter(|(own, _)| is_meant(own)).map(|(_, fix)| fix.clone()));
+        let is_meant =
+            |candidate: &str| candidate.split('-').next() == Some(&software) || candidate == software;
+        fixes.extend(
+            self.advice_by_name
+                .iter()
+                .filter(|(candidate, _)| is_meant(candidate))
+                .map(|(_, fix)| fix.clone()),
+        );
         if fixes.is_empty() {
             let names: Vec<_> = self.iter().map(|protocol| format!("\"{}\"", protocol.name)).collect();
-            return ScenarioError::unfit("protocol", &Value::from(name), names.join(" or "));
+            return ScenarioError::invalid_value("protocol", &Value::from(name), names.join(" or "));
         }
         ScenarioError::conflict(
             "protocol",
@@ -149,9 +155,9 @@ impl Protocols {
     }
 
     /// The values that the first protocol with this setting accepts, as text after "must be".
-    pub(crate) fn wanted(&self, name: &str) -> String {
+    pub(crate) fn expected_text(&self, name: &str) -> String {
         let taken = self.iter().find_map(|protocol| protocol.takes(name));
-        taken.map_or_else(|| "a single value".to_owned(), |taken| taken.wanted())
+        taken.map_or_else(|| "a single value".to_owned(), |taken| taken.expected_text())
     }
 }
 
@@ -198,7 +204,7 @@ impl Taken {
         match self {
             Self::Setting(setting) => match values::read(&setting.range, value)? {
                 number @ (SettingValue::Whole(_) | SettingValue::Number(_)) if value.is_str() => {
-                    Some(values::written(number))
+                    Some(values::to_toml_value(number))
                 }
                 _ => Some(value.clone()),
             },
@@ -208,9 +214,9 @@ impl Taken {
         }
     }
 
-    pub(crate) fn wanted(&self) -> String {
+    pub(crate) fn expected_text(&self) -> String {
         match self {
-            Self::Setting(setting) => values::wanted(&setting.range),
+            Self::Setting(setting) => values::expected_text(&setting.range),
             Self::Preset(presets) => {
                 let names: Vec<_> = presets.iter().map(|preset| format!("\"{}\"", preset.name)).collect();
                 names.join(" or ")
@@ -242,15 +248,15 @@ impl DeclaredProtocol {
         let mut defaults = self.settings(&Table::new())?;
         let presets = self.product.map_or(&[][..], |product| product.presets);
         // If the product lacks the preset, each of its values is a change.
-        if let Some(preset) = settings.preset.filter(|own| presets.contains(own))
+        if let Some(preset) = settings.preset.filter(|preset_name| presets.contains(preset_name))
             && defaults.preset != Some(preset)
         {
             changes.push((PRESET, SettingValue::Name(preset)));
             defaults = self.settings(&Table::from_iter([(PRESET.to_owned(), preset.into())]))?;
         }
-        for (own, default) in settings.values.iter().zip(defaults.values) {
-            if *own != default {
-                changes.push(*own);
+        for (value, default) in settings.values.iter().zip(defaults.values) {
+            if *value != default {
+                changes.push(*value);
             }
         }
         Ok(changes)
@@ -270,7 +276,7 @@ impl DeclaredProtocol {
     pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, ScenarioError> {
         let mut explicit = node.clone();
         for (name, value) in self.defaults() {
-            explicit.entry(*name).or_insert_with(|| values::written(*value));
+            explicit.entry(*name).or_insert_with(|| values::to_toml_value(*value));
         }
         for (name, value) in &explicit {
             if let Some(taken) = self.takes(name)
@@ -278,11 +284,12 @@ impl DeclaredProtocol {
             {
                 let key = format!("node.{name}");
                 let found = value.to_string();
-                return Err(ScenarioError::Unfit { key, found, wanted: taken.wanted() });
+                return Err(ScenarioError::Unfit { key, found, wanted: taken.expected_text() });
             }
         }
         let preset = explicit.get(PRESET).and_then(Value::as_str);
-        let preset = self.presets.iter().find(|own| Some(own.name) == preset).or(self.presets.first());
+        let preset =
+            self.presets.iter().find(|candidate| Some(candidate.name) == preset).or(self.presets.first());
         let set = |setting: &Setting| values::read(&setting.range, explicit.get(setting.name)?);
         let resolved = self.declaration.resolve(&set, preset.map_or(&[], |preset| preset.values));
         let Resolved { values, traits } = resolved.map_err(|Contradiction { setting, problem, fix }| {
@@ -369,13 +376,15 @@ impl ProtocolSettings {
 
     /// The value of a setting.
     pub(crate) fn value(&self, name: &str) -> Option<Value> {
-        self.values.iter().find(|(own, _)| *own == name).map(|(_, value)| values::written(*value))
+        self.values.iter().find(|(own, _)| *own == name).map(|(_, value)| values::to_toml_value(*value))
     }
 
     /// All keys with their values.
     pub(crate) fn keys(&self) -> impl Iterator<Item = (&str, Value)> {
         let preset = self.preset.map(|preset| (PRESET, preset.into()));
-        preset.into_iter().chain(self.values.iter().map(|(name, value)| (*name, values::written(*value))))
+        preset
+            .into_iter()
+            .chain(self.values.iter().map(|(name, value)| (*name, values::to_toml_value(*value))))
     }
 }
 

@@ -65,7 +65,7 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
     for row in file.rows() {
         let (first, rest) = row.split_first().expect("a row has a cell");
         // Each table repeats the names of the regions.
-        let begins = !regions.has(first) && rest.iter().any(|cell| regions.has(cell));
+        let begins = !regions.is_known_region(first) && rest.iter().any(|cell| regions.is_known_region(cell));
         let Some(part) = parts.last_mut().filter(|_| !begins) else {
             if rest.is_empty() {
                 let problem = "the row has only one cell: separate columns by commas, semicolons or tabs";
@@ -73,11 +73,12 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
             }
             let problem = || format!("the first cell is {:?}, but must be {QUANTITIES}", first.text);
             let quantity = Quantity::read(&first.text).ok_or_else(|| file.error(first, problem()))?;
-            let columns = rest.iter().map(|cell| regions.line(file, cell)).collect::<Result<_, _>>()?;
+            let columns =
+                rest.iter().map(|cell| regions.classify_line(file, cell)).collect::<Result<_, _>>()?;
             parts.push(RegionShare { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
             continue;
         };
-        let line = regions.line(file, first)?;
+        let line = regions.classify_line(file, first)?;
         part.rows.push((line, first.line));
         for (index, cell) in rest.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let column = part.columns.get(index).copied().unwrap_or(Line::Nothing);
@@ -133,8 +134,9 @@ impl Quantity {
             _ => format!("{}us", (number * self.factor * 1e6).round()).into(),
         });
         let accepted = value.and_then(|value| values::read(range, &value));
-        accepted.map(values::written).ok_or_else(|| {
-            let wanted = if self.key == "rate" { Rate::WANTED.to_owned() } else { values::wanted(range) };
+        accepted.map(values::to_toml_value).ok_or_else(|| {
+            let wanted =
+                if self.key == "rate" { Rate::WANTED.to_owned() } else { values::expected_text(range) };
             let unit = if self.unit.is_empty() { String::new() } else { format!(" in {}", self.unit) };
             file.error(cell, format!("{:?} is no {}{unit}, which must be {wanted}", cell.text, self.key))
         })
@@ -157,13 +159,13 @@ impl RegionShare {
 
 impl Regions {
     /// Whether the cell has the name of a known region.
-    fn has(&self, cell: &CsvCell) -> bool {
-        self.names.contains(&plain(&cell.text))
+    fn is_known_region(&self, cell: &CsvCell) -> bool {
+        self.names.contains(&to_zone_name(&cell.text))
     }
 
     /// The role of the row or column that begins with this cell.
-    fn line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, ScenarioError> {
-        let name = plain(&cell.text);
+    fn classify_line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, ScenarioError> {
+        let name = to_zone_name(&cell.text);
         if cell.text.is_empty() {
             return Ok(Line::Nothing);
         }
@@ -278,7 +280,7 @@ fn table<const N: usize>(pairs: [(&str, Value); N]) -> Table {
 }
 
 /// The name of a region as the name of a zone: `US East (Ohio)` becomes `US-East-Ohio`.
-fn plain(name: &str) -> String {
+fn to_zone_name(name: &str) -> String {
     let words = name.split(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter));
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
 }

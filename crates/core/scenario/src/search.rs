@@ -3,7 +3,7 @@
 use crate::{Protocols, ScenarioKey, keys::keys};
 
 /// A word must be at least this similar to a known word to count as a misspelling.
-const MISSPELLED: f64 = 0.75;
+const MISSPELLING_SIMILARITY_MIN: f64 = 0.75;
 
 /// Shorter words only match whole words.
 const LONG_WORD: usize = 4;
@@ -134,7 +134,7 @@ fn topic_names() -> String {
 /// If there are none. The text lists the subjects.
 pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, NoMatchingKey> {
     let all = keys(protocols);
-    let word = plain(word.trim());
+    let word = normalise(word.trim());
     if word.is_empty() {
         return Ok(MatchingKey { keys: all, note: None });
     }
@@ -181,7 +181,7 @@ impl MatchingKey {
 }
 
 /// A text in lower case, with spaces between its words.
-fn plain(text: &str) -> String {
+fn normalise(text: &str) -> String {
     text.to_lowercase().replace(['-', '_'], " ")
 }
 
@@ -193,10 +193,10 @@ fn is_same(word: &str, known: &str) -> bool {
 
 /// Whether a text has this word, or one that begins with it. So `fault` does not find `default`.
 fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
-    let text = plain(text);
-    text.match_indices(word).any(|(at, _)| {
-        let before = &text[..at];
-        let after = &text[at + word.len()..];
+    let text = normalise(text);
+    text.match_indices(word).any(|(start, _)| {
+        let before = &text[..start];
+        let after = &text[start + word.len()..];
         !(before.ends_with(char::is_alphanumeric) || is_whole && after.starts_with(char::is_alphanumeric))
     })
 }
@@ -211,7 +211,7 @@ fn texts(key: &ScenarioKey) -> impl Iterator<Item = &str> {
 
 /// The known word that a misspelled word means, with its topic.
 fn nearest(word: &str) -> Option<(&'static str, &'static Topic)> {
-    let mut nearest = (MISSPELLED, None);
+    let mut nearest = (MISSPELLING_SIMILARITY_MIN, None);
     for topic in TOPICS {
         for &known in topic.words {
             let likeness = strsim::normalized_damerau_levenshtein(word, known);

@@ -18,14 +18,14 @@ pub(crate) const WANTED: &str =
     "a whole number from 1 to 64, or a list of up to 64 node numbers such as [0, 1, 2]";
 
 /// The nodes of a list, in ascending order. `None` if the value is no list of allowed length.
-pub(crate) fn listed(value: &Value) -> Option<Vec<NodeId>> {
+pub(crate) fn parse_list(value: &Value) -> Option<Vec<NodeId>> {
     let numbers = value.as_array()?.iter().map(|number| u32::try_from(number.as_integer()?).ok().map(NodeId));
     let nodes: BTreeSet<NodeId> = numbers.collect::<Option<_>>()?;
     (1..=SEEDS_MAX).contains(&nodes.len()).then(|| nodes.into_iter().collect())
 }
 
 /// Formats a list for a scenario file.
-pub(crate) fn written(nodes: &[NodeId]) -> Value {
+pub(crate) fn to_toml_value(nodes: &[NodeId]) -> Value {
     nodes.iter().map(|node| i64::from(node.0)).collect::<Vec<_>>().into()
 }
 
@@ -40,7 +40,7 @@ impl Scenario {
             return Err(ScenarioError::conflict(KEY, problem, &fix));
         }
         if boot == Boot::Join && self.seeds.iter().enumerate().any(|(index, id)| id.index() != index) {
-            let problem = format!("is {}, but the first nodes start the cluster", written(&self.seeds));
+            let problem = format!("is {}, but the first nodes start the cluster", to_toml_value(&self.seeds));
             let fix = "list the nodes from 0 on, or leave out cluster.boot = \"join\"";
             return Err(ScenarioError::conflict(KEY, problem, fix));
         }

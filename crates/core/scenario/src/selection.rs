@@ -42,7 +42,7 @@ struct Selection<'a> {
     /// All nodes of the boot.
     all: BTreeSet<NodeId>,
     /// The nodes that faults with random nodes can still stop.
-    mortal: BTreeSet<NodeId>,
+    stoppable_nodes: BTreeSet<NodeId>,
     /// The nodes that no fault stops for ever.
     survivors: BTreeSet<NodeId>,
 }
@@ -54,7 +54,7 @@ impl<'a> Selection<'a> {
             scenario,
             random: generator(stream(scenario.run.seed, Purpose::Faults, None)),
             planned: Vec::new(),
-            mortal: all.clone(),
+            stoppable_nodes: all.clone(),
             survivors: all.clone(),
             all,
         }
@@ -71,27 +71,27 @@ impl<'a> Selection<'a> {
         let mut stops = self.faults(true);
         for (_, fault) in &stops {
             for node in fault.nodes.named().unwrap_or_default() {
-                self.mortal.remove(node);
+                self.stoppable_nodes.remove(node);
             }
         }
         let leaders = self.stopped_leaders(&stops)?;
         // The fault with the fewest available nodes is first. So a shortage of nodes does not depend on the seed.
         stops.sort_by_cached_key(|(index, fault)| {
-            let spared = spared(self.scenario, fault);
-            (self.mortal.len() - spared.intersection(&self.mortal).count(), *index)
+            let spared = spared_nodes(self.scenario, fault);
+            (self.stoppable_nodes.len() - spared.intersection(&self.stoppable_nodes).count(), *index)
         });
         for (index, fault) in stops {
             let nodes = if let Some(&leader) = leaders.get(&index) {
                 vec![leader]
-            } else if let Some(nodes) = fault.named() {
+            } else if let Some(nodes) = fault.listed_nodes() {
                 nodes
             } else {
-                let spared = spared(self.scenario, fault);
-                let free = self.mortal.difference(&spared).copied().collect();
+                let spared = spared_nodes(self.scenario, fault);
+                let free = self.stoppable_nodes.difference(&spared).copied().collect();
                 draw(self.scenario, fault, &free, &self.all, &mut self.random)?
             };
             for node in &nodes {
-                self.mortal.remove(node);
+                self.stoppable_nodes.remove(node);
                 if !fault.restarts() {
                     self.survivors.remove(node);
                 }
@@ -111,8 +111,8 @@ impl<'a> Selection<'a> {
         leader_stops.sort_by_key(|(_, fault)| fault.at);
         let mut leaders = BTreeMap::new();
         for (index, fault) in leader_stops {
-            let leader = leader(&self.mortal).ok_or_else(|| shortage(fault, 1, 0))?;
-            self.mortal.remove(&leader);
+            let leader = leader(&self.stoppable_nodes).ok_or_else(|| shortage(fault, 1, 0))?;
+            self.stoppable_nodes.remove(&leader);
             leaders.insert(index, leader);
         }
         Ok(leaders)
@@ -126,7 +126,7 @@ impl<'a> Selection<'a> {
                 let first = next_new;
                 next_new += fault.nodes.count(self.scenario.cluster.nodes) as u32;
                 (first..next_new).map(NodeId).collect()
-            } else if let Some(nodes) = fault.named() {
+            } else if let Some(nodes) = fault.listed_nodes() {
                 nodes
             } else if fault.nodes == Victims::Leader {
                 self.leader_at(fault.at).into_iter().collect()
@@ -142,7 +142,9 @@ impl<'a> Selection<'a> {
     fn leader_at(&self, at: Duration) -> Option<NodeId> {
         let mut up = self.all.clone();
         for (_, stop) in self.planned.iter().filter(|(_, stop)| stop.kind.ends_life() && stop.at <= at) {
-            stop.nodes.iter().for_each(|node| _ = up.remove(node));
+            for node in &stop.nodes {
+                up.remove(node);
+            }
         }
         leader(&up)
     }
@@ -201,17 +203,16 @@ fn draw(
     let primaries = scenario.primaries();
     if nodes.iter().all(|node| node.index() >= primaries) {
         let mut primaries: Vec<_> = free.iter().filter(|node| node.index() < primaries).copied().collect();
-        nodes
-            .iter_mut()
-            .zip(primaries.partial_shuffle(random, 1).0)
-            .for_each(|(node, primary)| *node = *primary);
+        for (node, primary) in nodes.iter_mut().zip(primaries.partial_shuffle(random, 1).0) {
+            *node = *primary;
+        }
     }
     nodes.sort_unstable();
     Ok(nodes)
 }
 
 /// The nodes that another fault lists explicitly and needs while this fault would keep them down, and those that have to write later.
-fn spared(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
+fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
     let down = fault.span();
     let until = down.end.saturating_add(fault.over);
     let mut spared = BTreeSet::new();

@@ -286,7 +286,7 @@ impl Scenario {
             plan: FaultPlan::default(),
         };
         let seeds = explicit.get("cluster").and_then(|cluster| cluster.get("seeds"));
-        if let Some(listed) = seeds.and_then(seeds::listed) {
+        if let Some(listed) = seeds.and_then(seeds::parse_list) {
             scenario.cluster.seeds = listed.len();
             scenario.seeds = listed;
         }
@@ -302,11 +302,11 @@ impl Scenario {
     pub fn with_protocol(&self, name: &str, protocols: &Protocols) -> Result<Self, ScenarioError> {
         let protocol = protocols.find(name)?;
         // A product runs as its protocol. A program keeps the name of its recipe.
-        let own = if protocol.kind == NodeKind::Program { name } else { protocol.name };
-        let groups = self.groups.iter().map(|group| group.resolved(&self.node.explicit, protocol));
+        let protocol_name = if protocol.kind == NodeKind::Program { name } else { protocol.name };
+        let groups = self.groups.iter().map(|group| group.for_protocol(&self.node.explicit, protocol));
         let node = protocol.settings(&self.node.explicit)?;
         let groups = groups.collect::<Result<_, _>>()?;
-        Ok(Self { protocol: own.to_owned(), node, groups, ..self.clone() })
+        Ok(Self { protocol: protocol_name.to_owned(), node, groups, ..self.clone() })
     }
 
     /// The same scenario with other values for some keys of `[node]`. Groups get them too, unless they have their own.
@@ -320,7 +320,7 @@ impl Scenario {
     ) -> Result<Self, ScenarioError> {
         let mut changed = self.clone();
         for (name, value) in settings {
-            changed.node.explicit.insert((*name).to_owned(), values::written(*value));
+            changed.node.explicit.insert((*name).to_owned(), values::to_toml_value(*value));
         }
         changed.with_protocol(&self.protocol, protocols)
     }
@@ -343,9 +343,9 @@ impl Scenario {
     pub fn groups(&self) -> impl Iterator<Item = (NodeSet, Self)> {
         let members = group::members(&self.groups, self.cluster.nodes);
         members.into_iter().zip(&self.groups).map(|(nodes, group)| {
-            let mut own = Self { node: group.node.clone(), ..self.clone() };
-            own.cluster.connections = group.connections.unwrap_or(self.cluster.connections);
-            (nodes.into_iter().collect(), own)
+            let mut group_scenario = Self { node: group.node.clone(), ..self.clone() };
+            group_scenario.cluster.connections = group.connections.unwrap_or(self.cluster.connections);
+            (nodes.into_iter().collect(), group_scenario)
         })
     }
 
@@ -356,14 +356,14 @@ impl Scenario {
             return common;
         }
         let members = group::members(&self.groups, self.cluster.nodes);
-        let own = members.iter().zip(&self.groups).find(|(nodes, _)| nodes.contains(&node));
-        own.and_then(|(_, group)| group.connections).unwrap_or(common)
+        let node_group = members.iter().zip(&self.groups).find(|(nodes, _)| nodes.contains(&node));
+        node_group.and_then(|(_, group)| group.connections).unwrap_or(common)
     }
 
     /// The largest number of random members that any node dials.
     pub fn connections_max(&self) -> usize {
-        let own = self.groups.iter().filter_map(|group| group.connections);
-        own.fold(self.cluster.connections, usize::max)
+        let group_limits = self.groups.iter().filter_map(|group| group.connections);
+        group_limits.fold(self.cluster.connections, usize::max)
     }
 
     /// The members and the rates of each group that has its own: to send, and to receive.
@@ -403,7 +403,7 @@ impl Scenario {
         let mut cluster = lines(&self.cluster);
         if !self.seeds.is_empty() {
             let number = format!("\nseeds = {}\n", self.seeds.len());
-            cluster = cluster.replace(&number, &format!("\nseeds = {}\n", seeds::written(&self.seeds)));
+            cluster = cluster.replace(&number, &format!("\nseeds = {}\n", seeds::to_toml_value(&self.seeds)));
         }
         text += &format!("\n[cluster]\n{cluster}\n[node]\n");
         text.extend(node.into_iter().map(|(name, value)| format!("{name} = {value}\n")));
@@ -418,7 +418,7 @@ impl Scenario {
         text.extend(self.between.iter().map(Between::to_toml));
         text += &format!("\n[workload]\n{}", lines(&self.workload));
         if !self.trace.is_empty() {
-            text += &format!("trace = {}\n", trace::written(&self.trace));
+            text += &format!("trace = {}\n", trace::to_toml_value(&self.trace));
         }
         text += &format!("\n[phases]\n{}", lines(&self.phases));
         text.extend(self.stages.iter().map(Stage::to_toml));
@@ -433,7 +433,7 @@ impl Scenario {
 fn lines<S: Declared>(settings: &S) -> String {
     let mut lines = String::new();
     for (setting, value) in S::SETTINGS.iter().zip(settings.values()) {
-        lines += &format!("{} = {}\n", setting.name, values::written(value));
+        lines += &format!("{} = {}\n", setting.name, values::to_toml_value(value));
     }
     lines
 }

@@ -59,7 +59,7 @@ pub(crate) fn check(stage: &Table) -> Result<(), ScenarioError> {
     let mut required = REQUIRED.into_iter().filter_map(setting);
     match required.find(|setting| !stage.contains_key(setting.name)) {
         Some(Setting { name, range, .. }) => {
-            Err(ScenarioError::Missing { key: format!("{KEY}.{name}"), wanted: values::wanted(range) })
+            Err(ScenarioError::Missing { key: format!("{KEY}.{name}"), wanted: values::expected_text(range) })
         }
         None => Ok(()),
     }

@@ -67,12 +67,12 @@ pub(crate) fn keys(value: &Value) -> Result<Option<Table>, ScenarioError> {
         return Ok(None);
     }
     let file = TOPOLOGIES.into_iter().find(|file| value.as_str() == Some(file.name));
-    let unknown = || ScenarioError::unfit("topology", value, wanted());
+    let unknown = || ScenarioError::invalid_value("topology", value, expected_text());
     file.map(|file| Some(built_in(file))).ok_or_else(unknown)
 }
 
 /// The allowed values.
-pub(crate) fn wanted() -> String {
+pub(crate) fn expected_text() -> String {
     topologies().map(|name| format!("\"{name}\"")).collect::<Vec<_>>().join(" or ")
 }
 

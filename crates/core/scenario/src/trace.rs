@@ -65,14 +65,14 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<Move>, ScenarioError> {
     Ok(moves)
 }
 
-/// Reads the value of a key that was [`written`].
+/// Reads the value of a key that [`to_toml_value`] wrote.
 pub(crate) fn read_key(value: Option<&Value>) -> Vec<Move> {
     let text = value.and_then(Value::as_str).unwrap_or_default();
     read(TextFile { name: KEY, text }).unwrap_or_default()
 }
 
 /// The trace in the format of a scenario file.
-pub(crate) fn written(trace: &[Move]) -> Value {
+pub(crate) fn to_toml_value(trace: &[Move]) -> Value {
     let mut text = "time,node,event\n".to_owned();
     for Move { at, node, joins } in trace {
         let event = if *joins { "joins" } else { "leaves" };
@@ -137,8 +137,8 @@ impl FaultPlan {
                             format!("makes {name} leave at {shown}, but no node is left that may leave");
                         return conflict(problem, "raise cluster.nodes");
                     }
-                    let own = staying.iter().position(|node| name.parse() == Ok(node.0));
-                    let place = own.unwrap_or_else(|| random.random_range(0..staying.len()));
+                    let position = staying.iter().position(|node| name.parse() == Ok(node.0));
+                    let place = position.unwrap_or_else(|| random.random_range(0..staying.len()));
                     self.leaves.push((*at, staying.swap_remove(place)));
                     nodes.insert(name, None);
                 }

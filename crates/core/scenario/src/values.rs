@@ -48,14 +48,14 @@ pub(crate) fn read(range: &Range, value: &Value) -> Option<SettingValue> {
         (Range::Text { most }, Value::String(text)) => {
             let is_valid =
                 (1..=*most).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
-            if is_valid { kept(text).map(SettingValue::Name) } else { None }
+            if is_valid { intern(text).map(SettingValue::Name) } else { None }
         }
         _ => None,
     }
 }
 
 /// The same text with an unlimited lifetime. Each different text stays in memory. `None` if there are too many of them.
-fn kept(text: &str) -> Option<&'static str> {
+fn intern(text: &str) -> Option<&'static str> {
     const TEXTS_MAX: usize = 1 << 16;
     static TEXTS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
     let mut texts = TEXTS.lock().expect("no thread panics with this lock");
@@ -71,7 +71,7 @@ fn kept(text: &str) -> Option<&'static str> {
 }
 
 /// The value in the format of a scenario file.
-pub(crate) fn written(value: SettingValue) -> Value {
+pub(crate) fn to_toml_value(value: SettingValue) -> Value {
     match value {
         SettingValue::Duration(duration) => format_duration(duration).to_string().into(),
         SettingValue::Whole(number) => Value::Integer(i64::try_from(number).unwrap_or(i64::MAX)),
@@ -83,7 +83,7 @@ pub(crate) fn written(value: SettingValue) -> Value {
 }
 
 /// The allowed values, as text after "must be".
-pub(crate) fn wanted(range: &Range) -> String {
+pub(crate) fn expected_text(range: &Range) -> String {
     match range {
         Range::Duration { least, most } => {
             format!("a duration from \"{}\" to \"{}\"", format_duration(*least), format_duration(*most))

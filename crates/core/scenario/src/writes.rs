@@ -56,15 +56,15 @@ pub(crate) fn range(name: &str) -> Option<Range> {
 }
 
 /// The allowed values of a key, for an error message.
-pub(crate) fn wanted(name: &str, range: &Range) -> String {
+pub(crate) fn expected_text(name: &str, range: &Range) -> String {
     let or_zone = if name == "node" { ", or a zone such as \"zone:a\"" } else { "" };
-    values::wanted(range) + or_zone
+    values::expected_text(range) + or_zone
 }
 
 /// Checks and normalises the value of an existing key.
 pub(crate) fn accept(name: &str, range: &Range, value: &Value) -> Option<Value> {
     let is_zone = name == "node" && zone(value).is_some();
-    if is_zone { Some(value.clone()) } else { values::read(range, value).map(values::written) }
+    if is_zone { Some(value.clone()) } else { values::read(range, value).map(values::to_toml_value) }
 }
 
 /// The name of a zone in the key `node`.
@@ -77,7 +77,7 @@ pub(crate) fn check(write: &Table) -> Result<(), ScenarioError> {
     if write.contains_key("at") {
         return Ok(());
     }
-    Err(ScenarioError::Missing { key: "write.at".to_owned(), wanted: values::wanted(&PAUSE) })
+    Err(ScenarioError::Missing { key: "write.at".to_owned(), wanted: values::expected_text(&PAUSE) })
 }
 
 /// Reads a valid list, and puts it in the order of time.
@@ -135,9 +135,9 @@ impl Scenario {
 
     /// The size of the longest write in bytes, and the key that sets it. `None` without writes.
     pub fn longest_write(&self) -> Option<(&'static str, usize)> {
-        let own = self.writes.iter().filter_map(|write| Some(("write.bytes", write.bytes?)));
+        let fixed_sizes = self.writes.iter().filter_map(|write| Some(("write.bytes", write.bytes?)));
         let common = self.uses_write_bytes().then_some(("workload.write_bytes", self.workload.write_bytes));
-        own.chain(common).max_by_key(|(_, bytes)| *bytes)
+        fixed_sizes.chain(common).max_by_key(|(_, bytes)| *bytes)
     }
 
     /// The number of all writes of `[[write]]`, and their bytes.

@@ -37,7 +37,7 @@ pub(crate) fn accept(value: Value) -> Result<Value, ScenarioError> {
     const WANTED: &str = "a list of up to 64 tables such as [{name = \"a\", nodes = \"50%\"}, …]";
     match value.as_array() {
         Some(list) if list.len() <= ZONES_MAX && list.iter().all(Zone::is_fit) => Ok(value),
-        _ => Err(ScenarioError::unfit("zones", &value, WANTED)),
+        _ => Err(ScenarioError::invalid_value("zones", &value, WANTED)),
     }
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn keep(topology: &mut Table, own: &Value) -> Result<(), ScenarioErro
     let own: Vec<_> = Zone::read_all(Some(own)).into_iter().map(|zone| zone.name).collect();
     let known = Zone::read_all(topology.get("zones"));
     if let Some(name) = own.iter().find(|name| known.iter().all(|zone| zone.name != **name)) {
-        return Err(unknown("zones.name", name, &known));
+        return Err(unknown_zone_error("zones.name", name, &known));
     }
     if let Some(Value::Array(pairs)) =
         topology.get_mut("network").and_then(|network| network.get_mut("between"))
@@ -136,8 +136,8 @@ impl Scenario {
             common.map(|(setting, value)| if setting.name == "rate" { (setting.default)() } else { value });
         NetworkSettings::read(|setting| {
             let common = common.next().expect("settings are read in their order");
-            let own = pair.and_then(|pair| pair.set.get(setting.name));
-            own.and_then(|own| values::read(&setting.range, own)).unwrap_or(common)
+            let pair_value = pair.and_then(|pair| pair.set.get(setting.name));
+            pair_value.and_then(|pair_value| values::read(&setting.range, pair_value)).unwrap_or(common)
         })
     }
 
@@ -214,7 +214,7 @@ impl Scenario {
         }
         for (index, pair) in self.between.iter().enumerate() {
             if let Some(name) = pair.zones.iter().find(|name| self.zone(name).is_none()) {
-                return Err(unknown("network.between.zones", name, &self.zones));
+                return Err(unknown_zone_error("network.between.zones", name, &self.zones));
             }
             if self.between[..index].iter().any(|earlier| earlier.zones == pair.zones) {
                 let problem = format!("has the zones {} twice", pair.zones.join(" and "));
@@ -235,17 +235,18 @@ impl Scenario {
         for fault in &mut self.faults {
             for victims in [Some(&mut fault.nodes), fault.apart_from.as_mut()].into_iter().flatten() {
                 let resolved = victims.resolve(&nodes_by_zone);
-                resolved.map_err(|UnknownZone(name)| unknown("fault.nodes", &name, &self.zones))?;
+                resolved
+                    .map_err(|UnknownZone(name)| unknown_zone_error("fault.nodes", &name, &self.zones))?;
             }
         }
         for group in &mut self.groups {
             let resolved = group.nodes.resolve(&nodes_by_zone);
-            resolved.map_err(|UnknownZone(name)| unknown("group.nodes", &name, &self.zones))?;
+            resolved.map_err(|UnknownZone(name)| unknown_zone_error("group.nodes", &name, &self.zones))?;
         }
         for write in &mut self.writes {
             if let Some(zone) = &write.zone {
                 let first = nodes_by_zone.get(zone.as_str()).and_then(|nodes| nodes.first());
-                write.node = Some(*first.ok_or_else(|| unknown("write.node", zone, &self.zones))?);
+                write.node = Some(*first.ok_or_else(|| unknown_zone_error("write.node", zone, &self.zones))?);
             }
         }
         Ok(())
@@ -256,7 +257,7 @@ impl Scenario {
     }
 }
 
-fn unknown(key: &str, name: &str, zones: &[Zone]) -> ScenarioError {
+fn unknown_zone_error(key: &str, name: &str, zones: &[Zone]) -> ScenarioError {
     let names: Vec<_> = zones.iter().map(|zone| zone.name.as_str()).collect();
     let fix = if names.is_empty() {
         "set [[zones]] or topology".to_owned()
@@ -288,7 +289,9 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     if !fits {
         return Err((sum * 100.0).round() / 100.0);
     }
-    rest.into_iter().cycle().take(missing.unwrap_or(0)).for_each(|zone| sizes[zone] += 1);
+    for zone in rest.into_iter().cycle().take(missing.unwrap_or(0)) {
+        sizes[zone] += 1;
+    }
     Ok(sizes)
 }
 

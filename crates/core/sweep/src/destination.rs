@@ -24,9 +24,9 @@ impl Destination {
     ///
     /// # Errors
     /// If the directory cannot be used, or if the plan would replace a file that is no part of an earlier result.
-    pub fn claim(plan: &Plan<'_>, asked: Option<&Path>, existing: Existing) -> Result<Self, Error> {
-        let home = RunDirectory::claim(asked, existing, &plan.first().scenario.name)?;
-        inventory::spare_others(&home, &written(&plan.runs(), &home))?;
+    pub fn claim(plan: &Plan<'_>, requested: Option<&Path>, existing: Existing) -> Result<Self, Error> {
+        let home = RunDirectory::claim(requested, existing, &plan.first().scenario.name)?;
+        inventory::spare_others(&home, &output_paths(&plan.runs(), &home))?;
         Ok(Self { home, existing })
     }
 
@@ -37,7 +37,7 @@ impl Destination {
 }
 
 /// The paths of all files that the runs may write.
-fn written(runs: &[Run<'_>], home: &RunDirectory) -> Vec<PathBuf> {
+fn output_paths(runs: &[Run<'_>], home: &RunDirectory) -> Vec<PathBuf> {
     let mut written = Vec::new();
     if runs.len() > 1 {
         let names = [Index::NAME, SCENARIO].into_iter().chain(Index::MADE);
@@ -48,7 +48,7 @@ fn written(runs: &[Run<'_>], home: &RunDirectory) -> Vec<PathBuf> {
         let variant_names = variants.iter().map(|variant| variant.name);
         let mut names = possible_names(variant_names, scenario.epidemic.is_some());
         names.extend([RESULT, SCENARIO].map(str::to_owned));
-        names.extend(variants.iter().flat_map(logs::possible));
+        names.extend(variants.iter().flat_map(logs::possible_paths));
         let directory = home.path().join(&run.directory);
         written.extend(names.iter().map(|name| directory.join(name)));
     }

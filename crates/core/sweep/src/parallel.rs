@@ -20,7 +20,7 @@ pub(crate) struct FinishedRun {
     pub(crate) result: RunResult,
     pub(crate) records: Vec<Record>,
     /// The estimated remaining time of all experiments.
-    pub(crate) left: Option<Duration>,
+    pub(crate) time_left: Option<Duration>,
 }
 
 /// Messages from a thread to the main one.
@@ -61,13 +61,14 @@ pub(crate) fn measure(
             return;
         }
         let job = jobs[number];
-        let mut teller = Teller { job, tell, interrupted: &interrupted, left: None };
+        let mut teller =
+            WorkerProgress { job, send_update: tell, interrupted: &interrupted, time_left: None };
         let measured = experiments[job.experiment].variants[job.variant].measure(&mut teller);
         tell(WorkerUpdate::Done(job, Box::new(measured)));
     };
     pool(threads, jobs.len(), run, |message| {
         if let Some(message) = message {
-            work.hear(message, progress);
+            work.handle_update(message, progress);
         }
         has_failed.store(work.failure.is_some(), Ordering::Relaxed);
         work.report(progress);
@@ -91,12 +92,12 @@ fn jobs(experiments: &[Experiment]) -> Vec<Job> {
 /// The state of all experiments, on the main thread.
 struct Work<'a, F> {
     registry: &'a Registry,
-    begun: Instant,
+    began_at: Instant,
     states: Vec<State<'a>>,
     /// The last estimate of the remaining time.
-    left: Option<Duration>,
+    time_left: Option<Duration>,
     /// Receives the results.
-    pass_on: F,
+    on_finished: F,
     /// The first failure that ends the work.
     failure: Option<Error>,
 }
@@ -129,11 +130,18 @@ where
                 failure: None,
             });
         }
-        Self { registry, begun: Instant::now(), states, left: None, pass_on, failure: None }
+        Self {
+            registry,
+            began_at: Instant::now(),
+            states,
+            time_left: None,
+            on_finished: pass_on,
+            failure: None,
+        }
     }
 
     /// Handles a message of a thread.
-    fn hear(&mut self, message: WorkerUpdate, progress: &mut dyn SweepProgress) {
+    fn handle_update(&mut self, message: WorkerUpdate, progress: &mut dyn SweepProgress) {
         match message {
             WorkerUpdate::Share(job, share) => self.states[job.experiment].shares[job.variant] = share,
             WorkerUpdate::Done(job, measured) => {
@@ -161,8 +169,8 @@ where
         measured.sort_by_key(|(variant, _)| *variant);
         let measured = measured.into_iter().map(|(_, measured)| measured).collect();
         let (result, records) = state.experiment.result(self.registry, measured);
-        let finished = FinishedRun { experiment: index, result, records, left: self.left };
-        if let Err(failure) = (self.pass_on)(finished, progress) {
+        let finished = FinishedRun { experiment: index, result, records, time_left: self.time_left };
+        if let Err(failure) = (self.on_finished)(finished, progress) {
             self.failure.get_or_insert(failure);
         }
     }
@@ -175,9 +183,9 @@ where
             done += weight * shares.iter().sum::<f64>();
             all += weight * shares.len() as f64;
         }
-        let left = self.begun.elapsed().as_secs_f64() * (all - done) / done;
-        self.left = Duration::try_from_secs_f64(left).ok();
-        progress.share(done / all, self.left, self.begun.elapsed());
+        let left = self.began_at.elapsed().as_secs_f64() * (all - done) / done;
+        self.time_left = Duration::try_from_secs_f64(left).ok();
+        progress.share(done / all, self.time_left, self.began_at.elapsed());
     }
 }
 
@@ -197,21 +205,21 @@ impl State<'_> {
 }
 
 /// Tells the main thread about the progress of a variant.
-struct Teller<'a> {
+struct WorkerProgress<'a> {
     job: Job,
-    tell: &'a dyn Fn(WorkerUpdate),
+    send_update: &'a dyn Fn(WorkerUpdate),
     interrupted: &'a Interrupted,
     /// The longest remaining time when the warm-up began.
-    left: Option<Duration>,
+    time_left: Option<Duration>,
 }
 
-impl Progress for Teller<'_> {
+impl Progress for WorkerProgress<'_> {
     fn tick(&mut self, snapshot: &LiveStatus) {
         let Some(left) = snapshot.left else { return };
-        let all = *self.left.get_or_insert(left);
+        let all = *self.time_left.get_or_insert(left);
         let share = 1.0 - left.as_secs_f64() / all.as_secs_f64().max(f64::MIN_POSITIVE);
         // The cool-down can end early, so only the end of the variant is 1.
-        (self.tell)(WorkerUpdate::Share(self.job, share.min(0.99)));
+        (self.send_update)(WorkerUpdate::Share(self.job, share.min(0.99)));
     }
 
     fn interrupted(&self) -> bool {

@@ -79,12 +79,12 @@ impl<'a> Plan<'a> {
         let matrix = self.cells.len() > 1 || !self.cells[0].name.is_empty();
         let mut runs = Vec::new();
         for repetition in 0..self.repetitions {
-            let own = if several { format!("r{:02}", repetition + 1) } else { String::new() };
+            let subdirectory = if several { format!("r{:02}", repetition + 1) } else { String::new() };
             for cell in &self.cells {
                 let directory = match (matrix, several) {
-                    (true, true) => format!("{}/{own}", cell.directory),
+                    (true, true) => format!("{}/{subdirectory}", cell.directory),
                     (true, false) => cell.directory.clone(),
-                    (false, _) => own.clone(),
+                    (false, _) => subdirectory.clone(),
                 };
                 runs.push(Run { cell, repetition, directory });
             }

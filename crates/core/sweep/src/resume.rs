@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The result of a run that finished earlier.
-pub(crate) fn finished(
+pub(crate) fn finished_result(
     plan: &Plan<'_>,
     directory: &RunDirectory,
     run: &str,
@@ -46,7 +46,7 @@ pub(crate) fn finished(
 }
 
 /// The directory that a resumed sweep continues: the latest one in `home` with the same scenario.
-pub(crate) fn latest(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Error> {
+pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Error> {
     for aside in home.all_aside().into_iter().rev() {
         if fs::read_to_string(aside.path().join(SCENARIO)).is_ok_and(|there| there == plan.file) {
             return Ok(aside);
@@ -83,9 +83,9 @@ fn must_be_the_same(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Err
     if differ.is_empty() {
         return Ok(());
     }
-    const SHOWN: usize = 5;
-    let more = differ.len().saturating_sub(SHOWN);
-    differ.truncate(SHOWN);
+    const DIFFERENCES_SHOWN: usize = 5;
+    let more = differ.len().saturating_sub(DIFFERENCES_SHOWN);
+    differ.truncate(DIFFERENCES_SHOWN);
     let more = if more > 0 { format!("; and {more} more") } else { String::new() };
     Err(cannot_resume(path, &format!("holds another scenario: {}{more}", differ.join("; "))))
 }

@@ -52,8 +52,8 @@ pub fn measure_and_save(
         return Ok(Outcome::Several(Box::new(summary?)));
     }
     if destination.existing == Existing::Resume {
-        let directory = resume::latest(plan, home)?;
-        if let Some(result) = resume::finished(plan, &directory, "")? {
+        let directory = resume::latest_directory(plan, home)?;
+        if let Some(result) = resume::finished_result(plan, &directory, "")? {
             let broken_limits = plan.broken_limits(&result);
             let saved = Ok(Saved { directory, files: Ok(()) });
             return Ok(Outcome::One(Box::new(OneRun { result, records: Vec::new(), saved, broken_limits })));

@@ -41,7 +41,7 @@ struct Collected<'a> {
     /// The results of two versions of a library, unless there is a matrix.
     results: Vec<RunResult>,
     /// The time of the last update of the summary files.
-    written: Option<Instant>,
+    written_at: Option<Instant>,
 }
 
 /// Measures all runs that did not finish earlier, and writes their files and a summary.
@@ -59,7 +59,7 @@ pub(crate) fn collect(
         worst: VerdictStatus::Valid,
         keeps_limits: true,
         results: Vec::new(),
-        written: None,
+        written_at: None,
     };
     // The index comes first, because it shows that the other files belong to a result.
     if !directory.path().join(Index::NAME).exists() {
@@ -70,7 +70,7 @@ pub(crate) fn collect(
     let mut waiting = Vec::new();
     for (number, run) in runs.iter().enumerate() {
         if destination.existing == Existing::Resume
-            && let Some(result) = resume::finished(plan, &directory, &run.directory)?
+            && let Some(result) = resume::finished_result(plan, &directory, &run.directory)?
         {
             progress.say(&format!(
                 "run {} of {}, {}: finished before",
@@ -87,9 +87,11 @@ pub(crate) fn collect(
     let ended =
         task::schedule(plan, &waiting, &directory, progress, |task, mut result, records, progress| {
             plan.commit.clone_into(&mut result.environment.commit);
-            let own = directory.within(task.directory)?;
-            save::save(&own, &task.experiment.scenario_toml(), &result, &records)?.files?;
-            finished += usize::from(result.is_finished());
+            let run_directory = directory.within(task.directory)?;
+            save::save(&run_directory, &task.experiment.scenario_toml(), &result, &records)?.files?;
+            if result.is_finished() {
+                finished += 1;
+            }
             collected.add(task.number, &result, progress);
             collected.update_files(&directory)
         });
@@ -114,7 +116,7 @@ pub(crate) fn collect(
 fn directory_of_runs(plan: &Plan<'_>, destination: &Destination) -> Result<RunDirectory, Error> {
     let home = &destination.home;
     match destination.existing {
-        Existing::Resume => resume::latest(plan, home),
+        Existing::Resume => resume::latest_directory(plan, home),
         // Earlier results remain until all runs have finished.
         Existing::Overwrite if !inventory::files(home).is_empty() => home.aside(),
         Existing::Refuse | Existing::Overwrite => Ok(RunDirectory::existing(home.path())),
@@ -139,9 +141,9 @@ impl Collected<'_> {
 
     /// Writes the summary files, unless they are new.
     fn update_files(&mut self, directory: &RunDirectory) -> Result<(), Error> {
-        if self.written.is_none_or(|at| at.elapsed() >= REWRITTEN_EVERY) {
+        if self.written_at.is_none_or(|at| at.elapsed() >= REWRITTEN_EVERY) {
             directory.write_all(self.index.exports())?;
-            self.written = Some(Instant::now());
+            self.written_at = Some(Instant::now());
         }
         Ok(())
     }

@@ -52,7 +52,7 @@ pub(crate) fn schedule(
             let is_finished = finished.result.is_finished();
             finish(task, finished.result, finished.records, progress)?;
             if is_finished && tasks.len() > 1 {
-                progress.say(&format!("finished {}{}", task.directory, in_words(finished.left)));
+                progress.say(&format!("finished {}{}", task.directory, in_words(finished.time_left)));
             }
             Ok(())
         });

@@ -45,8 +45,8 @@ pub fn results(
     measure(plan, home, progress, |task, mut result, records, _| {
         plan.commit.clone_into(&mut result.environment.commit);
         if let Some(home) = home {
-            let own = home.within(task.directory)?;
-            save::save(&own, &task.experiment.scenario_toml(), &result, &records)?.files?;
+            let run_directory = home.within(task.directory)?;
+            save::save(&run_directory, &task.experiment.scenario_toml(), &result, &records)?.files?;
         }
         index.runs[task.number].finish(&result);
         results.insert(task.number, result);

@@ -33,8 +33,8 @@ impl IncidentAnswer {
         match &self.fixed {
             None if nearest.is_empty() => settings,
             Some((product, help)) if nearest.is_empty() => {
-                let old = &change.values[0][1];
-                let new = &change.values[0][2];
+                let old = &change.values[0].old;
+                let new = &change.values[0].new;
                 let title = product.title;
                 format!(
                     "{} keeps these limits. A suspicion multiplier of {new} instead of {old} would, but only the authors of {title} can change it.{help}",

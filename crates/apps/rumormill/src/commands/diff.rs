@@ -81,7 +81,7 @@ pub(crate) struct DiffArgs {
 
 /// Compares two results, prints the differences, and returns the exit code.
 pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
-    let min_effect = args.min_effect.as_deref().map(share).transpose()?;
+    let min_effect = args.min_effect.as_deref().map(parse_min_effect).transpose()?;
     if load::is_requested(args) {
         return load::compare(args, min_effect);
     }
@@ -108,7 +108,8 @@ pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     };
     // Without limits, each regression counts.
     let broken = (!limits.is_empty() || !only.is_empty()).then(|| {
-        let mut all: Vec<_> = limits.iter().flat_map(|limit| broken(limit, &found, &sides)).collect();
+        let mut all: Vec<_> =
+            limits.iter().flat_map(|limit| explain_broken_limit(limit, &found, &sides)).collect();
         all.extend(without_limit(&CountedMetric::new(&limits, &only), &found));
         all
     });
@@ -202,7 +203,7 @@ fn without_limit(counted: &[CountedMetric], found: &rumormill_metrics::Diff) -> 
 }
 
 /// Explains for each variant of each cell how it breaks a limit.
-fn broken(limit: &Limit, found: &rumormill_metrics::Diff, sides: &Sides) -> Vec<String> {
+fn explain_broken_limit(limit: &Limit, found: &rumormill_metrics::Diff, sides: &Sides) -> Vec<String> {
     let metric = limit.metric();
     let mut broken = Vec::new();
     for cell in &sides.new {
@@ -257,7 +258,7 @@ fn results(
     (Compared::NotComparable(reasons), Vec::new())
 }
 
-fn share(text: &str) -> Result<f64, Error> {
+fn parse_min_effect(text: &str) -> Result<f64, Error> {
     parse_share(text).ok().filter(|share| (0.0..=10.0).contains(share)).ok_or_else(|| {
         let problem = format!("--min-effect {text}: give a share from 0 to 10, such as 0.05 or 5%");
         Error::BadInput(problem)

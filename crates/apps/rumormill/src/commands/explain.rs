@@ -131,7 +131,9 @@ fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
     let inside = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut inside: Vec<_> = inside.filter(|path| path.is_dir()).collect();
     inside.sort();
-    inside.iter().for_each(|path| collect_runs(path, runs));
+    for path in &inside {
+        collect_runs(path, runs);
+    }
 }
 
 /// The variant and the part of it that the user wants to understand. Without a choice, this is the worst anomaly.

@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// The name of the smallest find in the directory of --out.
-const SMALLEST: &str = "smallest";
+const SMALLEST_NAME: &str = "smallest";
 
 /// Without --budget, a search takes at most this long. Large clusters and libraries need seconds for each run.
 const BUDGET: Duration = Duration::from_secs(60);
@@ -123,7 +123,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         return Ok(DONE);
     };
     for (index, find) in report.finds.iter().enumerate() {
-        directory.builder.write(&file_name(index), find.file.as_bytes())?;
+        directory.staging.write(&file_name(index), find.file.as_bytes())?;
     }
     let kept = keep(smallest, &directory, registry, &mut monitor);
     // The scenarios stay, even if the run of the smallest one fails.
@@ -140,7 +140,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
 
 /// The name of the scenario file of a find. The smallest find has the index 0.
 fn file_name(index: usize) -> String {
-    if index == 0 { format!("{SMALLEST}.toml") } else { format!("other-{index}.toml") }
+    if index == 0 { format!("{SMALLEST_NAME}.toml") } else { format!("other-{index}.toml") }
 }
 
 /// Tells what happened in the kept run, and names the commands that repeat, explain and fix the find. `result` is `None` after an interruption.
@@ -150,7 +150,7 @@ fn next_steps(
     result: Option<&RunResult>,
     directory: &NewDirectory,
 ) -> String {
-    let path = directory.path().join(SMALLEST);
+    let path = directory.path().join(SMALLEST_NAME);
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
     let repeat = format!("\nRepeat: rumormill run {path}.toml{library}\n");
@@ -224,7 +224,7 @@ fn keep(
         return Ok(None);
     }
     let (result, records) = outcome?;
-    let home = directory.builder.within(SMALLEST)?;
+    let home = directory.staging.within(SMALLEST_NAME)?;
     save::save(&home, &experiment.scenario_toml(), &result, &records)?.files?;
     Ok(Some(result))
 }

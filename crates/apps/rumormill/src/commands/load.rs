@@ -125,7 +125,7 @@ fn measure_and_print(
     registry: &Registry,
 ) -> Result<u8, Error> {
     let mut monitor = Monitor::open(options.output.quiet)?;
-    let directory = LoadDirectory::claim(options.output.out.as_deref(), options.existing())?;
+    let directory = LoadDirectory::claim(options.output.out.as_deref(), options.existing_policy())?;
     monitor.log_into(directory.path());
     let outcome = test.run(registry, &mut monitor);
     monitor.clear();

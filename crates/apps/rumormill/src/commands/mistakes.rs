@@ -45,7 +45,7 @@ pub(super) fn explain(
     parser: &Command,
     registry: &Registry,
 ) -> String {
-    let Message { problem, mut tips } = Message::parse(&error.render().to_string());
+    let UsageError { problem, mut tips } = UsageError::parse(&error.render().to_string());
     let command = line.iter().skip(1).find_map(|word| parser.find_subcommand(word));
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     match (error.kind(), command) {
@@ -150,12 +150,12 @@ pub(super) fn has_option(command: &Command, name: &str) -> bool {
 
 /// The parser's message without label, usage and the hint about --help.
 #[derive(Debug, PartialEq, Eq)]
-struct Message {
+struct UsageError {
     problem: String,
     tips: Vec<String>,
 }
 
-impl Message {
+impl UsageError {
     fn parse(text: &str) -> Self {
         let mut problem = Vec::new();
         let mut tips = Vec::new();
@@ -183,7 +183,7 @@ mod tests {
         let text = "error: unexpected argument '--nodse' found\n\n  tip: a similar argument exists: '--nodes'\n  \
                     tip: to pass '--nodse' as a value, use '-- --nodse'\n\n\
                     Usage: rumormill compare --nodes <N>\n\nFor more information, try '--help'.\n";
-        let message = Message::parse(text);
+        let message = UsageError::parse(text);
         assert_eq!(message.problem, "unexpected argument '--nodse' found");
         assert_eq!(message.tips, ["a similar argument exists: '--nodes'"]);
     }

@@ -84,7 +84,7 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
         (None, None) => {
             let (names, missing) = StoredRun::read(path)?.remake(path)?;
             let left_out = missing.iter().map(|missing| format!("Left out: {}\n", printable(missing)));
-            output::print(&left_out.fold(made(path, &names), |text, line| text + &line))
+            output::print(&left_out.fold(made_message(path, &names), |text, line| text + &line))
         }
         (None, Some(_)) if !args.metric.is_empty() => {
             let problem =
@@ -135,7 +135,7 @@ fn remake_load_test(file: &Path, args: &ReportArgs) -> Result<(), Error> {
     }
     let directory = file.parent().unwrap_or(file);
     let names = RunDirectory::existing(directory).write_all(result.exports())?;
-    output::print(&made(directory, &names))
+    output::print(&made_message(directory, &names))
 }
 
 /// Draws one page with the results of two settings.
@@ -182,28 +182,28 @@ fn remake_all(path: &Path, mut index: Index) -> Result<(), Error> {
     let home = RunDirectory::existing(path);
     inventory::spare_others(&home, &Index::MADE.map(|name| path.join(name)))?;
     for entry in &mut index.runs {
-        let own = path.join(&entry.directory);
+        let run_path = path.join(&entry.directory);
         // The index keeps the metrics of deleted runs.
-        if !own.join(RESULT).exists() {
+        if !run_path.join(RESULT).exists() {
             continue;
         }
-        let run = StoredRun::read(&own)?;
+        let run = StoredRun::read(&run_path)?;
         *entry = IndexEntry::new(entry.directory.clone(), entry.cell.clone(), entry.repetition, entry.seed);
         entry.finish(&run.result);
         finished += 1;
-        for missing in run.remake(&own)?.1 {
+        for missing in run.remake(&run_path)?.1 {
             *left_out.entry(missing).or_default() += 1;
         }
     }
     let names = home.write_all(index.exports())?;
-    let mut text = made(path, &names) + &format!("Updated the files of {finished} runs\n");
+    let mut text = made_message(path, &names) + &format!("Updated the files of {finished} runs\n");
     for (missing, runs) in left_out {
         text += &format!("Left out of {runs} runs: {}\n", printable(&missing));
     }
     output::print(&text)
 }
 
-fn made(path: &Path, names: &[String]) -> String {
+fn made_message(path: &Path, names: &[String]) -> String {
     format!("Made in {}: {}\n", path.display(), names.join(", "))
 }
 

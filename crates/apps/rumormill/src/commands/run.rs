@@ -117,7 +117,7 @@ impl RunArgs {
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
         if scenario.epidemic.is_some() {
             refuse_cluster_options(&self.options)?;
-            return backends::simulated(scenario, registry);
+            return backends::simulated_experiment(scenario, registry);
         }
         let backends = Backends { options: &self.options.backend, fleet: Some(&self.fleet) };
         let variants = vec![backends.variant(&scenario, registry)?];

@@ -252,7 +252,7 @@ fn first_view(args: &ViewArgs, registry: &Registry) -> Result<(Value, Option<Kep
     }
     set_if_given(&mut builder, "--protocol", "protocol", args.protocol.as_deref())?;
     args.scenario.apply(&mut builder)?;
-    Ok((json!({"scenario": simulated(builder, registry)?}), None))
+    Ok((json!({"scenario": simulated_scenario_text(builder, registry)?}), None))
 }
 
 /// Whether a path names a result or one of its files, and no scenario.
@@ -286,7 +286,7 @@ fn check_view(args: &ViewArgs, scenario: &str, registry: &Registry) -> Result<()
 }
 
 /// The text of a scenario that runs in virtual time.
-fn simulated(mut builder: ScenarioBuilder, registry: &Registry) -> Result<String, Error> {
+fn simulated_scenario_text(mut builder: ScenarioBuilder, registry: &Registry) -> Result<String, Error> {
     builder.set("on=sim")?;
     let text = builder.series()?.to_toml();
     outline(&text, registry)?;
@@ -311,7 +311,8 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
             directory.display()
         ))
     };
-    let (scenario, against) = compared(&directory.join(SCENARIO), &result, registry).map_err(cannot_show)?;
+    let (scenario, against) =
+        scenario_and_difference(&directory.join(SCENARIO), &result, registry).map_err(cannot_show)?;
     if !result.backend.has_virtual_time() {
         output::complain(
             "the page simulates this scenario; to see the real nodes, measure them again with --watch",
@@ -321,7 +322,11 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
 }
 
 /// The scenario of the first variant, and how the second one differs.
-fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(String, String), Error> {
+fn scenario_and_difference(
+    path: &Path,
+    result: &RunResult,
+    registry: &Registry,
+) -> Result<(String, String), Error> {
     let mut builder = registry.builder();
     builder.overlay(&read_text(path).map_err(|error| Error::BadInput(error.to_string()))?)?;
     let mut other = String::new();
@@ -334,7 +339,7 @@ fn compared(path: &Path, result: &RunResult, registry: &Registry) -> Result<(Str
             setting => setting.unwrap_or_default(),
         };
     }
-    Ok((simulated(builder, registry)?, other))
+    Ok((simulated_scenario_text(builder, registry)?, other))
 }
 
 /// A result with the changes of its nodes.

@@ -86,7 +86,7 @@ impl ScenarioOptions {
                 "--rate {rate}: give writes per second, or limit the bandwidth with --set network.rate={rate}"
             )));
         }
-        for NamedOption { option, key, value } in self.named() {
+        for NamedOption { option, key, value } in self.named_options() {
             set_if_given(builder, option, key, value.as_deref())?;
         }
         if let Some(path) = &self.config {
@@ -114,12 +114,14 @@ impl ScenarioOptions {
 
     /// All options but --config as values of `--set`, for another process.
     pub(crate) fn settings(&self) -> Vec<String> {
-        let named =
-            self.named().into_iter().filter_map(|named| Some(format!("{}={}", named.key, named.value?)));
+        let named = self
+            .named_options()
+            .into_iter()
+            .filter_map(|named| Some(format!("{}={}", named.key, named.value?)));
         named.chain(self.set.iter().cloned()).collect()
     }
 
-    fn named(&self) -> [NamedOption; 5] {
+    fn named_options(&self) -> [NamedOption; 5] {
         let duration = self.duration.map(|duration| format_duration(duration).to_string());
         let rate = self.rate.as_ref().map(|rate| rate.trim_end_matches("/s").to_owned());
         [

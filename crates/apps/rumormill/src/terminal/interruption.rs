@@ -21,7 +21,7 @@ const ENDED_BY_SIGNAL: i32 = 130;
 
 /// A second signal within this time after the first one has no effect. `timeout` sends SIGTERM to the process and
 /// to its group, so it arrives twice.
-const ONE_REQUEST: Duration = Duration::from_secs(1);
+const SIGNAL_DEBOUNCE: Duration = Duration::from_secs(1);
 
 /// Whether the user asked this process to stop.
 static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
@@ -74,7 +74,7 @@ pub(crate) fn check() -> Result<(), Error> {
 
 /// Whether a signal ends the process immediately, if the first one came at `first_at`.
 fn ends_process(first_at: Instant, now: Instant) -> bool {
-    now.duration_since(first_at) >= ONE_REQUEST
+    now.duration_since(first_at) >= SIGNAL_DEBOUNCE
 }
 
 /// Starts a thread that calls `handle` for each signal that asks the process to end.

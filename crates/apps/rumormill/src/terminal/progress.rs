@@ -159,7 +159,7 @@ impl<W: Write> Display<W> {
     }
 
     /// The share of the variant's phases that is done.
-    fn done(&self, status: &LiveStatus) -> Option<f64> {
+    fn done_share(&self, status: &LiveStatus) -> Option<f64> {
         let (_, all) = self.course?;
         let left = status.left?;
         Some(1.0 - left.as_secs_f64() / all.as_secs_f64()).filter(|done| done.is_finite())
@@ -196,7 +196,7 @@ impl<W: Write> Display<W> {
         if let (None, Some(left)) = (self.course, status.left) {
             self.course = Some((Instant::now(), left));
         }
-        if let Some(done) = self.done(status) {
+        if let Some(done) = self.done_share(status) {
             self.bar.set_position((done * STEPS as f64) as u64);
         }
         self.status = Some(*status);

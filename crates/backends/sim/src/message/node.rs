@@ -2,7 +2,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::TransitTimes;
 use rumormill_net::{CloseReason, Generation, NetworkConfig, TrafficCounters};
-use rumormill_protocol::{BoxedMessage, Event, Later, LinkConfig, MakeNode, NodeId, Time};
+use rumormill_protocol::{BoxedMessage, DelayQueue, Event, LinkConfig, MakeNode, NodeId, Time};
 
 use super::{
     cost::{self, QuicTimeouts},
@@ -100,7 +100,7 @@ pub(crate) struct QuicMessages {
     /// Separate acknowledgement packets to send: the receiver and the size of each packet.
     pub(super) acks: Vec<(NodeId, usize)>,
     /// Flights that were lost at their receiver, by the time of their retransmission.
-    pub(super) lost: Later<(ConnectionId, LostFlight)>,
+    pub(super) lost: DelayQueue<(ConnectionId, LostFlight)>,
     /// Number of messages so far.
     messages: u64,
 }
@@ -116,7 +116,7 @@ impl ConnectionModel for QuicMessages {
             dirty: Vec::new(),
             answers: Vec::new(),
             acks: Vec::new(),
-            lost: Later::new(),
+            lost: DelayQueue::new(),
             messages: 0,
         }
     }

@@ -33,7 +33,7 @@ impl MessageNode {
         for (to, connection_id, answer) in std::mem::take(&mut self.transport.answers) {
             self.answer(to, connection_id, answer, outbox);
         }
-        while let Some((connection_id, flight)) = self.transport.lost.pop(now) {
+        while let Some((connection_id, flight)) = self.transport.lost.pop_due(now) {
             self.send_again(now, connection_id, flight, outbox);
         }
         let mut dirty = std::mem::take(&mut self.transport.dirty);

@@ -29,11 +29,11 @@ impl Experiment {
         let mut measured = Vec::new();
         // Run the variants in reverse order, because the last one uses the least memory. The allocator may keep
         // memory of one variant, which would count in the peak of the next one.
-        for (at, variant) in self.variants.iter().rev().enumerate() {
+        for (index, variant) in self.variants.iter().rev().enumerate() {
             if progress.interrupted() {
                 break;
             }
-            progress.begin(variant.name, at + 1, self.variants.len());
+            progress.begin(variant.name, index + 1, self.variants.len());
             match variant.measure(progress) {
                 Ok(variant) => measured.push(variant),
                 Err(failure) if measured.is_empty() => return Err(failure),
@@ -92,7 +92,9 @@ impl Experiment {
         let mut records = Vec::new();
         let mut environment = environment();
         for MeasuredVariant { mut variant, record, capabilities } in measured {
-            idle.iter().cloned().for_each(|problem| variant.verdict.add(problem));
+            for problem in idle.iter().cloned() {
+                variant.verdict.add(problem);
+            }
             add_capabilities(&mut environment, capabilities);
             variants.push(variant);
             records.push(record);

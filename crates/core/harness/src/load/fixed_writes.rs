@@ -32,7 +32,7 @@ impl FixedWriteGenerator {
         let mut batches = VecDeque::<PendingWrites>::new();
         for write in &scenario.writes {
             let at = measured + write.at;
-            if writers.at(at).next().is_none() {
+            if writers.active_at(at).next().is_none() {
                 continue;
             }
             let before = batches.back().filter(|before| before.at == at);

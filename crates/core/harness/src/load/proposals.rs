@@ -31,12 +31,12 @@ impl Proposals {
             end: measured + scenario.phases.measure,
             next_at: None,
         };
-        proposals.next_at = proposals.after(measured);
+        proposals.next_at = proposals.draw_time_after(measured);
         proposals
     }
 
     /// The time of the next slot. Intervals are exponential.
-    fn after(&mut self, at: Time) -> Option<Time> {
+    fn draw_time_after(&mut self, at: Time) -> Option<Time> {
         if self.per_second <= 0.0 {
             return None;
         }
@@ -53,9 +53,9 @@ impl LoadGenerator for Proposals {
 
     fn next(&mut self, writers: &Writers) -> Option<ScheduledStep> {
         let at = self.next_at?;
-        self.next_at = self.after(at);
+        self.next_at = self.draw_time_after(at);
         self.slot += 1;
-        let mut nodes: Vec<NodeId> = writers.at(at).collect();
+        let mut nodes: Vec<NodeId> = writers.active_at(at).collect();
         let proposers = nodes.partial_shuffle(&mut self.random, self.proposers).0;
         let values = proposers.iter().map(|&node| (node, value(&mut self.random, VALUE_BYTES))).collect();
         Some(ScheduledStep::Propose { slot: self.slot, values })

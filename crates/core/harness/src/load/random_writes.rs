@@ -53,7 +53,7 @@ impl RandomWrites {
         {
             for _ in 0..slot.writes {
                 let at = slot.start + Duration::from_nanos(self.random.random_range(0..slot.length_ns));
-                if writers.at(at).next().is_some() {
+                if writers.active_at(at).next().is_some() {
                     self.times.push(at);
                 }
             }

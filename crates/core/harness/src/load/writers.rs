@@ -23,21 +23,21 @@ impl Writers {
     }
 
     /// The nodes that write at this time.
-    pub(super) fn at(&self, at: Time) -> impl Iterator<Item = NodeId> {
-        (0..self.nodes).map(NodeId).filter(move |&node| self.writes(node, at))
+    pub(super) fn active_at(&self, at: Time) -> impl Iterator<Item = NodeId> {
+        (0..self.nodes).map(NodeId).filter(move |&node| self.is_writing(node, at))
     }
 
     /// A random node that writes at this time. There must be one.
     pub(super) fn draw(&self, random: &mut Random, at: Time) -> NodeId {
         loop {
             let node = NodeId(random.random_range(0..self.nodes));
-            if self.writes(node, at) {
+            if self.is_writing(node, at) {
                 return node;
             }
         }
     }
 
-    fn writes(&self, node: NodeId, at: Time) -> bool {
+    fn is_writing(&self, node: NodeId, at: Time) -> bool {
         let latest = self.down.get(&node).and_then(|down| down.iter().rfind(|down| down.start <= at));
         latest.is_none_or(|down| at >= self.all_hit && at >= down.end)
     }

@@ -13,7 +13,7 @@ use super::{
 /// of the process.
 #[derive(Debug)]
 pub struct LoadMeter {
-    began: Instant,
+    began_at: Instant,
     clock: CpuClock,
     at_start: Reading,
 }
@@ -32,12 +32,12 @@ impl LoadMeter {
     fn with_clock(clock: CpuClock) -> Self {
         // "5" resets the peak memory (proc(5)). If the kernel refuses, the peak is that of the whole process.
         let _ = fs::write("/proc/self/clear_refs", "5");
-        Self { began: Instant::now(), clock, at_start: Reading::take(clock) }
+        Self { began_at: Instant::now(), clock, at_start: Reading::take(clock) }
     }
 
     /// Ends the measurement, and returns the resources used since [`LoadMeter::start`].
     pub fn stop(self) -> LoadReport {
-        self.at_start.until(&Reading::take(self.clock), self.began.elapsed())
+        self.at_start.usage_until(&Reading::take(self.clock), self.began_at.elapsed())
     }
 }
 
@@ -45,7 +45,7 @@ impl LoadMeter {
 pub fn busy_share() -> Option<f64> {
     let mut gauge = Gauge::start();
     thread::sleep(Duration::from_millis(250));
-    gauge.look().foreign_share
+    gauge.take_report().foreign_share
 }
 
 /// Measures the resources used between two looks. Independent of [`LoadMeter`].
@@ -62,9 +62,9 @@ impl Gauge {
     }
 
     /// Resources used since the last update. The memory peak is that of the current phase.
-    pub(crate) fn look(&mut self) -> LoadReport {
+    pub(crate) fn take_report(&mut self) -> LoadReport {
         let now = Self::start();
-        let report = self.last.until(&now.last, now.at - self.at);
+        let report = self.last.usage_until(&now.last, now.at - self.at);
         *self = now;
         report
     }
@@ -100,7 +100,7 @@ impl Reading {
     }
 
     /// Resources used between this reading and a later one.
-    fn until(&self, now: &Self, wall: Duration) -> LoadReport {
+    fn usage_until(&self, now: &Self, wall: Duration) -> LoadReport {
         let cpu_seconds = now.cpu_seconds - self.cpu_seconds;
         let shares = self.machine.zip(now.machine).and_then(|(then, now)| shares(then, now, cpu_seconds));
         let stalled = self.memory_stalled_us.zip(now.memory_stalled_us);
@@ -129,9 +129,9 @@ impl Reading {
 fn shares(then: CpuTicks, now: CpuTicks, own_cpu_seconds: f64) -> Option<(f64, f64)> {
     let total = now.total.checked_sub(then.total).filter(|&total| total > 0)? as f64;
     let busy = now.busy.saturating_sub(then.busy) as f64 / total;
-    let own = own_cpu_seconds * ticks_per_second() / total;
+    let process_share = own_cpu_seconds * ticks_per_second() / total;
     // The two clocks have different resolutions, so the process can seem to use more than the machine.
-    Some((busy, (busy - own).max(0.0)))
+    Some((busy, (busy - process_share).max(0.0)))
 }
 
 fn peak_rss_bytes() -> Option<u64> {

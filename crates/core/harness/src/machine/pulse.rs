@@ -4,7 +4,7 @@ use rumormill_metrics::Stall;
 use rumormill_protocol::Time;
 
 /// The shortest stall that is recorded. It has to be longer than [`Pulse::EVERY`].
-const STALL_LEAST: Duration = Duration::from_millis(100);
+const STALL_MIN: Duration = Duration::from_millis(100);
 
 /// The maximum number of recorded stalls per thread. A run with so many is saturated anyway.
 const STALLS_MAX: usize = 8_192;
@@ -29,7 +29,7 @@ impl Pulse {
 
     /// Records a stall found by other means, if it is long enough.
     pub fn note(&mut self, stall: Stall) {
-        if stall.lasted >= STALL_LEAST && self.stalls.len() < STALLS_MAX {
+        if stall.lasted >= STALL_MIN && self.stalls.len() < STALLS_MAX {
             self.stalls.push(stall);
         }
     }

@@ -40,8 +40,8 @@ impl Resources {
             descriptors: Some(descriptor_limit().1),
             ports: read("/proc/sys/net/ipv4/ip_local_port_range").and_then(|range| proc::ports(&range)),
             ipv6: Some(UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_ok()),
-            receive_buffer_max_bytes: number("/proc/sys/net/core/rmem_max"),
-            send_buffer_max_bytes: number("/proc/sys/net/core/wmem_max"),
+            receive_buffer_max_bytes: read_number("/proc/sys/net/core/rmem_max"),
+            send_buffer_max_bytes: read_number("/proc/sys/net/core/wmem_max"),
             memory_available_bytes: memory_available_bytes(),
             swapped_out_bytes: read("/proc/meminfo").and_then(|meminfo| {
                 let total_kib = proc::field(&meminfo, "SwapTotal")?;
@@ -93,8 +93,8 @@ fn group_leaves(groups: &str) -> Option<u64> {
 /// The memory that one control group leaves, from the files with its limit and its use.
 fn left_in_group(group: &Path, limit: &str, used: &str, cache: [&str; 2]) -> Option<u64> {
     // Without a limit, the file contains "max" or a number larger than any memory.
-    let limit = number(group.join(limit).to_str()?)?;
-    let used = number(group.join(used).to_str()?)?;
+    let limit = read_number(group.join(limit).to_str()?)?;
+    let used = read_number(group.join(used).to_str()?)?;
     let stat = read(group.join("memory.stat").to_str()?).unwrap_or_default();
     Some(limit.saturating_sub(used.saturating_sub(file_cache_bytes(&stat, cache))))
 }
@@ -108,7 +108,7 @@ fn clock_sources(which: &str) -> Option<String> {
     read(&format!("/sys/devices/system/clocksource/clocksource0/{which}_clocksource"))
 }
 
-fn number(path: &str) -> Option<u64> {
+fn read_number(path: &str) -> Option<u64> {
     read(path)?.trim().parse().ok()
 }
 

@@ -8,7 +8,7 @@ use rumormill_scenario::{FaultKind, Scenario};
 
 use super::{Bandwidth, PER_SECOND};
 use crate::{
-    CounterSnapshot, FaultReport, Part,
+    CounterSnapshot, FaultReport, PartCounts,
     collector::{Details, End},
     noise,
     statistics::BATCHES,
@@ -27,7 +27,7 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
     let seconds = traffic.seconds();
     bandwidth.cluster_wire_bytes_per_second =
         (seconds > 0.0).then(|| bandwidth.reported_wire_bytes as f64 / seconds);
-    let undisturbed = undisturbed(traffic, faults);
+    let undisturbed = undisturbed_slices(traffic, faults);
     if let Some((parts, _)) = undisturbed.as_ref().filter(|_| !faults.is_empty()) {
         let bytes: u64 = parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip)).sum();
         let node_seconds: f64 = parts.iter().map(|part| part.node_seconds).sum();
@@ -50,13 +50,15 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
         Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes),
         Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why.to_string()),
     }
-    bandwidth.writes_applied = traffic.parts.iter().map(|part| part.applied).sum();
+    bandwidth.writes_applied = traffic.parts.iter().map(|part| part.applied_writes).sum();
     bandwidth.control_messages_per_write = (writes > 0).then(|| {
         let control: u64 = CONTROL.iter().map(|cause| traffic.messages(*cause)).sum();
         control as f64 / writes as f64
     });
     let mut total = TrafficCounters::default();
-    counters_by_node.iter().for_each(|traffic_counters| total.add(traffic_counters));
+    for traffic_counters in counters_by_node {
+        total.add(traffic_counters);
+    }
     if scenario.node.traits.uses_zstd && bandwidth.reported_wire_bytes > 0 {
         let saved = total.departed().saved_bytes as f64;
         bandwidth.zstd_saved_share = Some(saved / (bandwidth.reported_wire_bytes as f64 + saved));
@@ -100,7 +102,10 @@ fn mesh_peers(traffic: &Traffic<'_>) -> Option<f64> {
 }
 
 /// The parts of the phase that no fault disturbs, and their length in seconds. `None` if they are too short.
-fn undisturbed<'a>(traffic: &'a Traffic<'_>, faults: &[FaultReport]) -> Option<(Vec<&'a Part>, f64)> {
+fn undisturbed_slices<'a>(
+    traffic: &'a Traffic<'_>,
+    faults: &[FaultReport],
+) -> Option<(Vec<&'a PartCounts>, f64)> {
     // An interrupted run has fewer parts.
     let length_us = traffic.scenario.phases.measure.as_secs_f64() * 1e6 / BATCHES as f64;
     let mut parts = Vec::new();

@@ -22,7 +22,7 @@ pub(crate) struct ChurnCollector {
 struct PendingLeave {
     at: Time,
     /// The observers that consider the node dead or left.
-    missed: Pending,
+    informed_observers: Pending,
 }
 
 impl Collector for ChurnCollector {
@@ -32,19 +32,21 @@ impl Collector for ChurnCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Reported { node, event: Event::Alive(member) } => {
-                self.restarts.known(at, node, member);
+                self.restarts.record_alive(at, node, member);
             }
             Observation::Reported { node, event: Event::Left(member) } => {
-                self.misses(at, Pair { observer: node, member }, &truth.lives);
-                self.restarts.left(at, node, member);
+                self.record_missed_member(at, Pair { observer: node, member }, &truth.lives);
+                self.restarts.record_left(at, node, member);
             }
             Observation::Detected(pair) => {
-                self.misses(at, pair, &truth.lives);
-                self.restarts.declared_dead(at, pair.observer, pair.member);
+                self.record_missed_member(at, pair, &truth.lives);
+                self.restarts.record_declared_dead(at, pair.observer, pair.member);
             }
-            Observation::DetectedLate(pair) => self.restarts.declared_dead(at, pair.observer, pair.member),
-            Observation::Up(node) => self.restarts.returned(at, node),
-            Observation::Down(departure) => self.gone(at, departure, &truth.lives),
+            Observation::DetectedLate(pair) => {
+                self.restarts.record_declared_dead(at, pair.observer, pair.member);
+            }
+            Observation::Up(node) => self.restarts.record_return(at, node),
+            Observation::Down(departure) => self.record_departure(at, departure, &truth.lives),
             _ => {}
         }
     }
@@ -53,7 +55,7 @@ impl Collector for ChurnCollector {
     fn is_settled(&self, truth: &GroundTruth) -> bool {
         truth.has_partial_views
             || truth.joins.all().keys().all(|&node| truth.joins.is_integrated(node, &truth.lives))
-                && self.leaves.values().all(|leave| leave.missed.complete().is_some())
+                && self.leaves.values().all(|leave| leave.informed_observers.completed_at().is_some())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Churn {
@@ -67,7 +69,8 @@ impl Collector for ChurnCollector {
         let mut known = CensoredHistogram::default();
         let mut knows = CensoredHistogram::default();
         for (&node, join) in joins.all() {
-            for (times, at) in [(&mut known, lives.known_again_at(node)), (&mut knows, join.knows.complete())]
+            for (times, at) in
+                [(&mut known, lives.known_again_at(node)), (&mut knows, join.knows.completed_at())]
             {
                 match at {
                     Some(at) => times.came(at - join.at),
@@ -78,7 +81,7 @@ impl Collector for ChurnCollector {
         }
         let mut missed = CensoredHistogram::default();
         for leave in self.leaves.values() {
-            match leave.missed.complete() {
+            match leave.informed_observers.completed_at() {
                 Some(at) => missed.came(at - leave.at),
                 None => missed.missing(end.at - leave.at),
             }
@@ -93,31 +96,35 @@ impl Collector for ChurnCollector {
 }
 
 impl ChurnCollector {
-    fn gone(&mut self, at: Time, departure: &Departure, lives: &Lives) {
+    fn record_departure(&mut self, at: Time, departure: &Departure, lives: &Lives) {
         let node = departure.node;
         if departure.was_throughout {
-            self.leaves.values_mut().for_each(|leave| leave.missed.gone(at, node));
+            for leave in self.leaves.values_mut() {
+                leave.informed_observers.stop_awaiting(at, node);
+            }
         }
-        self.restarts.gone(at, node);
+        self.restarts.remove_observer(at, node);
         match departure.kind {
             DepartureKind::Leave => {
                 let mut missed = Pending::new(at, lives.count_throughout());
                 // An observer that never heard of a new node does not report its leave.
-                lives.unaware(node).for_each(|observer| missed.sign(at, observer, true));
-                self.leaves.insert(node, PendingLeave { at, missed });
+                for observer in lives.unaware_observers(node) {
+                    missed.mark_seen(at, observer, true);
+                }
+                self.leaves.insert(node, PendingLeave { at, informed_observers: missed });
                 for &observer in &departure.declared_dead_by {
-                    self.misses(at, Pair { observer, member: node }, lives);
+                    self.record_missed_member(at, Pair { observer, member: node }, lives);
                 }
             }
-            DepartureKind::Stop => self.restarts.stopped(at, node, &departure.declared_dead_by),
+            DepartureKind::Stop => self.restarts.record_stop(at, node, &departure.declared_dead_by),
             DepartureKind::Crash => {}
         }
     }
 
     /// An observer considers a member dead or left.
-    fn misses(&mut self, at: Time, Pair { observer, member }: Pair, lives: &Lives) {
+    fn record_missed_member(&mut self, at: Time, Pair { observer, member }: Pair, lives: &Lives) {
         if let Some(leave) = self.leaves.get_mut(&member) {
-            leave.missed.sign(at, observer, lives.is_throughout(observer));
+            leave.informed_observers.mark_seen(at, observer, lives.is_throughout(observer));
         }
     }
 }

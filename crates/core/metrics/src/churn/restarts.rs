@@ -34,7 +34,7 @@ struct NodeStop {
 
 impl Restarts {
     /// A node stops, and will start again. `declared_dead_by` are the live nodes that already consider it dead.
-    pub(super) fn stopped(&mut self, at: Time, node: NodeId, declared_dead_by: &[NodeId]) {
+    pub(super) fn record_stop(&mut self, at: Time, node: NodeId, declared_dead_by: &[NodeId]) {
         self.count += 1;
         let stops = self.stops.entry(node).or_default();
         match stops.last_mut().filter(|stop| stop.missed_by.1 > 0) {
@@ -49,42 +49,46 @@ impl Restarts {
                 last: node,
             }),
         }
-        declared_dead_by.iter().for_each(|&observer| self.declared_dead(at, observer, node));
+        for &observer in declared_dead_by {
+            self.record_declared_dead(at, observer, node);
+        }
     }
 
     /// A node starts again. Ignored if it never stopped.
-    pub(super) fn returned(&mut self, at: Time, node: NodeId) {
-        if let Some(stop) = self.latest(node) {
+    pub(super) fn record_return(&mut self, at: Time, node: NodeId) {
+        if let Some(stop) = self.latest_stop_mut(node) {
             stop.is_up = true;
             stop.check_return(at);
         }
     }
 
     /// A node went down, so its view does not count any more.
-    pub(super) fn gone(&mut self, at: Time, observer: NodeId) {
+    pub(super) fn remove_observer(&mut self, at: Time, observer: NodeId) {
         let latest = self.stops.values_mut().filter_map(|stops| stops.last_mut());
-        latest.for_each(|stop| stop.known(at, observer));
+        for stop in latest {
+            stop.record_known_by(at, observer);
+        }
     }
 
     /// `observer` declares a stopped member dead.
-    pub(super) fn declared_dead(&mut self, at: Time, observer: NodeId, member: NodeId) {
-        if let Some(stop) = self.latest(member) {
+    pub(super) fn record_declared_dead(&mut self, at: Time, observer: NodeId, member: NodeId) {
+        if let Some(stop) = self.latest_stop_mut(member) {
             stop.declared_dead.get_or_insert(at);
-            stop.missed(at, observer);
+            stop.record_missed_by(at, observer);
         }
     }
 
     /// `observer` learns that a stopped member has left.
-    pub(super) fn left(&mut self, at: Time, observer: NodeId, member: NodeId) {
-        if let Some(stop) = self.latest(member) {
-            stop.missed(at, observer);
+    pub(super) fn record_left(&mut self, at: Time, observer: NodeId, member: NodeId) {
+        if let Some(stop) = self.latest_stop_mut(member) {
+            stop.record_missed_by(at, observer);
         }
     }
 
     /// `observer` considers `member` alive.
-    pub(super) fn known(&mut self, at: Time, observer: NodeId, member: NodeId) {
-        if let Some(stop) = self.latest(member) {
-            stop.known(at, observer);
+    pub(super) fn record_alive(&mut self, at: Time, observer: NodeId, member: NodeId) {
+        if let Some(stop) = self.latest_stop_mut(member) {
+            stop.record_known_by(at, observer);
         }
     }
 
@@ -102,7 +106,7 @@ impl Restarts {
         Some(Anomaly { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None })
     }
 
-    fn latest(&mut self, node: NodeId) -> Option<&mut NodeStop> {
+    fn latest_stop_mut(&mut self, node: NodeId) -> Option<&mut NodeStop> {
         self.stops.get_mut(&node).and_then(|stops| stops.last_mut())
     }
 
@@ -130,7 +134,7 @@ impl Restarts {
 }
 
 impl NodeStop {
-    fn missed(&mut self, at: Time, observer: NodeId) {
+    fn record_missed_by(&mut self, at: Time, observer: NodeId) {
         self.missing_from.get_or_insert(at);
         self.missing_until = None;
         let (observers, count) = &mut self.missed_by;
@@ -140,7 +144,7 @@ impl NodeStop {
         }
     }
 
-    fn known(&mut self, at: Time, observer: NodeId) {
+    fn record_known_by(&mut self, at: Time, observer: NodeId) {
         let (observers, count) = &mut self.missed_by;
         if observers.contains(observer) {
             observers.remove(observer);

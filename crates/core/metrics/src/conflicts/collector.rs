@@ -20,12 +20,12 @@ pub(crate) struct ConflictsCollector {
     numbers: BTreeMap<Dot, usize>,
     writes: Vec<Option<Write>>,
     /// By node, the writes that it applied or made since it started.
-    known: Vec<Bits>,
+    known_by_node: Vec<Bits>,
     /// Restarted nodes that lost their writes and have not written since.
     restarted: BTreeSet<NodeId>,
     /// Writes that a restarted writer did not get back before it wrote again. All nodes drop them.
-    disowned: Bits,
-    reported: BTreeSet<(Dot, Dot)>,
+    disowned_writes: Bits,
+    reported_pairs: BTreeSet<(Dot, Dot)>,
 }
 
 /// A write to a shared key.
@@ -37,7 +37,7 @@ struct Write {
     /// Whether it belongs to the measured phase.
     counts: bool,
     /// Writes that the writer had applied before.
-    saw: Bits,
+    seen_writes: Bits,
 }
 
 impl Collector for ConflictsCollector {
@@ -51,18 +51,18 @@ impl Collector for ConflictsCollector {
         }
         match *observation {
             Observation::Wrote { node, dot, request } => {
-                self.writes(node);
+                self.disown_lost_writes(node);
                 if let Some(request) = request.filter(|request| is_shared(&request.key)) {
-                    self.wrote(at, dot, request.key.clone(), truth.writes.counts(request.at));
+                    self.record_write(at, dot, request.key.clone(), truth.writes.counts(request.at));
                 }
             }
-            Observation::Applied { node, dot } => self.applied(node, dot),
+            Observation::Applied { node, dot } => self.record_applied(node, dot),
             Observation::Reported { event: Event::Conflict(first, second), .. }
                 if !truth.writes.is_from_earlier_run(first) && !truth.writes.is_from_earlier_run(second) =>
             {
-                self.reported.insert((first, second));
+                self.reported_pairs.insert((first, second));
             }
-            Observation::Down(departure) => self.forgot(departure.node),
+            Observation::Down(departure) => self.record_data_loss(departure.node),
             _ => {}
         }
     }
@@ -78,57 +78,62 @@ impl ConflictsCollector {
             is_enabled,
             numbers: BTreeMap::new(),
             writes: Vec::new(),
-            known: vec![Bits::default(); nodes],
+            known_by_node: vec![Bits::default(); nodes],
             restarted: BTreeSet::new(),
-            disowned: Bits::default(),
-            reported: BTreeSet::new(),
+            disowned_writes: Bits::default(),
+            reported_pairs: BTreeSet::new(),
         }
     }
 
-    fn number(&mut self, dot: Dot) -> usize {
+    fn intern(&mut self, dot: Dot) -> usize {
         let next = self.numbers.len();
         let number = *self.numbers.entry(dot).or_insert(next);
         self.writes.resize_with(self.numbers.len(), || None);
         number
     }
 
-    fn applied(&mut self, node: NodeId, dot: Dot) {
-        let number = self.number(dot);
-        self.known[node.index()].insert(number);
+    fn record_applied(&mut self, node: NodeId, dot: Dot) {
+        let number = self.intern(dot);
+        self.known_by_node[node.index()].insert(number);
     }
 
     /// A node makes a write. If it is the first one after a restart, the node's old writes that it did not
     /// get back are dropped.
-    fn writes(&mut self, node: NodeId) {
+    fn disown_lost_writes(&mut self, node: NodeId) {
         if !self.restarted.remove(&node) {
             return;
         }
         let first = Dot { writer: node, counter: 0 };
         let last = Dot { writer: node, counter: u64::MAX };
-        let known = &self.known[node.index()];
+        let known = &self.known_by_node[node.index()];
         let not_restored = self.numbers.range(first..=last).filter(|(_, number)| !known.contains(**number));
-        not_restored.for_each(|(_, &number)| self.disowned.insert(number));
+        for (_, &number) in not_restored {
+            self.disowned_writes.insert(number);
+        }
     }
 
-    fn wrote(&mut self, at: Time, dot: Dot, key: Key, counts: bool) {
-        let number = self.number(dot);
-        let known = &mut self.known[dot.writer.index()];
-        self.writes[number] = Some(Write { at, key, dot, counts, saw: known.clone() });
+    fn record_write(&mut self, at: Time, dot: Dot, key: Key, counts: bool) {
+        let number = self.intern(dot);
+        let known = &mut self.known_by_node[dot.writer.index()];
+        self.writes[number] = Some(Write { at, key, dot, counts, seen_writes: known.clone() });
         known.insert(number);
     }
 
     /// A node restarted without its data.
-    fn forgot(&mut self, node: NodeId) {
-        self.known[node.index()] = Bits::default();
+    fn record_data_loss(&mut self, node: NodeId) {
+        self.known_by_node[node.index()] = Bits::default();
         self.restarted.insert(node);
     }
 
     /// Writes that live nodes have at the end, without dropped ones.
-    fn held(&self, lives: &Lives) -> Bits {
+    fn held_writes(&self, lives: &Lives) -> Bits {
         let mut held = Bits::default();
-        let nodes = (0u32..).map(NodeId).zip(&self.known).filter(|(node, _)| lives.is_up_at_end(*node));
-        nodes.for_each(|(_, known)| held.add(known));
-        held.without(&self.disowned)
+        let nodes =
+            (0u32..).map(NodeId).zip(&self.known_by_node).filter(|(node, _)| lives.is_up_at_end(*node));
+        for (_, known) in nodes {
+            held.add(known);
+        }
+        held.difference(&self.disowned_writes)
     }
 
     fn report(&self, lives: &Lives) -> Conflicts {
@@ -138,15 +143,15 @@ impl ConflictsCollector {
                 keys.entry(&write.key).or_default().push((number, write));
             }
         }
-        let held = self.held(lives);
+        let held = self.held_writes(lives);
         let mut report = Conflicts::default();
         let mut judged = 0;
         for writes in keys.values_mut() {
             writes.sort_by_key(|(number, write)| (write.at, *number));
-            judged += self.judge(&causal(writes), &held, &mut report);
+            judged += self.judge(&in_causal_order(writes), &held, &mut report);
         }
         // Reported pairs that include an unknown write, or writes to different keys.
-        report.invented_pairs += (self.reported.len() - judged) as u64;
+        report.invented_pairs += (self.reported_pairs.len() - judged) as u64;
         report
     }
 
@@ -158,30 +163,42 @@ impl ConflictsCollector {
             writes.iter().enumerate().map(|(index, (_, write))| (write.dot, index)).collect();
         let mut covered = vec![Bits::default(); writes.len()];
         let mut judged = 0;
-        for (first, second) in &self.reported {
+        for (first, second) in &self.reported_pairs {
             let Some((&first, &second)) = places.get(first).zip(places.get(second)) else { continue };
             judged += 1;
             if !are_concurrent(&histories, first, second) {
                 report.invented_pairs += 1;
                 continue;
             }
-            let left = histories[first].without(&histories[second]);
-            let right = histories[second].without(&histories[first]);
-            left.iter().for_each(|write| covered[write].add(&right));
-            right.iter().for_each(|write| covered[write].add(&left));
+            let left = histories[first].difference(&histories[second]);
+            let right = histories[second].difference(&histories[first]);
+            for write in left.iter() {
+                covered[write].add(&right);
+            }
+            for write in right.iter() {
+                covered[write].add(&left);
+            }
         }
         // The writes that live nodes have at the end, and all writes that those had seen.
         let mut living = Bits::default();
         let places_held = (0..writes.len()).filter(|&index| held.contains(writes[index].0));
-        places_held.for_each(|index| living.add(&histories[index]));
+        for index in places_held {
+            living.add(&histories[index]);
+        }
         let counted: Vec<usize> = living.iter().filter(|&index| writes[index].1.counts).collect();
         report.writes += counted.len() as u64;
-        for (at, &second) in counted.iter().enumerate() {
-            for &first in counted[..at].iter().filter(|&&first| are_concurrent(&histories, first, second)) {
+        for (position, &second) in counted.iter().enumerate() {
+            for &first in
+                counted[..position].iter().filter(|&&first| are_concurrent(&histories, first, second))
+            {
                 report.concurrent_pairs += 1;
                 let is_reported = covered[second].contains(first);
-                report.reported_pairs += u64::from(is_reported);
-                report.missed_pairs += u64::from(!is_reported);
+                if is_reported {
+                    report.reported_pairs += 1;
+                }
+                if !is_reported {
+                    report.missed_pairs += 1;
+                }
             }
         }
         judged
@@ -195,7 +212,7 @@ fn are_concurrent(histories: &[Bits], first: usize, second: usize) -> bool {
 
 /// Sorts writes so that each comes after all writes that it had seen. Times alone are not enough, because the
 /// clocks of hosts differ.
-fn causal<'a>(writes: &[(usize, &'a Write)]) -> Vec<(usize, &'a Write)> {
+fn in_causal_order<'a>(writes: &[(usize, &'a Write)]) -> Vec<(usize, &'a Write)> {
     let mut ordered = Vec::with_capacity(writes.len());
     let mut begun = vec![false; writes.len()];
     for first in 0..writes.len() {
@@ -206,7 +223,7 @@ fn causal<'a>(writes: &[(usize, &'a Write)]) -> Vec<(usize, &'a Write)> {
         let mut waiting = vec![first];
         while let Some(&last) = waiting.last() {
             begun[last] = true;
-            let seen = &writes[last].1.saw;
+            let seen = &writes[last].1.seen_writes;
             match (0..writes.len()).find(|&other| !begun[other] && seen.contains(writes[other].0)) {
                 Some(other) => waiting.push(other),
                 None => ordered.extend(waiting.pop().map(|last| writes[last])),
@@ -222,7 +239,7 @@ fn histories(writes: &[(usize, &Write)]) -> Vec<Bits> {
     for (index, (_, write)) in writes.iter().enumerate() {
         let mut history = Bits::default();
         for earlier in (0..index).rev() {
-            if write.saw.contains(writes[earlier].0) && !history.contains(earlier) {
+            if write.seen_writes.contains(writes[earlier].0) && !history.contains(earlier) {
                 history.add(&histories[earlier]);
             }
         }

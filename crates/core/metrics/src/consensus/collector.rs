@@ -19,7 +19,7 @@ pub(crate) struct ConsensusCollector {
 #[derive(Debug, Default)]
 struct Slot {
     /// The scheduled time of the proposals.
-    intended: Option<Time>,
+    intended_at: Option<Time>,
     proposers: Vec<NodeId>,
     acted: Vec<(NodeId, Time)>,
     values: BTreeSet<u64>,
@@ -34,7 +34,7 @@ impl Collector for ConsensusCollector {
         match *observation {
             Observation::Proposed { slot, proposers } => self.intend(slot, at, proposers.to_vec()),
             Observation::Reported { node, event: Event::Settled { slot, value } } => {
-                self.settled(at, node, slot, value);
+                self.record_decision(at, node, slot, value);
             }
             _ => {}
         }
@@ -46,18 +46,18 @@ impl Collector for ConsensusCollector {
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ConsensusResult> {
         let consensus = self.report(end.at, &end.truth.lives.up_since())?;
-        (consensus.settled > 0 || end.traffic.has(Cause::Consensus)).then_some(consensus)
+        (consensus.settled > 0 || end.traffic.has_cause(Cause::Consensus)).then_some(consensus)
     }
 }
 
 impl ConsensusCollector {
     fn intend(&mut self, slot: u64, at: Time, proposers: Vec<NodeId>) {
         let slot = self.slots.entry(slot).or_default();
-        slot.intended = Some(at);
+        slot.intended_at = Some(at);
         slot.proposers = proposers;
     }
 
-    fn settled(&mut self, at: Time, node: NodeId, slot: u64, value: u64) {
+    fn record_decision(&mut self, at: Time, node: NodeId, slot: u64, value: u64) {
         let slot = self.slots.entry(slot).or_default();
         slot.acted.push((node, at));
         slot.values.insert(value);
@@ -66,7 +66,7 @@ impl ConsensusCollector {
     /// Whether every slot is settled at all nodes that count. `up_since` holds the time since which each node
     /// has been up without a restart.
     fn all_settled(&self, up_since: &[Option<Time>]) -> bool {
-        let mut proposed = self.slots.values().filter_map(|slot| Some((slot, slot.intended?)));
+        let mut proposed = self.slots.values().filter_map(|slot| Some((slot, slot.intended_at?)));
         proposed.all(|(slot, intended)| slot.last(intended, up_since).is_some())
     }
 
@@ -78,12 +78,14 @@ impl ConsensusCollector {
         let mut first = CensoredHistogram::default();
         let mut proposals = 0;
         for (&number, slot) in &self.slots {
-            let Some(intended) = slot.intended else { continue };
+            let Some(intended) = slot.intended_at else { continue };
             proposals += 1;
             if slot.acted.is_empty() {
                 open.entry(slot.open_reason(intended, up_since)).or_default().push(number);
             }
-            for (times, at) in [(&mut first, slot.first()), (&mut all, slot.last(intended, up_since))] {
+            for (times, at) in
+                [(&mut first, slot.first_acted_at()), (&mut all, slot.last(intended, up_since))]
+            {
                 match at {
                     Some(at) => times.came(at - intended),
                     None => times.missing(end - intended),
@@ -116,7 +118,7 @@ impl Slot {
     }
 
     /// The time at which the first node acted on a value.
-    fn first(&self) -> Option<Time> {
+    fn first_acted_at(&self) -> Option<Time> {
         self.acted.iter().map(|(_, at)| *at).min()
     }
 
@@ -129,7 +131,7 @@ impl Slot {
         let start = if up_since.contains(&Some(Time::ZERO)) { Time::ZERO } else { intended };
         let wanted = up_since.iter().filter(|since| was_up(**since, start)).count();
         if wanted == 0 {
-            return self.first();
+            return self.first_acted_at();
         }
         let decisions = self.acted.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
         let nodes: BTreeSet<NodeId> = decisions.clone().map(|(node, _)| *node).collect();
@@ -158,11 +160,11 @@ mod tests {
         let up = [Some(s(0)); 3];
         assert_eq!(settlements.report(s(20), &up), None);
         settlements.intend(4, s(10), vec![NodeId(0)]);
-        settlements.settled(s(11), NodeId(0), 4, 77);
-        settlements.settled(s(12), NodeId(2), 4, 77);
+        settlements.record_decision(s(11), NodeId(0), 4, 77);
+        settlements.record_decision(s(12), NodeId(2), 4, 77);
         assert!(!settlements.all_settled(&up));
         assert!(settlements.all_settled(&[up[0], None, up[2]]));
-        settlements.settled(s(15), NodeId(1), 4, 77);
+        settlements.record_decision(s(15), NodeId(1), 4, 77);
         let report = settlements.report(s(20), &up).expect("a value was proposed");
         assert_eq!((report.proposals, report.settled, report.acted_on_two), (1, 1, 0));
         assert!(report.agreement_us.max.abs_diff(5_000_000) <= 5_000);
@@ -173,8 +175,8 @@ mod tests {
     fn two_values_for_one_slot_are_counted() {
         let mut settlements = ConsensusCollector::default();
         settlements.intend(1, s(1), vec![NodeId(0)]);
-        settlements.settled(s(2), NodeId(0), 1, 5);
-        settlements.settled(s(2), NodeId(1), 1, 6);
+        settlements.record_decision(s(2), NodeId(0), 1, 5);
+        settlements.record_decision(s(2), NodeId(1), 1, 6);
         let up = [Some(s(0)); 2];
         let report = settlements.report(s(20), &up).expect("a value was proposed");
         assert_eq!((report.settled, report.acted_on_two), (1, 1));
@@ -187,10 +189,10 @@ mod tests {
         let up = [Some(s(5)), Some(s(9))];
         for (slot, at) in [(1, 2), (2, 7), (3, 12)] {
             settlements.intend(slot, s(at), vec![NodeId(0)]);
-            settlements.settled(s(at + 1), NodeId(0), slot, 77);
+            settlements.record_decision(s(at + 1), NodeId(0), slot, 77);
         }
         assert!(!settlements.all_settled(&up), "node 1 lacks the last slot");
-        settlements.settled(s(14), NodeId(1), 3, 77);
+        settlements.record_decision(s(14), NodeId(1), 3, 77);
         let report = settlements.report(s(20), &up).expect("values were proposed");
         assert_eq!(report.settled, 3);
     }
@@ -203,7 +205,7 @@ mod tests {
         for (slot, at, proposer) in [(1, 1, 0), (2, 2, 3), (3, 4, 3), (4, 6, 0)] {
             settlements.intend(slot, s(at), vec![NodeId(proposer)]);
         }
-        settlements.settled(s(5), NodeId(3), 2, 77);
+        settlements.record_decision(s(5), NodeId(3), 2, 77);
         let report = settlements.report(s(20), &up);
         let open = [
             (OpenReason::ProposersLost, vec![1]),

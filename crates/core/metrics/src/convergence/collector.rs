@@ -72,7 +72,7 @@ impl Collector for ConvergenceCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        truth.catch_up.settled() && truth.writes.settled(&truth.lives.receivers())
+        truth.catch_up.is_settled() && truth.writes.is_settled(&truth.lives.receivers())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Convergence {
@@ -84,7 +84,7 @@ impl Collector for ConvergenceCollector {
         details.anomalies.extend(totals.slowest.map(|slowest| slowest.anomaly));
         details.anomalies.extend(disappeared.anomaly(measured.start, writes));
         // If all writes of the run share the same tree paths, the spread between writes underestimates the error.
-        if !(end.scenario.node.traits.shares_paths && end.traffic.has(Cause::Announce)) {
+        if !(end.scenario.node.traits.shares_paths && end.traffic.has_cause(Cause::Announce)) {
             totals.spread.add_errors(totals.writes, &mut details.standard_errors);
         }
         let has_new_nodes =
@@ -143,9 +143,11 @@ impl ConvergenceTotals {
         if reach.was_lost_with_writer() {
             return;
         }
-        self.unconverged_writes += u64::from(is_lacked);
+        if is_lacked {
+            self.unconverged_writes += 1;
+        }
         let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_up_at_end());
-        let due = new.filter(|(receiver, _)| receiver.up.start <= reach.intended);
+        let due = new.filter(|(receiver, _)| receiver.up.start <= reach.intended_at);
         self.missed_by_new_nodes += due.filter(|(_, had)| had.is_none()).count() as u64;
         self.spread.add(reach, now);
         self.add_anomaly(reach, truth.measured.start);
@@ -155,22 +157,23 @@ impl ConvergenceTotals {
     fn add_anomaly(&mut self, reach: &Reach<'_>, start: Time) {
         let anomaly = |kind, first: NodeId, nodes| Anomaly {
             kind,
-            at_us: micros_between(start, reach.intended),
+            at_us: micros_between(start, reach.intended_at),
             node: reach.dot.writer.0,
             first: first.0,
             nodes,
             write: Some(reach.number()),
         };
         let dot = reach.dot;
-        let mut lacking = reach.awaited().filter(|pair| pair.had.is_none());
+        let mut lacking = reach.awaited().filter(|pair| pair.received_at.is_none());
         if let Some(first) = lacking.next() {
             self.missing
                 .push((dot, anomaly(AnomalyKind::MissingWrite, first.node, 1 + lacking.count() as u64)));
             self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
             self.missing.truncate(MISSING_MAX);
-        } else if let Some((at, last)) = reach.awaited().filter_map(|pair| Some((pair.had?, pair.node))).max()
+        } else if let Some((at, last)) =
+            reach.awaited().filter_map(|pair| Some((pair.received_at?, pair.node))).max()
         {
-            let took = at.since(reach.intended);
+            let took = at.since(reach.intended_at);
             if self.slowest.as_ref().is_none_or(|slowest| (took, dot) > (slowest.took, slowest.dot)) {
                 self.slowest =
                     Some(SlowestWrite { took, dot, anomaly: anomaly(AnomalyKind::SlowestWrite, last, 1) });
@@ -181,12 +184,12 @@ impl ConvergenceTotals {
 
 impl ClockEffects {
     fn add(&mut self, reach: &Reach<'_>) {
-        let times = reach.awaited().filter_map(|pair| pair.had);
-        self.negative_latencies += times.filter(|&at| at < reach.intended).count() as u64;
+        let times = reach.awaited().filter_map(|pair| pair.received_at);
+        self.negative_latencies += times.filter(|&at| at < reach.intended_at).count() as u64;
         if reach.awaited().next().is_some()
             && let Some(last) = reach.completed()
         {
-            self.completions.add(reach.number(), (reach.intended, last.max(reach.intended)));
+            self.completions.add(reach.number(), (reach.intended_at, last.max(reach.intended_at)));
             self.completions.limit(COMPLETIONS_MAX);
         }
     }

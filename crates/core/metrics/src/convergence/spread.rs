@@ -54,25 +54,26 @@ impl WriteSpread {
             pairs: CensoredHistogram::default(),
             shares: ShareTimes::default(),
             last: LastDeliveries::default(),
-            over_time: OverTime::new(truth.writes.counted()),
+            over_time: OverTime::new(truth.writes.counted_period()),
             by_zone: ZoneTimes::new(&truth.zones),
         }
     }
 
     /// Adds a counted write. Nodes that lack it have waited until `now`.
     pub(super) fn add(&mut self, reach: &Reach<'_>, now: Time) {
-        let waited = now - reach.intended;
+        let waited = now - reach.intended_at;
         let mut times = Vec::new();
         let mut missing = 0;
         let mut last = None;
         for pair in reach.awaited() {
-            match pair.had {
-                Some(at) => times.push(at - reach.intended),
+            match pair.received_at {
+                Some(at) => times.push(at - reach.intended_at),
                 None => missing += 1,
             }
-            last = last.max(pair.had.map(|at| (at, pair.node)));
+            last = last.max(pair.received_at.map(|at| (at, pair.node)));
         }
-        let by_node = reach.awaited().map(|pair| (pair.node, pair.had.map(|at| at - reach.intended)));
+        let by_node =
+            reach.awaited().map(|pair| (pair.node, pair.received_at.map(|at| at - reach.intended_at)));
         self.by_zone.add_all(reach.dot.writer, by_node, waited);
         times.sort_unstable();
         let awaited = times.len() + missing;
@@ -83,9 +84,13 @@ impl WriteSpread {
         {
             self.last.add(*time, route);
         }
-        self.over_time.add(reach.number(), reach.intended, &times, awaited, route.map(|route| route.hops));
-        times.iter().for_each(|&time| self.pairs.came(time));
-        (0..missing).for_each(|_| self.pairs.missing(waited));
+        self.over_time.add(reach.number(), reach.intended_at, &times, awaited, route.map(|route| route.hops));
+        for &time in &times {
+            self.pairs.came(time);
+        }
+        for _ in 0..missing {
+            self.pairs.missing(waited);
+        }
         for (percent, share) in self.shares.by_percent() {
             let rank = (awaited * percent).div_ceil(100);
             match times.get(rank.wrapping_sub(1)) {

@@ -32,7 +32,7 @@ pub(crate) struct StalenessCollector {
 #[derive(Clone, Debug)]
 struct StaleWrite {
     dot: Dot,
-    intended: Time,
+    intended_at: Time,
     /// By node number, the time at which the node got the write or went down. [`Time::ZERO`] if the write does not count for the node.
     until: Vec<Time>,
 }
@@ -95,10 +95,12 @@ impl StalenessCollector {
     fn add(&mut self, reach: &Reach<'_>, truth: &GroundTruth) -> bool {
         self.has_writes |= reach.counts();
         let mut until = vec![Time::ZERO; truth.lives.nodes()];
-        for (receiver, had) in reach.everyone().filter(|(receiver, _)| receiver.counts(reach.intended)) {
+        for (receiver, had) in
+            reach.everyone().filter(|(receiver, _)| receiver.must_receive(reach.intended_at))
+        {
             until[receiver.node.index()] = had.unwrap_or(Receiver::NEVER).min(receiver.up.end);
         }
-        let write = StaleWrite { dot: reach.dot, intended: reach.intended, until };
+        let write = StaleWrite { dot: reach.dot, intended_at: reach.intended_at, until };
         let successor =
             self.waiting.take_if(|later| later.dot.writer == write.dot.writer && later.dot > write.dot);
         match &successor {
@@ -122,19 +124,19 @@ impl StalenessCollector {
 
     /// Adds the staleness due to a write.
     fn count(&mut self, write: &StaleWrite, predecessor: Option<&StaleWrite>) {
-        let since = write.intended.max(self.measured.start);
+        let since = write.intended_at.max(self.measured.start);
         for (node, &until) in write.until.iter().enumerate() {
             // While a node lacks the previous write, that write accounts for the staleness.
             let from = predecessor.map_or(since, |predecessor| predecessor.until[node].max(since));
             let until = until.min(self.measured.end);
             if from < until {
-                self.parts[self.part(from)] += until - from;
+                self.parts[self.part_index(from)] += until - from;
             }
         }
     }
 
     /// The number of the part of the measured phase that contains this time.
-    fn part(&self, at: Time) -> usize {
+    fn part_index(&self, at: Time) -> usize {
         let share = (at - self.measured.start).as_secs_f64()
             / (self.measured.end - self.measured.start).as_secs_f64();
         ((share * BATCHES as f64) as usize).min(BATCHES - 1)

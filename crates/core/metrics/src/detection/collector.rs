@@ -36,19 +36,19 @@ impl Collector for DetectionCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Down(departure) if departure.kind == DepartureKind::Crash => {
-                self.crashed(at, departure);
+                self.record_crash(at, departure);
             }
             Observation::Reported { event: Event::Suspected(member), .. }
                 if !truth.lives.is_up(member, at) =>
             {
-                self.failures.suspected(at, member);
+                self.failures.record_suspicion(at, member);
             }
-            Observation::Detected(pair) => self.failures.declared_dead(at, pair.observer, pair.member),
-            Observation::FalsePositive(pair) => self.false_positive(at, pair, truth),
+            Observation::Detected(pair) => self.failures.record_declared_dead(at, pair.observer, pair.member),
+            Observation::FalsePositive(pair) => self.record_false_positive(at, pair, truth),
             Observation::FalseDeathEnded { pair, began_in_phase } => {
-                self.misjudged.ended(at, pair);
+                self.misjudged.record_end(at, pair);
                 if began_in_phase {
-                    self.false_deaths.ended(at, pair, &truth.zones);
+                    self.false_deaths.record_end(at, pair, &truth.zones);
                 }
             }
             Observation::FinalView { pair, status, life } if truth.lives.is_up_at_end(pair.member) => {
@@ -56,14 +56,14 @@ impl Collector for DetectionCollector {
             }
             Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
             Observation::FalseDeathPersists(pair) => {
-                self.false_deaths.persists(at, pair, &truth.faults, &truth.zones);
+                self.false_deaths.record_persisting(at, pair, &truth.faults, &truth.zones);
             }
             _ => {}
         }
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        truth.has_partial_views || self.failures.settled(&truth.lives.throughout())
+        truth.has_partial_views || self.failures.is_settled(&truth.lives.up_throughout_by_node())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Detection {
@@ -73,9 +73,9 @@ impl Collector for DetectionCollector {
         if end.truth.has_partial_views {
             return Detection { failures: self.failures.count(), ..Detection::default() };
         }
-        let observers = lives.throughout();
+        let observers = lives.up_throughout_by_node();
         let mut detection = Detection {
-            false_suspicions: end.truth.suspicions.counted(),
+            false_suspicions: end.truth.false_suspicions.counted(),
             false_deaths_per_outage: self.misjudged.per_outage(end.truth.faults.outages()),
             by_zone: self.failures.by_zone(end.at, &observers, zones).detection(),
             ..self.failures.detection(
@@ -108,40 +108,40 @@ impl DetectionCollector {
     /// The false alarms so far.
     pub(crate) fn alarms(&self, truth: &GroundTruth) -> AlarmCounts {
         AlarmCounts {
-            false_suspicions: truth.suspicions.counted(),
+            false_suspicions: truth.false_suspicions.counted(),
             false_positives: self.misjudged.count(),
-            false_deaths_of_healthy: self.false_deaths.unprovoked(),
+            false_deaths_of_healthy: self.false_deaths.unprovoked_count(),
         }
     }
 
     /// The time of the first crash.
     pub(crate) fn first_crash(&self) -> Option<Time> {
-        self.failures.first()
+        self.failures.first_crash_at()
     }
 
     /// For each crash that all observers know, its time and the time of the last detection.
-    pub(crate) fn detected(&self, truth: &GroundTruth) -> Vec<(Time, Time)> {
-        self.failures.detected(&truth.lives.throughout())
+    pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<(Time, Time)> {
+        self.failures.detection_times(&truth.lives.up_throughout_by_node())
     }
 
     /// A node crashed. False alarms about it become detections.
-    fn crashed(&mut self, at: Time, departure: &Departure) {
-        self.failures.crashed(departure.node, at);
+    fn record_crash(&mut self, at: Time, departure: &Departure) {
+        self.failures.record_crash(departure.node, at);
         if departure.was_suspected || !departure.declared_dead_by.is_empty() {
-            self.failures.suspected(at, departure.node);
+            self.failures.record_suspicion(at, departure.node);
         }
         for &observer in &departure.declared_dead_by {
-            self.failures.declared_dead(at, observer, departure.node);
+            self.failures.record_declared_dead(at, observer, departure.node);
         }
     }
 
-    fn false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
-        let kind = self.false_deaths.declared(at, pair, &truth.faults, &truth.zones);
+    fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
+        let kind = self.false_deaths.record_declaration(at, pair, &truth.faults, &truth.zones);
         if kind != AnomalyKind::DeathByPartition {
-            let is_healthy = !truth.faults.hit(pair.member, pair.observer);
-            self.misjudged.declared(at, pair, is_healthy, truth.faults.latest_outage());
+            let is_healthy = !truth.faults.ever_hits(pair.member, pair.observer);
+            self.misjudged.record_declaration(at, pair, is_healthy, truth.faults.latest_outage());
         }
-        self.sightings.note(kind, pair.member, at, pair.observer);
+        self.sightings.record(kind, pair.member, at, pair.observer);
     }
 
     /// Checks the final view of a member that is up.
@@ -151,16 +151,16 @@ impl DetectionCollector {
         if let Some(restarted) = truth.lives.restarted(member)
             && (is_gone || status != Status::Unknown && life < truth.lives.life(member))
         {
-            self.sightings.note(AnomalyKind::RestartUnknown, member, restarted, observer);
+            self.sightings.record(AnomalyKind::RestartUnknown, member, restarted, observer);
         }
         if status == Status::Unknown
             && !truth.has_partial_views
-            && let Some(joined) = truth.lives.joined(member).filter(|joined| *joined + JOINS_WITHIN < at)
+            && let Some(joined) = truth.lives.joined_at(member).filter(|joined| *joined + JOINS_WITHIN < at)
         {
-            self.sightings.note(AnomalyKind::JoinUnknown, member, joined, observer);
+            self.sightings.record(AnomalyKind::JoinUnknown, member, joined, observer);
         }
         if is_gone && !truth.faults.separate_now(observer, member) {
-            self.misjudged.persists(member);
+            self.misjudged.record_persisting(member);
         }
     }
 
@@ -171,9 +171,9 @@ impl DetectionCollector {
         if truth.lives.is_throughout(observer)
             && status != Status::Dead
             && !has_forgotten
-            && let Some(crashed) = self.failures.missed(member)
+            && let Some(crashed) = self.failures.mark_missed(member)
         {
-            self.sightings.note(AnomalyKind::CrashUnnoticed, member, crashed, observer);
+            self.sightings.record(AnomalyKind::CrashUnnoticed, member, crashed, observer);
         }
     }
 }

@@ -20,26 +20,26 @@ pub(super) struct Failures {
 #[derive(Debug)]
 struct Crash {
     at: Time,
-    suspected: Option<Time>,
+    suspected_at: Option<Time>,
     /// By observer number, the time at which it first declared the node dead. [`NEVER`] if it did not.
     dead: Vec<Time>,
     /// Whether an observer did not consider it dead at the end.
-    missed: bool,
+    is_missed: bool,
 }
 
 impl Failures {
-    pub(super) fn crashed(&mut self, node: NodeId, at: Time) {
-        let crash = Crash { at, suspected: None, dead: Vec::new(), missed: false };
+    pub(super) fn record_crash(&mut self, node: NodeId, at: Time) {
+        let crash = Crash { at, suspected_at: None, dead: Vec::new(), is_missed: false };
         self.crashes.entry(node).or_insert(crash);
     }
 
-    pub(super) fn suspected(&mut self, at: Time, victim: NodeId) {
+    pub(super) fn record_suspicion(&mut self, at: Time, victim: NodeId) {
         if let Some(crash) = self.crashes.get_mut(&victim) {
-            crash.suspected = Some(crash.suspected.map_or(at, |first| first.min(at)));
+            crash.suspected_at = Some(crash.suspected_at.map_or(at, |first| first.min(at)));
         }
     }
 
-    pub(super) fn declared_dead(&mut self, at: Time, observer: NodeId, victim: NodeId) {
+    pub(super) fn record_declared_dead(&mut self, at: Time, observer: NodeId, victim: NodeId) {
         if let Some(crash) = self.crashes.get_mut(&victim) {
             if crash.dead.len() <= observer.index() {
                 crash.dead.resize(observer.index() + 1, NEVER);
@@ -56,9 +56,9 @@ impl Failures {
     }
 
     /// An observer does not consider this node dead at the end. Returns when the node failed. Ignored if it did not fail.
-    pub(super) fn missed(&mut self, victim: NodeId) -> Option<Time> {
+    pub(super) fn mark_missed(&mut self, victim: NodeId) -> Option<Time> {
         let crash = self.crashes.get_mut(&victim)?;
-        crash.missed = true;
+        crash.is_missed = true;
         Some(crash.at)
     }
 
@@ -68,20 +68,20 @@ impl Failures {
     }
 
     /// Whether all observers have declared all failed nodes dead.
-    pub(super) fn settled(&self, live: &[bool]) -> bool {
+    pub(super) fn is_settled(&self, live: &[bool]) -> bool {
         let nodes = live.iter().filter(|&&live| live).count();
         self.crashes.values().all(|crash| crash.observers(live).count() == nodes)
     }
 
     /// For each failure that all observers know, its time and the time of the last detection.
-    pub(super) fn detected(&self, live: &[bool]) -> Vec<(Time, Time)> {
+    pub(super) fn detection_times(&self, live: &[bool]) -> Vec<(Time, Time)> {
         let nodes = live.iter().filter(|&&live| live).count();
         let known = self.crashes.values().filter(|crash| crash.observers(live).count() == nodes);
         known.filter_map(|crash| Some((crash.at, crash.observers(live).max()?))).collect()
     }
 
     /// The time of the first failure.
-    pub(super) fn first(&self) -> Option<Time> {
+    pub(super) fn first_crash_at(&self) -> Option<Time> {
         self.crashes.values().map(|crash| crash.at).min()
     }
 
@@ -117,7 +117,7 @@ impl Failures {
         for (node, crash) in &self.crashes {
             let waited = end - crash.at;
             let dead = crash.dead.iter().min().filter(|&&at| at != NEVER);
-            match crash.suspected {
+            match crash.suspected_at {
                 Some(at) => first_suspect.came(at - crash.at),
                 None if dead.is_none() && nodes > 0 => first_suspect.missing(waited),
                 // Some detectors declare nodes dead without suspecting them first.
@@ -130,8 +130,12 @@ impl Failures {
             }
             let mut declared: Vec<Time> = crash.observers(live).collect();
             declared.sort_unstable();
-            declared.iter().for_each(|&at| pairs.came(at - crash.at));
-            (declared.len()..nodes).for_each(|_| pairs.missing(waited));
+            for &at in &declared {
+                pairs.came(at - crash.at);
+            }
+            for _ in declared.len()..nodes {
+                pairs.missing(waited);
+            }
             for (times, percent) in [(&mut half_dead, 50), (&mut most_dead, 99)] {
                 match (nodes * percent).div_ceil(100).checked_sub(1).map(|last| declared.get(last)) {
                     Some(Some(&at)) => times.came(at - crash.at),
@@ -140,7 +144,7 @@ impl Failures {
                 }
             }
             // A node that considers the dead one alive again has not noticed the failure.
-            let known_to_all = declared.last().filter(|_| declared.len() == nodes && !crash.missed);
+            let known_to_all = declared.last().filter(|_| declared.len() == nodes && !crash.is_missed);
             match known_to_all {
                 Some(&at) => all_dead.came(at - crash.at),
                 None if nodes > 0 => all_dead.missing(waited),
@@ -148,7 +152,7 @@ impl Failures {
             }
             each.push(FailureTimes {
                 node: node.0,
-                first_suspect_us: crash.suspected.map(|at| micros(at - crash.at)),
+                first_suspect_us: crash.suspected_at.map(|at| micros(at - crash.at)),
                 first_dead_us: dead.map(|&at| micros(at - crash.at)),
                 all_dead_us: known_to_all.map(|&at| micros(at - crash.at)),
             });
@@ -169,7 +173,7 @@ impl Failures {
             most_dead_us: most_dead.summary(),
             all_dead_us: histograms.keep(ALL_DEAD, all_dead),
             pairs_us: histograms.keep(PAIRS, pairs),
-            undetected: self.crashes.values().filter(|crash| crash.missed).count() as u64,
+            undetected: self.crashes.values().filter(|crash| crash.is_missed).count() as u64,
             each: if failures < FEW_FAILURES { each } else { Vec::new() },
             ..Detection::default()
         }

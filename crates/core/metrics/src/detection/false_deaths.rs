@@ -50,7 +50,7 @@ impl FalseDeaths {
 
     /// An observer declares a live member dead, or considers it dead when the measured phase begins. Returns what kind
     /// of anomaly this is.
-    pub(super) fn declared(
+    pub(super) fn record_declaration(
         &mut self,
         at: Time,
         Pair { observer, member }: Pair,
@@ -65,28 +65,34 @@ impl FalseDeaths {
         if !is_in_reach {
             return AnomalyKind::DeathByPartition;
         }
-        let is_healthy = !faults.hit(member, observer);
-        let are_both_healthy = is_healthy && !faults.hit(observer, member);
-        self.unprovoked += u64::from(is_healthy);
-        self.unprovoked_at_healthy += u64::from(are_both_healthy);
+        let is_healthy = !faults.ever_hits(member, observer);
+        let are_both_healthy = is_healthy && !faults.ever_hits(observer, member);
+        if is_healthy {
+            self.unprovoked += 1;
+        }
+        if are_both_healthy {
+            self.unprovoked_at_healthy += 1;
+        }
         self.extend_span(at, Pair { observer, member }, zones);
         let is_by_fault = !healthy || faults.disturb(member, observer, at);
         if is_by_fault { AnomalyKind::DeathByFault } else { AnomalyKind::FalseDeath }
     }
 
     /// An observer gives up a false death.
-    pub(super) fn ended(&mut self, at: Time, pair: Pair, zones: &ZoneMap) {
+    pub(super) fn record_end(&mut self, at: Time, pair: Pair, zones: &ZoneMap) {
         self.extend_span(at, pair, zones);
     }
 
     /// An observer considers a live member dead at the end.
-    pub(super) fn persists(&mut self, at: Time, pair: Pair, faults: &Faults, zones: &ZoneMap) {
+    pub(super) fn record_persisting(&mut self, at: Time, pair: Pair, faults: &Faults, zones: &ZoneMap) {
         let Pair { observer, member } = pair;
         if let Some(span) = self.extend_span(at, pair, zones) {
             span.persists = true;
         } else if !faults.separate_now(observer, member) {
             // The partition that explained this death is over.
-            self.unprovoked += u64::from(!faults.hit(member, observer));
+            if !faults.ever_hits(member, observer) {
+                self.unprovoked += 1;
+            }
         }
     }
 
@@ -99,7 +105,7 @@ impl FalseDeaths {
     ) -> Option<&mut DeadSpan> {
         self.pairs.get(&(observer, member)).filter(|death| death.is_in_reach)?;
         let new = DeadSpan { from: at, until: at, persists: false, members: BTreeSet::new() };
-        let span = self.spans.entry((zones.number(observer), zones.number(member))).or_insert(new);
+        let span = self.spans.entry((zones.zone_index(observer), zones.zone_index(member))).or_insert(new);
         span.from = span.from.min(at);
         span.until = span.until.max(at);
         span.members.insert(member);
@@ -107,7 +113,7 @@ impl FalseDeaths {
     }
 
     /// Declarations so far about members that no fault hits.
-    pub(super) fn unprovoked(&self) -> u64 {
+    pub(super) fn unprovoked_count(&self) -> u64 {
         self.unprovoked
     }
 
@@ -117,7 +123,9 @@ impl FalseDeaths {
         detection.false_deaths_of_healthy_at_healthy = self.unprovoked_at_healthy;
         for (&(observer, member), death) in &self.pairs {
             detection.false_dead_pairs += 1;
-            detection.false_dead_pairs_at_healthy += u64::from(death.at_healthy);
+            if death.at_healthy {
+                detection.false_dead_pairs_at_healthy += 1;
+            }
             let observer_zone = zones.name(observer).and_then(|name| detection.by_zone.get_mut(name));
             if let Some((zone, member)) = observer_zone.zip(zones.name(member)) {
                 *zone.false_dead_pairs.entry(member.to_owned()).or_default() += 1;

@@ -36,7 +36,7 @@ struct Member {
 
 impl Misjudged {
     /// An observer in reach declares a live member dead. `outage` is the latest fault that nodes survive.
-    pub(super) fn declared(
+    pub(super) fn record_declaration(
         &mut self,
         at: Time,
         Pair { observer, member }: Pair,
@@ -64,7 +64,7 @@ impl Misjudged {
     }
 
     /// An observer does not consider a member dead any more, or one of them goes down.
-    pub(super) fn ended(&mut self, at: Time, Pair { observer, member }: Pair) {
+    pub(super) fn record_end(&mut self, at: Time, Pair { observer, member }: Pair) {
         let Some(record) = self.declared.get_mut(&member) else { return };
         if record.observers.remove(&observer) && record.observers.is_empty() {
             record.longest = record.longest.max(at - record.since);
@@ -72,7 +72,7 @@ impl Misjudged {
     }
 
     /// An observer in reach considers a live member dead at the end.
-    pub(super) fn persists(&mut self, member: NodeId) {
+    pub(super) fn record_persisting(&mut self, member: NodeId) {
         *self.at_end.entry(member).or_default() += 1;
     }
 

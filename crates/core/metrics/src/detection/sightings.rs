@@ -21,7 +21,7 @@ struct Sighting {
 
 impl Sightings {
     /// `observer` has a wrong opinion of `member`. `at` is the time when the first node had it, or of the event that it missed.
-    pub(super) fn note(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
+    pub(super) fn record(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
         let is_full = match kind {
             // A partition separates many pairs, and all have the same reason.
             AnomalyKind::DeathByPartition => self.0.keys().any(|(known, _)| *known == kind),

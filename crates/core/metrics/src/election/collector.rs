@@ -24,29 +24,29 @@ pub(crate) struct ElectionCollector {
     /// The start of the measured phase. Earlier times do not count.
     start: Time,
     /// By node number, the leader that a live node follows.
-    followed: Vec<Option<Term>>,
+    leader_by_node: Vec<Option<Term>>,
     followers: BTreeMap<Term, usize>,
     /// Number of nodes that are up.
     live: usize,
     /// Restarted or new nodes that have not followed a leader yet. An election counts as finished without them.
-    fresh: BTreeSet<NodeId>,
+    fresh_nodes: BTreeSet<NodeId>,
     /// Nodes that consider themselves the leader.
-    leading: BTreeSet<NodeId>,
+    acting_leaders: BTreeSet<NodeId>,
     /// Paused nodes. A paused leader does not act, so it does not count.
     paused: BTreeSet<NodeId>,
     /// The last leader that all nodes followed.
-    agreed: Option<Term>,
+    agreed_term: Option<Term>,
     /// Whether this leader has gone down since. If it leads again after a restart, that is another election.
     agreed_ended: bool,
     broken_at: Option<Time>,
     agreements: Histogram,
     last: Time,
-    nobody: Duration,
+    time_without_leader: Duration,
     /// The time at which a node first led after the start.
     first_led: Option<Time>,
     /// The time at which more than one node first led after the start.
     first_several: Option<Time>,
-    several: Duration,
+    time_with_several_leaders: Duration,
 }
 
 impl Collector for ElectionCollector {
@@ -60,22 +60,22 @@ impl Collector for ElectionCollector {
                 self.follow(at, node, Some((leader, term)));
             }
             Observation::Reported { node, event: Event::LeaderLost } => self.follow(at, node, None),
-            Observation::Up(node) => self.back(at, node),
-            Observation::Down(departure) => self.gone(at, departure.node),
+            Observation::Up(node) => self.record_up(at, node),
+            Observation::Down(departure) => self.record_down(at, departure.node),
             Observation::Paused { node, is_paused: true } => self.pause(at, node),
             Observation::Paused { node, is_paused: false } => self.resume(at, node),
-            Observation::RunEnded => self.pass(at),
+            Observation::RunEnded => self.accumulate_until(at),
             _ => {}
         }
     }
 
     fn is_settled(&self, _: &GroundTruth) -> bool {
-        !self.is_enabled || self.settled()
+        !self.is_enabled || self.has_agreed_leader()
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ElectionResult> {
         // Not every protocol elects leaders, even if the scenario sets it.
-        let elects = self.any_led(end.traffic.after.at) || end.traffic.has(Cause::Election);
+        let elects = self.any_led(end.traffic.after.at) || end.traffic.has_cause(Cause::Election);
         (self.is_enabled && elects).then(|| self.report())
     }
 }
@@ -86,66 +86,66 @@ impl ElectionCollector {
         Self {
             is_enabled,
             start,
-            followed: vec![None; nodes],
+            leader_by_node: vec![None; nodes],
             followers: BTreeMap::new(),
             live: residents,
-            fresh: BTreeSet::new(),
-            leading: BTreeSet::new(),
+            fresh_nodes: BTreeSet::new(),
+            acting_leaders: BTreeSet::new(),
             paused: BTreeSet::new(),
-            agreed: None,
+            agreed_term: None,
             agreed_ended: false,
             broken_at: None,
             agreements: Histogram::default(),
             last: Time::ZERO,
-            nobody: Duration::ZERO,
+            time_without_leader: Duration::ZERO,
             first_led: None,
             first_several: None,
-            several: Duration::ZERO,
+            time_with_several_leaders: Duration::ZERO,
         }
     }
 
     /// A live node now follows this leader, or none.
     fn follow(&mut self, at: Time, node: NodeId, term: Option<Term>) {
-        self.pass(at);
+        self.accumulate_until(at);
         self.set(node, term);
         self.compare(at);
     }
 
     /// A node went down.
-    fn gone(&mut self, at: Time, node: NodeId) {
-        self.pass(at);
+    fn record_down(&mut self, at: Time, node: NodeId) {
+        self.accumulate_until(at);
         self.set(node, None);
         self.paused.remove(&node);
-        self.fresh.remove(&node);
-        self.agreed_ended |= self.agreed.is_some_and(|(leader, _)| leader == node);
+        self.fresh_nodes.remove(&node);
+        self.agreed_ended |= self.agreed_term.is_some_and(|(leader, _)| leader == node);
         self.live -= 1;
         self.compare(at);
     }
 
     /// A node restarts, or joins late.
-    fn back(&mut self, at: Time, node: NodeId) {
-        self.pass(at);
+    fn record_up(&mut self, at: Time, node: NodeId) {
+        self.accumulate_until(at);
         self.set(node, None);
-        self.fresh.insert(node);
+        self.fresh_nodes.insert(node);
         self.live += 1;
         self.compare(at);
     }
 
     /// A pause of a node begins.
     fn pause(&mut self, at: Time, node: NodeId) {
-        self.pass(at);
+        self.accumulate_until(at);
         self.paused.insert(node);
     }
 
     /// A pause of a node ends.
     fn resume(&mut self, at: Time, node: NodeId) {
-        self.pass(at);
+        self.accumulate_until(at);
         self.paused.remove(&node);
     }
 
     /// Whether all live nodes follow the same live leader.
-    fn settled(&self) -> bool {
-        self.broken_at.is_none() && self.agreed.is_some() && self.fresh.is_empty()
+    fn has_agreed_leader(&self) -> bool {
+        self.broken_at.is_none() && self.agreed_term.is_some() && self.fresh_nodes.is_empty()
     }
 
     /// Whether there was a leader between the start and `end`.
@@ -158,22 +158,22 @@ impl ElectionCollector {
         self.first_several
     }
 
-    /// The metrics of the time until the last event, or until [`pass`](Self::pass).
+    /// The metrics of the time until the last event, or until [`Self::accumulate_until`].
     fn report(&self) -> ElectionResult {
         // A paused node can still consider itself the leader, so the term with the most followers counts.
-        let terms = self.leading.iter().filter_map(|leader| self.followed[leader.index()]);
+        let terms = self.acting_leaders.iter().filter_map(|leader| self.leader_by_node[leader.index()]);
         let following = terms.filter_map(|term| self.followers.get(&term)).max().copied();
         ElectionResult {
             elections: self.agreements.count(),
             agreement_us: self.agreements.summary(),
-            without_leader_us: micros(self.nobody),
-            two_leaders_us: micros(self.several),
+            without_leader_us: micros(self.time_without_leader),
+            two_leaders_us: micros(self.time_with_several_leaders),
             not_following: (self.live - following.unwrap_or(0)) as u64,
         }
     }
 
     fn set(&mut self, node: NodeId, term: Option<Term>) {
-        if let Some(before) = self.followed[node.index()].take()
+        if let Some(before) = self.leader_by_node[node.index()].take()
             && let Some(count) = self.followers.get_mut(&before)
         {
             *count -= 1;
@@ -181,42 +181,42 @@ impl ElectionCollector {
                 self.followers.remove(&before);
             }
         }
-        self.leading.remove(&node);
+        self.acting_leaders.remove(&node);
         if let Some(term) = term {
-            self.fresh.remove(&node);
-            self.followed[node.index()] = Some(term);
+            self.fresh_nodes.remove(&node);
+            self.leader_by_node[node.index()] = Some(term);
             *self.followers.entry(term).or_default() += 1;
             if term.0 == node {
-                self.leading.insert(node);
+                self.acting_leaders.insert(node);
             }
         }
     }
 
     /// Adds the time since the last event to the totals.
-    fn pass(&mut self, now: Time) {
+    fn accumulate_until(&mut self, now: Time) {
         let from = self.last.max(self.start);
         let passed = now.since(from);
         self.last = self.last.max(now);
-        let leading = self.leading.difference(&self.paused).count();
+        let leading = self.acting_leaders.difference(&self.paused).count();
         if leading > 0 && passed > Duration::ZERO {
             self.first_led.get_or_insert(from);
         }
         match leading {
-            0 => self.nobody += passed,
+            0 => self.time_without_leader += passed,
             1 => {}
             _ => {
                 if passed > Duration::ZERO {
                     self.first_several.get_or_insert(from);
                 }
-                self.several += passed;
+                self.time_with_several_leaders += passed;
             }
         }
     }
 
     /// Checks whether all nodes now follow the same leader.
     fn compare(&mut self, now: Time) {
-        let voters = self.live - self.fresh.len();
-        let mut leaders = self.leading.iter().filter_map(|leader| self.followed[leader.index()]);
+        let voters = self.live - self.fresh_nodes.len();
+        let mut leaders = self.acting_leaders.iter().filter_map(|leader| self.leader_by_node[leader.index()]);
         match leaders.find(|term| self.followers.get(term) == Some(&voters)) {
             None => {
                 self.broken_at.get_or_insert(now);
@@ -224,7 +224,8 @@ impl ElectionCollector {
             Some(term) => {
                 let broken_at = self.broken_at.take();
                 let has_ended = std::mem::take(&mut self.agreed_ended);
-                let changed = self.agreed.replace(term).is_some_and(|before| has_ended || before != term);
+                let changed =
+                    self.agreed_term.replace(term).is_some_and(|before| has_ended || before != term);
                 if let Some(broken_at) = broken_at.filter(|_| changed && now >= self.start) {
                     self.agreements.record(now - broken_at);
                 }
@@ -243,7 +244,7 @@ mod tests {
 
     /// The metrics of a run that ended at `end`.
     fn report(leaders: &mut ElectionCollector, end: Time) -> ElectionResult {
-        leaders.pass(end);
+        leaders.accumulate_until(end);
         leaders.report()
     }
 
@@ -253,18 +254,18 @@ mod tests {
         for node in 0..3 {
             leaders.follow(s(5), NodeId(node), Some((NodeId(0), 1)));
         }
-        assert!(leaders.settled());
+        assert!(leaders.has_agreed_leader());
         leaders
     }
 
     #[test]
     fn an_election_takes_from_the_leaders_death_until_all_follow_another() {
         let mut leaders = leaders();
-        leaders.gone(s(20), NodeId(0));
+        leaders.record_down(s(20), NodeId(0));
         leaders.follow(s(23), NodeId(1), None);
         leaders.follow(s(24), NodeId(2), None);
         leaders.follow(s(25), NodeId(2), Some((NodeId(2), 2)));
-        assert!(!leaders.settled());
+        assert!(!leaders.has_agreed_leader());
         leaders.follow(s(27), NodeId(1), Some((NodeId(2), 2)));
         let report = report(&mut leaders, s(60));
         assert_eq!((report.elections, report.not_following), (1, 0));
@@ -277,9 +278,9 @@ mod tests {
     #[test]
     fn a_leader_that_leads_again_after_its_restart_was_elected() {
         let mut leaders = leaders();
-        [0, 1].into_iter().for_each(|node| leaders.gone(s(20), NodeId(node)));
+        [0, 1].into_iter().for_each(|node| leaders.record_down(s(20), NodeId(node)));
         leaders.follow(s(24), NodeId(2), None);
-        [0, 1].into_iter().for_each(|node| leaders.back(s(30), NodeId(node)));
+        [0, 1].into_iter().for_each(|node| leaders.record_up(s(30), NodeId(node)));
         [0, 1, 2].into_iter().for_each(|node| leaders.follow(s(35), NodeId(node), Some((NodeId(0), 1))));
         let report = report(&mut leaders, s(40));
         assert_eq!((report.elections, report.without_leader_us, report.not_following), (1, 15_000_000, 0));
@@ -290,8 +291,8 @@ mod tests {
     fn a_restart_ends_a_pause() {
         let mut leaders = leaders();
         leaders.pause(s(11), NodeId(0));
-        leaders.gone(s(12), NodeId(0));
-        leaders.back(s(13), NodeId(0));
+        leaders.record_down(s(12), NodeId(0));
+        leaders.record_up(s(13), NodeId(0));
         leaders.follow(s(14), NodeId(0), Some((NodeId(0), 2)));
         assert_eq!(report(&mut leaders, s(20)).without_leader_us, 3_000_000);
     }
@@ -329,14 +330,14 @@ mod tests {
             leaders.follow(s(5), NodeId(node), Some((NodeId(0), 1)));
         }
         // Some node has always just joined and does not know the leader yet.
-        leaders.back(s(11), NodeId(3));
-        leaders.gone(s(20), NodeId(0));
-        leaders.back(s(21), NodeId(4));
+        leaders.record_up(s(11), NodeId(3));
+        leaders.record_down(s(20), NodeId(0));
+        leaders.record_up(s(21), NodeId(4));
         leaders.follow(s(22), NodeId(3), Some((NodeId(1), 2)));
         leaders.follow(s(22), NodeId(1), Some((NodeId(1), 2)));
-        leaders.back(s(23), NodeId(5));
+        leaders.record_up(s(23), NodeId(5));
         leaders.follow(s(24), NodeId(2), Some((NodeId(1), 2)));
-        assert!(!leaders.settled(), "two have yet to follow");
+        assert!(!leaders.has_agreed_leader(), "two have yet to follow");
         let report = report(&mut leaders, s(30));
         assert_eq!((report.elections, report.not_following), (1, 2));
         assert!(report.agreement_us.max.abs_diff(4_000_000) <= 4_000, "{report:?}");
@@ -347,8 +348,8 @@ mod tests {
         let mut leaders = leaders();
         leaders.follow(s(20), NodeId(1), None);
         leaders.follow(s(21), NodeId(1), Some((NodeId(0), 1)));
-        leaders.gone(s(22), NodeId(2));
-        leaders.back(s(24), NodeId(2));
+        leaders.record_down(s(22), NodeId(2));
+        leaders.record_up(s(24), NodeId(2));
         assert_eq!(report(&mut leaders, s(25)).not_following, 1);
         leaders.follow(s(26), NodeId(2), Some((NodeId(0), 1)));
         let report = report(&mut leaders, s(30));

@@ -11,10 +11,10 @@ use crate::{
 };
 
 /// Largest shares of wrong views of live nodes for [`FaultReport::healed_95_us`] and [`FaultReport::healed_99_us`].
-const MOSTLY_RIGHT: [f64; 2] = [0.05, 0.01];
+const WRONG_VIEW_SHARES: [f64; 2] = [0.05, 0.01];
 
 /// Shares of the separated pairs for [`FaultReport::noticed_50_us`], `noticed_99_us` and `noticed_us`.
-const NOTICED: [f64; 3] = [0.5, 0.99, 1.0];
+const NOTICED_SHARES: [f64; 3] = [0.5, 0.99, 1.0];
 
 /// Tracks each fault until the cluster has recovered from it.
 #[derive(Debug)]
@@ -26,13 +26,13 @@ pub(crate) struct RecoveryCollector {
     /// Whether there are false alarms about live nodes, and whether live nodes are considered dead.
     has_alarms: bool,
     has_false_deaths: bool,
-    /// The time since which the share of wrong views is at most that of [`MOSTLY_RIGHT`].
+    /// The time since which the share of wrong views is at most that of [`WRONG_VIEW_SHARES`].
     mostly_right: [Option<Time>; 2],
 }
 
 #[derive(Clone, Debug, Default)]
 struct Recovery {
-    healed: Option<Time>,
+    healed_at: Option<Time>,
     /// [`RecoveryCollector::mostly_right`] at the time when the fault had healed.
     mostly_healed: [Option<Time>; 2],
     /// False deaths between nodes that this partition separates.
@@ -41,13 +41,13 @@ struct Recovery {
     declared_dead: BTreeSet<NodeId>,
     /// The number of its nodes that were live when it began.
     live: usize,
-    /// The times at which these deaths reached the shares of [`NOTICED`].
-    noticed: [Option<Time>; 3],
+    /// The times at which these deaths reached the shares of [`NOTICED_SHARES`].
+    noticed_at: [Option<Time>; 3],
     /// The last time after its end, before it healed, at which a live node was considered dead.
     last_false_death: Option<Time>,
     /// Restarted and new nodes that others must know again before the fault has healed. The last one is checked
     /// first.
-    awaited: Vec<NodeId>,
+    awaited_nodes: Vec<NodeId>,
     /// Covers the finished writes.
     agreement: WritesAgreed,
 }
@@ -65,7 +65,7 @@ impl Default for WritesAgreed {
 impl WritesAgreed {
     /// Adds a write. Ignores writes that were lost with their writer.
     fn add(&mut self, reach: &Reach<'_>, fault: &ActiveFault) {
-        let is_before_end = fault.ended.is_none_or(|ended| reach.intended < ended);
+        let is_before_end = fault.ended_at.is_none_or(|ended| reach.intended_at < ended);
         if reach.counts() && is_before_end && !reach.cannot_spread() {
             self.0 = self.0.and_then(|agreed| Some(agreed.max(reach.completed()?)));
         }
@@ -81,10 +81,10 @@ impl Collector for RecoveryCollector {
         match *observation {
             Observation::FaultBegan(number) => self.begin(at, number, truth),
             Observation::FaultEnded(number) => {
-                self.all[number].awaited = truth.lives.not_known_again();
+                self.all[number].awaited_nodes = truth.lives.not_known_again();
                 self.healing.push(number);
             }
-            Observation::WronglyDeclaredDead(pair) => self.declared(at, pair, truth),
+            Observation::WronglyDeclaredDead(pair) => self.record_false_death(at, pair, truth),
             Observation::WriteFinished(reach) => {
                 for (fault, recovery) in truth.faults.all().iter().zip(&mut self.all) {
                     if fault.planned.lasts.is_some() {
@@ -101,7 +101,7 @@ impl Collector for RecoveryCollector {
         truth.has_partial_views
             || truth.faults.all().iter().zip(&self.all).all(|(fault, recovery)| {
                 let heals = fault.planned.lasts.is_some() || fault.planned.kind == FaultKind::JoinStorm;
-                recovery.healed.is_some() || fault.began.is_none() || !heals
+                recovery.healed_at.is_some() || fault.began_at.is_none() || !heals
             })
     }
 
@@ -128,24 +128,24 @@ impl RecoveryCollector {
         recovery.live = planned.nodes.iter().filter(|node| truth.lives.is_up(**node, at)).count();
         // A join storm ends when it begins. Only its effects must heal.
         if planned.kind == FaultKind::JoinStorm {
-            recovery.awaited.clone_from(&planned.nodes);
+            recovery.awaited_nodes.clone_from(&planned.nodes);
             self.healing.push(number);
         }
     }
 
     /// Checks which faults have healed. The recorder calls this after all observations of an event or an action, because the truth is
     /// incomplete between them.
-    pub(crate) fn check(&mut self, at: Time, truth: &GroundTruth) {
-        let deaths = truth.deaths.held();
-        let wrong = truth.suspicions.held() + deaths;
+    pub(crate) fn update_healed(&mut self, at: Time, truth: &GroundTruth) {
+        let deaths = truth.false_deaths.held_pairs();
+        let wrong = truth.false_suspicions.held_pairs() + deaths;
         let up = truth.lives.count_up();
         let pairs = (up * up.saturating_sub(1)) as f64;
-        for (since, share) in self.mostly_right.iter_mut().zip(MOSTLY_RIGHT) {
+        for (since, share) in self.mostly_right.iter_mut().zip(WRONG_VIEW_SHARES) {
             *since = (wrong as f64 <= share * pairs).then(|| since.unwrap_or(at));
         }
         let had_alarms = std::mem::replace(&mut self.has_alarms, wrong > 0);
         if wrong > 0 && !had_alarms {
-            self.relapse(at, truth);
+            self.reopen_recent_faults(at, truth);
         }
         let had_false_deaths = std::mem::replace(&mut self.has_false_deaths, deaths > 0);
         if had_false_deaths || deaths > 0 {
@@ -158,14 +158,14 @@ impl RecoveryCollector {
         }
         self.healing.retain(|&number| {
             let recovery = &mut self.all[number];
-            while let Some(&node) = recovery.awaited.last()
+            while let Some(&node) = recovery.awaited_nodes.last()
                 && is_integrated(truth.faults.all()[number].planned.kind, node, truth)
             {
-                recovery.awaited.pop();
+                recovery.awaited_nodes.pop();
             }
-            let healed = recovery.awaited.is_empty();
+            let healed = recovery.awaited_nodes.is_empty();
             if healed {
-                recovery.healed = Some(at);
+                recovery.healed_at = Some(at);
                 recovery.mostly_healed = self.mostly_right;
             }
             !healed
@@ -173,7 +173,7 @@ impl RecoveryCollector {
     }
 
     /// An observer declares a live member dead.
-    fn declared(&mut self, at: Time, Pair { observer, member }: Pair, truth: &GroundTruth) {
+    fn record_false_death(&mut self, at: Time, Pair { observer, member }: Pair, truth: &GroundTruth) {
         for (fault, recovery) in truth.faults.all().iter().zip(&mut self.all) {
             let planned = &fault.planned;
             let divides_all = planned.kind == FaultKind::Partition && planned.apart.is_none();
@@ -185,7 +185,7 @@ impl RecoveryCollector {
                 recovery.declared_dead.insert(member);
             }
             let pairs = (2 * recovery.live * truth.lives.count_up().saturating_sub(recovery.live)) as f64;
-            for (noticed, share) in recovery.noticed.iter_mut().zip(NOTICED) {
+            for (noticed, share) in recovery.noticed_at.iter_mut().zip(NOTICED_SHARES) {
                 if noticed.is_none() && recovery.deaths_across as f64 >= share * pairs {
                     *noticed = Some(at);
                 }
@@ -194,9 +194,9 @@ impl RecoveryCollector {
     }
 
     /// False alarms begin. Faults that ended shortly before have not healed yet.
-    fn relapse(&mut self, at: Time, truth: &GroundTruth) {
+    fn reopen_recent_faults(&mut self, at: Time, truth: &GroundTruth) {
         for number in truth.faults.recently_ended(at) {
-            if self.all[number].healed.take().is_some() {
+            if self.all[number].healed_at.take().is_some() {
                 self.healing.push(number);
             }
         }
@@ -204,7 +204,7 @@ impl RecoveryCollector {
 
     /// The report of a fault. `None` if it did not begin.
     fn report(&self, fault: &ActiveFault, recovery: &Recovery, truth: &GroundTruth) -> Option<FaultReport> {
-        let began = fault.began?;
+        let began = fault.began_at?;
         let planned = &fault.planned;
         // The nodes get a new key one after the other. The cluster recovers after the last one.
         let goes_on =
@@ -212,17 +212,17 @@ impl RecoveryCollector {
                 && truth.faults.all().iter().any(|next| {
                     next.planned.kind == FaultKind::Rekey && Some(next.planned.at) == planned.end()
                 });
-        let ended = fault.ended.filter(|_| !goes_on);
-        let noticed_us = recovery.noticed.map(|at| at.map(|at| micros(at - began)));
+        let ended = fault.ended_at.filter(|_| !goes_on);
+        let noticed_us = recovery.noticed_at.map(|at| at.map(|at| micros(at - began)));
         let mostly_healed =
-            if recovery.healed.is_some() { recovery.mostly_healed } else { self.mostly_right };
+            if recovery.healed_at.is_some() { recovery.mostly_healed } else { self.mostly_right };
         let mostly_healed_us = mostly_healed.map(|since| {
             let ended = ended.filter(|_| fault.disturbs())?;
             Some(micros(since?.max(ended) - ended))
         });
         // The time since which the cluster can recover.
-        let over = if planned.kind == FaultKind::JoinStorm { fault.began } else { ended };
-        let healed_us = over.zip(recovery.healed).map(|(over, healed)| micros(healed - over));
+        let over = if planned.kind == FaultKind::JoinStorm { fault.began_at } else { ended };
+        let healed_us = over.zip(recovery.healed_at).map(|(over, healed)| micros(healed - over));
         let no_false_death_us = match fault.disturbs() {
             true => ended
                 .filter(|_| !self.has_false_deaths)

@@ -38,7 +38,7 @@ const MEMORY_FITTING_SHARE: f64 = 0.80;
 /// smaller number may have been in flight when the phase began.
 const STRANGE_WARNING_SHARE: f64 = 0.01;
 /// Up to this many packets from other programs cause no warning.
-const STRANGE_PACKETS_LEAST: f64 = 100.0;
+const STRANGE_PACKETS_MIN: f64 = 100.0;
 /// Relative change of a percentile by stalls above which there is a warning.
 const STALLS_WARNING_SHARE: f64 = 0.10;
 
@@ -172,7 +172,7 @@ fn packets(verdict: &mut Verdict, variant: &VariantResult, strange: u64, held_up
     } else if dropped > 0 {
         verdict.add(Problem::warning(format!("{full} Raise net.core.rmem_max to avoid this.")));
     }
-    if strange as f64 > STRANGE_PACKETS_LEAST.max(packets as f64 * STRANGE_WARNING_SHARE) {
+    if strange as f64 > STRANGE_PACKETS_MIN.max(packets as f64 * STRANGE_WARNING_SHARE) {
         verdict.add(Problem::warning(format!(
             "Nodes received {} packets that no node had sent. Another program sends to their ports, and the nodes' answers count in \
              the bytes. Stop that program, or use other ports.",
@@ -210,9 +210,10 @@ fn fewer_nodes(fits: Option<u64>) -> String {
 /// estimate is too high for an overloaded run, because the CPU time that it lacked is not known.
 fn fitting_by_cpu(nodes: u64, load: &LoadReport) -> Option<u64> {
     let foreign = load.foreign_share?;
-    let own = load.machine_busy_share? - foreign;
+    let process_share = load.machine_busy_share? - foreign;
     let allowed = BUSY_WARNING_SHARE - foreign;
-    (foreign <= own && allowed < own).then(|| rounded_down(nodes as f64 * allowed / own))
+    (foreign <= process_share && allowed < process_share)
+        .then(|| rounded_down(nodes as f64 * allowed / process_share))
 }
 
 /// Estimates how many nodes fit into memory, if memory use grows with the number of nodes.

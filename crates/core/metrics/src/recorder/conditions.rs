@@ -8,8 +8,8 @@ use rumormill_scenario::{PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
 use crate::{
-    Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, Part, Phase, ProbeTimeoutTooShort,
-    RealTime, Split, StallEffect, TransportCounts, VariantResult, is_member, mean,
+    Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, PartCounts, Phase,
+    ProbeTimeoutTooShort, RealTime, Split, StallEffect, TransportCounts, VariantResult, is_member, mean,
     stall::{self, Stall, longest_stall},
     time::micros,
     traffic::{Traffic, changes_traffic},
@@ -28,7 +28,7 @@ const FIRST_CONTACTS_FALL: f64 = 0.8;
 
 /// If at least this share of the attempts to connect fails after crashes, attempts to reach dead nodes cause most handshake bytes. A
 /// failed attempt sends its first packet several times.
-const DIALS_TO_THE_DEAD: f64 = 0.3;
+const FAILED_DIALS_SHARE: f64 = 0.3;
 
 impl Recorder<'_> {
     pub(super) fn conditions(
@@ -45,8 +45,8 @@ impl Recorder<'_> {
         // Faults begin in the order of the plan.
         let began = &scenario.plan.faults[..variant.faults.len()];
         Conditions {
-            booted: variant.boot.nodes_up.max(complete(&traffic.before.snapshot, scenario)),
-            lost: self.lost(last),
+            booted: variant.boot.nodes_up.max(count_booted_nodes(&traffic.before.snapshot, scenario)),
+            lost: self.count_lost_nodes(last),
             interrupted: ending.is_interrupted,
             held_up: began.iter().any(|fault| fault.kind.holds_up()),
             cut_off: began.iter().any(|fault| fault.kind.cuts_off()),
@@ -57,17 +57,17 @@ impl Recorder<'_> {
             writes_due: self.writes_due,
             refusal: self.truth.writes.refusal(),
             leaderless: is_leaderless
-                .then(|| leaderless(scenario, &traffic.after.snapshot, &variant.turnover)),
-            two_leaders: split(
+                .then(|| leaderless_reason(scenario, &traffic.after.snapshot, &variant.turnover)),
+            two_leaders: split_causes(
                 began,
                 &variant.turnover,
                 several_led_at.saturating_add(scenario.phases.head_start),
             ),
             // Agreement on values does not depend on clocks, so clock skew cannot explain it.
-            acted_on_two: Split { skewed: false, ..split(began, &variant.turnover, Duration::MAX) },
+            acted_on_two: Split { skewed: false, ..split_causes(began, &variant.turnover, Duration::MAX) },
             steady: ending.is_steady,
             drift: unexpected_drift(traffic),
-            handshakes: handshaking(traffic, &variant.transport, variant.detection.failures),
+            handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),
             may_lose_writes: scenario.node.traits.may_lose_writes,
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
             learning: self.learning(ending),
@@ -75,14 +75,14 @@ impl Recorder<'_> {
             real_time: ending.capabilities.real_time.then(|| RealTime {
                 boot_stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase < Phase::WarmUp),
                 stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
-                stall_effects: self.stall_effects(&stall::merged(last.stalls.clone())),
+                stall_effects: self.stall_effects(&stall::merge_overlapping(last.stalls.clone())),
                 strange_packets: strange_packets(traffic),
             }),
         }
     }
 
     /// Nodes that ended without a fault.
-    fn lost(&self, last: &CounterSnapshot) -> u64 {
+    fn count_lost_nodes(&self, last: &CounterSnapshot) -> u64 {
         let ended = (0..).map(NodeId).zip(&last.nodes).filter(|(_, node)| node.crashed);
         ended.filter(|&(id, _)| self.is_up(id)).count() as u64
     }
@@ -106,7 +106,7 @@ impl Recorder<'_> {
             return Vec::new();
         }
         let arrivals = self.collectors.convergence.completions(&self.truth);
-        let detected = self.collectors.detection.detected(&self.truth);
+        let detected = self.collectors.detection.detection_times(&self.truth);
         let effects = [
             stall::effect("all nodes have a write", &arrivals, stalls),
             stall::effect("all nodes know a failure", &detected, stalls),
@@ -116,7 +116,7 @@ impl Recorder<'_> {
 }
 
 /// The reason why no node leads at the end of the measured phase. Nodes that joined late vote too.
-fn leaderless(scenario: &Scenario, end: &CounterSnapshot, churn: &Churn) -> Leaderless {
+fn leaderless_reason(scenario: &Scenario, end: &CounterSnapshot, churn: &Churn) -> Leaderless {
     let lease = scenario.node.traits.election_lease.unwrap_or_default();
     let needed = LEASE_LATENCIES * scenario.latency_max();
     let members = (scenario.cluster.nodes as u64 + churn.joined).saturating_sub(churn.left);
@@ -132,7 +132,7 @@ fn leaderless(scenario: &Scenario, end: &CounterSnapshot, churn: &Churn) -> Lead
 
 /// Finds faults that can explain two leaders, or two values for one slot. Faults that began after `at` do not count. `at` counts
 /// from the same time as those of the faults.
-fn split(faults: &[PlannedFault], churn: &Churn, at: Duration) -> Split {
+fn split_causes(faults: &[PlannedFault], churn: &Churn, at: Duration) -> Split {
     let mut split = Split::default();
     for fault in faults.iter().filter(|fault| fault.at <= at) {
         split.skewed |= fault.kind.concerns_clocks();
@@ -142,7 +142,7 @@ fn split(faults: &[PlannedFault], churn: &Churn, at: Duration) -> Split {
 }
 
 /// Number of nodes of the boot that are up, have joined the cluster and have all wanted connections.
-fn complete(snapshot: &CounterSnapshot, scenario: &Scenario) -> u64 {
+fn count_booted_nodes(snapshot: &CounterSnapshot, scenario: &Scenario) -> u64 {
     let nodes = scenario.cluster.nodes;
     let traits = &scenario.node.traits;
     let booted = snapshot.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
@@ -156,16 +156,16 @@ fn unexpected_drift(traffic: &Traffic<'_>) -> Option<f64> {
 }
 
 /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
-fn handshaking(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64) -> Option<Handshaking> {
+fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64) -> Option<Handshaking> {
     if changes_traffic(traffic.scenario) {
         return None;
     }
     let dials = transport.dials;
     let failed = transport.handshakes_failed;
-    let half = traffic.half.as_ref().unwrap_or(&traffic.before.snapshot);
+    let half = traffic.midpoint.as_ref().unwrap_or(&traffic.before.snapshot);
     let first = handshakes(&half.counters_by_node_since(&traffic.before.snapshot));
     let second = handshakes(&traffic.after.snapshot.counters_by_node_since(half));
-    Some(if failures > 0 && failed as f64 >= dials as f64 * DIALS_TO_THE_DEAD {
+    Some(if failures > 0 && failed as f64 >= dials as f64 * FAILED_DIALS_SHARE {
         Handshaking::ToTheDead { dials, failed }
     } else if second < first * FIRST_CONTACTS_FALL
         || keeps_new_connections(traffic, dials.saturating_sub(failed))
@@ -190,7 +190,9 @@ fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
 /// Packets that these nodes received but did not send to each other.
 fn strange_packets(traffic: &Traffic<'_>) -> u64 {
     let mut total = TrafficCounters::default();
-    traffic.counters_by_node.iter().for_each(|traffic_counters| total.add(traffic_counters));
+    for traffic_counters in &traffic.counters_by_node {
+        total.add(traffic_counters);
+    }
     let arrived_at_most = (total.packets + total.copied_packets).saturating_sub(total.lost_packets);
     total.packets_received.saturating_sub(arrived_at_most)
 }
@@ -229,7 +231,7 @@ fn handshakes(counters_by_node: &[TrafficCounters]) -> f64 {
 
 /// The relative change of the wire bytes from the first half of the measured phase to the second. `None` if the change is
 /// within three standard errors, because writes come at random times.
-fn drift(parts: &[Part], ip: IpVersion) -> Option<f64> {
+fn drift(parts: &[PartCounts], ip: IpVersion) -> Option<f64> {
     if parts.len() < 4 {
         // One value per half has no standard error.
         return None;
@@ -259,7 +261,7 @@ mod tests {
             let mut end =
                 CounterSnapshot { nodes: vec![NodeSnapshot::default(); 8], ..CounterSnapshot::default() };
             end.nodes[..crashed].iter_mut().for_each(|node| node.crashed = true);
-            leaderless(&scenario, &end, &Churn { joined, left, ..Churn::default() })
+            leaderless_reason(&scenario, &end, &Churn { joined, left, ..Churn::default() })
         };
         assert_eq!(reason(1, 4, 4), Leaderless::Unexplained);
         assert_eq!(reason(2, 4, 4), Leaderless::NoMajority { up: 2, members: 4 });
@@ -269,9 +271,9 @@ mod tests {
     #[test]
     fn drift_is_a_change_that_exceeds_the_noise() {
         let parts = |bytes: [u64; 8]| {
-            bytes.map(|quic_bytes| Part {
+            bytes.map(|quic_bytes| PartCounts {
                 traffic_counters: TrafficCounters { quic_bytes, ..TrafficCounters::default() },
-                ..Part::default()
+                ..PartCounts::default()
             })
         };
         let drift_of = |bytes| drift(&parts(bytes), IpVersion::V4);

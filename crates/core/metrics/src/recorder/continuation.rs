@@ -56,7 +56,7 @@ impl Recorder<'_> {
     pub(super) fn continue_after(&mut self, earlier: &EarlierRuns) {
         self.truth.writes.continue_after(&earlier.writes);
         for &dot in &earlier.spread_writes {
-            self.truth.catch_up.spread(dot);
+            self.truth.catch_up.mark_spread(dot);
         }
         for &role in earlier.roles.0.values() {
             self.event(role);

@@ -13,7 +13,7 @@ impl Recorder<'_> {
     pub fn restarted(&self) -> Vec<NodeId> {
         self.truth
             .lives
-            .passing()
+            .transient_nodes()
             .filter(|&node| self.truth.lives.life(node) > 0 && self.truth.lives.is_up_at_end(node))
             .collect()
     }
@@ -36,9 +36,9 @@ impl Recorder<'_> {
         let doubted = self
             .truth
             .lives
-            .passing()
-            .chain(self.truth.suspicions.members())
-            .chain(self.truth.deaths.members());
+            .transient_nodes()
+            .chain(self.truth.false_suspicions.members())
+            .chain(self.truth.false_deaths.members());
         doubted.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
@@ -59,7 +59,7 @@ impl Recorder<'_> {
                     && self.is_up(member)
                     && self.truth.lives.has_heard(observer, member)
                 {
-                    if self.truth.deaths.hold(at, observer, member) {
+                    if self.truth.false_deaths.raise(at, observer, member) {
                         self.observe(at, Observation::FalsePositive(pair));
                     }
                     self.observe(at, Observation::FalseDeathPersists(pair));
@@ -70,11 +70,12 @@ impl Recorder<'_> {
 
     /// Records the final version of these writers' data at each node.
     pub fn inspected_writers(&mut self, writers: &[NodeId], inspections: &[Inspection]) {
-        let counts = |node| self.truth.lives.is_up_at_end(node) && !self.truth.writes.ignored.contains(node);
+        let counts =
+            |node| self.truth.lives.is_up_at_end(node) && !self.truth.writes.ignored_nodes.contains(node);
         let counted: Vec<_> = inspections.iter().filter(|inspection| counts(inspection.node)).collect();
         for inspection in counted {
             for (&writer, &version) in writers.iter().zip(&inspection.versions) {
-                self.truth.writes.held(writer, version);
+                self.truth.writes.record_held(writer, version);
             }
         }
     }

@@ -46,13 +46,19 @@ impl RecentWrites {
         Self { offered: 0, delivered_writes: 0.0, convergence: Histogram::default(), topics, subscribers }
     }
 
-    pub(super) const fn offered(&mut self) {
+    pub(super) const fn record_offer(&mut self) {
         self.offered += 1;
     }
 
     /// A write arrived at a node.
     #[inline]
-    pub(super) fn arrived(&mut self, at: Time, dot: Dot, progress: WriteProgress, truth: &GroundTruth) {
+    pub(super) fn record_arrival(
+        &mut self,
+        at: Time,
+        dot: Dot,
+        progress: WriteProgress,
+        truth: &GroundTruth,
+    ) {
         let receivers = self.receivers(dot, truth);
         // Restarted nodes get old writes again.
         if progress.count == 0 || progress.count > receivers {
@@ -60,7 +66,7 @@ impl RecentWrites {
         }
         self.delivered_writes += 1.0 / receivers as f64;
         if progress.count == receivers
-            && let Some(intended) = progress.intended
+            && let Some(intended) = progress.intended_at
         {
             self.convergence.record(at - intended);
         }

@@ -6,15 +6,15 @@ use super::{ComparedCell, sides::Sides};
 use crate::{RunResult, VariantResult, Verdict};
 
 /// Lists the results that are not valid, one line each.
-pub(super) fn invalid(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
+pub(super) fn invalid_results(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
     let mut lines = Vec::new();
     for (side, cells) in [("OLD", old), ("NEW", new)] {
         for cell in cells {
-            for (at, run) in cell.runs.iter().enumerate() {
+            for (index, run) in cell.runs.iter().enumerate() {
                 let Verdict { status, reasons, .. } = &run.verdict;
                 if !status.is_valid() {
                     let why = reasons.first().map_or("", String::as_str);
-                    lines.push(format!("{side}{} is {status}: {why}", run_name(cell, at)));
+                    lines.push(format!("{side}{} is {status}: {why}", run_name(cell, index)));
                 }
             }
         }
@@ -23,19 +23,21 @@ pub(super) fn invalid(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String>
 }
 
 /// Lists the differences that make two results incomparable, one line each.
-pub(super) fn incomparable(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
+pub(super) fn incomparable_reasons(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
     let olds = names(old);
     let news = names(new);
     let mut lines: Vec<String> =
-        olds.difference(&news).map(|name| format!("only OLD has the cell {}", shown(name))).collect();
-    lines.extend(news.difference(&olds).map(|name| format!("only NEW has the cell {}", shown(name))));
+        olds.difference(&news).map(|name| format!("only OLD has the cell {}", display_name(name))).collect();
+    lines.extend(news.difference(&olds).map(|name| format!("only NEW has the cell {}", display_name(name))));
     for cell in old {
         let Some(other) = new.iter().find(|other| other.name == cell.name) else { continue };
         if let Some((old_run, new_run)) = cell.runs.first().zip(other.runs.first()) {
-            lines.extend(unlike(old_run, new_run).into_iter().map(|line| match cell.name.as_str() {
-                "" => line,
-                name => format!("{name}: {line}"),
-            }));
+            lines.extend(run_differences(old_run, new_run).into_iter().map(
+                |line| match cell.name.as_str() {
+                    "" => line,
+                    name => format!("{name}: {line}"),
+                },
+            ));
         }
     }
     lines
@@ -45,16 +47,16 @@ fn names(cells: &[ComparedCell]) -> BTreeSet<&str> {
     cells.iter().map(|cell| cell.name.as_str()).collect()
 }
 
-fn shown(name: &str) -> &str {
+fn display_name(name: &str) -> &str {
     if name.is_empty() { "without a matrix" } else { name }
 }
 
-fn run_name(cell: &ComparedCell, at: usize) -> String {
+fn run_name(cell: &ComparedCell, index: usize) -> String {
     let name = if cell.name.is_empty() { String::new() } else { format!(" {}", cell.name) };
-    if cell.runs.len() > 1 { format!("{name} repetition {}", at + 1) } else { name }
+    if cell.runs.len() > 1 { format!("{name} repetition {}", index + 1) } else { name }
 }
 
-fn unlike(old: &RunResult, new: &RunResult) -> Vec<String> {
+fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
     let mut facts = vec![
         ("schema_version".to_owned(), Sides { old, new }.map(|run| run.schema_version.to_string())),
         ("method_version".to_owned(), Sides { old, new }.map(|run| run.method_version.to_string())),
@@ -69,7 +71,7 @@ fn unlike(old: &RunResult, new: &RunResult) -> Vec<String> {
     facts.retain(|(_, Sides { old, new })| old != new);
     let lines =
         facts.iter().map(|(what, Sides { old, new })| format!("{what} is {old} in OLD and {new} in NEW"));
-    lines.chain(only(old, new, "OLD")).chain(only(new, old, "NEW")).collect()
+    lines.chain(variants_only_in(old, new, "OLD")).chain(variants_only_in(new, old, "NEW")).collect()
 }
 
 /// The conditions of an experiment that change its metrics.
@@ -87,7 +89,7 @@ fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
 }
 
 /// Lists the variants that only one result has.
-fn only(here: &RunResult, there: &RunResult, side: &str) -> Vec<String> {
+fn variants_only_in(here: &RunResult, there: &RunResult, side: &str) -> Vec<String> {
     let mut names: Vec<_> = here.variants.iter().map(|variant| &variant.name).collect();
     names.retain(|name| there.variants.iter().all(|other| other.name != **name));
     names.iter().map(|name| format!("only {side} has the variant \"{name}\"")).collect()

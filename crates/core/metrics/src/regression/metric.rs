@@ -14,16 +14,16 @@ use crate::{
 
 /// The smallest relative error of a time. Times are multiples of the gossip interval, so a smaller error
 /// would not be credible.
-const TIMES_ERROR_LEAST: f64 = 0.01;
+const TIME_ERROR_MIN: f64 = 0.01;
 
 /// The smallest number of repetitions on each side that shows how much runs differ by chance.
-const REPETITIONS_LEAST: usize = 3;
+const REPETITIONS_MIN: usize = 3;
 
 /// The smallest number of pairs whose differences show more than the runs by themselves.
-const PAIRS_LEAST: usize = 5;
+const PAIRS_MIN: usize = 5;
 
 /// The degrees of freedom of a run's own error estimate.
-pub(super) const OWN_FREEDOM: f64 = (BATCHES - 1) as f64;
+pub(super) const RUN_DEGREES_OF_FREEDOM: f64 = (BATCHES - 1) as f64;
 
 /// One metric of a variant in all runs of both sides.
 pub(super) struct Samples {
@@ -90,9 +90,7 @@ impl Samples {
 fn are_pairs(Sides { old: olds, new: news }: Sides<&Side<'_>>) -> bool {
     let seeds = |side: &Side<'_>| side.iter().map(|(run, _)| run.seed).collect::<Vec<_>>();
     let olds = seeds(olds);
-    olds.len() >= PAIRS_LEAST
-        && olds.iter().collect::<BTreeSet<_>>().len() == olds.len()
-        && olds == seeds(news)
+    olds.len() >= PAIRS_MIN && olds.iter().collect::<BTreeSet<_>>().len() == olds.len() && olds == seeds(news)
 }
 
 /// In a larger cluster, more nodes apply each write, but the bytes of a node stay the same.
@@ -142,7 +140,7 @@ fn variance_of_parts(Sides { old: olds, new: news }: Sides<&[&VariantResult]>) -
 /// The mean of each part over these runs.
 fn mean_parts(side: &[&VariantResult], count: usize) -> Vec<f64> {
     let runs = side.len() as f64;
-    (0..count).map(|at| side.iter().map(|run| run.wire_parts[at]).sum::<f64>() / runs).collect()
+    (0..count).map(|index| side.iter().map(|run| run.wire_parts[index]).sum::<f64>() / runs).collect()
 }
 
 /// The standard error of the sum of what remains if the old parts, scaled by `growth`, are subtracted from the new ones.
@@ -155,7 +153,10 @@ fn kind(metric: &Metric, sides: Sides<&[&VariantResult]>, values: &mut Sides<Vec
         sides.map(|side| side.iter().map(|variant| metric.cases(variant)).collect::<Option<Vec<f64>>>());
     let Some(cases) = cases.transpose() else { return Kind::Size };
     if metric.unit == Unit::Count {
-        return Kind::Count(Sides { old: hits(&values.old, &cases.old), new: hits(&values.new, &cases.new) });
+        return Kind::Count(Sides {
+            old: hits_and_cases(&values.old, &cases.old),
+            new: hits_and_cases(&values.new, &cases.new),
+        });
     }
     // The 99th percentile depends only on the slowest cases. Medians and means depend on all.
     let share = if metric.statistic == Some(Statistic::P99) { 0.02 } else { 1.0 };
@@ -165,13 +166,13 @@ fn kind(metric: &Metric, sides: Sides<&[&VariantResult]>, values: &mut Sides<Vec
     let few = waits || cases.iter().any(|cases| cases.iter().sum::<f64>() * share < FEW_FAILURES as f64);
     for value in values.old.iter_mut().chain(&mut values.new) {
         let known = value.error.filter(|_| !few);
-        value.error = known.map(|error| error.max(TIMES_ERROR_LEAST * value.measured));
+        value.error = known.map(|error| error.max(TIME_ERROR_MIN * value.measured));
     }
     if hides_behind_the_end(values) {
         Kind::Unreached("had not happened when the runs ended. Make phases.cool_down longer".into())
-    } else if few && sides.iter().any(|side| side.len() < REPETITIONS_LEAST) {
+    } else if few && sides.iter().any(|side| side.len() < REPETITIONS_MIN) {
         Kind::Few(format!(
-            "depends on fewer than {FEW_FAILURES} independent times. Make at least {REPETITIONS_LEAST} repetitions"
+            "depends on fewer than {FEW_FAILURES} independent times. Make at least {REPETITIONS_MIN} repetitions"
         ))
     } else {
         Kind::Size
@@ -179,7 +180,7 @@ fn kind(metric: &Metric, sides: Sides<&[&VariantResult]>, values: &mut Sides<Vec
 }
 
 /// The number of hits and of cases of each run.
-fn hits(side: &[SampleValue], cases: &[f64]) -> Vec<(u64, u64)> {
+fn hits_and_cases(side: &[SampleValue], cases: &[f64]) -> Vec<(u64, u64)> {
     side.iter().zip(cases).map(|(value, &cases)| (value.measured.min(cases) as u64, cases as u64)).collect()
 }
 
@@ -193,7 +194,7 @@ fn machine_obstacle(sides: Sides<&Side<'_>>) -> Option<&'static str> {
         Some("is a cost of the simulator, not of the nodes")
     } else if machines.any(|other| Some(other) != first) {
         Some("comes from different machines or builds")
-    } else if sides.iter().any(|side| side.len() < REPETITIONS_LEAST) {
+    } else if sides.iter().any(|side| side.len() < REPETITIONS_MIN) {
         Some("needs at least 3 repetitions on each side")
     } else {
         None

@@ -6,8 +6,8 @@
 use rumormill_protocol::Unit;
 
 use super::{
-    ComparedMetric, FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, Rules, Samples, Test, independent,
-    is_once_per_run, rows, same_course, sides::Sides,
+    ComparedMetric, FAMILY_LEVEL, Finding, Kind, MIN_EFFECT, Method, Rules, Samples, Test, is_once_per_run,
+    p_value_if_independent, rows, same_course, sides::Sides,
 };
 use crate::{
     LAG_SATURATED_US, Limit, Metric, MetricSpec, MetricValue, RunResult, Statistic::P50, VariantResult,
@@ -18,7 +18,7 @@ use crate::{
 const LAG_SHARE_MAX: f64 = 0.05;
 
 /// The metrics that count unless the user chooses others.
-const COUNTED: [MetricSpec; 8] = [
+const DEFAULT_METRICS: [MetricSpec; 8] = [
     bandwidth::WIRE,
     convergence::T100.at(P50),
     detection::ALL_DEAD.at(P50),
@@ -36,7 +36,7 @@ const TIME_GROWTH_NOTICED: f64 = 0.25;
 const GROWTH_OF_ONE_NOTICED: f64 = 1.0;
 
 /// The p-value up to which more events in the new version, such as false deaths, need more runs. It assumes independent events.
-const SUSPICIOUS: f64 = 0.2;
+const SUSPICIOUS_P_VALUE: f64 = 0.2;
 
 /// A metric that counts, with its limit.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ pub enum VersionAnswer {
 impl CountedMetric {
     /// The metrics that count. Without `only`, these are the usual ones and those of `limits`.
     pub fn new(limits: &[Limit], only: &[Metric]) -> Vec<Self> {
-        let usual = COUNTED.into_iter().map(MetricSpec::metric);
+        let usual = DEFAULT_METRICS.into_iter().map(MetricSpec::metric);
         let mut metrics: Vec<Metric> = if only.is_empty() { usual.collect() } else { only.to_vec() };
         for limit in limits {
             metrics.retain(|metric| metric != limit.metric());
@@ -102,7 +102,7 @@ impl CountedMetric {
     }
 
     /// The growth that the runs must be able to notice.
-    fn noticed(&self) -> f64 {
+    fn growth_to_notice(&self) -> f64 {
         self.limit.unwrap_or(match self.metric.unit {
             Unit::Micros if is_once_per_run(&self.metric) => GROWTH_OF_ONE_NOTICED,
             Unit::Micros => TIME_GROWTH_NOTICED,
@@ -126,12 +126,11 @@ pub fn growths(counted: &[CountedMetric], old: &[RunResult], new: &[RunResult], 
         if !old.iter().chain(new).any(|run| with_metric(metric, run).is_some()) {
             continue;
         }
-        let sides = usable(metric, Sides { old, new });
+        let sides = usable_runs(metric, Sides { old, new });
         let has_runs = sides.iter().all(|side| !side.is_empty());
         let samples = has_runs.then(|| Samples::new(metric.clone(), sides.as_ref().map(Vec::as_slice)));
         if let Some(samples) = samples.flatten() {
-            let is_suspicious =
-                matches!(&samples.kind, Kind::Count(cases) if independent(cases) <= SUSPICIOUS);
+            let is_suspicious = matches!(&samples.kind, Kind::Count(cases) if p_value_if_independent(cases) <= SUSPICIOUS_P_VALUE);
             places.push((growths.len(), is_suspicious));
             tests.push(Test::new("", "", samples));
         }
@@ -151,7 +150,7 @@ pub fn growths(counted: &[CountedMetric], old: &[RunResult], new: &[RunResult], 
         let noticed = counted
             .iter()
             .find(|entry| entry.metric == row.metric)
-            .map_or(MIN_EFFECT, CountedMetric::noticed);
+            .map_or(MIN_EFFECT, CountedMetric::growth_to_notice);
         growths[place].fill(&row, noticed, is_suspicious);
     }
     growths
@@ -189,7 +188,7 @@ impl Growth {
 }
 
 /// The runs that count for a metric. If all runs have different seeds, a run counts only with its counterpart.
-fn usable<'a>(
+fn usable_runs<'a>(
     metric: &Metric,
     runs: Sides<&'a [RunResult]>,
 ) -> Sides<Vec<(&'a RunResult, &'a VariantResult)>> {

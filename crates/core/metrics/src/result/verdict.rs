@@ -70,7 +70,9 @@ impl Basis {
 impl FromIterator<Problem> for Verdict {
     fn from_iter<P: IntoIterator<Item = Problem>>(problems: P) -> Self {
         let mut verdict = Self::default();
-        problems.into_iter().for_each(|problem| verdict.add(problem));
+        for problem in problems {
+            verdict.add(problem);
+        }
         verdict
     }
 }

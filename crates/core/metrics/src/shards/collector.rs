@@ -31,11 +31,11 @@ pub(crate) struct ShardsCollector {
     answering: u64,
     /// Since when no shard answers queries, and how long this lasted before.
     refused_since: Option<Time>,
-    refused: Duration,
+    refused_time: Duration,
     failovers: u64,
     waits: CensoredHistogram,
     /// When a node first suspected a stopped primary, while shards lack one.
-    suspected: Option<Time>,
+    suspected_at: Option<Time>,
     recoveries: CensoredHistogram,
     changes: Vec<UnservedAt>,
 }
@@ -61,25 +61,25 @@ impl Collector for ShardsCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Reported { node, event } => match event {
-                Event::Serves(shard) => self.serves(at, node, shard),
-                Event::Yields(shard) => self.yields(at, node, shard),
-                Event::Refuses(refuses) => self.refuses(at, node, refuses),
-                Event::Suspected(member) => self.suspected(at, member),
+                Event::Serves(shard) => self.record_primary(at, node, shard),
+                Event::Yields(shard) => self.record_replica(at, node, shard),
+                Event::Refuses(refuses) => self.set_refusing(at, node, refuses),
+                Event::Suspected(member) => self.record_suspicion(at, member),
                 _ => {}
             },
-            Observation::Down(departure) => self.gone(at, departure.node),
+            Observation::Down(departure) => self.record_down(at, departure.node),
             Observation::Paused { node, is_paused } => self.set_paused(at, node, is_paused),
             Observation::FaultBegan(number) | Observation::FaultEnded(number)
                 if truth.faults.all()[number].planned.kind.cuts_off() =>
             {
-                self.divided(at, |node, other| truth.faults.separate_now(node, other));
+                self.record_partition_change(at, |node, other| truth.faults.separate_now(node, other));
             }
             _ => {}
         }
     }
 
     fn is_settled(&self, _: &GroundTruth) -> bool {
-        self.settled()
+        self.are_all_served()
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Shards> {
@@ -98,36 +98,36 @@ impl ShardsCollector {
             unserved: 0,
             answering: 0,
             refused_since: None,
-            refused: Duration::ZERO,
+            refused_time: Duration::ZERO,
             failovers: 0,
             waits: CensoredHistogram::default(),
-            suspected: None,
+            suspected_at: None,
             recoveries: CensoredHistogram::default(),
             changes: Vec::new(),
         }
     }
 
     /// A node serves a shard from now on.
-    fn serves(&mut self, at: Time, node: NodeId, shard: u32) {
-        let own = self.shards.entry(shard).or_default();
-        own.members.insert(node);
-        own.primaries.insert(node);
+    fn record_primary(&mut self, at: Time, node: NodeId, shard: u32) {
+        let state = self.shards.entry(shard).or_default();
+        state.members.insert(node);
+        state.primaries.insert(node);
         self.compare(at, shard);
     }
 
     /// A node belongs to a shard, but does not serve it.
-    fn yields(&mut self, at: Time, node: NodeId, shard: u32) {
-        let own = self.shards.entry(shard).or_default();
-        own.members.insert(node);
-        own.primaries.remove(&node);
+    fn record_replica(&mut self, at: Time, node: NodeId, shard: u32) {
+        let state = self.shards.entry(shard).or_default();
+        state.members.insert(node);
+        state.primaries.remove(&node);
         self.compare(at, shard);
     }
 
     /// A node refuses all queries from now on, or answers them again.
-    fn refuses(&mut self, at: Time, node: NodeId, refuses: bool) {
+    fn set_refusing(&mut self, at: Time, node: NodeId, refuses: bool) {
         if refuses {
             self.refusing.insert(node);
-            self.cut_off.stops(at, node);
+            self.cut_off.record_stop(at, node);
         } else {
             self.refusing.remove(&node);
         }
@@ -137,7 +137,7 @@ impl ShardsCollector {
     }
 
     /// A partition begins or ends. `separates` tells whether one separates two nodes now.
-    fn divided(&mut self, at: Time, separates: impl Fn(NodeId, NodeId) -> bool) {
+    fn record_partition_change(&mut self, at: Time, separates: impl Fn(NodeId, NodeId) -> bool) {
         let primaries: Vec<_> = self.shards.values().filter_map(|shard| shard.last).collect();
         let mut changed = BTreeSet::new();
         // A node that is down belongs to no shard. It returns to the cluster if the partition has ended by then.
@@ -158,18 +158,20 @@ impl ShardsCollector {
                 }
             }
         }
-        changed.into_iter().for_each(|shard| self.compare(at, shard));
+        for shard in changed {
+            self.compare(at, shard);
+        }
     }
 
     /// A node went down.
-    fn gone(&mut self, at: Time, node: NodeId) {
+    fn record_down(&mut self, at: Time, node: NodeId) {
         self.paused.remove(&node);
         self.refusing.remove(&node);
-        self.cut_off.stops(at, node);
+        self.cut_off.record_stop(at, node);
         for shard in self.shards_served_by(node) {
-            let own = self.shards.entry(shard).or_default();
-            own.members.remove(&node);
-            own.primaries.remove(&node);
+            let state = self.shards.entry(shard).or_default();
+            state.members.remove(&node);
+            state.primaries.remove(&node);
             self.compare(at, shard);
         }
     }
@@ -187,23 +189,23 @@ impl ShardsCollector {
     }
 
     /// A node suspects another one.
-    fn suspected(&mut self, at: Time, member: NodeId) {
-        if self.unserved > 0 && self.suspected.is_none() {
+    fn record_suspicion(&mut self, at: Time, member: NodeId) {
+        if self.unserved > 0 && self.suspected_at.is_none() {
             let is_lost = |shard: &Shard| shard.lost.is_some() && shard.last == Some(member);
-            self.suspected = self.shards.values().any(is_lost).then_some(at);
+            self.suspected_at = self.shards.values().any(is_lost).then_some(at);
         }
     }
 
     /// Whether all shards with a live node are served. If all shards have a primary, one of them must answer queries.
-    fn settled(&self) -> bool {
+    fn are_all_served(&self) -> bool {
         match self.unserved {
             0 => self.refused_since.is_none(),
-            _ => self.waiting() == 0,
+            _ => self.count_without_primary() == 0,
         }
     }
 
     /// The number of shards that lack a primary, although one of their nodes is up.
-    fn waiting(&self) -> u64 {
+    fn count_without_primary(&self) -> u64 {
         self.shards.values().filter(|shard| shard.lost.is_some() && !shard.members.is_empty()).count() as u64
     }
 
@@ -211,15 +213,16 @@ impl ShardsCollector {
     fn report(&self, end: Time) -> Option<Shards> {
         let mut waits = self.waits.clone();
         let mut recoveries = self.recoveries.clone();
-        self.shards
-            .values()
-            .filter_map(|shard| shard.lost)
-            .for_each(|lost| waits.missing(end - lost.max(self.start)));
-        self.suspected.into_iter().for_each(|at| recoveries.missing(end - at));
+        for lost in self.shards.values().filter_map(|shard| shard.lost) {
+            waits.missing(end - lost.max(self.start));
+        }
+        if let Some(at) = self.suspected_at {
+            recoveries.missing(end - at);
+        }
         let mut refused = CensoredHistogram::default();
         match self.refused_since {
-            Some(since) => refused.missing(self.refused + (end - since.max(self.start))),
-            None => refused.came(self.refused),
+            Some(since) => refused.missing(self.refused_time + (end - since.max(self.start))),
+            None => refused.came(self.refused_time),
         }
         let step = self.changes.len().div_ceil(CHANGES_MAX).max(1);
         // The last change is always there.
@@ -233,14 +236,14 @@ impl ShardsCollector {
             refused_us: refused.summary(),
             lost_writes_us: self.cut_off.lost_writes(end).summary(),
             unserved_at_end: self.unserved,
-            without_nodes: self.unserved - self.waiting(),
+            without_nodes: self.unserved - self.count_without_primary(),
             over_time,
         })
     }
 
     fn shards_served_by(&self, node: NodeId) -> Vec<u32> {
-        let own = self.shards.iter().filter(|(_, shard)| shard.members.contains(&node));
-        own.map(|(number, _)| *number).collect()
+        let member_of = self.shards.iter().filter(|(_, shard)| shard.members.contains(&node));
+        member_of.map(|(number, _)| *number).collect()
     }
 
     /// Checks whether a shard has gained or lost its last primary.
@@ -261,7 +264,7 @@ impl ShardsCollector {
                 None if self.answering == 0 => self.refused_since = Some(at),
                 Some(since) if answers => {
                     self.refused_since = None;
-                    self.refused += at - since.max(self.start);
+                    self.refused_time += at - since.max(self.start);
                 }
                 _ => {}
             }
@@ -274,9 +277,11 @@ impl ShardsCollector {
             (Some(node), lost) => {
                 let before = shard.last.replace(node).filter(|last| *last != node);
                 if let Some(last) = before {
-                    self.cut_off.replaced(last);
+                    self.cut_off.mark_replaced(last);
                 }
-                self.failovers += u64::from(before.is_some() && at >= self.start);
+                if before.is_some() && at >= self.start {
+                    self.failovers += 1;
+                }
                 if lost.is_none() {
                     return;
                 }
@@ -289,7 +294,7 @@ impl ShardsCollector {
             _ => return,
         }
         if self.unserved == 0
-            && let Some(suspected) = self.suspected.take()
+            && let Some(suspected) = self.suspected_at.take()
         {
             self.recoveries.came(at - suspected);
         }
@@ -314,21 +319,21 @@ mod tests {
     /// Nodes 0 and 1 serve a shard each since before the start at 10 s.
     fn shards() -> ShardsCollector {
         let mut shards = ShardsCollector::new(s(10));
-        (0..2).for_each(|node| shards.serves(s(5), NodeId(node), node));
-        (0..2).for_each(|node| shards.yields(s(5), NodeId(2 + node), node));
-        assert!(shards.settled());
+        (0..2).for_each(|node| shards.record_primary(s(5), NodeId(node), node));
+        (0..2).for_each(|node| shards.record_replica(s(5), NodeId(2 + node), node));
+        assert!(shards.are_all_served());
         shards
     }
 
     #[test]
     fn a_shard_lacks_a_primary_from_the_crash_until_a_replica_takes_over() {
         let mut shards = shards();
-        [0, 1].into_iter().for_each(|node| shards.gone(s(20), NodeId(node)));
-        shards.suspected(s(30), NodeId(7));
-        shards.suspected(s(35), NodeId(1));
-        shards.serves(s(38), NodeId(2), 0);
-        assert!(!shards.settled());
-        shards.serves(s(40), NodeId(3), 1);
+        [0, 1].into_iter().for_each(|node| shards.record_down(s(20), NodeId(node)));
+        shards.record_suspicion(s(30), NodeId(7));
+        shards.record_suspicion(s(35), NodeId(1));
+        shards.record_primary(s(38), NodeId(2), 0);
+        assert!(!shards.are_all_served());
+        shards.record_primary(s(40), NodeId(3), 1);
         let report = shards.report(s(60)).expect("there are shards");
         assert_eq!((report.shards, report.failovers, report.unserved_at_end), (2, 2, 0));
         assert!(report.unserved_us.max.abs_diff(20_000_000) <= 20_000, "{report:?}");
@@ -341,27 +346,27 @@ mod tests {
     #[test]
     fn nobody_waits_for_a_shard_whose_nodes_are_all_down() {
         let mut shards = shards();
-        [0, 2].into_iter().for_each(|node| shards.gone(s(20), NodeId(node)));
+        [0, 2].into_iter().for_each(|node| shards.record_down(s(20), NodeId(node)));
         let report = shards.report(s(60)).expect("there are shards");
-        assert_eq!((shards.settled(), report.unserved_at_end, report.without_nodes), (true, 1, 1));
+        assert_eq!((shards.are_all_served(), report.unserved_at_end, report.without_nodes), (true, 1, 1));
         assert_eq!(report.unserved_us.including_missing().max / 1_000_000, 40);
     }
 
     #[test]
     fn all_queries_are_refused_while_no_primary_answers() {
         let mut shards = shards();
-        shards.refuses(s(5), NodeId(0), true);
-        shards.refuses(s(8), NodeId(1), true);
-        shards.refuses(s(12), NodeId(1), false);
-        shards.gone(s(20), NodeId(1));
-        assert!(!shards.settled());
-        shards.refuses(s(21), NodeId(2), true);
-        shards.serves(s(24), NodeId(3), 1);
-        shards.refuses(s(30), NodeId(0), false);
+        shards.set_refusing(s(5), NodeId(0), true);
+        shards.set_refusing(s(8), NodeId(1), true);
+        shards.set_refusing(s(12), NodeId(1), false);
+        shards.record_down(s(20), NodeId(1));
+        assert!(!shards.are_all_served());
+        shards.set_refusing(s(21), NodeId(2), true);
+        shards.record_primary(s(24), NodeId(3), 1);
+        shards.set_refusing(s(30), NodeId(0), false);
         let refused = shards.report(s(60)).expect("there are shards").refused_us;
         // From 10 s, the start of the measurement, to 12 s, and from 20 s to 24 s.
         assert!(refused.count == 1 && refused.max.abs_diff(6_000_000) <= 6_000, "{refused:?}");
-        [0, 3].into_iter().for_each(|node| shards.refuses(s(50), NodeId(node), true));
+        [0, 3].into_iter().for_each(|node| shards.set_refusing(s(50), NodeId(node), true));
         let refused = shards.report(s(60)).expect("there are shards").refused_us.at_least;
         assert!(refused.is_some_and(|all| all.max.abs_diff(16_000_000) <= 16_000), "{refused:?}");
     }
@@ -371,15 +376,15 @@ mod tests {
     fn a_cut_off_primary_loses_writes_only_if_it_is_replaced() {
         for is_replaced in [true, false] {
             let mut shards = ShardsCollector::new(s(10));
-            (0..3).for_each(|node| shards.serves(s(5), NodeId(node), node));
-            shards.yields(s(5), NodeId(3), 0);
+            (0..3).for_each(|node| shards.record_primary(s(5), NodeId(node), node));
+            shards.record_replica(s(5), NodeId(3), 0);
             let separates = |node: NodeId, other: NodeId| (node == NodeId(0)) != (other == NodeId(0));
-            shards.divided(s(20), separates);
+            shards.record_partition_change(s(20), separates);
             if is_replaced {
-                shards.serves(s(26), NodeId(3), 0);
+                shards.record_primary(s(26), NodeId(3), 0);
             }
-            shards.refuses(s(27), NodeId(0), true);
-            shards.divided(s(40), |_, _| false);
+            shards.set_refusing(s(27), NodeId(0), true);
+            shards.record_partition_change(s(40), |_, _| false);
             let report = shards.report(s(60)).expect("there are shards");
             let waited = if is_replaced { 6_000_000 } else { 20_000_000_u64 };
             assert!(report.unserved_us.max.abs_diff(waited) <= 20_000, "{report:?}");

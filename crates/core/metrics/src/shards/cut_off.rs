@@ -40,22 +40,24 @@ impl CutOff {
             let until = (!accepts_writes).then_some(at);
             self.nodes.insert(node, CutOffNode { since: at, until, is_replaced: false });
         } else {
-            self.stops(at, node);
+            self.record_stop(at, node);
             let returned = self.nodes.remove(&node);
-            returned.iter().for_each(|returned| returned.add_to(&mut self.earlier, at));
+            if let Some(returned) = &returned {
+                returned.add_to(&mut self.earlier, at);
+            }
         }
         true
     }
 
     /// A node does not accept writes any more.
-    pub(super) fn stops(&mut self, at: Time, node: NodeId) {
+    pub(super) fn record_stop(&mut self, at: Time, node: NodeId) {
         if let Some(node) = self.nodes.get_mut(&node) {
             node.until.get_or_insert(at);
         }
     }
 
     /// Another node serves the shard of this one.
-    pub(super) fn replaced(&mut self, node: NodeId) {
+    pub(super) fn mark_replaced(&mut self, node: NodeId) {
         if let Some(node) = self.nodes.get_mut(&node) {
             node.is_replaced = true;
         }
@@ -64,7 +66,9 @@ impl CutOff {
     /// For each cut-off primary that was replaced, how long it accepted writes, in a run that ended at `end`.
     pub(super) fn lost_writes(&self, end: Time) -> CensoredHistogram {
         let mut all = self.earlier.clone();
-        self.nodes.values().for_each(|node| node.add_to(&mut all, end));
+        for node in self.nodes.values() {
+            node.add_to(&mut all, end);
+        }
         all
     }
 }

@@ -8,9 +8,9 @@ pub fn holm(probabilities: &[f64]) -> Vec<f64> {
     order.sort_by(|&a, &b| probabilities[a].total_cmp(&probabilities[b]));
     let mut corrected = vec![1.0; probabilities.len()];
     let mut largest: f64 = 0.0;
-    for (done, &at) in order.iter().enumerate() {
-        largest = largest.max(probabilities[at] * (probabilities.len() - done) as f64).min(1.0);
-        corrected[at] = largest;
+    for (done, &index) in order.iter().enumerate() {
+        largest = largest.max(probabilities[index] * (probabilities.len() - done) as f64).min(1.0);
+        corrected[index] = largest;
     }
     corrected
 }

@@ -3,7 +3,7 @@
 use crate::Histogram;
 
 /// The smallest number of independent samples beyond a percentile for which its error can be estimated.
-const BEYOND_LEAST: f64 = 3.0;
+const TAIL_SAMPLES_MIN: f64 = 3.0;
 
 /// The standard error of a quantile of a histogram (Woodruff 1952, Journal of the American Statistical
 /// Association 47). `share` is between 0 and 1, and `samples` is the number of independent samples.
@@ -12,7 +12,7 @@ const BEYOND_LEAST: f64 = 3.0;
 /// above. `None` if too few samples lie beyond the quantile.
 pub fn quantile_error(histogram: &Histogram, share: f64, samples: u64) -> Option<f64> {
     let n = samples as f64;
-    if histogram.count() == 0 || n * share.min(1.0 - share) < BEYOND_LEAST {
+    if histogram.count() == 0 || n * share.min(1.0 - share) < TAIL_SAMPLES_MIN {
         return None;
     }
     let deviation = (share * (1.0 - share) / n).sqrt();

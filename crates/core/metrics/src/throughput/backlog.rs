@@ -26,7 +26,7 @@ const GAP_SHARE_MIN: f64 = 0.2;
 /// The latency of one write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WriteLatency {
-    pub(super) intended: Time,
+    pub(super) intended_at: Time,
     pub(super) latency: Duration,
 }
 
@@ -52,7 +52,7 @@ impl Backlog {
         if length < THIRD_WRITES_MIN {
             return Self::default();
         }
-        writes.sort_by_key(|write| write.intended);
+        writes.sort_by_key(|write| write.intended_at);
         let first = Third::new(&writes[..length]);
         let middle = Third::new(&writes[length..writes.len() - length]);
         let last = Third::new(&writes[writes.len() - length..]);
@@ -77,7 +77,7 @@ impl Third {
         latencies.sort_unstable();
         let count = writes.len();
         Self {
-            at: writes[count / 2].intended.seconds(),
+            at: writes[count / 2].intended_at.seconds(),
             lower: latencies[count / 4].as_secs_f64(),
             median: latencies[count / 2].as_secs_f64(),
             upper: latencies[count - 1 - count / 4].as_secs_f64(),
@@ -96,7 +96,7 @@ mod tests {
     fn backlog(seconds: u32, mut latency: impl FnMut(f64) -> f64) -> Backlog {
         let times = (0..100 * seconds).map(|write| f64::from(write) / 100.0);
         let writes = times.map(|at| WriteLatency {
-            intended: Time::ZERO + Duration::from_secs_f64(at),
+            intended_at: Time::ZERO + Duration::from_secs_f64(at),
             latency: Duration::from_secs_f64(latency(at)),
         });
         Backlog::new(writes.collect())
@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn few_writes_have_no_trend() {
         let writes = (0..40).map(|second| WriteLatency {
-            intended: Time::ZERO + Duration::from_secs(second),
+            intended_at: Time::ZERO + Duration::from_secs(second),
             latency: Duration::from_secs(second),
         });
         assert_eq!(Backlog::new(writes.collect()), Backlog::default());

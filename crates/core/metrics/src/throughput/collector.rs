@@ -23,7 +23,7 @@ const COMMAND_DELAY_MAX: Duration = Duration::from_secs(1);
 const SAMPLED_MAX: usize = 4_096;
 
 /// If a smaller share of the pairs has arrived, the writes of the measured phase may be stuck behind those of the warm-up.
-const MOSTLY_ARRIVED: f64 = 0.99;
+const ARRIVED_SHARE_MIN: f64 = 0.99;
 
 /// Counts offered, late and delivered writes.
 #[derive(Debug, Default)]
@@ -57,7 +57,9 @@ impl Collector for ThroughputCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Wrote { request: Some(request), .. } => {
-                self.late_writes += u64::from(is_late(request, at, truth));
+                if is_late(request, at, truth) {
+                    self.late_writes += 1;
+                }
             }
             Observation::WriteDropped => self.dropped_writes += 1,
             Observation::WriteFinished(reach) => self.totals.add(reach, &truth.measured),
@@ -78,7 +80,7 @@ impl Collector for ThroughputCollector {
         let receivers = ratio(awaited, totals.writes as f64);
         let arrived = totals.deliveries + totals.skipped_pairs;
         let arrived_share = ratio(arrived as f64, awaited);
-        let backlog = totals.backlog(measured.start, arrived_share < MOSTLY_ARRIVED);
+        let backlog = totals.backlog(measured.start, arrived_share < ARRIVED_SHARE_MIN);
         let never_taken =
             writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
         let has_recovered = arrived == totals.awaited_pairs && writes.pending().next().is_none();
@@ -111,10 +113,14 @@ impl ThroughputTotals {
         let mut skipped = 0;
         for pair in reach.awaited() {
             awaited += 1;
-            let Some(at) = pair.had else { continue };
+            let Some(at) = pair.received_at else { continue };
             times.push(at);
-            skipped += u64::from(pair.is_skipped);
-            self.deliveries_in_phase += u64::from(!pair.is_skipped && measured.contains(&at));
+            if pair.is_skipped {
+                skipped += 1;
+            }
+            if !pair.is_skipped && measured.contains(&at) {
+                self.deliveries_in_phase += 1;
+            }
         }
         let last = times.iter().copied().max().unwrap_or_default();
         if reach.counts() {
@@ -139,7 +145,7 @@ impl ThroughputTotals {
         for since in [start].into_iter().chain(includes_warm_up.then_some(Time::ZERO)) {
             for sample in [&self.median_latencies, &self.last_latencies] {
                 trends.push(Backlog::new(
-                    sample.values().copied().filter(|write| write.intended >= since).collect(),
+                    sample.values().copied().filter(|write| write.intended_at >= since).collect(),
                 ));
             }
         }
@@ -150,7 +156,10 @@ impl ThroughputTotals {
 /// Adds the latency of a write that arrived at this time. Arrivals in the warm-up have no times.
 fn add_latency(sample: &mut WriteSample<WriteLatency>, reach: &Reach<'_>, at: Time, measured: &Range<Time>) {
     if at >= measured.start {
-        sample.add(reach.number(), WriteLatency { intended: reach.intended, latency: at - reach.intended });
+        sample.add(
+            reach.number(),
+            WriteLatency { intended_at: reach.intended_at, latency: at - reach.intended_at },
+        );
         sample.limit(SAMPLED_MAX);
     }
 }

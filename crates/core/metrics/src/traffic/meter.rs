@@ -6,7 +6,7 @@ use rumormill_scenario::Scenario;
 
 use super::{Traffic, samples::BandwidthSamples};
 use crate::{
-    CounterSnapshot, Part, TimedSnapshot,
+    CounterSnapshot, PartCounts, TimedSnapshot,
     statistics::BATCHES,
     truth::{GroundTruth, ZoneMap},
 };
@@ -16,9 +16,9 @@ use crate::{
 pub(crate) struct Meter {
     /// Snapshots at the start, in the middle and at the end of the phase.
     before: TimedSnapshot,
-    half: Option<CounterSnapshot>,
+    midpoint: Option<CounterSnapshot>,
     after: Option<TimedSnapshot>,
-    parts: Vec<Part>,
+    parts: Vec<PartCounts>,
     samples: BandwidthSamples,
     /// The totals at the start of the present part.
     totals: Totals,
@@ -29,11 +29,11 @@ pub(crate) struct Meter {
 struct Totals {
     traffic_counters: TrafficCounters,
     across_zones_bytes: u64,
-    applied: u64,
+    applied_writes: u64,
     alarms: AlarmCounts,
 }
 
-/// The false alarms of a run so far. [`Part`] explains the fields.
+/// The false alarms of a run so far. [`PartCounts`] explains the fields.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct AlarmCounts {
     pub(crate) false_suspicions: u64,
@@ -45,7 +45,7 @@ impl Meter {
     /// Begins the phase. `applied` is the number of writes that nodes have applied until now.
     pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth, before: TimedSnapshot, applied: u64) -> Self {
         Self {
-            half: None,
+            midpoint: None,
             after: None,
             parts: Vec::new(),
             samples: BandwidthSamples::new(
@@ -65,12 +65,12 @@ impl Meter {
 
     /// The end of the present second.
     pub(crate) fn end_of_second(&self) -> Time {
-        self.samples.second().end
+        self.samples.current_second().end
     }
 
     /// Ends the present second with the bytes that each node has sent since the run began.
     pub(crate) fn end_second(&mut self, truth: &GroundTruth, sent_wire_bytes: &[u64]) {
-        self.samples.end_second(sent_wire_bytes, &truth.lives.seconds(&self.samples.second()));
+        self.samples.end_second(sent_wire_bytes, &truth.lives.seconds(&self.samples.current_second()));
     }
 
     /// Ends a part that lasted for `time`. `applied` and `alarms` count since the run began.
@@ -84,18 +84,18 @@ impl Meter {
     ) {
         let now = Totals::new(&reading.snapshot, &truth.zones, applied, alarms);
         let before = &self.totals;
-        self.parts.push(Part {
+        self.parts.push(PartCounts {
             traffic_counters: now.traffic_counters.since(&before.traffic_counters),
             across_zones_bytes: now.across_zones_bytes - before.across_zones_bytes,
             node_seconds: truth.lives.seconds(time).iter().sum(),
-            applied: applied - before.applied,
+            applied_writes: applied - before.applied_writes,
             false_suspicions: alarms.false_suspicions - before.alarms.false_suspicions,
             false_positives: alarms.false_positives - before.alarms.false_positives,
             false_deaths_of_healthy: alarms.false_deaths_of_healthy - before.alarms.false_deaths_of_healthy,
         });
         self.totals = now;
         if self.parts.len() == BATCHES / 2 {
-            self.half = Some(reading.snapshot);
+            self.midpoint = Some(reading.snapshot);
         } else if self.parts.len() == BATCHES {
             self.after = Some(reading);
         }
@@ -110,11 +110,11 @@ impl Meter {
     ) -> Traffic<'a> {
         let after = self.after.unwrap_or_else(|| last.clone());
         // The last snapshot ends the last second, so that the samples add up to the bytes of the phase.
-        let second = self.samples.second();
+        let second = self.samples.current_second();
         let live_seconds = truth.lives.seconds(&(second.start..after.at.min(second.end)));
         self.samples.end_second(&after.snapshot.sent_wire_bytes(scenario.network.ip), &live_seconds);
         Traffic {
-            half: self.half,
+            midpoint: self.midpoint,
             parts: self.parts,
             sent_per_second: self.samples.into_histogram(),
             ..Traffic::between(scenario, truth, self.before, after)
@@ -126,15 +126,15 @@ impl Totals {
     fn new(snapshot: &CounterSnapshot, zones: &ZoneMap, applied: u64, alarms: AlarmCounts) -> Self {
         let mut across_zones_bytes = 0;
         for (id, node) in (0..).zip(&snapshot.nodes) {
-            let own = zones.number(NodeId(id)).map(usize::from);
+            let node_zone = zones.zone_index(NodeId(id)).map(usize::from);
             let to_others = node
                 .traffic_counters
                 .wire_bytes_to_zones
                 .iter()
                 .enumerate()
-                .filter(|(zone, _)| Some(*zone) != own);
+                .filter(|(zone, _)| Some(*zone) != node_zone);
             across_zones_bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
         }
-        Self { traffic_counters: snapshot.total(), across_zones_bytes, applied, alarms }
+        Self { traffic_counters: snapshot.total(), across_zones_bytes, applied_writes: applied, alarms }
     }
 }

@@ -25,7 +25,7 @@ impl BandwidthSamples {
     }
 
     /// The present second.
-    pub(super) fn second(&self) -> Range<Time> {
+    pub(super) fn current_second(&self) -> Range<Time> {
         self.since..self.since + SECOND
     }
 

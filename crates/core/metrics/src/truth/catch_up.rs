@@ -11,7 +11,7 @@ pub(crate) struct CatchUp {
     has_initial: bool,
     /// By writer, the last write that at least half of the nodes have. Without initial writes.
     spread: BTreeMap<NodeId, u64>,
-    behind: BTreeMap<NodeId, Behind>,
+    lagging_nodes: BTreeMap<NodeId, Behind>,
 }
 
 /// The data that a node still lacks.
@@ -20,7 +20,7 @@ struct Behind {
     /// By writer, the last write. Without initial writes.
     writes: BTreeMap<NodeId, u64>,
     /// Writers whose initial writes have arrived.
-    arrived: NodeSet,
+    arrived_writers: NodeSet,
     /// Number of writers whose initial writes have not arrived.
     missing: usize,
 }
@@ -28,11 +28,11 @@ struct Behind {
 impl CatchUp {
     /// `has_initial` tells whether each of `residents` nodes made writes before the run.
     pub(crate) const fn new(residents: usize, has_initial: bool) -> Self {
-        Self { residents, has_initial, spread: BTreeMap::new(), behind: BTreeMap::new() }
+        Self { residents, has_initial, spread: BTreeMap::new(), lagging_nodes: BTreeMap::new() }
     }
 
     /// At least half of the nodes have this write.
-    pub(crate) fn spread(&mut self, dot: Dot) {
+    pub(crate) fn mark_spread(&mut self, dot: Dot) {
         let last = self.spread.entry(dot.writer).or_default();
         *last = dot.counter.max(*last);
     }
@@ -45,50 +45,50 @@ impl CatchUp {
     /// A node starts without data. Returns whether others have any.
     pub(crate) fn begin(&mut self, node: NodeId) -> bool {
         let missing = if self.has_initial { self.residents } else { 0 };
-        let behind = Behind { writes: self.spread.clone(), arrived: NodeSet::default(), missing };
-        let needs_data = !behind.is_level();
-        self.behind.insert(node, behind);
+        let behind = Behind { writes: self.spread.clone(), arrived_writers: NodeSet::default(), missing };
+        let needs_data = !behind.is_caught_up();
+        self.lagging_nodes.insert(node, behind);
         needs_data
     }
 
     /// A node went down.
-    pub(crate) fn gone(&mut self, node: NodeId) {
-        self.behind.remove(&node);
+    pub(crate) fn record_down(&mut self, node: NodeId) {
+        self.lagging_nodes.remove(&node);
     }
 
     /// A node has a write and all earlier writes of the same writer. `has_initial` tells whether these include all of its initial ones.
-    pub(crate) fn applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {
-        let Some(behind) = self.behind.get_mut(&node) else { return };
+    pub(crate) fn record_applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {
+        let Some(behind) = self.lagging_nodes.get_mut(&node) else { return };
         if behind.writes.get(&dot.writer).is_some_and(|&last| last <= dot.counter) {
             behind.writes.remove(&dot.writer);
         }
         if has_initial
             && dot.writer.index() < self.residents
             && behind.missing > 0
-            && !behind.arrived.contains(dot.writer)
+            && !behind.arrived_writers.contains(dot.writer)
         {
-            behind.arrived.insert(dot.writer);
+            behind.arrived_writers.insert(dot.writer);
             behind.missing -= 1;
         }
     }
 
     /// A node reported an event and so has contact with others. Returns whether the node has now caught up.
-    pub(crate) fn has_caught_up(&mut self, node: NodeId) -> bool {
-        let is_level = self.behind.get(&node).is_some_and(Behind::is_level);
+    pub(crate) fn try_finish(&mut self, node: NodeId) -> bool {
+        let is_level = self.lagging_nodes.get(&node).is_some_and(Behind::is_caught_up);
         if is_level {
-            self.behind.remove(&node);
+            self.lagging_nodes.remove(&node);
         }
         is_level
     }
 
     /// Whether no node lacks any data.
-    pub(crate) fn settled(&self) -> bool {
-        self.behind.values().all(Behind::is_level)
+    pub(crate) fn is_settled(&self) -> bool {
+        self.lagging_nodes.values().all(Behind::is_caught_up)
     }
 }
 
 impl Behind {
-    fn is_level(&self) -> bool {
+    fn is_caught_up(&self) -> bool {
         self.missing == 0 && self.writes.is_empty()
     }
 }

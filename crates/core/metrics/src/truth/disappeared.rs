@@ -11,23 +11,23 @@ pub(crate) struct Disappeared {
     /// All pairs of a write and a node that lost it.
     pairs: BTreeSet<(Dot, NodeId)>,
     /// The pairs whose node still lacks the write.
-    lacking: BTreeSet<(Dot, NodeId)>,
+    lacking_pairs: BTreeSet<(Dot, NodeId)>,
     /// By write of a healthy node, the healthy nodes that lost it, in the order of time.
-    healthy: BTreeMap<Dot, Vec<(Time, NodeId)>>,
+    healthy_losses: BTreeMap<Dot, Vec<(Time, NodeId)>>,
 }
 
 impl Disappeared {
     /// A node lost a write. `is_healthy` tells whether no fault hits the node and the writer.
-    pub(crate) fn lost(&mut self, at: Time, node: NodeId, write: Dot, is_healthy: bool) {
-        self.lacking.insert((write, node));
+    pub(crate) fn record_loss(&mut self, at: Time, node: NodeId, write: Dot, is_healthy: bool) {
+        self.lacking_pairs.insert((write, node));
         if self.pairs.insert((write, node)) && is_healthy {
-            self.healthy.entry(write).or_default().push((at, node));
+            self.healthy_losses.entry(write).or_default().push((at, node));
         }
     }
 
     /// A node has a write. Returns whether it had lost the write before.
-    pub(crate) fn is_back(&mut self, node: NodeId, write: Dot) -> bool {
-        self.lacking.remove(&(write, node))
+    pub(crate) fn record_return(&mut self, node: NodeId, write: Dot) -> bool {
+        self.lacking_pairs.remove(&(write, node))
     }
 
     /// The number of pairs of a write and a node that lost it.
@@ -37,12 +37,12 @@ impl Disappeared {
 
     /// The part of [`count`](Self::count) in which no fault hits the node and the writer.
     pub(crate) fn count_of_healthy(&self) -> u64 {
-        self.healthy.values().map(Vec::len).sum::<usize>() as u64
+        self.healthy_losses.values().map(Vec::len).sum::<usize>() as u64
     }
 
     /// The first write of a healthy node that disappeared at healthy nodes. A forgotten write has the time of its loss, and no number.
     pub(crate) fn anomaly(&self, start: Time, writes: &Writes) -> Option<Anomaly> {
-        let (write, losses) = self.healthy.iter().min_by_key(|(_, losses)| losses.first())?;
+        let (write, losses) = self.healthy_losses.iter().min_by_key(|(_, losses)| losses.first())?;
         let (lost_at, first) = losses.first()?;
         let request = writes.request(*write);
         if request.is_none() && !writes.is_forgotten(*write) {

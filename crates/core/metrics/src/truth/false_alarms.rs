@@ -39,7 +39,7 @@ impl FalseAlarms {
     }
 
     /// An observer has the false view. Returns whether it did not have this view before.
-    pub(crate) fn hold(&mut self, at: Time, observer: NodeId, member: NodeId) -> bool {
+    pub(crate) fn raise(&mut self, at: Time, observer: NodeId, member: NodeId) -> bool {
         let alarm = self.members.entry(member).or_default();
         let view = alarm.views.entry(observer).or_default();
         if view.is_held {
@@ -69,7 +69,7 @@ impl FalseAlarms {
     }
 
     /// An observer gives its false view up. Returns whether it had one that belongs to a counted alarm.
-    pub(crate) fn give_up(&mut self, observer: NodeId, member: NodeId) -> bool {
+    pub(crate) fn retract(&mut self, observer: NodeId, member: NodeId) -> bool {
         let Some(alarm) = self.members.get_mut(&member) else { return false };
         let Some(view) = alarm.views.get_mut(&observer).filter(|view| view.is_held) else { return false };
         view.is_held = false;
@@ -78,7 +78,7 @@ impl FalseAlarms {
     }
 
     /// A node went down. Reports about it are now correct, and its own reports are void.
-    pub(crate) fn gone(&mut self, node: NodeId) {
+    pub(crate) fn record_down(&mut self, node: NodeId) {
         for alarm in self.members.values_mut() {
             if alarm.views.remove(&node).is_some_and(|view| view.is_held) {
                 self.held -= 1;
@@ -104,7 +104,7 @@ impl FalseAlarms {
     }
 
     /// The number of pairs of an observer and a member with a current false alarm.
-    pub(crate) fn held(&self) -> u64 {
+    pub(crate) fn held_pairs(&self) -> u64 {
         self.held
     }
 
@@ -145,35 +145,35 @@ mod tests {
     #[test]
     fn overlapping_views_of_several_observers_are_one_alarm() {
         let mut alarms = alarms();
-        alarms.hold(Time(11), A, C);
-        alarms.hold(Time(12), B, C);
-        alarms.give_up(A, C);
-        alarms.hold(Time(13), NodeId(3), C);
-        assert_eq!((alarms.counted(), alarms.held()), (1, 2));
-        alarms.give_up(B, C);
-        alarms.gone(NodeId(3));
-        assert_eq!(alarms.held(), 0);
-        alarms.hold(Time(14), B, C);
-        alarms.hold(Time(14), B, C);
-        assert_eq!((alarms.counted(), alarms.held()), (2, 1));
-        alarms.gone(C);
-        assert_eq!(alarms.held(), 0);
+        alarms.raise(Time(11), A, C);
+        alarms.raise(Time(12), B, C);
+        alarms.retract(A, C);
+        alarms.raise(Time(13), NodeId(3), C);
+        assert_eq!((alarms.counted(), alarms.held_pairs()), (1, 2));
+        alarms.retract(B, C);
+        alarms.record_down(NodeId(3));
+        assert_eq!(alarms.held_pairs(), 0);
+        alarms.raise(Time(14), B, C);
+        alarms.raise(Time(14), B, C);
+        assert_eq!((alarms.counted(), alarms.held_pairs()), (2, 1));
+        alarms.record_down(C);
+        assert_eq!(alarms.held_pairs(), 0);
     }
 
     #[test]
     fn a_view_that_never_ends_does_not_hide_later_alarms() {
         let mut alarms = alarms();
-        alarms.hold(Time(10), B, C);
+        alarms.raise(Time(10), B, C);
         for at in [11, 13, 15] {
-            alarms.hold(Time(at), A, C);
-            alarms.give_up(A, C);
+            alarms.raise(Time(at), A, C);
+            alarms.retract(A, C);
         }
         assert_eq!(alarms.counted(), 3, "the first view of A belongs to the alarm that B began");
-        alarms.hold(Time(16), A, C);
+        alarms.raise(Time(16), A, C);
         // B learns of the earlier alarms late.
         for at in [17, 18] {
-            alarms.give_up(B, C);
-            alarms.hold(Time(at), B, C);
+            alarms.retract(B, C);
+            alarms.raise(Time(at), B, C);
         }
         assert_eq!(alarms.counted(), 4);
     }
@@ -181,13 +181,13 @@ mod tests {
     #[test]
     fn an_alarm_counts_if_it_begins_in_the_measured_phase_or_is_counted_later() {
         let mut alarms = alarms();
-        alarms.hold(Time(9), A, C);
-        alarms.hold(Time(11), B, C);
+        alarms.raise(Time(9), A, C);
+        alarms.raise(Time(11), B, C);
         assert_eq!(alarms.counted(), 0);
         alarms.count(C);
         alarms.count(C);
         assert_eq!(alarms.counted(), 1);
-        alarms.hold(Time(20), A, B);
+        alarms.raise(Time(20), A, B);
         assert_eq!(alarms.counted(), 1, "it began too late");
     }
 }

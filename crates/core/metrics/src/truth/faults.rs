@@ -18,13 +18,13 @@ pub(crate) struct Faults {
 #[derive(Debug)]
 pub(crate) struct ActiveFault {
     pub(crate) planned: PlannedFault,
-    pub(crate) began: Option<Time>,
-    pub(crate) ended: Option<Time>,
+    pub(crate) began_at: Option<Time>,
+    pub(crate) ended_at: Option<Time>,
 }
 
 impl Faults {
     pub(crate) fn new(faults: Vec<PlannedFault>) -> Self {
-        let all = faults.into_iter().map(|planned| ActiveFault { planned, began: None, ended: None });
+        let all = faults.into_iter().map(|planned| ActiveFault { planned, began_at: None, ended_at: None });
         Self { all: all.collect(), late_alarms: Duration::ZERO }
     }
 
@@ -33,37 +33,38 @@ impl Faults {
     }
 
     pub(crate) fn begin(&mut self, number: usize, at: Time) -> &PlannedFault {
-        self.all[number].began = Some(at);
+        self.all[number].began_at = Some(at);
         &self.all[number].planned
     }
 
     pub(crate) fn end(&mut self, number: usize, at: Time) -> &PlannedFault {
-        self.all[number].ended = Some(at);
+        self.all[number].ended_at = Some(at);
         &self.all[number].planned
     }
 
     /// The numbers of the faults that have ended, and can still cause new false alarms.
     pub(crate) fn recently_ended(&self, at: Time) -> impl Iterator<Item = usize> {
-        (0..self.all.len())
-            .filter(move |&number| self.all[number].ended.is_some_and(|ended| at < ended + self.late_alarms))
+        (0..self.all.len()).filter(move |&number| {
+            self.all[number].ended_at.is_some_and(|ended| at < ended + self.late_alarms)
+        })
     }
 
     /// Whether a fault disturbs `node` in the view of `observer` without stopping it, or did so less than
     /// [`RECOVERY_TIME`] ago.
     pub(crate) fn disturb(&self, node: NodeId, observer: NodeId, at: Time) -> bool {
         self.all.iter().any(|fault| {
-            let under_way = fault.began.is_some_and(|began| at >= began)
-                && fault.ended.is_none_or(|ended| at < ended + RECOVERY_TIME);
+            let under_way = fault.began_at.is_some_and(|began| at >= began)
+                && fault.ended_at.is_none_or(|ended| at < ended + RECOVERY_TIME);
             under_way
                 && fault.disturbs()
                 && fault.planned.hits(node, observer)
-                && fault.began.is_some_and(|began| fault.planned.disturbs(node, at - began, RECOVERY_TIME))
+                && fault.began_at.is_some_and(|began| fault.planned.disturbs(node, at - began, RECOVERY_TIME))
         })
     }
 
     /// Whether a fault of the scenario ever hits this node. A join storm does not count. A fault between two groups hits a node
     /// only if `observer` is in the other group.
-    pub(crate) fn hit(&self, node: NodeId, observer: NodeId) -> bool {
+    pub(crate) fn ever_hits(&self, node: NodeId, observer: NodeId) -> bool {
         let mut planned = self.all.iter().map(|fault| &fault.planned);
         planned.any(|fault| match fault.apart {
             _ if fault.kind == FaultKind::JoinStorm => false,
@@ -75,13 +76,13 @@ impl Faults {
     /// The latest fault that nodes survive, such as a partition or a pause. `None` if there was none so far.
     pub(crate) fn latest_outage(&self) -> Option<usize> {
         let outages = self.all.iter().enumerate().filter(|(_, fault)| fault.disturbs());
-        let (_, latest) = outages.filter_map(|(index, fault)| Some((fault.began?, index))).max()?;
+        let (_, latest) = outages.filter_map(|(index, fault)| Some((fault.began_at?, index))).max()?;
         Some(latest)
     }
 
     /// The number of faults so far that nodes survive.
     pub(crate) fn outages(&self) -> usize {
-        self.all.iter().filter(|fault| fault.disturbs() && fault.began.is_some()).count()
+        self.all.iter().filter(|fault| fault.disturbs() && fault.began_at.is_some()).count()
     }
 
     /// All nodes that a fault of the scenario ever hits.
@@ -101,7 +102,7 @@ impl Faults {
 impl ActiveFault {
     /// Whether the fault has begun and not ended.
     pub(crate) const fn is_active(&self) -> bool {
-        self.began.is_some() && self.ended.is_none()
+        self.began_at.is_some() && self.ended_at.is_none()
     }
 
     /// Whether the fault disturbs its nodes without ending them.

@@ -23,32 +23,34 @@ impl Joins {
     }
 
     /// A new node joins.
-    pub(crate) fn joined(&mut self, at: Time, node: NodeId, lives: &Lives) {
+    pub(crate) fn record_join(&mut self, at: Time, node: NodeId, lives: &Lives) {
         let knows = Pending::new(at, lives.count_throughout());
         self.0.insert(node, Join { at, knows, gone: false });
     }
 
     /// A node went down for any reason. `was_throughout` tells whether it was up for the whole run until now.
-    pub(crate) fn gone(&mut self, at: Time, node: NodeId, was_throughout: bool) {
+    pub(crate) fn record_down(&mut self, at: Time, node: NodeId, was_throughout: bool) {
         if let Some(join) = self.0.get_mut(&node) {
             join.gone = true;
         }
         if was_throughout {
-            self.0.values_mut().filter(|join| !join.gone).for_each(|join| join.knows.gone(at, node));
+            for join in self.0.values_mut().filter(|join| !join.gone) {
+                join.knows.stop_awaiting(at, node);
+            }
         }
     }
 
     /// `observer` considers `member` alive.
-    pub(crate) fn knows(&mut self, at: Time, observer: NodeId, member: NodeId, lives: &Lives) {
+    pub(crate) fn record_alive(&mut self, at: Time, observer: NodeId, member: NodeId, lives: &Lives) {
         if let Some(join) = self.0.get_mut(&observer) {
-            join.knows.sign(at, member, lives.is_throughout(member));
+            join.knows.mark_seen(at, member, lives.is_throughout(member));
         }
     }
 
     /// Whether a new node and all permanent nodes know each other. Also true if the new node has left.
     pub(crate) fn is_integrated(&self, node: NodeId, lives: &Lives) -> bool {
-        self.0
-            .get(&node)
-            .is_some_and(|join| join.gone || join.knows.complete().is_some() && lives.is_known_again(node))
+        self.0.get(&node).is_some_and(|join| {
+            join.gone || join.knows.completed_at().is_some() && lives.is_known_again(node)
+        })
     }
 }

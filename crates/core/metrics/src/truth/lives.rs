@@ -25,16 +25,16 @@ pub(crate) struct Lives {
 #[derive(Debug)]
 struct Passing {
     /// The end of the first life. `None` for a node that joins later.
-    ended: Option<Time>,
+    first_ended_at: Option<Time>,
     /// Lives between the first and the latest one.
-    between: Vec<Life>,
+    middle_lives: Vec<Life>,
     next: Option<Life>,
 }
 
 impl Passing {
     /// All lives except the one that began with the run.
-    fn later(&self) -> impl Iterator<Item = &Life> {
-        self.between.iter().chain(&self.next)
+    fn later_lives(&self) -> impl Iterator<Item = &Life> {
+        self.middle_lives.iter().chain(&self.next)
     }
 }
 
@@ -48,7 +48,7 @@ struct Life {
     /// The time at which the node caught up with data that others had before this life.
     caught_up: Option<Time>,
     /// Observers that have reported the member alive in this life. Awaits all that were up before it began.
-    heard: Pending,
+    informed_observers: Pending,
 }
 
 impl Life {
@@ -67,7 +67,7 @@ impl Lives {
             residents,
             nodes,
             passing: late
-                .map(|node| (node, Passing { ended: None, between: Vec::new(), next: None }))
+                .map(|node| (node, Passing { first_ended_at: None, middle_lives: Vec::new(), next: None }))
                 .collect(),
             up: residents,
         }
@@ -84,17 +84,18 @@ impl Lives {
     }
 
     pub(crate) fn end(&mut self, node: NodeId, at: Time) {
-        let Some(began) = self.began(node) else { return };
+        let Some(began) = self.life_began_at(node) else { return };
         self.up -= 1;
         // Observers need not notice a life that has already ended.
         let lives = self.passing.values_mut().filter_map(|passing| passing.next.as_mut());
         for life in lives.filter(|life| life.until.is_none() && life.at > began) {
-            life.heard.gone(at, node);
+            life.informed_observers.stop_awaiting(at, node);
         }
         match self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
             Some(life) => life.until = Some(at),
             None => {
-                self.passing.insert(node, Passing { ended: Some(at), between: Vec::new(), next: None });
+                self.passing
+                    .insert(node, Passing { first_ended_at: Some(at), middle_lives: Vec::new(), next: None });
             }
         }
     }
@@ -108,19 +109,20 @@ impl Lives {
         let heard = Pending::new(at, self.count_throughout() + later);
         if let Some(passing) = self.passing.get_mut(&node) {
             self.up += 1;
-            passing.between.extend(passing.next.take());
-            passing.next = Some(Life { at, until: None, needs_data, caught_up: None, heard });
+            passing.middle_lives.extend(passing.next.take());
+            passing.next =
+                Some(Life { at, until: None, needs_data, caught_up: None, informed_observers: heard });
         }
     }
 
     /// The beginning of the present life of a node. `None` if the node is down.
-    fn began(&self, node: NodeId) -> Option<Time> {
+    fn life_began_at(&self, node: NodeId) -> Option<Time> {
         let Some(passing) = self.passing.get(&node) else { return Some(Time::ZERO) };
         passing.next.as_ref().filter(|life| life.until.is_none()).map(|life| life.at)
     }
 
     /// A restarted or new node has caught up with data that others had before.
-    pub(crate) fn caught_up(&mut self, node: NodeId, at: Time) {
+    pub(crate) fn record_caught_up(&mut self, node: NodeId, at: Time) {
         if let Some(life) = self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
             life.caught_up.get_or_insert(at);
         }
@@ -132,25 +134,26 @@ impl Lives {
     }
 
     /// `observer` reports that it considers `member` alive.
-    pub(crate) fn heard(&mut self, at: Time, observer: NodeId, member: NodeId) {
-        let began = self.began(observer);
+    pub(crate) fn record_alive(&mut self, at: Time, observer: NodeId, member: NodeId) {
+        let began = self.life_began_at(observer);
         let Some(life) = self.passing.get_mut(&member).and_then(|passing| passing.next.as_mut()) else {
             return;
         };
         let was_up = began.is_some_and(|began| began < life.at);
-        life.heard.sign(at, observer, was_up);
+        life.informed_observers.mark_seen(at, observer, was_up);
     }
 
     /// Whether `observer` knows about the current life of `member`. If not, its reports about the member are
     /// late news of an earlier life.
     pub(crate) fn has_heard(&self, observer: NodeId, member: NodeId) -> bool {
-        self.next(member).is_none_or(|life| life.heard.has_seen(observer))
+        self.next(member).is_none_or(|life| life.informed_observers.has_seen(observer))
     }
 
     /// Permanent nodes that do not know about the latest life of `member`.
-    pub(crate) fn unaware(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn unaware_observers(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
         self.next(member).into_iter().flat_map(move |life| {
-            self.ids().filter(move |&node| !life.heard.has_seen(node) && self.is_throughout(node))
+            self.ids()
+                .filter(move |&node| !life.informed_observers.has_seen(node) && self.is_throughout(node))
         })
     }
 
@@ -159,7 +162,7 @@ impl Lives {
         let mut nodes = Vec::new();
         for (&node, passing) in &self.passing {
             let life = passing.next.as_ref().filter(|life| life.until.is_none());
-            if life.is_some_and(|life| life.heard.complete().is_none()) {
+            if life.is_some_and(|life| life.informed_observers.completed_at().is_none()) {
                 nodes.push(node);
             }
         }
@@ -173,13 +176,13 @@ impl Lives {
 
     /// The time since which [`is_known_again`](Self::is_known_again) is true.
     pub(crate) fn known_again_at(&self, node: NodeId) -> Option<Time> {
-        self.next(node).and_then(|life| life.heard.complete())
+        self.next(node).and_then(|life| life.informed_observers.completed_at())
     }
 
     pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
         let Some(passing) = self.passing.get(&node) else { return true };
-        passing.ended.is_some_and(|ended| at < ended)
-            || passing.later().any(|life| at >= life.at && life.until.is_none_or(|until| at < until))
+        passing.first_ended_at.is_some_and(|ended| at < ended)
+            || passing.later_lives().any(|life| at >= life.at && life.until.is_none_or(|until| at < until))
     }
 
     /// Whether the node is up for the whole run so far.
@@ -202,12 +205,12 @@ impl Lives {
     /// When the node last restarted. `None` if it never did.
     pub(crate) fn restarted(&self, node: NodeId) -> Option<Time> {
         let passing = self.passing.get(&node)?;
-        passing.ended.and(passing.next.as_ref()).map(|life| life.at)
+        passing.first_ended_at.and(passing.next.as_ref()).map(|life| life.at)
     }
 
     /// When the node joined for the first time, if this was in the measured phase.
-    pub(crate) fn joined(&self, node: NodeId) -> Option<Time> {
-        let passing = self.passing.get(&node).filter(|passing| passing.ended.is_none())?;
+    pub(crate) fn joined_at(&self, node: NodeId) -> Option<Time> {
+        let passing = self.passing.get(&node).filter(|passing| passing.first_ended_at.is_none())?;
         passing.next.as_ref().map(|life| life.at)
     }
 
@@ -215,26 +218,27 @@ impl Lives {
     pub(crate) fn life(&self, node: NodeId) -> u32 {
         match self.passing.get(&node) {
             Some(passing) if passing.next.is_some() => {
-                (passing.later().count() - usize::from(passing.ended.is_none())) as u32
+                (passing.later_lives().count() - usize::from(passing.first_ended_at.is_none())) as u32
             }
             _ => 0,
         }
     }
 
     /// Nodes that are up for only a part of the run.
-    pub(crate) fn passing(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn transient_nodes(&self) -> impl Iterator<Item = NodeId> {
         self.passing.keys().copied()
     }
 
     /// By node number, whether the node is up for the whole run so far.
-    pub(crate) fn throughout(&self) -> Vec<bool> {
+    pub(crate) fn up_throughout_by_node(&self) -> Vec<bool> {
         self.ids().map(|node| self.is_throughout(node)).collect()
     }
 
     /// All lives of all nodes, as receivers of writes.
     pub(crate) fn receivers(&self) -> Receivers {
-        let again = self.passing.iter().filter(|(_, passing)| passing.ended.is_some());
-        let again = again.flat_map(|(&node, passing)| passing.later().map(move |life| life.receiver(node)));
+        let again = self.passing.iter().filter(|(_, passing)| passing.first_ended_at.is_some());
+        let again =
+            again.flat_map(|(&node, passing)| passing.later_lives().map(move |life| life.receiver(node)));
         Receivers::new(self.ids().map(|node| self.first_life(node)), again.collect())
     }
 
@@ -242,7 +246,7 @@ impl Lives {
     fn first_life(&self, node: NodeId) -> Receiver {
         let up = match self.passing.get(&node) {
             None => Time::ZERO..Receiver::NEVER,
-            Some(&Passing { ended: Some(ended), .. }) => Time::ZERO..ended,
+            Some(&Passing { first_ended_at: Some(ended), .. }) => Time::ZERO..ended,
             Some(Passing { next: Some(life), .. }) => return life.receiver(node),
             // A node that never joined.
             Some(_) => return Receiver { node, up: Receiver::NEVER..Receiver::NEVER, caught_up: None },
@@ -254,7 +258,7 @@ impl Lives {
     /// ended at `end`. Leaves out nodes that went down before.
     pub(crate) fn data_times(&self, end: Time) -> CensoredHistogram {
         let mut times = CensoredHistogram::default();
-        let later = self.passing.values().flat_map(Passing::later);
+        let later = self.passing.values().flat_map(Passing::later_lives);
         for life in later.filter(|life| life.needs_data) {
             match life.caught_up {
                 Some(at) => times.came(at - life.at),
@@ -267,7 +271,7 @@ impl Lives {
 
     /// By node number, the time since which the node has been up. `None` if it is down.
     pub(crate) fn up_since(&self) -> Vec<Option<Time>> {
-        self.ids().map(|node| self.began(node)).collect()
+        self.ids().map(|node| self.life_began_at(node)).collect()
     }
 
     /// How long each node was up within `time`, in seconds.
@@ -277,8 +281,8 @@ impl Lives {
 
     fn time_up(&self, node: NodeId, time: &Range<Time>) -> Duration {
         let Some(passing) = self.passing.get(&node) else { return time.end - time.start };
-        let mut up = passing.ended.map_or(Duration::ZERO, |ended| ended.min(time.end) - time.start);
-        for life in passing.later() {
+        let mut up = passing.first_ended_at.map_or(Duration::ZERO, |ended| ended.min(time.end) - time.start);
+        for life in passing.later_lives() {
             up += life.until.unwrap_or(time.end).min(time.end) - life.at.max(time.start);
         }
         up
@@ -320,7 +324,7 @@ mod tests {
                 |node| up(node).into_iter().filter(|second| (from..to).contains(second)).count() as f64;
             assert_eq!(lives.seconds(&(at(from)..at(to))), [0, 1, 2, 3, 4].map(in_range), "{from}..{to}");
         }
-        lives.caught_up(NodeId(1), at(8));
+        lives.record_caught_up(NodeId(1), at(8));
         let receivers = lives.receivers();
         let never = Receiver::NEVER;
         let up = receivers.all().iter().map(|receiver| (receiver.node.0, receiver.up.clone()));
@@ -357,19 +361,19 @@ mod tests {
         let mut lives = Lives::new(4, 1);
         lives.begin(late, at(1), true);
         lives.end(d, at(1));
-        lives.heard(at(1), a, d);
+        lives.record_alive(at(1), a, d);
         lives.begin(d, at(2), true);
         assert!(!lives.has_heard(a, d), "that was of the earlier life");
-        lives.heard(at(2), a, d);
-        lives.heard(at(2), a, d);
-        lives.heard(at(2), b, d);
-        lives.heard(at(2), late, d);
+        lives.record_alive(at(2), a, d);
+        lives.record_alive(at(2), a, d);
+        lives.record_alive(at(2), b, d);
+        lives.record_alive(at(2), late, d);
         assert!(lives.has_heard(a, d) && !lives.has_heard(c, d) && !lives.is_known_again(d));
         lives.end(c, at(3));
         assert_eq!(lives.known_again_at(d), Some(at(3)), "the one that had not heard is gone");
         assert!(lives.has_heard(c, a) && !lives.is_known_again(a), "nothing is to be heard of one life");
         assert!(!lives.is_known_again(late));
-        [a, b].into_iter().for_each(|node| lives.heard(at(5), node, late));
+        [a, b].into_iter().for_each(|node| lives.record_alive(at(5), node, late));
         assert_eq!(lives.known_again_at(late), Some(at(5)));
     }
 
@@ -378,7 +382,7 @@ mod tests {
         let mut lives = Lives::new(2, 1);
         let [a, b, late] = [0, 1, 2].map(NodeId);
         lives.begin(late, at(1), true);
-        lives.heard(at(2), a, late);
+        lives.record_alive(at(2), a, late);
         lives.end(late, at(3));
         lives.end(b, at(9));
         assert_eq!(lives.known_again_at(late), None, "though the one that had not heard is gone, too");

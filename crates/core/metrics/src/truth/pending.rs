@@ -3,42 +3,42 @@ use rumormill_protocol::{NodeId, NodeSet, Time};
 /// Waits until all awaited nodes have seen a certain event.
 #[derive(Debug)]
 pub(crate) struct Pending {
-    seen: NodeSet,
-    awaited: usize,
+    seen_by: NodeSet,
+    awaited_count: usize,
     complete: Option<Time>,
 }
 
 impl Pending {
     /// Waits for this number of nodes from now on.
     pub(crate) fn new(at: Time, awaited: usize) -> Self {
-        Self { seen: NodeSet::default(), awaited, complete: (awaited == 0).then_some(at) }
+        Self { seen_by: NodeSet::default(), awaited_count: awaited, complete: (awaited == 0).then_some(at) }
     }
 
     /// A node has seen the event. `is_awaited` tells whether it is one of the awaited nodes.
-    pub(crate) fn sign(&mut self, at: Time, node: NodeId, is_awaited: bool) {
-        if !self.seen.contains(node) {
-            self.seen.insert(node);
+    pub(crate) fn mark_seen(&mut self, at: Time, node: NodeId, is_awaited: bool) {
+        if !self.seen_by.contains(node) {
+            self.seen_by.insert(node);
             self.miss(at, usize::from(is_awaited));
         }
     }
 
     /// An awaited node went down, so nothing waits for it.
-    pub(crate) fn gone(&mut self, at: Time, node: NodeId) {
-        self.miss(at, usize::from(!self.seen.contains(node)));
+    pub(crate) fn stop_awaiting(&mut self, at: Time, node: NodeId) {
+        self.miss(at, usize::from(!self.seen_by.contains(node)));
     }
 
     pub(crate) fn has_seen(&self, node: NodeId) -> bool {
-        self.seen.contains(node)
+        self.seen_by.contains(node)
     }
 
     /// The time at which the last awaited node had seen the event.
-    pub(crate) const fn complete(&self) -> Option<Time> {
+    pub(crate) const fn completed_at(&self) -> Option<Time> {
         self.complete
     }
 
     fn miss(&mut self, at: Time, fewer: usize) {
-        self.awaited -= fewer;
-        if self.awaited == 0 {
+        self.awaited_count -= fewer;
+        if self.awaited_count == 0 {
             self.complete.get_or_insert(at);
         }
     }

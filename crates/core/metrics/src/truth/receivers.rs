@@ -17,7 +17,7 @@ impl Receiver {
     pub(crate) const NEVER: Time = Time(u64::MAX);
 
     /// Whether a write with this scheduled time must reach this receiver.
-    pub(crate) fn counts(&self, intended: Time) -> bool {
+    pub(crate) fn must_receive(&self, intended: Time) -> bool {
         self.caught_up.is_some_and(|since| since <= intended) && intended < self.up.end
     }
 
@@ -36,7 +36,7 @@ impl Receiver {
 pub(crate) struct Receivers {
     all: Vec<Receiver>,
     /// Indexes of the later lives of restarted nodes, in order.
-    again: BTreeMap<NodeId, Vec<usize>>,
+    later_lives: BTreeMap<NodeId, Vec<usize>>,
 }
 
 impl Receivers {
@@ -48,7 +48,7 @@ impl Receivers {
             places.entry(receiver.node).or_default().push(index);
         }
         all.extend(again);
-        Self { all, again: places }
+        Self { all, later_lives: places }
     }
 
     pub(crate) fn all(&self) -> &[Receiver] {
@@ -57,7 +57,7 @@ impl Receivers {
 
     /// The index of the life in which a node was at this time.
     pub(crate) fn index(&self, node: NodeId, at: Time) -> Option<usize> {
-        let later = self.again.get(&node).into_iter().flatten().copied();
+        let later = self.later_lives.get(&node).into_iter().flatten().copied();
         let mut lives = std::iter::once(node.index()).chain(later);
         lives.find(|&index| at < self.all[index].up.end)
     }

@@ -23,9 +23,9 @@ const WAIT_MAX: Duration = Duration::from_secs(300);
 #[derive(Debug)]
 pub(crate) struct Writes {
     /// Writes with a scheduled time in this range count.
-    counted: Range<Time>,
+    counted_period: Range<Time>,
     /// The last initial write of each writer in a warm boot. Initial writes do not count.
-    booted: u64,
+    initial_writes_per_node: u64,
     /// The last initial write of each writer that made its own ones.
     initial: BTreeMap<NodeId, u64>,
     /// The last write of each writer in earlier runs on the same cluster.
@@ -33,7 +33,7 @@ pub(crate) struct Writes {
     /// The number of the last requested write.
     last_number: u64,
     /// The number of requested writes that count.
-    offered: u64,
+    offered_count: u64,
     /// By number, the requested writes that the nodes have not made yet.
     pending: BTreeMap<u64, WriteRequest>,
     open: BTreeMap<Dot, OpenWrite>,
@@ -41,19 +41,19 @@ pub(crate) struct Writes {
     latest_by_key: BTreeMap<(Option<NodeId>, Key), Dot>,
     forgotten: BTreeMap<NodeId, ForgottenWrites>,
     /// Writes that count but were refused, by reason.
-    refused: BTreeMap<Refusal, u64>,
+    refusals: BTreeMap<Refusal, u64>,
     /// Writes that count but were never made, because the node went down first.
     unmade: u64,
     /// Whether latencies start when the origin has the write, instead of at the scheduled time.
     pub(crate) from_origin: bool,
     /// Whether the protocol spreads each write separately, so that a node can lack earlier writes.
-    unordered: bool,
+    is_unordered: bool,
     /// Only subscribers of its topic receive a write.
     pub(crate) topics: Topics,
     /// Nodes whose writes do not count, and that need no writes.
-    pub(crate) ignored: NodeSet,
+    pub(crate) ignored_nodes: NodeSet,
     /// Whether the final inspection took place. It does not if the run is interrupted.
-    inspected: bool,
+    is_inspected: bool,
 }
 
 /// A write that the driver has asked a node to make.
@@ -70,19 +70,19 @@ pub(crate) struct WriteRequest {
 struct OpenWrite {
     /// The number of the request.
     number: u64,
-    intended: Option<Time>,
+    intended_at: Option<Time>,
     /// The time of the next write to the same key.
-    replaced: Option<Time>,
+    replaced_at: Option<Time>,
     /// Number of nodes that applied it.
     count: usize,
     /// Numbers of the nodes that applied it during the warm-up.
-    early: Bits,
+    early_receivers: Bits,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
     arrivals: WriteArrivals,
     /// Whether a live node had it at the end.
-    held: bool,
+    is_held: bool,
     /// Whether a live node lacked it at the end.
-    lacked: bool,
+    is_lacked: bool,
 }
 
 /// The state of a write after an arrival.
@@ -91,7 +91,7 @@ pub(crate) struct WriteProgress {
     /// The number of nodes that have applied it. 0 for writes that are not tracked.
     pub(crate) count: usize,
     /// The scheduled time, if the writer has reported the write.
-    pub(crate) intended: Option<Time>,
+    pub(crate) intended_at: Option<Time>,
 }
 
 /// The writes that earlier runs have made on a cluster.
@@ -100,29 +100,29 @@ pub(crate) struct WriteHistory {
     /// The last write of each writer.
     versions: BTreeMap<NodeId, u64>,
     last_number: u64,
-    unordered: bool,
+    is_unordered: bool,
 }
 
 impl Writes {
     pub(crate) fn new(counted: Range<Time>, booted: u64) -> Self {
         Self {
-            counted,
-            booted,
+            counted_period: counted,
+            initial_writes_per_node: booted,
             initial: BTreeMap::new(),
             earlier_runs: BTreeMap::new(),
             last_number: 0,
-            offered: 0,
+            offered_count: 0,
             pending: BTreeMap::new(),
             open: BTreeMap::new(),
             latest_by_key: BTreeMap::new(),
             forgotten: BTreeMap::new(),
-            refused: BTreeMap::new(),
+            refusals: BTreeMap::new(),
             unmade: 0,
             from_origin: false,
-            unordered: false,
+            is_unordered: false,
             topics: Topics::ONE,
-            ignored: NodeSet::default(),
-            inspected: false,
+            ignored_nodes: NodeSet::default(),
+            is_inspected: false,
         }
     }
 
@@ -134,7 +134,7 @@ impl Writes {
             let version = versions.entry(dot.writer).or_default();
             *version = dot.counter.max(*version);
         }
-        WriteHistory { versions, last_number: self.last_number, unordered: self.unordered }
+        WriteHistory { versions, last_number: self.last_number, is_unordered: self.is_unordered }
     }
 
     /// Continues after earlier runs. Their writes become initial writes.
@@ -142,7 +142,7 @@ impl Writes {
         self.initial.extend(&history.versions);
         self.earlier_runs.clone_from(&history.versions);
         self.last_number = history.last_number;
-        self.unordered = history.unordered;
+        self.is_unordered = history.is_unordered;
     }
 
     /// Whether a write was made before this run, by an earlier run on the same cluster.
@@ -153,64 +153,66 @@ impl Writes {
     /// Returns the number of the requested write.
     pub(crate) fn intend(&mut self, request: WriteRequest) -> u64 {
         self.last_number += 1;
-        self.offered += u64::from(self.counts(request.at));
+        if self.counts(request.at) {
+            self.offered_count += 1;
+        }
         self.pending.insert(self.last_number, request);
         self.last_number
     }
 
     /// The last initial write of a node.
     pub(crate) fn last_initial(&self, writer: NodeId) -> u64 {
-        self.initial.get(&writer).copied().unwrap_or(self.booted)
+        self.initial.get(&writer).copied().unwrap_or(self.initial_writes_per_node)
     }
 
     /// A node made one of its initial writes.
-    pub(crate) fn began_with(&mut self, dot: Dot) {
+    pub(crate) fn record_initial_write(&mut self, dot: Dot) {
         self.initial.insert(dot.writer, dot.counter);
     }
 
     /// The writer made a write. Returns the request that it belongs to.
-    pub(crate) fn wrote(&mut self, at: Time, number: u64, dot: Dot) -> Option<WriteRequest> {
+    pub(crate) fn record_write(&mut self, at: Time, number: u64, dot: Dot) -> Option<WriteRequest> {
         let request = self.pending.remove(&number);
         if let Some(request) = &request {
             let owner = (!is_shared(&request.key)).then_some(dot.writer);
             let previous = self.latest_by_key.insert((owner, request.key.clone()), dot);
             if let Some(previous) = previous.and_then(|previous| self.open.get_mut(&previous)) {
-                previous.replaced = Some(at);
+                previous.replaced_at = Some(at);
             }
         }
         let write = self.open.entry(dot).or_default();
         write.number = number;
-        write.intended = request.as_ref().map(|request| if self.from_origin { at } else { request.at });
+        write.intended_at = request.as_ref().map(|request| if self.from_origin { at } else { request.at });
         request
     }
 
     /// The number and the scheduled time of an open write. `None` for other writes.
     pub(crate) fn request(&self, dot: Dot) -> Option<(u64, Time)> {
         let write = self.open.get(&dot)?;
-        write.intended.map(|intended| (write.number, intended))
+        write.intended_at.map(|intended| (write.number, intended))
     }
 
     /// A node refused a requested write.
-    pub(crate) fn refused(&mut self, number: u64, why: Refusal) {
+    pub(crate) fn record_refusal(&mut self, number: u64, why: Refusal) {
         let request = self.pending.remove(&number);
         if request.is_some_and(|request| self.counts(request.at)) {
-            *self.refused.entry(why).or_default() += 1;
+            *self.refusals.entry(why).or_default() += 1;
         }
     }
 
     /// The most frequent reason why nodes refused writes.
     pub(crate) fn refusal(&self) -> Option<Refusal> {
-        self.refused.iter().max_by_key(|(_, count)| **count).map(|(&why, _)| why)
+        self.refusals.iter().max_by_key(|(_, count)| **count).map(|(&why, _)| why)
     }
 
     /// The number of counted writes that nodes were asked to make.
     pub(crate) const fn count_offered(&self) -> u64 {
-        self.offered
+        self.offered_count
     }
 
     /// The number of counted writes that nodes refused.
     pub(crate) fn count_refused(&self) -> u64 {
-        self.refused.values().sum()
+        self.refusals.values().sum()
     }
 
     /// The number of counted writes that nodes have neither made nor refused.
@@ -224,23 +226,23 @@ impl Writes {
     }
 
     /// A node went down, so it will never make its pending writes.
-    pub(crate) fn gone(&mut self, node: NodeId) {
+    pub(crate) fn record_down(&mut self, node: NodeId) {
         self.unmade += self.pending().filter(|request| request.writer == node).count() as u64;
         self.pending.retain(|_, request| request.writer != node);
     }
 
     /// The time in which writes count.
-    pub(crate) const fn counted(&self) -> &Range<Time> {
-        &self.counted
+    pub(crate) const fn counted_period(&self) -> &Range<Time> {
+        &self.counted_period
     }
 
     /// Whether a write with this scheduled time belongs to the measured phase.
     pub(crate) fn counts(&self, at: Time) -> bool {
-        self.counted.contains(&at)
+        self.counted_period.contains(&at)
     }
 
     /// A node applied a write.
-    pub(crate) fn applied(&mut self, dot: Dot, arrival: Arrival) -> WriteProgress {
+    pub(crate) fn record_applied(&mut self, dot: Dot, arrival: Arrival) -> WriteProgress {
         if dot.counter <= self.last_initial(dot.writer) {
             return WriteProgress::default();
         }
@@ -254,40 +256,40 @@ impl Writes {
             }
         };
         write.count += 1;
-        if arrival.at < self.counted.start {
-            write.early.insert(arrival.node.index());
+        if arrival.at < self.counted_period.start {
+            write.early_receivers.insert(arrival.node.index());
         } else {
             write.arrivals.push(arrival);
         }
-        WriteProgress { count: write.count, intended: write.intended }
+        WriteProgress { count: write.count, intended_at: write.intended_at }
     }
 
     /// A node received a write without earlier ones, so the protocol spreads each write separately.
     pub(crate) const fn spread_separately(&mut self) {
-        self.unordered = true;
+        self.is_unordered = true;
     }
 
     /// Whether a node that has a write also has all earlier writes of the same writer.
     pub(crate) const fn are_ordered(&self) -> bool {
-        !self.unordered
+        !self.is_unordered
     }
 
     /// A live node has the writes of `writer` up to `version` at the end.
-    pub(crate) fn held(&mut self, writer: NodeId, version: u64) {
-        if self.unordered {
+    pub(crate) fn record_held(&mut self, writer: NodeId, version: u64) {
+        if self.is_unordered {
             // The version does not tell which single writes the node has.
             return;
         }
-        self.inspected = true;
+        self.is_inspected = true;
         if let Some(forgotten) = self.forgotten.get_mut(&writer) {
-            forgotten.held(version);
+            forgotten.record_held(version);
         }
         let all = Dot { writer, counter: 0 }..=Dot { writer, counter: u64::MAX };
         for (dot, write) in self.open.range_mut(all) {
             if dot.counter <= version {
-                write.held = true;
+                write.is_held = true;
             } else {
-                write.lacked = true;
+                write.is_lacked = true;
             }
         }
     }
@@ -309,19 +311,19 @@ impl Writes {
     /// Forgets these writes, and those that no metric needs. `finished` is in the order of [`all_since`](Self::all_since).
     pub(crate) fn forget(&mut self, finished: &[Dot], now: Time) {
         for &dot in finished.iter().rev() {
-            let intended = self.open.remove(&dot).and_then(|write| write.intended);
-            let is_inspected = !self.unordered && intended.is_some_and(|at| self.counts(at));
+            let intended = self.open.remove(&dot).and_then(|write| write.intended_at);
+            let is_inspected = !self.is_unordered && intended.is_some_and(|at| self.counts(at));
             self.forgotten.entry(dot.writer).or_default().add(dot.counter, is_inspected);
         }
-        self.open.retain(|dot, write| match write.intended {
-            Some(at) if self.ignored.contains(dot.writer) && now - at > WAIT_MAX => {
+        self.open.retain(|dot, write| match write.intended_at {
+            Some(at) if self.ignored_nodes.contains(dot.writer) && now - at > WAIT_MAX => {
                 self.forgotten.entry(dot.writer).or_default().add(dot.counter, false);
                 false
             }
             Some(_) => true,
             // A node can make a write that nobody has requested.
             None => {
-                self.unordered
+                self.is_unordered
                     || self.forgotten.get(&dot.writer).is_none_or(|writes| dot.counter > writes.last())
             }
         });
@@ -349,13 +351,14 @@ impl Writes {
     }
 
     /// Whether every counted write was made and has reached all live nodes.
-    pub(crate) fn settled(&self, receivers: &Receivers) -> bool {
-        self.pending.is_empty() && self.all_since(self.counted.start, receivers, |reach| reach.is_settled())
+    pub(crate) fn is_settled(&self, receivers: &Receivers) -> bool {
+        self.pending.is_empty()
+            && self.all_since(self.counted_period.start, receivers, |reach| reach.is_settled())
     }
 
     /// Visits all open writes that count, in the order of [`all_since`](Self::all_since).
     pub(crate) fn for_each(&self, receivers: &Receivers, visit: impl FnMut(&Reach<'_>)) {
-        self.for_each_since(self.counted.start, receivers, visit);
+        self.for_each_since(self.counted_period.start, receivers, visit);
     }
 
     /// Visits all open writes from `start` to the end of the measured phase, in the order of [`all_since`](Self::all_since).
@@ -388,12 +391,12 @@ impl Writes {
         let topics: Vec<_> =
             receivers.all().iter().map(|receiver| self.topics.node_topics(receiver.node)).collect();
         let writes = self.open.iter().rev();
-        for (&dot, write) in writes.filter(|(_, write)| write.intended.is_none_or(|at| at >= start)) {
-            if writer.replace(dot.writer) != Some(dot.writer) || self.unordered {
+        for (&dot, write) in writes.filter(|(_, write)| write.intended_at.is_none_or(|at| at >= start)) {
+            if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
                 had.fill(None);
             }
             // No node restarts during the warm-up, so each number is also the index of the receiver.
-            for index in write.early.iter() {
+            for index in write.early_receivers.iter() {
                 had[index] = Some(Time::ZERO);
                 reported[index] = Some(dot);
             }
@@ -403,16 +406,18 @@ impl Writes {
                 had[index] = Some(had[index].map_or(at, |first: Time| first.min(at)));
                 reported[index] = Some(dot);
             }
-            let Some(intended) = write.intended.filter(|&at| at < self.counted.end) else { continue };
-            if self.ignored.contains(dot.writer) {
+            let Some(intended) = write.intended_at.filter(|&at| at < self.counted_period.end) else {
+                continue;
+            };
+            if self.ignored_nodes.contains(dot.writer) {
                 continue;
             }
             let reach = Reach {
                 dot,
-                intended,
+                intended_at: intended,
                 write,
                 writes: self,
-                had: &had,
+                received_at: &had,
                 reported: &reported,
                 receivers,
                 topics: &topics,

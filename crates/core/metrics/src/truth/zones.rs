@@ -22,11 +22,11 @@ impl ZoneMap {
 
     /// The name of a node's zone. `None` without zones.
     pub(crate) fn name(&self, node: NodeId) -> Option<&str> {
-        self.number(node).map(|number| self.names[usize::from(number)].as_str())
+        self.zone_index(node).map(|number| self.names[usize::from(number)].as_str())
     }
 
     /// The position of a node's zone in [`ZoneMap::names`]. `None` without zones.
-    pub(crate) fn number(&self, node: NodeId) -> Option<u8> {
+    pub(crate) fn zone_index(&self, node: NodeId) -> Option<u8> {
         self.by_node.get(node.index()).copied().filter(|&number| usize::from(number) < self.names.len())
     }
 

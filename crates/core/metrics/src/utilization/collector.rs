@@ -74,7 +74,7 @@ fn busiest(traffic: &Traffic<'_>, usage: impl Fn(NodeId, &TrafficCounters) -> Us
 /// The limits of all links, in bits per second.
 struct LinkRates {
     ip: IpVersion,
-    usual: Access,
+    default_access: Access,
     groups: Vec<(NodeSet, Access)>,
     /// By the number of the node. Empty without zones.
     zone_by_node: Vec<u8>,
@@ -96,7 +96,7 @@ impl LinkRates {
         }
         Self {
             ip: network.ip,
-            usual: Access { up: network.rate.bits_per_second, down: network.down.bits_per_second },
+            default_access: Access { up: network.rate.bits_per_second, down: network.down.bits_per_second },
             groups: groups.collect(),
             zone_by_node: if zones > 0 { scenario.zone_of_nodes() } else { Vec::new() },
             paths,
@@ -105,7 +105,7 @@ impl LinkRates {
 
     fn access(&self, node: NodeId) -> Access {
         let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
-        group.map_or(self.usual, |(_, access)| *access)
+        group.map_or(self.default_access, |(_, access)| *access)
     }
 
     /// The usage of the fullest link over which a node sends.

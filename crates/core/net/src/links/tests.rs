@@ -83,7 +83,7 @@ fn a_failed_dial_is_reported_once_and_drops_waiting_messages() {
     links.dialling(NodeId(1), 7);
     links.handle_timeout(at(3));
     let given_up =
-        [LinkAction::Close(7, CloseReason::Late), LinkAction::Tell(NodeId(1), LinkEvent::DialFailed)];
+        [LinkAction::Close(7, CloseReason::TimedOut), LinkAction::Tell(NodeId(1), LinkEvent::DialFailed)];
     assert_eq!(actions(&mut links), given_up);
     assert_eq!(links.dropped(), 2);
     // The peer is not needed any more.

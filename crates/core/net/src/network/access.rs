@@ -41,12 +41,12 @@ impl Downlink {
     /// If the queue has no room for the first of them. Then all are lost. Returns when the queue will be empty.
     pub fn pass(&mut self, now: Time, packets: usize, bytes: usize) -> Result<Time, Time> {
         let begins = self.free_at.max(now);
-        let first = takes(self.bits_per_second, self.ip, 1, bytes / packets.max(1));
+        let first = transmission_time(self.bits_per_second, self.ip, 1, bytes / packets.max(1));
         if begins + first - now > longest_queue(self.bits_per_second, self.ip) {
             self.dropped += packets as u64;
             return Err(begins);
         }
-        self.free_at = begins + takes(self.bits_per_second, self.ip, packets, bytes);
+        self.free_at = begins + transmission_time(self.bits_per_second, self.ip, packets, bytes);
         Ok(self.free_at)
     }
 
@@ -58,11 +58,16 @@ impl Downlink {
 
 /// How long a packet can wait for a rate limit. Without room for it, the packet is lost.
 pub(super) fn longest_queue(bits_per_second: u64, ip: IpVersion) -> Duration {
-    QUEUE_MAX.max(takes(bits_per_second, ip, 0, QUEUE_BYTES_MAX))
+    QUEUE_MAX.max(transmission_time(bits_per_second, ip, 0, QUEUE_BYTES_MAX))
 }
 
 /// The time that packets occupy a line. `bytes` is their total UDP payload.
-pub(super) fn takes(bits_per_second: u64, ip: IpVersion, packets: usize, bytes: usize) -> Duration {
+pub(super) fn transmission_time(
+    bits_per_second: u64,
+    ip: IpVersion,
+    packets: usize,
+    bytes: usize,
+) -> Duration {
     let bits = (bytes as u128 + packets as u128 * u128::from(ip.header_bytes())) * 8;
     let nanos = bits * 1_000_000_000 / u128::from(bits_per_second);
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))

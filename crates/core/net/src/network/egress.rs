@@ -75,7 +75,7 @@ impl<P: Clone> Egress<P> {
 
     /// Reports that the operating system did not accept a packet to `to`. [`poll_due`](Self::poll_due) had returned the packet.
     pub fn refused(&mut self, to: Option<NodeId>, bytes: usize) {
-        self.uplink.refused(to, bytes);
+        self.uplink.record_refusal(to, bytes);
     }
 
     /// See [`Uplink::count_in`].

@@ -1,7 +1,7 @@
 use rumormill_protocol::{NodeId, Time};
 
 /// Minimum number of entries before outdated ones are removed.
-const KEPT_LEAST: usize = 8;
+const PRUNE_THRESHOLD_MIN: usize = 8;
 
 /// The earliest possible arrival of later packets for each destination, so that packets stay in order. Times
 /// in the past have no effect. Usually all are in the past, and no lookup is needed.
@@ -12,7 +12,7 @@ pub(super) struct Floors {
     /// The latest of all times.
     latest: Time,
     /// Number of entries at which outdated ones are removed.
-    most: usize,
+    prune_threshold: usize,
 }
 
 impl Floors {
@@ -21,20 +21,20 @@ impl Floors {
         if self.latest <= now {
             return Time::ZERO;
         }
-        self.index(to).map_or(Time::ZERO, |at| self.times[at].1)
+        self.index(to).map_or(Time::ZERO, |position| self.times[position].1)
     }
 
     /// Records the arrival of a packet.
     pub(super) fn raise(&mut self, now: Time, to: Option<NodeId>, arrival: Time) {
         if self.latest <= now {
             self.times.clear();
-        } else if self.times.len() >= self.most {
+        } else if self.times.len() >= self.prune_threshold {
             self.times.retain(|(_, floor)| *floor > now);
-            self.most = (2 * self.times.len()).max(KEPT_LEAST);
+            self.prune_threshold = (2 * self.times.len()).max(PRUNE_THRESHOLD_MIN);
         }
         match self.index(to) {
-            Ok(at) => self.times[at].1 = arrival,
-            Err(at) => self.times.insert(at, (to, arrival)),
+            Ok(position) => self.times[position].1 = arrival,
+            Err(position) => self.times.insert(position, (to, arrival)),
         }
         self.latest = self.latest.max(arrival);
     }

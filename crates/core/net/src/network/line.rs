@@ -2,7 +2,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{IpVersion, Time};
 
-use super::access::{longest_queue, takes};
+use super::access::{longest_queue, transmission_time};
 
 /// The rate limit of a sender. Packets leave one after the other.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub(super) struct RateLimit {
 #[derive(Debug)]
 struct QueuedPacket {
     /// The time at which its last byte leaves.
-    left: Time,
+    leaves_at: Time,
     /// Length of its UDP payload.
     bytes: u32,
     /// The zone of its receiver.
@@ -30,22 +30,22 @@ impl RateLimit {
 
     /// Adds a packet with this UDP payload. Returns the time at which its last byte leaves. `None` if the
     /// queue is full.
-    pub(super) fn pass(&mut self, now: Time, zone: usize, bytes: usize) -> Option<Time> {
-        while self.waiting.front().is_some_and(|packet| packet.left <= now) {
+    pub(super) fn enqueue(&mut self, now: Time, zone: usize, bytes: usize) -> Option<Time> {
+        while self.waiting.front().is_some_and(|packet| packet.leaves_at <= now) {
             self.waiting.pop_front();
         }
-        let free = self.waiting.back().map_or(now, |packet| packet.left);
-        let done = free + takes(self.bits_per_second, self.ip, 1, bytes);
+        let free = self.waiting.back().map_or(now, |packet| packet.leaves_at);
+        let done = free + transmission_time(self.bits_per_second, self.ip, 1, bytes);
         if done - now > longest_queue(self.bits_per_second, self.ip) {
             return None;
         }
-        self.waiting.push_back(QueuedPacket { left: done, bytes: bytes as u32, zone: zone as u8 });
+        self.waiting.push_back(QueuedPacket { leaves_at: done, bytes: bytes as u32, zone: zone as u8 });
         Some(done)
     }
 
     /// When the last packet has left.
     pub(super) fn free_at(&self) -> Time {
-        self.waiting.back().map_or(Time::ZERO, |packet| packet.left)
+        self.waiting.back().map_or(Time::ZERO, |packet| packet.leaves_at)
     }
 
     /// See [`Uplink::turns`](super::Uplink::turns).
@@ -53,7 +53,7 @@ impl RateLimit {
         // The time that each flight takes, its number of packets, and the mean time of one.
         let mut times = Vec::new();
         for &(packets, bytes) in flights {
-            let all = takes(self.bits_per_second, self.ip, packets, bytes);
+            let all = transmission_time(self.bits_per_second, self.ip, packets, bytes);
             times.push((all, packets as u32, all / packets as u32));
         }
         let mut turns = Vec::new();
@@ -69,8 +69,8 @@ impl RateLimit {
     }
 
     /// The zone and the UDP payload of each packet that has not left by `now`.
-    pub(super) fn waiting(&self, now: Time) -> impl Iterator<Item = (usize, u64)> {
-        let waiting = self.waiting.iter().rev().take_while(move |packet| packet.left > now);
+    pub(super) fn queued_packets(&self, now: Time) -> impl Iterator<Item = (usize, u64)> {
+        let waiting = self.waiting.iter().rev().take_while(move |packet| packet.leaves_at > now);
         waiting.map(|packet| (packet.zone.into(), packet.bytes.into()))
     }
 }

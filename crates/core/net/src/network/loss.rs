@@ -7,7 +7,7 @@ use rumormill_protocol::Random;
 pub(super) struct Bursts {
     enter: f64,
     leave: f64,
-    losing: bool,
+    is_in_burst: bool,
 }
 
 impl Bursts {
@@ -17,14 +17,14 @@ impl Bursts {
     pub(super) fn new(loss: f64, burst: f64, random: &mut Random) -> Self {
         let leave = (1.0 - loss).min(1.0 / burst);
         let enter = if loss < 1.0 { leave * loss / (1.0 - loss) } else { 1.0 };
-        Self { enter, leave, losing: chance(loss, random) }
+        Self { enter, leave, is_in_burst: chance(loss, random) }
     }
 
     /// Whether the next packet is lost.
     pub(super) fn next(&mut self, random: &mut Random) -> bool {
-        let change = if self.losing { self.leave } else { self.enter };
-        self.losing ^= chance(change, random);
-        self.losing
+        let change = if self.is_in_burst { self.leave } else { self.enter };
+        self.is_in_burst ^= chance(change, random);
+        self.is_in_burst
     }
 }
 

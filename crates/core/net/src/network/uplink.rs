@@ -161,7 +161,7 @@ impl Uplink {
     pub fn send(&mut self, now: Time, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> Fate {
         let fate = self.usual_fate(now, to, carrier, bytes);
         // This needs no random numbers, so later packets travel as they would without the decision.
-        match self.decided(now, to) {
+        match self.forced_outcome(now, to) {
             Some(true) if fate.arrival.is_none() => {
                 Fate { arrival: Some(now + self.path_to(self.zone_of(to)).latency), copy: None }
             }
@@ -174,7 +174,7 @@ impl Uplink {
         let zone = self.zone_of(to);
         let ready_at = now.max(self.ready_at);
         let departure = match self.line_to(zone) {
-            Some(line) => line.pass(ready_at, zone, bytes),
+            Some(line) => line.enqueue(ready_at, zone, bytes),
             None => Some(ready_at),
         };
         let Some(departure) = departure else {
@@ -183,7 +183,7 @@ impl Uplink {
             return Fate::default();
         };
         self.count(zone, 1, bytes);
-        if self.loses(zone, to, carrier, bytes) {
+        if self.draw_loss(zone, to, carrier, bytes) {
             self.lose(bytes);
             return Fate::default();
         }
@@ -223,7 +223,9 @@ impl Uplink {
             // The last packet also has the remainder of the division.
             let size = bytes / packets + if number + 1 == packets { bytes % packets } else { 0 };
             let fate = self.send(now, to, carrier, size);
-            lost += usize::from(fate.arrival.is_none());
+            if fate.arrival.is_none() {
+                lost += 1;
+            }
             last = last.max(fate.arrival);
         }
         (last, lost)
@@ -234,7 +236,7 @@ impl Uplink {
     pub fn occupy(&mut self, now: Time, to: Option<NodeId>, bytes: usize) -> bool {
         let zone = self.zone_of(to);
         let ready_at = now.max(self.ready_at);
-        let has_room = self.line_to(zone).is_none_or(|line| line.pass(ready_at, zone, bytes).is_some());
+        let has_room = self.line_to(zone).is_none_or(|line| line.enqueue(ready_at, zone, bytes).is_some());
         if has_room {
             self.count(zone, 1, bytes);
         } else {
@@ -289,7 +291,9 @@ impl Uplink {
         for (line, share) in lines.zip(shares) {
             let (places, flights): (Vec<usize>, Vec<_>) = share.into_iter().unzip();
             let times = line.as_ref().map(|line| line.turns(&flights));
-            places.into_iter().zip(times.into_iter().flatten()).for_each(|(index, time)| turns[index] = time);
+            for (index, time) in places.into_iter().zip(times.into_iter().flatten()) {
+                turns[index] = time;
+            }
         }
         turns
     }
@@ -313,7 +317,7 @@ impl Uplink {
     }
 
     /// Records that the operating system did not accept a packet for `to`.
-    pub(super) fn refused(&mut self, to: Option<NodeId>, bytes: usize) {
+    pub(super) fn record_refusal(&mut self, to: Option<NodeId>, bytes: usize) {
         self.counters.send_refused += 1;
         self.withdraw(1, bytes);
         let zone = self.zone_of(to);
@@ -335,7 +339,7 @@ impl Uplink {
         let mut packets = 0;
         let mut quic_bytes = 0;
         let lines = self.routes.iter().filter_map(|route| route.line.as_ref()).chain(&self.line);
-        for (zone, bytes) in lines.flat_map(|line| line.waiting(now)) {
+        for (zone, bytes) in lines.flat_map(|line| line.queued_packets(now)) {
             packets += 1;
             quic_bytes += bytes;
             if !self.routes.is_empty() {
@@ -371,8 +375,8 @@ impl Uplink {
     /// The rate limit for packets to a zone, if there is one.
     #[inline]
     fn line_to(&mut self, zone: usize) -> Option<&mut RateLimit> {
-        let own = self.routes.get_mut(zone).and_then(|route| route.line.as_mut());
-        own.or(self.line.as_mut())
+        let route_line = self.routes.get_mut(zone).and_then(|route| route.line.as_mut());
+        route_line.or(self.line.as_mut())
     }
 
     #[inline]
@@ -382,11 +386,11 @@ impl Uplink {
         }
     }
 
-    fn loses(&mut self, zone: usize, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> bool {
+    fn draw_loss(&mut self, zone: usize, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> bool {
         let loss = self.path_to(zone).loss;
-        let own = self.routes.get_mut(zone).and_then(|route| route.bursts.as_mut());
-        let mut lost = loss > 0.0 && own.unwrap_or(&mut self.bursts).next(&mut self.random);
-        for impairment in self.impairments.values().filter(|impairment| impairment.meets(to)) {
+        let route_bursts = self.routes.get_mut(zone).and_then(|route| route.bursts.as_mut());
+        let mut lost = loss > 0.0 && route_bursts.unwrap_or(&mut self.bursts).next(&mut self.random);
+        for impairment in self.impairments.values().filter(|impairment| impairment.affects(to)) {
             lost |= chance(impairment.loss, &mut self.random);
             lost |= carrier == Carrier::Udp && impairment.udp_bytes_max.is_some_and(|most| bytes > most);
         }
@@ -394,10 +398,10 @@ impl Uplink {
     }
 
     /// Whether an impairment decides that a packet arrives, or that it is lost.
-    fn decided(&self, now: Time, to: Option<NodeId>) -> Option<bool> {
+    fn forced_outcome(&self, now: Time, to: Option<NodeId>) -> Option<bool> {
         for impairment in self.impairments.values() {
             if let Some((sent, arrives)) = &impairment.decides
-                && impairment.meets(to)
+                && impairment.affects(to)
                 && sent.contains(&now)
             {
                 return Some(*arrives);
@@ -407,7 +411,7 @@ impl Uplink {
     }
 
     fn arrival(&mut self, now: Time, departure: Time, to: Option<NodeId>, path: Path) -> Time {
-        let impaired = self.impairments.values().filter(|impairment| impairment.meets(to));
+        let impaired = self.impairments.values().filter(|impairment| impairment.affects(to));
         let delay = impaired.fold(Duration::ZERO, |delay, impairment| delay.saturating_add(impairment.delay));
         let mut arrival = self.floors.earliest_arrival(now, to).max(departure + delay + self.travel(path));
         if chance(self.config.reorder, &mut self.random) {
@@ -426,7 +430,7 @@ impl Uplink {
 }
 
 impl Impairment {
-    fn meets(&self, to: Option<NodeId>) -> bool {
+    fn affects(&self, to: Option<NodeId>) -> bool {
         let Some(set) = &self.toward else { return true };
         to.is_some_and(|to| set.contains(to))
     }

@@ -23,16 +23,16 @@ impl QuicNode {
         let mut body = std::mem::take(&mut self.scratch);
         loop {
             while let Some(output) = self.protocol.poll_output() {
-                self.obey(now, output, &mut body);
+                self.apply_output(now, output, &mut body);
             }
-            if !self.obey_links(now) {
+            if !self.apply_link_actions(now) {
                 self.scratch = body;
                 return;
             }
         }
     }
 
-    fn obey(&mut self, now: Time, output: Output<BoxedMessage>, body: &mut Vec<u8>) {
+    fn apply_output(&mut self, now: Time, output: Output<BoxedMessage>, body: &mut Vec<u8>) {
         match output {
             Output::Connect(peer) => self.links.pin(now, peer),
             Output::Disconnect(peer) => self.links.unpin(now, peer),
@@ -48,7 +48,7 @@ impl QuicNode {
     }
 
     /// Executes the actions of the connection policy. Returns whether there were any.
-    pub(super) fn obey_links(&mut self, now: Time) -> bool {
+    pub(super) fn apply_link_actions(&mut self, now: Time) -> bool {
         let mut any = false;
         while let Some(action) = self.links.poll_action() {
             any = true;
@@ -68,7 +68,9 @@ impl QuicNode {
 
     fn dispatch(&mut self, now: Time, to: NodeId, queued: QueuedMessage<&[u8]>) {
         let QueuedMessage { channel, cause, sizes, body } = queued;
-        self.traffic_counters.checks += u64::from(cause == Cause::Probe);
+        if cause == Cause::Probe {
+            self.traffic_counters.checks += 1;
+        }
         assert!(body.len() <= self.links.config().message_bytes, "a protocol must split larger data");
         assert!(to != self.me, "a protocol must not send to itself");
         if let Some(handle) = self.links.route(now, to) {
@@ -97,10 +99,10 @@ impl QuicNode {
         handle: ConnectionHandle,
         queued: &QueuedMessage<B>,
     ) {
-        let Some(connection) = self.connections.at(handle) else { return };
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         self.traffic_counters.begin_message(queued.cause, queued.sizes);
         let sent = connection.send(queued.channel, queued.cause, queued.body.as_ref());
-        self.connections.mark(handle);
+        self.connections.mark_needs_transmit(handle);
         if let Err(reason) = sent {
             self.abandon(now, to, handle, reason);
         }
@@ -132,11 +134,11 @@ impl QuicNode {
 
     /// Closes a connection. The connection policy has removed it or will do so next.
     pub(super) fn close(&mut self, now: Time, handle: ConnectionHandle, reason: CloseReason) {
-        let Some(connection) = self.connections.at(handle) else { return };
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         if matches!(connection.stage, Stage::Dialling(_) | Stage::Accepting(_)) {
             self.traffic_counters.handshakes_failed += 1;
         }
         connection.close(self.clock.instant(now), reason);
-        self.connections.mark(handle);
+        self.connections.mark_needs_transmit(handle);
     }
 }

@@ -13,9 +13,10 @@ impl QuicNode {
         self.expire(now, handle);
         let last = self.forward_endpoint_events(handle);
         let mut lost = false;
-        while let Some(event) = self.connections.at(handle).and_then(|connection| connection.quic.poll()) {
+        while let Some(event) = self.connections.get_mut(handle).and_then(|connection| connection.quic.poll())
+        {
             match event {
-                Event::Connected => self.connected(now, handle),
+                Event::Connected => self.handle_connected(now, handle),
                 Event::ConnectionLost { .. } => lost = true,
                 Event::Stream(event) => self.handle_stream(now, handle, &event),
                 // These events need no action, because `receive` below reads all datagrams.
@@ -25,31 +26,31 @@ impl QuicNode {
         self.receive(now, handle);
         // The end of the connection is handled last, so that earlier messages are still delivered.
         if lost {
-            self.lost(now, handle);
+            self.handle_lost(now, handle);
         }
         if let Some(last) = last {
             self.endpoint.handle_event(handle, last);
             self.connections.remove(handle);
             return;
         }
-        let Some(connection) = self.connections.at(handle) else { return };
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         let timeout = connection.quic.poll_timeout().map(|instant| self.clock.time(instant));
-        let give_up = connection.give_up();
-        self.connections.set_deadline(handle, timeout.into_iter().chain(give_up).min());
+        let deadline = connection.refresh_deadline();
+        self.connections.set_deadline(handle, timeout.into_iter().chain(deadline).min());
     }
 
     fn expire(&mut self, now: Time, handle: ConnectionHandle) {
         let instant = self.clock.instant(now);
-        let Some(connection) = self.connections.at(handle) else { return };
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         let stage = connection.stage;
-        let is_late = connection.give_up().is_some_and(|give_up| give_up <= now);
+        let is_late = connection.refresh_deadline().is_some_and(|deadline| deadline <= now);
         if connection.quic.poll_timeout().is_some_and(|timeout| timeout <= instant) {
             connection.quic.handle_timeout(instant);
-            self.connections.mark(handle);
+            self.connections.mark_needs_transmit(handle);
         }
         match stage {
-            Stage::Up(peer) if is_late => self.abandon(now, peer, handle, CloseReason::Late),
-            _ if is_late => self.close(now, handle, CloseReason::Late),
+            Stage::Up(peer) if is_late => self.abandon(now, peer, handle, CloseReason::TimedOut),
+            _ if is_late => self.close(now, handle, CloseReason::TimedOut),
             _ => {}
         }
     }
@@ -57,7 +58,7 @@ impl QuicNode {
     /// Forwards events from the connection to the endpoint. The final event is returned instead, because the
     /// endpoint may reuse the handle after it. The connection can still have other events.
     fn forward_endpoint_events(&mut self, handle: ConnectionHandle) -> Option<EndpointEvent> {
-        let Connection { quic, .. } = self.connections.at(handle)?;
+        let Connection { quic, .. } = self.connections.get_mut(handle)?;
         let mut last = None;
         let mut answered = false;
         while let Some(event) = quic.poll_endpoint_events() {
@@ -69,28 +70,28 @@ impl QuicNode {
             }
         }
         if answered {
-            self.connections.mark(handle);
+            self.connections.mark_needs_transmit(handle);
         }
         last
     }
 
     fn handle_stream(&mut self, now: Time, handle: ConnectionHandle, event: &StreamEvent) {
-        let Some(connection) = self.connections.at(handle) else { return };
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         match (connection.handle_stream(event), connection.stage) {
             (Ok(false), _) => {}
-            (Ok(true), _) => self.connections.mark(handle),
+            (Ok(true), _) => self.connections.mark_needs_transmit(handle),
             (Err(reason), Stage::Up(peer)) => self.abandon(now, peer, handle, reason),
             (Err(reason), _) => self.close(now, handle, reason),
         }
     }
 
-    fn connected(&mut self, now: Time, handle: ConnectionHandle) {
-        let Some(connection) = self.connections.at(handle) else { return };
+    fn handle_connected(&mut self, now: Time, handle: ConnectionHandle) {
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         let identity = (self.identify)(&connection.quic).filter(|&peer| peer != self.me);
-        let Some(peer) = identity.filter(|&peer| connection.stage.may_be(peer)) else {
+        let Some(peer) = identity.filter(|&peer| connection.stage.accepts_peer(peer)) else {
             let stage = connection.stage;
             self.close(now, handle, CloseReason::Identity);
-            self.dial_failed(now, stage);
+            self.handle_dial_failure(now, stage);
             return;
         };
         let dialler = match connection.quic.side() {
@@ -104,23 +105,23 @@ impl QuicNode {
         connection.confirm_by = (dialler == self.me).then(|| now + self.accept_timeout);
         self.links.connected(now, peer, handle, dialler);
         // The protocol must learn about the connection before it receives messages on it.
-        self.obey_links(now);
+        self.apply_link_actions(now);
     }
 
-    fn lost(&mut self, now: Time, handle: ConnectionHandle) {
-        let Some(connection) = self.connections.at(handle) else { return };
+    fn handle_lost(&mut self, now: Time, handle: ConnectionHandle) {
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         let stage = std::mem::replace(&mut connection.stage, Stage::Closed);
         match stage {
             Stage::Up(peer) => self.links.lost(now, peer, handle),
             Stage::Dialling(_) | Stage::Accepting(_) => {
                 self.traffic_counters.handshakes_failed += 1;
-                self.dial_failed(now, stage);
+                self.handle_dial_failure(now, stage);
             }
             Stage::Closed => {}
         }
     }
 
-    fn dial_failed(&mut self, now: Time, stage: Stage) {
+    fn handle_dial_failure(&mut self, now: Time, stage: Stage) {
         if let Stage::Dialling(peer) = stage {
             self.links.dial_failed(now, peer);
         }
@@ -128,22 +129,25 @@ impl QuicNode {
 
     /// Delivers the messages of a connection to the protocol.
     fn receive(&mut self, now: Time, handle: ConnectionHandle) {
-        let Some(connection) = self.connections.at(handle) else { return };
+        let Some(connection) = self.connections.get_mut(handle) else { return };
         let Stage::Up(peer) = connection.stage else { return };
         let protocol = &mut self.protocol;
         let traffic_counters = &mut self.traffic_counters;
         let outcome = connection.receive(|bytes| {
-            let message = protocol.decode(&bytes);
-            traffic_counters.garbage_messages += u64::from(message.is_err());
-            message.map(|message| protocol.handle_message(now, peer, message)).is_ok()
+            let Ok(message) = protocol.decode(&bytes) else {
+                traffic_counters.garbage_messages += 1;
+                return false;
+            };
+            protocol.handle_message(now, peer, message);
+            true
         });
         match outcome {
             Ok(received) => {
-                if received.any {
+                if received.has_messages {
                     self.links.received(now, peer);
                 }
                 if received.credit {
-                    self.connections.mark(handle);
+                    self.connections.mark_needs_transmit(handle);
                 }
             }
             Err(reason) => self.abandon(now, peer, handle, reason),
@@ -153,7 +157,7 @@ impl QuicNode {
 
 impl Stage {
     /// Whether this peer is acceptable at this stage.
-    fn may_be(self, peer: NodeId) -> bool {
+    fn accepts_peer(self, peer: NodeId) -> bool {
         match self {
             Self::Dialling(expected) => expected == peer,
             Self::Accepting(_) => true,

@@ -6,7 +6,7 @@ use rumormill_protocol::text::list;
 use crate::versions::labels;
 
 /// The smallest improvement that is named although chance could explain it, as a share of the old value.
-const LARGE: f64 = 0.5;
+const LARGE_IMPROVEMENT_SHARE: f64 = 0.5;
 
 /// Whether a result compares two libraries, or two versions of one.
 pub fn has_two_libraries(result: &RunResult) -> bool {
@@ -33,7 +33,7 @@ pub fn better(results: &[RunResult]) -> Option<String> {
     let unsure =
         growths.iter().filter(|growth| matches!(growth.answer, VersionAnswer::Fine | VersionAnswer::Open));
     let unsure: Vec<_> = unsure
-        .filter(|growth| growth.growth.is_some_and(|growth| growth < -LARGE))
+        .filter(|growth| growth.growth.is_some_and(|growth| growth < -LARGE_IMPROVEMENT_SHARE))
         .map(|growth| format!("\"{}\"", growth.metric.label))
         .collect();
     let mut sentence = match (better.is_empty(), worse.is_empty()) {

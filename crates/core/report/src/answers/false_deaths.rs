@@ -4,7 +4,7 @@ use rumormill_metrics::{DeathsInReach, FaultReport, VariantResult};
 use rumormill_protocol::{Unreported, units};
 use rumormill_scenario::FaultKind;
 
-use super::{Answer, Bar, Shown, bar, informative, range};
+use super::{Answer, Bar, Shown, bar, bars_if_informative, range};
 
 /// Live nodes that were declared dead. `None` if a run without faults has none.
 pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
@@ -20,13 +20,13 @@ pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
         return None;
     }
     let value = match &detecting[..] {
-        [only] => units::count(described_nodes(only)),
+        [only] => units::count(describe_nodes(only)),
         _ => range(&bars)?,
     };
     let (meaning, shown) = match &detecting[..] {
         _ if is_free => ("live nodes were declared dead by mistake".to_owned(), Shown::Nothing),
-        [only] => (described(only), informative_parts(by_believers(only))),
-        _ => ("live nodes were declared dead".to_owned(), informative(bars)),
+        [only] => (describe_deaths(only), informative_parts(by_believers(only))),
+        _ => ("live nodes were declared dead".to_owned(), bars_if_informative(bars)),
     };
     // The answer about the recovery tells of nodes that are only considered dead at the end.
     let is_lasting = |variant: &&VariantResult| {
@@ -44,7 +44,7 @@ fn count(variant: &VariantResult) -> u64 {
 }
 
 /// The number of nodes that the sentence begins with: the healthy ones, if there are any.
-fn described_nodes(variant: &VariantResult) -> u64 {
+fn describe_nodes(variant: &VariantResult) -> u64 {
     match variant.detection.deaths_in_reach {
         Some(deaths) if deaths.healthy > 0 => deaths.healthy,
         Some(deaths) if deaths.nodes > deaths.lasting => deaths.nodes - deaths.lasting,
@@ -53,7 +53,7 @@ fn described_nodes(variant: &VariantResult) -> u64 {
 }
 
 /// Continues the number of false deaths: which nodes were declared dead, when, and for how long.
-fn described(variant: &VariantResult) -> String {
+fn describe_deaths(variant: &VariantResult) -> String {
     let Some(deaths) = variant.detection.deaths_in_reach else {
         return "times, a live node was declared dead".to_owned();
     };
@@ -63,7 +63,7 @@ fn described(variant: &VariantResult) -> String {
     }
     let is_cut = variant.faults.iter().any(|fault| fault.kind == FaultKind::Partition);
     let hit = if is_cut { "of the cut" } else { "that a fault had hit" };
-    let (noun, were, each) = match described_nodes(variant) {
+    let (noun, were, each) = match describe_nodes(variant) {
         1 => ("node", "was", ""),
         _ => ("nodes", "were", "each "),
     };

@@ -6,7 +6,7 @@ use rumormill_metrics::{
     VariantResult, boot, churn, consensus, convergence, detection, election, epidemic, shards,
 };
 
-use super::{measured, missed, text};
+use super::{measured_value, missed, text};
 
 /// A question about times. The chart of a single variant has a bar for each step, and the last one is the answer.
 pub(super) struct Times {
@@ -35,7 +35,7 @@ impl Times {
         if let Some(sentence) = self.missed.and_then(|missed| missed(variant)) {
             return Some(sentence);
         }
-        let (unit, waited) = measured(variant, self.main()).filter(|(_, waited)| waited.is_bound)?;
+        let (unit, waited) = measured_value(variant, self.main()).filter(|(_, waited)| waited.is_bound)?;
         let waited = text((unit, MetricValue { is_bound: false, ..waited }));
         Some(self.unfinished?.replace("{}", &waited))
     }

@@ -5,7 +5,7 @@ use rumormill_protocol::units;
 
 use super::{
     colour,
-    rows::{BOLD, cut},
+    rows::{BOLD, truncate_name},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
 };
@@ -48,7 +48,7 @@ pub(super) fn bars(width: f64, bars: &[Bar]) -> Svg {
             None if bar.is_main => "bar main".to_owned(),
             None => "bar".to_owned(),
         };
-        svg.text("step", Anchor::Start, (0.0, top + 16.0), &cut(&bar.name, names - GAP));
+        svg.text("step", Anchor::Start, (0.0, top + 16.0), &truncate_name(&bar.name, names - GAP));
         svg.rect(&class, (names, top + 5.0), (length, BAR), &format!("{}: {}", bar.name, bar.text));
         svg.text("value", Anchor::Start, (names + length + 7.0, top + 16.0), &bar.text);
     }
@@ -67,7 +67,7 @@ const GAP: f64 = 10.0;
 /// The traffic per node over time, with the faults and the end of the measured phase.
 fn traffic(spans: &[Span], variant: &VariantResult) -> Svg {
     let faults = &variant.faults;
-    let spans = thinned(spans, POINTS);
+    let spans = downsample(spans, POINTS);
     let rate = |span: &Span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64;
     let end = spans.last().map_or(1.0, |span| span.time_seconds);
     let highest = spans.iter().max_by(|a, b| rate(a).total_cmp(&rate(b)));
@@ -117,7 +117,7 @@ const FAULTS_MAX: usize = 200;
 
 /// Merges neighbouring spans into at most `most` spans. Rates become means, the lag becomes the maximum, and
 /// other values are those at the end.
-pub(super) fn thinned(spans: &[Span], most: usize) -> Vec<Span> {
+pub(super) fn downsample(spans: &[Span], most: usize) -> Vec<Span> {
     let each = spans.len().div_ceil(most.max(2)).max(1);
     let mut began = spans.first().map_or(0.0, |span| span.run_seconds);
     spans

@@ -31,10 +31,10 @@ pub fn before_after_chart(
     let mut sections = Vec::new();
     let false_deaths = [&now, &then].map(IncidentOutcome::deaths_per_run);
     let meaning = change.in_words("live nodes declared dead per case");
-    sections.push(compared("False deaths", &meaning, false_deaths, deaths));
+    sections.push(comparison_section("False deaths", &meaning, false_deaths, deaths));
     if now.has_detected_all() && then.has_detected_all() {
         let meaning = change.in_words("until all nodes know of a dead node");
-        sections.push(compared("Price", &meaning, [now.detection, then.detection], units::seconds));
+        sections.push(comparison_section("Price", &meaning, [now.detection, then.detection], units::seconds));
     }
     // A smaller difference can be chance.
     if let Some(now) = now.quiet
@@ -43,7 +43,12 @@ pub fn before_after_chart(
     {
         let error = (now.high / now.mean).max(then.high / then.mean) - 1.0;
         let meaning = change.in_words(&format!("sent per node without faults, ±{:.0} %", error * 100.0));
-        sections.push(compared("Bandwidth", &meaning, [now.mean, then.mean], units::bytes_per_second));
+        sections.push(comparison_section(
+            "Bandwidth",
+            &meaning,
+            [now.mean, then.mean],
+            units::bytes_per_second,
+        ));
     }
     if !change.values.is_empty() {
         sections.push(ChartSection {
@@ -57,7 +62,7 @@ pub fn before_after_chart(
 }
 
 /// A metric with both settings.
-fn compared(
+fn comparison_section(
     question: &'static str,
     meaning: &str,
     [now, then]: [f64; 2],

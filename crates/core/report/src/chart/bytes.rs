@@ -5,7 +5,7 @@ use super::{
     Chart, VARIANTS_MAX, WIDTH,
     answer::bars,
     frame,
-    rows::{BAR, ROW, Row, rows, words},
+    rows::{BAR, ROW, Row, draw_labels, rows},
     svg::{Anchor, Svg},
 };
 use crate::chart_bar::{Bar, bar};
@@ -85,7 +85,7 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
     for (index, variant) in drawn.iter().enumerate() {
         let top = ROW * index as f64;
         let total = variant.bandwidth.layers_bytes_per_node_per_second.wire;
-        words(&mut svg, top, &variant.name, &units::bytes_per_second(total));
+        draw_labels(&mut svg, top, &variant.name, &units::bytes_per_second(total));
         let mut parts = Vec::new();
         for cause in &causes {
             let bytes = variant.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);

@@ -1,7 +1,7 @@
 use rumormill_metrics::{Record, VariantResult};
 
 use super::{
-    Chart, colour, drawn,
+    Chart, colour, drawn_variants,
     frame::{Axis, Frame, percent, time},
     legend,
     scale::Scale,
@@ -13,7 +13,7 @@ const FIRST_SHARE: f64 = 0.005;
 
 /// The share of nodes that have a write, over the time since the write.
 pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
-    let curves = drawn(variants, records, curve);
+    let curves = drawn_variants(variants, records, curve);
     let mut first = f64::INFINITY;
     let mut last = 0.0;
     for (.., curve) in &curves {

@@ -8,14 +8,14 @@ use rumormill_protocol::{Unit, units};
 use super::{
     Chart, VARIANTS_MAX, colour,
     frame::{rate, time},
-    rows::{BOLD, cut},
+    rows::{BOLD, truncate_name},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
 };
 use crate::{
     Distribution,
     distribution::{bins, log_scale, range},
-    metrics::shown,
+    metrics::format_metric,
 };
 
 /// Height of a row, if there are several and if there is one.
@@ -146,11 +146,14 @@ impl Plot {
     /// The name and the main metric on the left. The percentiles follow on the right if there is room.
     fn texts(&mut self, y: f64, row: &Row<'_>) {
         let width = self.svg.width();
-        let metric = format!("{} {}", self.headline.words, shown(row.variant, &self.headline.metric));
-        let left = format!("{}: {metric}", cut(&row.variant.name, width / BOLD - text_width(&metric) - GAP));
+        let metric = format!("{} {}", self.headline.words, format_metric(row.variant, &self.headline.metric));
+        let left = format!(
+            "{}: {metric}",
+            truncate_name(&row.variant.name, width / BOLD - text_width(&metric) - GAP)
+        );
         self.svg.text("label", Anchor::Start, (0.0, y), &left);
         let mut right = row.percentiles.join(", ");
-        let missing = self.distribution.missing(row.variant);
+        let missing = self.distribution.missing_count(row.variant);
         if missing > 0 {
             right += &format!(", {} not by the end", units::count(missing));
         }

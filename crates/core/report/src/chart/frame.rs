@@ -6,13 +6,13 @@ use super::{
     svg::{Anchor, Svg, text_width},
 };
 
-pub(super) use crate::csv::number as plain;
+pub(super) use crate::csv::format_number as plain;
 
 /// Space above the plot for the name of the vertical axis.
 const TOP: f64 = 30.0;
 /// Space below the plot for the labels and the name of the horizontal axis.
 const BOTTOM: f64 = 40.0;
-const RIGHT: f64 = 10.0;
+const RIGHT_MARGIN: f64 = 10.0;
 
 /// A plot area with axes.
 pub(super) struct Frame {
@@ -43,7 +43,7 @@ impl Frame {
         frame.svg.text("name", Anchor::End, (WIDTH, HEIGHT - 4.0), x.name);
         for (tick, label) in upright {
             let at = frame.y(tick);
-            frame.svg.line("grid", (left, at), (WIDTH - RIGHT, at));
+            frame.svg.line("grid", (left, at), (WIDTH - RIGHT_MARGIN, at));
             frame.svg.text("tick", Anchor::End, (left - 6.0, at + 4.0), &label);
         }
         let ticks: Vec<_> = ticks.into_iter().map(|tick| (frame.x(tick), (x.label)(tick))).collect();
@@ -52,14 +52,14 @@ impl Frame {
     }
 
     pub(super) fn x(&self, value: f64) -> f64 {
-        self.left + self.x.position(value) * (WIDTH - RIGHT - self.left)
+        self.left + self.x.position(value) * (WIDTH - RIGHT_MARGIN - self.left)
     }
 
     pub(super) fn y(&self, value: f64) -> f64 {
         self.bottom() - self.y.position(value) * (self.bottom() - TOP)
     }
 
-    pub(super) fn at(&self, (x, y): (f64, f64)) -> (f64, f64) {
+    pub(super) fn to_pixels(&self, (x, y): (f64, f64)) -> (f64, f64) {
         (self.x(x), self.y(y))
     }
 
@@ -72,7 +72,7 @@ impl Frame {
     }
 
     pub(super) fn path(&mut self, class: &str, values: impl IntoIterator<Item = (f64, f64)>) {
-        let points: Vec<_> = values.into_iter().map(|value| self.at(value)).collect();
+        let points: Vec<_> = values.into_iter().map(|value| self.to_pixels(value)).collect();
         self.svg.path(class, &points);
     }
 }

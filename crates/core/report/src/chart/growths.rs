@@ -4,7 +4,7 @@ use rumormill_metrics::{Growth, VersionAnswer};
 use rumormill_protocol::units;
 
 use super::{
-    plain::{FONTS, plain},
+    plain::{FONTS, inline_styles},
     scale::Scale,
     svg::{Anchor, Svg},
 };
@@ -57,5 +57,5 @@ pub(crate) fn growths_chart(growths: &[Growth], title: &str) -> String {
         svg.dot(if is_worse { "dot s1" } else { "dot s0" }, (middle, y), &text, "");
         svg.text(words, Anchor::Start, (right + 20.0, y + 4.0), &text);
     }
-    plain(&svg.finish_alone(title, FONTS))
+    inline_styles(&svg.finish_alone(title, FONTS))
 }

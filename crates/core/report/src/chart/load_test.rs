@@ -9,7 +9,7 @@ use super::{
 use crate::load_test::{LoadResult, LoadStep, StepTime, VariantLoad, rate};
 
 /// Rates and bandwidths get a logarithmic axis if they differ at least by this factor.
-const FAR_APART: f64 = 200.0;
+const LOG_SCALE_RATIO: f64 = 200.0;
 
 /// Both charts as one SVG file. `None` if no step has finished.
 pub(crate) fn load_chart(result: &LoadResult) -> Option<String> {
@@ -25,19 +25,19 @@ pub(crate) fn load_charts(result: &LoadResult) -> Vec<Chart> {
 }
 
 fn latency(result: &LoadResult) -> Option<Chart> {
-    let delivered = Extent::over(result, |step| Some(step.delivered_per_second))?;
-    let fastest = Extent::over(result, |step| step.convergence_p50.map(seconds))?.smallest;
-    let slowest = Extent::over(result, |step| step.convergence_p99.map(seconds))?.largest;
+    let delivered = Extent::from_steps(result, |step| Some(step.delivered_per_second))?;
+    let fastest = Extent::from_steps(result, |step| step.convergence_p50.map(seconds))?.smallest;
+    let slowest = Extent::from_steps(result, |step| step.convergence_p99.map(seconds))?.largest;
     let x = Axis { scale: delivered.scale(), label: rate, name: "delivered writes per second" };
     // The axis covers at least one factor of ten, so that it has labels.
     let scale = Scale::Log(fastest * 0.7, (slowest * 1.4).max(fastest * 10.0));
     let y = Axis { scale, label: frame::time, name: "until all nodes have a write" };
     let mut frame = Frame::new(&x, &y);
-    for (index, variant) in drawn(result) {
+    for (index, variant) in drawn_variants(result) {
         let median = |step: &LoadStep| Some((step.delivered_per_second, seconds(step.convergence_p50?)));
         let points: Vec<_> = variant.steps_by_rate().into_iter().filter_map(median).collect();
         frame.path(&format!("range {}", colour(index)), points);
-        line(&mut frame, index, variant, |step| {
+        draw_line(&mut frame, index, variant, |step| {
             Some((step.delivered_per_second, seconds(step.convergence_p99?)))
         });
     }
@@ -51,13 +51,13 @@ fn latency(result: &LoadResult) -> Option<Chart> {
 }
 
 fn bandwidth(result: &LoadResult) -> Option<Chart> {
-    let offered = Extent::over(result, |step| Some(step.offered_per_second))?;
-    let sent = Extent::over(result, |step| Some(step.bandwidth_bytes_per_second))?;
+    let offered = Extent::from_steps(result, |step| Some(step.offered_per_second))?;
+    let sent = Extent::from_steps(result, |step| Some(step.bandwidth_bytes_per_second))?;
     let x = Axis { scale: offered.scale(), label: rate, name: "offered writes per second" };
     let y = Axis { scale: sent.scale(), label: frame::rate, name: "sent per node" };
     let mut frame = Frame::new(&x, &y);
-    for (index, variant) in drawn(result) {
-        line(&mut frame, index, variant, |step| {
+    for (index, variant) in drawn_variants(result) {
+        draw_line(&mut frame, index, variant, |step| {
             Some((step.offered_per_second, step.bandwidth_bytes_per_second))
         });
     }
@@ -71,23 +71,28 @@ fn bandwidth(result: &LoadResult) -> Option<Chart> {
 }
 
 /// Draws a line through the steps of a variant, with a mark for each.
-fn line(frame: &mut Frame, index: usize, variant: &VariantLoad, point: fn(&LoadStep) -> Option<(f64, f64)>) {
+fn draw_line(
+    frame: &mut Frame,
+    index: usize,
+    variant: &VariantLoad,
+    point: fn(&LoadStep) -> Option<(f64, f64)>,
+) {
     let steps = variant.steps_by_rate();
     frame.path(&format!("line {}", colour(index)), steps.iter().filter_map(|step| point(step)));
     for step in steps {
         if let Some(point) = point(step) {
-            let at = frame.at(point);
+            let at = frame.to_pixels(point);
             frame.svg.marker(index, !step.kept, at, &format!("{}, {}", variant.name, step.summary()), "");
         }
     }
 }
 
-fn drawn(result: &LoadResult) -> impl Iterator<Item = (usize, &VariantLoad)> {
+fn drawn_variants(result: &LoadResult) -> impl Iterator<Item = (usize, &VariantLoad)> {
     result.variants.iter().take(VARIANTS_MAX).enumerate()
 }
 
 fn legend(result: &LoadResult) -> Vec<(String, String)> {
-    drawn(result)
+    drawn_variants(result)
         .map(|(index, variant)| (colour(index), format!("{} sustains {}", variant.name, variant.sustained())))
         .collect()
 }
@@ -103,8 +108,8 @@ struct Extent {
 }
 
 impl Extent {
-    fn over(result: &LoadResult, value: fn(&LoadStep) -> Option<f64>) -> Option<Self> {
-        let steps = drawn(result).flat_map(|(_, variant)| variant.steps_by_rate());
+    fn from_steps(result: &LoadResult, value: fn(&LoadStep) -> Option<f64>) -> Option<Self> {
+        let steps = drawn_variants(result).flat_map(|(_, variant)| variant.steps_by_rate());
         let values: Vec<f64> = steps.filter_map(value).filter(|value| *value > 0.0).collect();
         Some(Self {
             smallest: values.iter().copied().reduce(f64::min)?,
@@ -113,6 +118,6 @@ impl Extent {
     }
 
     fn scale(&self) -> Scale {
-        Scale::fitting(self.smallest, self.largest, FAR_APART)
+        Scale::fitting(self.smallest, self.largest, LOG_SCALE_RATIO)
     }
 }

@@ -11,12 +11,12 @@ use super::{
     frame::{Axis, Frame, bytes, count, percent, plain, rate, time},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
-    titles::{PlacedTitle, is_size, number, title, titled},
+    titles::{PlacedTitle, is_size, number, title, value_with_title},
 };
 use crate::estimates::{Estimate, VariantRuns};
 
 /// From this ratio of the largest to the smallest value on, the axis of a metric is logarithmic.
-const FAR_APART: f64 = 100.0;
+const LOG_SCALE_RATIO: f64 = 100.0;
 
 /// The meaning of an open mark with an arrow.
 pub(crate) const BOUND: &str = "lower bound: it had not happened when the run ended";
@@ -25,7 +25,7 @@ pub(crate) const BOUND: &str = "lower bound: it had not happened when the run en
 const ARROW: f64 = 12.0;
 const BESIDE: f64 = 7.0;
 /// Least vertical distance of two arrows with values. The value of the lower one then touches no mark.
-const CLEAR: f64 = 38.0;
+const ARROW_DISTANCE_MIN: f64 = 38.0;
 
 /// Up to this number of values, the axis has a label for each of them.
 const TICKS_MAX: usize = 8;
@@ -53,7 +53,7 @@ impl<'a> Lines<'a> {
     /// Uses the key with the most numeric values as axis. `None` if no key has at least two.
     pub(crate) fn from_cells(cells: &'a [Vec<VariantRuns<'a>>]) -> Option<Self> {
         let rows: Vec<_> = cells.iter().flatten().collect();
-        Self::along(&rows, axis(&rows)?, None)
+        Self::along_axis(&rows, axis(&rows)?, None)
     }
 
     /// Like [`from_cells`](Self::from_cells), but for each value of another key if there would be many lines. Returns the titles of the panels,
@@ -61,7 +61,7 @@ impl<'a> Lines<'a> {
     pub(crate) fn panels(cells: &'a [Vec<VariantRuns<'a>>]) -> Vec<(String, Self)> {
         let rows: Vec<_> = cells.iter().flatten().collect();
         let Some(axis) = axis(&rows) else { return Vec::new() };
-        let Some(all) = Self::along(&rows, axis, None) else { return Vec::new() };
+        let Some(all) = Self::along_axis(&rows, axis, None) else { return Vec::new() };
         // The keys besides the axis that have several values.
         let mut others = (0..keys(&rows)).filter(|&key| key != axis && values(&rows, key).len() > 1);
         let Some(panel) = others.next().filter(|_| all.count() > LINES_MAX && others.next().is_some()) else {
@@ -69,19 +69,19 @@ impl<'a> Lines<'a> {
         };
         let mut panels = Vec::new();
         for value in values(&rows, panel) {
-            let mut own = rows.clone();
-            own.retain(|row| setting(row, panel).1 == value);
-            let lines = Self::along(&own, axis, Some(panel));
-            panels.extend(lines.map(|lines| (titled(setting(rows[0], panel).0, value), lines)));
+            let mut panel_rows = rows.clone();
+            panel_rows.retain(|row| setting(row, panel).1 == value);
+            let lines = Self::along_axis(&panel_rows, axis, Some(panel));
+            panels.extend(lines.map(|lines| (value_with_title(setting(rows[0], panel).0, value), lines)));
         }
         panels
     }
 
     /// The lines along one key. All rows have the same value for the key `fixed`.
-    fn along(rows: &[&'a VariantRuns<'a>], axis: usize, fixed: Option<usize>) -> Option<Self> {
+    fn along_axis(rows: &[&'a VariantRuns<'a>], axis: usize, fixed: Option<usize>) -> Option<Self> {
         let first = rows.first()?;
         let (key, value) = setting(first, axis);
-        let places = numbers(rows, axis)?;
+        let places = numeric_values(rows, axis)?;
         let scale = Scale::through(&places, is_size(key));
         let ticks = if places.len() > TICKS_MAX { scale.ticks(TICKS) } else { places };
         let label = number(key, value)?.1;
@@ -93,7 +93,7 @@ impl<'a> Lines<'a> {
             let mut name = Vec::new();
             for (at, (key, value)) in row.cell_settings().enumerate() {
                 if at != axis && Some(at) != fixed {
-                    name.push(titled(key, value));
+                    name.push(value_with_title(key, value));
                 }
             }
             if several || name.is_empty() {
@@ -106,7 +106,9 @@ impl<'a> Lines<'a> {
                 None => lines.push(Line { name, rows: vec![(index, row)] }),
             }
         }
-        lines.iter_mut().for_each(|line| line.rows.sort_by(|a, b| a.0.total_cmp(&b.0)));
+        for line in &mut lines {
+            line.rows.sort_by(|a, b| a.0.total_cmp(&b.0));
+        }
         Some(Self { key, title: title(key), scale, ticks, label, lines })
     }
 
@@ -122,10 +124,10 @@ impl<'a> Lines<'a> {
 
     /// CSS classes of the colours, and their meanings.
     pub(crate) fn legend(&self) -> Vec<(String, String)> {
-        self.drawn().map(|(index, line)| (colour(index), line.name.clone())).collect()
+        self.drawn_lines().map(|(index, line)| (colour(index), line.name.clone())).collect()
     }
 
-    fn drawn(&self) -> impl Iterator<Item = (usize, &Line<'a>)> {
+    fn drawn_lines(&self) -> impl Iterator<Item = (usize, &Line<'a>)> {
         self.lines.iter().take(VARIANTS_MAX).enumerate()
     }
 
@@ -135,7 +137,8 @@ impl<'a> Lines<'a> {
         let mut least = f64::INFINITY;
         let mut most = 0.0;
         let mut has_bounds = false;
-        for (_, row) in self.drawn().flat_map(|(_, line)| &line.rows).filter(|(_, row)| row.is_valid()) {
+        for (_, row) in self.drawn_lines().flat_map(|(_, line)| &line.rows).filter(|(_, row)| row.is_valid())
+        {
             let Some(estimate) = row.estimate(&metric.path) else { continue };
             least = (estimate.interval.mean * factor).min(least);
             most = (estimate.interval.high * factor).max(most);
@@ -152,7 +155,7 @@ impl<'a> Lines<'a> {
     /// The chart of a metric with an axis for this range. `panel` stands above the axis.
     pub(crate) fn chart_within(&self, metric: &Metric, range: ValueRange, panel: &str) -> Chart {
         let (factor, label) = in_unit(metric.unit);
-        let by_factors = Scale::by_factors(range.least, range.most, FAR_APART);
+        let by_factors = Scale::by_factors(range.least, range.most, LOG_SCALE_RATIO);
         let scale = by_factors.unwrap_or_else(|| Scale::up_to(range.most));
         let scale = if range.has_bounds { scale.with_room_above() } else { scale };
         let name = match (panel, by_factors) {
@@ -164,7 +167,7 @@ impl<'a> Lines<'a> {
         let x = Axis { scale: self.scale, label: self.label, name: &self.title };
         let mut frame = Frame::with_ticks(&x, &y, self.ticks.clone());
         let mut bounds = Vec::new();
-        for (index, line) in self.drawn() {
+        for (index, line) in self.drawn_lines() {
             let mut points = Vec::new();
             for &(at, row) in line.rows.iter().filter(|(_, row)| row.is_valid()) {
                 points.extend(row.estimate(&metric.path).map(|estimate| (at, estimate, row)));
@@ -174,9 +177,9 @@ impl<'a> Lines<'a> {
             frame.path(&format!("line {colour}"), means);
             for (at, estimate, row) in points {
                 let Estimate { interval: Interval { mean, low, high }, is_bound, .. } = estimate;
-                let bottom = frame.at((at, low * factor));
-                let middle = frame.at((at, mean * factor));
-                let top = frame.at((at, high * factor));
+                let bottom = frame.to_pixels((at, low * factor));
+                let middle = frame.to_pixels((at, mean * factor));
+                let top = frame.to_pixels((at, high * factor));
                 if low < high {
                     frame.svg.interval(&format!("range {colour}"), bottom, top);
                 }
@@ -207,7 +210,7 @@ pub(crate) struct ValueRange {
 
 impl ValueRange {
     /// The range of both.
-    pub(crate) fn with(self, other: Self) -> Self {
+    pub(crate) fn union(self, other: Self) -> Self {
         Self {
             least: self.least.min(other.least),
             most: self.most.max(other.most),
@@ -226,7 +229,7 @@ fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
         svg.arrow(&format!("range {colour}"), (x, y - BESIDE), (x, top));
         let half = text_width(&value) / 2.0;
         let touches = |&(at, line, other): &(f64, f64, f64)| {
-            (x - at).abs() < half + other && (top - line).abs() < CLEAR
+            (x - at).abs() < half + other && (top - line).abs() < ARROW_DISTANCE_MIN
         };
         if !written.iter().any(touches) {
             svg.text("tick", Anchor::Middle, (x, top - 3.0), &value);
@@ -237,7 +240,7 @@ fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
 
 /// The key with the most numeric values, and the first one of these. `None` if no key has at least two.
 fn axis(rows: &[&VariantRuns<'_>]) -> Option<usize> {
-    let numeric = (0..keys(rows)).filter_map(|key| Some((numbers(rows, key)?.len(), Reverse(key))));
+    let numeric = (0..keys(rows)).filter_map(|key| Some((numeric_values(rows, key)?.len(), Reverse(key))));
     numeric.max().map(|(_, Reverse(key))| key)
 }
 
@@ -264,7 +267,7 @@ fn values<'a>(rows: &[&'a VariantRuns<'_>], key: usize) -> Vec<&'a str> {
 }
 
 /// The values of a key, if they are at least two numbers.
-fn numbers(rows: &[&VariantRuns<'_>], key: usize) -> Option<Vec<f64>> {
+fn numeric_values(rows: &[&VariantRuns<'_>], key: usize) -> Option<Vec<f64>> {
     let mut numbers = Vec::new();
     for row in rows {
         let (key, value) = setting(row, key);

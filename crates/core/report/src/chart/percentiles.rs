@@ -2,7 +2,7 @@ use rumormill_metrics::{Percentiles, Record, Statistic, VariantResult};
 use rumormill_protocol::units;
 
 use super::{
-    Chart, POINTS_MAX, colour, drawn,
+    Chart, POINTS_MAX, colour, drawn_variants,
     frame::{Axis, Frame, percent, time},
     legend,
     scale::Scale,
@@ -20,7 +20,7 @@ pub(crate) fn percentiles(
     variants: &[VariantResult],
     records: &[Record],
 ) -> Option<Chart> {
-    let lines = drawn(variants, records, |_, record| record.histograms.get(metric));
+    let lines = drawn_variants(variants, records, |_, record| record.histograms.get(metric));
     let most = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
     let nines = (most as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =
@@ -51,7 +51,7 @@ pub(crate) fn percentiles(
                     metric.path()
                 );
                 let title = format!("{}, {key}: {}", variant.name, units::duration_us(us));
-                let at = frame.at((share, us as f64 / 1e6));
+                let at = frame.to_pixels((share, us as f64 / 1e6));
                 frame.svg.dot(&format!("dot {}", colour(*index)), at, &title, &data);
             }
         }

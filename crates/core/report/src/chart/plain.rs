@@ -56,7 +56,7 @@ const VARIANT_CLASSES: [(&str, &str); 4] = [
 ];
 
 /// The chart with attributes instead of classes.
-pub(super) fn plain(svg: &str) -> String {
+pub(super) fn inline_styles(svg: &str) -> String {
     let mut plain = String::with_capacity(svg.len());
     let mut rest = svg;
     while let Some((before, after)) = rest.split_once(r#"class=""#) {
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn classes_become_attributes() {
-        let dashed = plain(r#"<path class="line s1" d="M0,0"/><rect class="bar main" x="1"/>"#);
+        let dashed = inline_styles(r#"<path class="line s1" d="M0,0"/><rect class="bar main" x="1"/>"#);
         assert!(
             dashed.contains(r##"stroke="#d87a35""##) && dashed.contains(r#"stroke-dasharray="7 3" d="M0,0""#)
         );

@@ -1,7 +1,7 @@
 use rumormill_metrics::{EpidemicResult, Milestone, Record, VariantResult};
 
 use super::{
-    Chart, colour, drawn,
+    Chart, colour, drawn_variants,
     frame::{Axis, Frame, percent, plain},
     legend,
     scale::Scale,
@@ -9,7 +9,7 @@ use super::{
 
 /// For an epidemic: the share of nodes that knew the rumor after each round, with the theoretical values.
 pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
-    let all = drawn(variants, records, |variant, _| variant.epidemic.as_ref());
+    let all = drawn_variants(variants, records, |variant, _| variant.epidemic.as_ref());
     let ends = all.iter().flat_map(|(.., epidemic)| {
         let means = epidemic.milestones().map(|milestone| milestone.rounds.mean);
         means.into_iter().chain(curve(epidemic).last().map(|(round, _)| round))
@@ -32,11 +32,11 @@ pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<C
                     r#"data-variant="{index}" data-path="epidemic.{key}.mean" data-value="{rounds}""#
                 );
                 let title = format!("{}: {} after {} rounds", variant.name, percent(share), plain(rounds));
-                let at = frame.at((rounds, share));
+                let at = frame.to_pixels((rounds, share));
                 frame.svg.dot(&format!("dot {}", colour(*index)), at, &title, &data);
             }
             if let Some(rounds) = theory {
-                let at = frame.at((rounds, share));
+                let at = frame.to_pixels((rounds, share));
                 frame.svg.dot("theory-dot", at, &format!("theory: {} rounds", plain(rounds)), "");
             }
         }

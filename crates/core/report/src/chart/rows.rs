@@ -12,9 +12,9 @@ pub(super) const BAR: f64 = 14.0;
 /// Space below the bars for the labels of the axis.
 const FOOT: f64 = 22.0;
 /// From this ratio of the largest to the smallest value on, the axis is logarithmic.
-const FAR_APART: f64 = 20.0;
+const LOG_SCALE_RATIO: f64 = 20.0;
 /// On a logarithmic axis, the shortest bar spans this factor.
-const SHORTEST: f64 = 3.0;
+const SHORTEST_BAR_FACTOR: f64 = 3.0;
 /// Length of the arrow behind a lower bound.
 const ARROW: f64 = 14.0;
 
@@ -38,7 +38,8 @@ pub(super) struct Row {
 pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'static str)> {
     let least = rows.iter().map(|row| row.value).filter(|&value| value > 0.0).reduce(f64::min)?;
     let most = rows.iter().map(|row| row.high).fold(0.0, f64::max);
-    let by_factors = Scale::by_factors(least / SHORTEST, most, SHORTEST * FAR_APART);
+    let by_factors =
+        Scale::by_factors(least / SHORTEST_BAR_FACTOR, most, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
     let scale = by_factors.unwrap_or_else(|| Scale::up_to(most));
     let x = |value: f64| scale.position(value) * (WIDTH - ARROW);
     let bottom = ROW * rows.len() as f64;
@@ -48,7 +49,7 @@ pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'sta
         let top = ROW * line as f64;
         let end = x(row.value).max(1.0);
         let middle = top + 20.0 + BAR / 2.0;
-        words(&mut svg, top, &row.name, &row.text);
+        draw_labels(&mut svg, top, &row.name, &row.text);
         let title = format!("{}: {}", row.name, row.text);
         svg.rect(&format!("fill {}", colour(row.index)), (0.0, top + 20.0), (end, BAR), &title);
         let low = x(row.low);
@@ -67,14 +68,14 @@ pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'sta
 pub(super) const BOLD: f64 = 1.25;
 
 /// A name on the left, and a metric on the right.
-pub(super) fn words(svg: &mut Svg, top: f64, name: &str, metric: &str) {
+pub(super) fn draw_labels(svg: &mut Svg, top: f64, name: &str, metric: &str) {
     let room = (svg.width() - 12.0) / BOLD - text_width(metric);
-    svg.text("label", Anchor::Start, (0.0, top + 14.0), &cut(name, room));
+    svg.text("label", Anchor::Start, (0.0, top + 14.0), &truncate_name(name, room));
     svg.text("label", Anchor::End, (svg.width(), top + 14.0), metric);
 }
 
 /// Shortens a name that is too long.
-pub(super) fn cut(name: &str, room: f64) -> String {
+pub(super) fn truncate_name(name: &str, room: f64) -> String {
     if text_width(name) <= room {
         return name.to_owned();
     }

@@ -5,12 +5,12 @@ use rumormill_metrics::{Basis, Level, Metric, Record, RunResult, VerdictStatus};
 use super::{
     BOUND, Chart, Lines, WIDTH as CHART, answer, distribution, interval_bars,
     matrix::ValueRange,
-    plain::{FONTS, plain},
+    plain::{FONTS, inline_styles},
     svg::{Anchor, Svg, text_width},
 };
 use crate::{
     Distribution, Index,
-    answers::{Answer, answers, in_words, strong_colour, summarise_index},
+    answers::{Answer, answers, in_words, strong_colour_meaning, summarise_index},
     comparison::facts,
     estimates::cells,
     story::story,
@@ -58,7 +58,7 @@ impl ChartSection {
 pub fn answers_chart(result: &RunResult, records: &[Record]) -> Option<String> {
     let mut sections = Vec::new();
     let answers = answers(result, records);
-    let colour = strong_colour(&answers);
+    let colour = strong_colour_meaning(&answers);
     for answer in answers {
         let svg = answer::answer(&answer, result, records);
         let value = answer.headline().map(str::to_owned);
@@ -67,11 +67,12 @@ pub fn answers_chart(result: &RunResult, records: &[Record]) -> Option<String> {
     }
     let label = format!("{}: {}. {}", result.scenario, facts(result).join(", "), in_words(result));
     let introduction = strategies::answer(result).unwrap_or_else(|| story(result));
-    (!sections.is_empty()).then(|| page(result, &introduction, doubt(result), &sections, colour, &label))
+    (!sections.is_empty())
+        .then(|| page(result, &introduction, validity_warning(result), &sections, colour, &label))
 }
 
 /// The warning about a result that is not valid.
-fn doubt(result: &RunResult) -> Option<String> {
+fn validity_warning(result: &RunResult) -> Option<String> {
     let which = if result.verdict.trusts(Basis::Bytes) { "times" } else { "metrics" };
     match result.verdict.status {
         VerdictStatus::Valid => None,
@@ -85,7 +86,7 @@ pub fn distribution_chart(which: Distribution, result: &RunResult, records: &[Re
     let inner = SLIDE_WIDTH - 2.0 * MARGIN;
     let chart = distribution(which, &result.variants, records, inner)?;
     let mut above: Vec<_> = lines(&story(result), inner).into_iter().map(|line| ("words", line)).collect();
-    above.extend(doubt(result).map(|doubt| ("doubt", doubt)));
+    above.extend(validity_warning(result).map(|doubt| ("doubt", doubt)));
     let below = lines(&format!("{} {}, {}.", chart.caption, result.tool, facts(result).join(", ")), inner);
     let top = MARGIN + 34.0 + WORDS * above.len() as f64;
     let bottom = top + chart.svg.height();
@@ -99,7 +100,7 @@ pub fn distribution_chart(which: Distribution, result: &RunResult, records: &[Re
     for (line, text) in below.iter().enumerate() {
         svg.text("small", Anchor::Start, (MARGIN, bottom + 22.0 + WORDS * line as f64), text);
     }
-    Some(plain(&svg.finish_alone(&chart.title, FONTS)))
+    Some(inline_styles(&svg.finish_alone(&chart.title, FONTS)))
 }
 
 /// A page about a result: its name, an introduction, sections below each other, the meaning of the colours, and the source.
@@ -147,7 +148,7 @@ pub(super) fn page(
     for (line, text) in source.iter().enumerate() {
         svg.text("small", Anchor::Start, (MARGIN, top + 20.0 + WORDS * line as f64), text);
     }
-    plain(&svg.finish_alone(label, FONTS))
+    inline_styles(&svg.finish_alone(label, FONTS))
 }
 
 /// Breaks a text into lines of this width.
@@ -180,7 +181,7 @@ pub fn matrix_chart(index: &Index, wanted: &[Metric]) -> Option<String> {
         }
         // All panels have the same axis, so that they can be compared.
         let mut row: Vec<Chart> = Vec::new();
-        if let Some(range) = ranges.into_iter().reduce(ValueRange::with) {
+        if let Some(range) = ranges.into_iter().reduce(ValueRange::union) {
             for (title, lines) in &panels {
                 let mut chart = lines.chart_within(metric, range, title);
                 if !row.is_empty() {
@@ -246,5 +247,5 @@ pub(super) fn arrange(
         }
         top += height;
     }
-    plain(&svg.finish_alone(&format!("{heading}. {answer}"), FONTS))
+    inline_styles(&svg.finish_alone(&format!("{heading}. {answer}"), FONTS))
 }

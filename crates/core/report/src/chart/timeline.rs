@@ -2,9 +2,9 @@ use rumormill_metrics::{FaultReport, Record, Span, VariantResult, causes};
 
 use super::{
     Chart, Drawn, POINTS_MAX, VARIANTS_MAX,
-    answer::thinned,
+    answer::downsample,
     bytes::{OTHERS, cause_colour, legend_of_causes},
-    colour, drawn,
+    colour, drawn_variants,
     frame::{Axis, Frame, bytes, count, percent, seconds, time},
     legend,
     scale::Scale,
@@ -18,7 +18,7 @@ const MARKS_MAX: usize = 200;
 type TimelineSeries<'a> = Drawn<'a, &'a [Span]>;
 
 fn courses<'a>(variants: &'a [VariantResult], records: &'a [Record]) -> Vec<TimelineSeries<'a>> {
-    drawn(variants, records, |_, record| Some(&record.spans[..]).filter(|spans| spans.len() > 1))
+    drawn_variants(variants, records, |_, record| Some(&record.spans[..]).filter(|spans| spans.len() > 1))
 }
 
 /// A chart of one value over time.
@@ -38,7 +38,9 @@ const PANELS: [Panel; 6] = [
         title: "Wire bytes over time",
         caption: "Sent per live node and second. Shaded: the measured phase. Numbers: faults, listed below.",
         name: "bytes per node and second",
-        points: |course| sampled(course, |span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64),
+        points: |course| {
+            sample_points(course, |span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64)
+        },
         label: bytes,
         scale: |smallest, largest| Scale::fitting(smallest, largest, 30.0),
     },
@@ -46,7 +48,7 @@ const PANELS: [Panel; 6] = [
         title: "Live nodes over time",
         caption: "Nodes that are up. The axis may not begin at 0.",
         name: "nodes",
-        points: |course| sampled(course, |span| span.nodes_up as f64),
+        points: |course| sample_points(course, |span| span.nodes_up as f64),
         label: count,
         scale: Scale::around,
     },
@@ -56,7 +58,7 @@ const PANELS: [Panel; 6] = [
                   that all nodes know all. Dead members that are still considered alive add to it. The axis may not begin at 0.",
         name: "known pairs",
         points: |course| {
-            sampled(course, |span| span.known_pairs as f64 / (span.nodes_up.max(1) as f64).powi(2))
+            sample_points(course, |span| span.known_pairs as f64 / (span.nodes_up.max(1) as f64).powi(2))
         },
         label: percent,
         scale: Scale::around,
@@ -65,7 +67,7 @@ const PANELS: [Panel; 6] = [
         title: "Scheduler lag over time",
         caption: "How late nodes woke up, 99th percentile. All measured times include this delay.",
         name: "lag, p99",
-        points: |course| sampled(course, |span| span.lag_p99_us as f64 / 1e6),
+        points: |course| sample_points(course, |span| span.lag_p99_us as f64 / 1e6),
         label: time,
         scale: |_, largest| Scale::up_to(largest),
     },
@@ -88,8 +90,8 @@ const PANELS: [Panel; 6] = [
     },
 ];
 
-fn sampled((.., spans): &TimelineSeries<'_>, value: fn(&Span) -> f64) -> Vec<(f64, f64)> {
-    thinned(spans, POINTS_MAX).iter().map(|span| (span.time_seconds, value(span))).collect()
+fn sample_points((.., spans): &TimelineSeries<'_>, value: fn(&Span) -> f64) -> Vec<(f64, f64)> {
+    downsample(spans, POINTS_MAX).iter().map(|span| (span.time_seconds, value(span))).collect()
 }
 
 /// The share of live nodes that writes reached. Empty if they always reached nearly all.
@@ -123,7 +125,7 @@ fn over_time(panel: &Panel, courses: &[TimelineSeries<'_>]) -> Option<Chart> {
     let values = lines.iter().flatten().map(|(_, value)| *value).filter(|&value| value > 0.0);
     let smallest = values.clone().reduce(f64::min)?;
     let scale = (panel.scale)(smallest, values.fold(0.0, f64::max));
-    let mut frame = framed(&Axis { scale, label: panel.label, name: panel.name }, courses);
+    let mut frame = time_frame(&Axis { scale, label: panel.label, name: panel.name }, courses);
     for (course, line) in courses.iter().zip(lines) {
         frame.path(&format!("line {}", colour(course.0)), line);
     }
@@ -139,11 +141,11 @@ fn over_time(panel: &Panel, courses: &[TimelineSeries<'_>]) -> Option<Chart> {
 /// The bytes of each variant by cause, as stacked areas.
 pub(crate) fn causes_over_time(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
     let causes: Vec<_> = causes(&variants[..variants.len().min(VARIANTS_MAX)]).into_iter().take(7).collect();
-    courses(variants, records).iter().map(|course| stacked(course, &causes)).collect()
+    courses(variants, records).iter().map(|course| stacked_chart(course, &causes)).collect()
 }
 
-fn stacked(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
-    let spans = thinned(course.2, POINTS_MAX / 2);
+fn stacked_chart(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
+    let spans = downsample(course.2, POINTS_MAX / 2);
     // The upper edge of each layer over time, from the bottom.
     let mut edges = vec![vec![0.0; spans.len()]];
     for cause in causes.iter().map(Some).chain([None]) {
@@ -160,7 +162,7 @@ fn stacked(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
     }
     let largest = edges.last().into_iter().flatten().copied().fold(0.0, f64::max);
     let y = Axis { scale: Scale::up_to(largest), label: bytes, name: "bytes per node and second" };
-    let mut frame = framed(&y, std::slice::from_ref(course));
+    let mut frame = time_frame(&y, std::slice::from_ref(course));
     for (layer, pair) in edges.windows(2).enumerate() {
         let bottom = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[0]);
         let top = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[1]);
@@ -180,7 +182,7 @@ fn stacked(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
 
 /// A frame over the time of all series, with the phases and faults of the first. All variants of a run have
 /// the same ones.
-fn framed(y: &Axis<'_>, courses: &[TimelineSeries<'_>]) -> Frame {
+fn time_frame(y: &Axis<'_>, courses: &[TimelineSeries<'_>]) -> Frame {
     let times = courses.iter().flat_map(|course| course.2.iter().map(|span| span.time_seconds));
     let first = times.clone().fold(f64::INFINITY, f64::min);
     let last = times.fold(f64::NEG_INFINITY, f64::max);
@@ -258,7 +260,7 @@ fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
 
 /// The points of the edge between two stacked areas.
 fn edge_points(frame: &Frame, times: impl Iterator<Item = f64>, values: &[f64]) -> Vec<(f64, f64)> {
-    times.zip(values).map(|(time, &value)| frame.at((time, value))).collect()
+    times.zip(values).map(|(time, &value)| frame.to_pixels((time, value))).collect()
 }
 
 #[cfg(test)]
@@ -286,8 +288,8 @@ mod tests {
             }
             sum
         };
-        let thin = thinned(&spans, 100);
+        let thin = downsample(&spans, 100);
         assert!(thin.len() == 100 && (total(&thin) - total(&spans)).abs() < 1e-6 * total(&spans));
-        assert_eq!(thinned(&spans[..50], 100), spans[..50]);
+        assert_eq!(downsample(&spans[..50], 100), spans[..50]);
     }
 }

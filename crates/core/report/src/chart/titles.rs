@@ -59,7 +59,7 @@ pub(crate) fn number(key: &str, value: &str) -> Option<(f64, PlacedTitle)> {
 }
 
 /// A value of a key with its title and unit, such as `Packet loss 5 %`. The name of a protocol needs no title.
-pub(crate) fn titled(key: &str, value: &str) -> String {
+pub(crate) fn value_with_title(key: &str, value: &str) -> String {
     if key == "protocol" {
         return value.to_owned();
     }

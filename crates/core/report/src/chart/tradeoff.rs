@@ -36,7 +36,7 @@ pub(crate) fn tradeoff(page: &Tradeoff) -> Chart {
     let mut frame = Frame::new(&x, &y);
     frame.path("line s0", page.tried.iter().map(|candidate| (candidate.detection_seconds, cost(candidate))));
     for candidate in &page.tried {
-        let at = frame.at((candidate.detection_seconds, cost(candidate)));
+        let at = frame.to_pixels((candidate.detection_seconds, cost(candidate)));
         let values =
             [units::bytes_per_second(candidate.wire_bytes_per_second), deaths(candidate.false_deaths)];
         let title = format!("{}: {} per node, {} false deaths", candidate.settings, values[0], values[1]);

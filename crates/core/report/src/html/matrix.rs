@@ -4,13 +4,13 @@ use maud::{Markup, html};
 use rumormill_metrics::{Level, Metric, VerdictStatus};
 use rumormill_protocol::units;
 
-use super::{chart_grid, fact_list, headline, legend, mark, page, section, verdict::status_section};
+use super::{chart_grid, fact_list, headline, invalid_mark, legend, page, section, verdict::status_section};
 use crate::{
     Index,
     answers::summarise_index,
     chart::{BOUND, Chart, Lines, VARIANTS_MAX, interval_bars},
     estimates::{VariantRuns, cells},
-    matrix::{RULE, columns, explained, keys, ranges, unfinished},
+    matrix::{RULE, column_legend, columns, keys, ranges, unfinished},
 };
 
 pub(crate) fn write(index: &Index) -> String {
@@ -18,7 +18,7 @@ pub(crate) fn write(index: &Index) -> String {
     let body = html! {
         header {
             (headline(&index.scenario, &summarise_index(index)))
-            (fact_list(&[counted(cells.len(), "cell"), counted(index.runs.len(), "run")]))
+            (fact_list(&[count_with_noun(cells.len(), "cell"), count_with_noun(index.runs.len(), "run")]))
         }
         (verdict(index))
         (section("Cells", "cells", table(index, &cells)))
@@ -29,7 +29,7 @@ pub(crate) fn write(index: &Index) -> String {
 }
 
 /// A number with its noun, such as `3 cells`.
-fn counted(count: usize, noun: &str) -> String {
+fn count_with_noun(count: usize, noun: &str) -> String {
     format!("{} {noun}{}", units::count(count as u64), if count == 1 { "" } else { "s" })
 }
 
@@ -76,7 +76,7 @@ fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Markup {
                 }
             }
         }
-        p class="note" { (ranges(index, cells)) (RULE) " " (explained(&columns)) }
+        p class="note" { (ranges(index, cells)) (RULE) " " (column_legend(&columns)) }
         @if let Some(sentence) = unfinished(cells) {
             p class="note" { (sentence) }
         }
@@ -96,7 +96,7 @@ fn table_row(row: &VariantRuns<'_>, columns: &[Metric]) -> Markup {
                     a href={ "./" (run.directory) "/report.html" } {
                         @if row.runs.len() > 1 { (run.repetition) } @else { "report" }
                     }
-                    @if !outline.verdict.is_valid() { (mark()) }
+                    @if !outline.verdict.is_valid() { (invalid_mark()) }
                 }
             }
         }
@@ -113,7 +113,7 @@ fn cell(row: &VariantRuns<'_>, metric: &Metric) -> Markup {
         td data-cell=(cell) data-variant=(row.variant) data-path=(metric.path) data-value=(mean) {
             (estimate.shown(metric.unit))
             (row.worst_shown(metric))
-            @if !row.trusts(metric) { (mark()) }
+            @if !row.trusts(metric) { (invalid_mark()) }
             @if low != high { small { (low) " to " (high) } }
         }
     }

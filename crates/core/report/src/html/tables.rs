@@ -1,8 +1,8 @@
 use maud::{Markup, html};
 use rumormill_metrics::{Metric, Section, VariantResult};
 
-use super::mark;
-use crate::metrics::{MARK, shown};
+use super::invalid_mark;
+use crate::metrics::{MARK, format_metric};
 
 /// A table with metrics in rows and one column per variant. Each cell has the path of its metric in
 /// `result.json`.
@@ -51,7 +51,7 @@ fn rows(metrics: &[Metric], variants: &[VariantResult]) -> Markup {
 }
 
 fn cell(metric: &Metric, index: usize, variant: &VariantResult) -> Markup {
-    let text = with_marks(&shown(variant, metric));
+    let text = with_marks(&format_metric(variant, metric));
     let Some(measured) = metric.get(variant) else { return html! { td { (text) } } };
     let path = if measured.is_of_all { metric.path_of_all() } else { metric.path.clone() };
     let unit = format!("{:?}", metric.unit).to_lowercase();
@@ -64,7 +64,7 @@ fn cell(metric: &Metric, index: usize, variant: &VariantResult) -> Markup {
 fn with_marks(text: &str) -> Markup {
     html! {
         @for (index, part) in text.split(MARK).enumerate() {
-            @if index > 0 { (mark()) }
+            @if index > 0 { (invalid_mark()) }
             (part)
         }
     }

@@ -64,7 +64,7 @@ impl LoadResult {
 
     /// The titles of the columns, and then a row for each variant and rate.
     pub(super) fn rows(&self) -> Vec<Vec<String>> {
-        let columns: Vec<_> = COLUMNS.iter().filter(|column| self.has(column.cell)).collect();
+        let columns: Vec<_> = COLUMNS.iter().filter(|column| self.any_step_has(column.cell)).collect();
         let has_names = self.variants.len() > 1;
         let mut titles = Vec::from_iter(has_names.then(String::new));
         titles.extend(columns.iter().map(|column| column.title.to_owned()));
@@ -90,19 +90,19 @@ impl LoadResult {
              times until all nodes have a write. Bandwidth is sent per node. A write is skipped if a later one replaces it on its way.",
             printable(&self.limits.join(", "))
         );
-        if self.has(|step| step.link_share) {
+        if self.any_step_has(|step| step.link_share) {
             legend += " Link is the busiest link.";
         }
-        if self.has(|step| step.deliveries_per_cpu_second) {
+        if self.any_step_has(|step| step.deliveries_per_cpu_second) {
             legend += " With real nodes, CPU is the load of the machine, and \"per CPU-s\" the deliveries per CPU-second.";
-        } else if self.has(|step| step.cpu_share) {
+        } else if self.any_step_has(|step| step.cpu_share) {
             legend += " CPU is that of the busiest node.";
         }
         legend
     }
 
     /// Whether any step has a value.
-    fn has<T>(&self, value: fn(&LoadStep) -> Option<T>) -> bool {
+    fn any_step_has<T>(&self, value: fn(&LoadStep) -> Option<T>) -> bool {
         self.variants.iter().flat_map(|variant| &variant.steps).any(|step| value(step).is_some())
     }
 

@@ -71,16 +71,16 @@ pub(crate) fn key(name: &str) -> Option<FaultKey> {
 
 /// The kinds that accept a key, with its default for each kind. Empty if all kinds accept it.
 pub(crate) fn kinds_with(name: &str) -> Vec<(&'static str, Option<String>)> {
-    let own = FaultSettings::SETTINGS.iter().find(|setting| setting.name == name);
+    let fault_setting = FaultSettings::SETTINGS.iter().find(|setting| setting.name == name);
     let mut kinds = Vec::new();
     for kind in FaultKind::ALL {
         for (key, need) in keys_of(*kind) {
             let default = match need {
                 Need::Default(text) => Some(text.to_owned()),
                 // The recurrence has no default, except for its timing.
-                Need::Optional if !["every", "during"].contains(&name) => {
-                    own.and_then(|setting| Some(values::written((setting.default)()).as_str()?.to_owned()))
-                }
+                Need::Optional if !["every", "during"].contains(&name) => fault_setting.and_then(|setting| {
+                    Some(values::to_toml_value((setting.default)()).as_str()?.to_owned())
+                }),
                 _ => None,
             };
             if key == name {
@@ -95,16 +95,16 @@ impl FaultKey {
     /// Normalises a value. `None` if the key does not allow it.
     pub(crate) fn accept(&self, value: &Value) -> Option<Value> {
         match &self.takes {
-            Takes::In(range) => values::read(range, value).map(values::written),
+            Takes::In(range) => values::read(range, value).map(values::to_toml_value),
             Takes::Victims => Victims::try_from(value.clone()).is_ok().then(|| value.clone()),
             Takes::Sides => sides(value).map(|_| value.clone()),
         }
     }
 
     /// The allowed values, as text after "must be".
-    pub(crate) fn wanted(&self) -> String {
+    pub(crate) fn expected_text(&self) -> String {
         match &self.takes {
-            Takes::In(range) => values::wanted(range),
+            Takes::In(range) => values::expected_text(range),
             Takes::Victims => Victims::WANTED.to_owned(),
             Takes::Sides => {
                 "two groups of zones and node numbers, such as [\"zone:a\", [\"zone:b\", 17]]".to_owned()

@@ -310,13 +310,13 @@ impl<'de> Deserialize<'de> for FaultKind {
 
 /// All keys of this kind, besides `at`, `kind` and `nodes`.
 pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Need)> {
-    let own = kind.spec().keys;
-    let mut keys = own.to_vec();
+    let kind_keys = kind.spec().keys;
+    let mut keys = kind_keys.to_vec();
     if kind.ends_life() || kind == FaultKind::JoinStorm {
         keys.push(("over", Need::Optional));
     }
     // The nodes can go through these faults several times.
-    let always_ends = own.iter().any(|(name, need)| *name == "for" && *need != Need::Optional);
+    let always_ends = kind_keys.iter().any(|(name, need)| *name == "for" && *need != Need::Optional);
     if kind.holds_up() || kind.ends_life() && always_ends {
         keys.extend(["every", "during", "timing"].map(|name| (name, Need::Optional)));
     }

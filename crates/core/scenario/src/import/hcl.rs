@@ -51,7 +51,7 @@ struct HclParser<'a> {
 
 impl HclParser<'_> {
     fn error(&self, problem: &str) -> ImportError {
-        ImportError::at(self.line, problem)
+        ImportError::at_line(self.line, problem)
     }
 
     fn peek(&self) -> Option<char> {
@@ -61,7 +61,9 @@ impl HclParser<'_> {
     fn next(&mut self) -> Option<char> {
         let next = self.peek()?;
         self.rest = &self.rest[next.len_utf8()..];
-        self.line += usize::from(next == '\n');
+        if next == '\n' {
+            self.line += 1;
+        }
         Some(next)
     }
 
@@ -124,7 +126,7 @@ impl HclParser<'_> {
                     has_label = true;
                 }
                 _ => {
-                    return Err(ImportError::at(
+                    return Err(ImportError::at_line(
                         line,
                         format!("no value follows {name}: add = and the value"),
                     ));
@@ -226,7 +228,7 @@ impl HclParser<'_> {
             }
             text.push(next);
         }
-        Err(ImportError::at(line, "a text has no end: add the missing quote"))
+        Err(ImportError::at_line(line, "a text has no end: add the missing quote"))
     }
 }
 

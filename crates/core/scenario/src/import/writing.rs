@@ -11,8 +11,8 @@ use crate::{ProtocolSettings, Protocols, Scenario, ScenarioError};
 /// The difference between two settings of the nodes.
 #[derive(Clone, Debug, Default)]
 pub struct SettingsChange {
-    /// For each changed setting: its name, the old and the new value.
-    pub values: Vec<[String; 3]>,
+    /// The settings that change.
+    pub values: Vec<ChangedSetting>,
     /// The lines that make the change.
     pub lines: String,
     /// The place of the lines, such as `Consul's configuration file`.
@@ -23,10 +23,22 @@ pub struct SettingsChange {
     pub node: &'static str,
 }
 
+/// One setting of a [`SettingsChange`], with its values as users see them.
+#[derive(Clone, Debug)]
+pub struct ChangedSetting {
+    /// The name of the setting.
+    pub name: String,
+    /// The value before the change.
+    pub old: String,
+    /// The value after the change.
+    pub new: String,
+}
+
 impl SettingsChange {
     /// The new settings, such as `suspicion_mult = 14`.
     pub fn settings(&self) -> String {
-        let new: Vec<_> = self.values.iter().map(|[name, _, new]| format!("{name} = {new}")).collect();
+        let new: Vec<_> =
+            self.values.iter().map(|ChangedSetting { name, new, .. }| format!("{name} = {new}")).collect();
         list(&new)
     }
 
@@ -37,7 +49,7 @@ impl SettingsChange {
 
     /// The old values, such as `instead of 4`.
     pub fn replaced(&self) -> String {
-        let old: Vec<_> = self.values.iter().map(|[_, old, _]| old.clone()).collect();
+        let old: Vec<_> = self.values.iter().map(|setting| setting.old.clone()).collect();
         format!("instead of {}", list(&old))
     }
 }
@@ -74,7 +86,7 @@ pub fn change(
         false => after.changed_from(before),
     };
     for (name, [old, new]) in changed {
-        values.push([name.to_owned(), shown(old), shown(new)]);
+        values.push(ChangedSetting { name: name.to_owned(), old: shown(old), new: shown(new) });
         new_values.push((name, new));
     }
     if values.is_empty() {
@@ -86,7 +98,7 @@ pub fn change(
     let Some(product) = product else {
         let mut lines = "[node]\n".to_owned();
         for (name, value) in new_values {
-            lines += &format!("{name} = {}\n", written(value));
+            lines += &format!("{name} = {}\n", to_json_value(value));
         }
         let place = "a scenario. Programs set the same values in memberlist's Config".to_owned();
         return SettingsChange { values, lines, place, ..SettingsChange::default() };
@@ -116,7 +128,7 @@ fn place(product: &Product, lines: &str) -> String {
 
 /// A value as text, without quotation marks.
 pub fn shown(value: SettingValue) -> String {
-    written(value).to_string().replace('"', "")
+    to_json_value(value).to_string().replace('"', "")
 }
 
 /// The lines of the product's configuration file, command line or environment with these settings of `node`, and sentences about those that the
@@ -128,7 +140,7 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
     let mut options = String::new();
     for (name, value) in settings {
         let selects = |key: &&ProductKey| match key.notation {
-            Notation::Selects(own, _) => key.setting == *name && own == shown(*value),
+            Notation::Selects(selected, _) => key.setting == *name && selected == shown(*value),
             _ => false,
         };
         match product.keys.iter().find(selects).or_else(|| product.key(name, node.preset)) {
@@ -138,7 +150,7 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
             // Each node has its own name.
             Some(key) if matches!(key.notation, Notation::Name { .. }) => {}
             Some(key) => match key.notation {
-                Notation::Selects(own, example) if own == shown(*value) => {
+                Notation::Selects(selected, example) if selected == shown(*value) => {
                     options += &format!("{}={example}\n", key.path);
                 }
                 Notation::Selects(..) => missing.push(*name),
@@ -155,8 +167,10 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
     }
     if !product.required.is_empty() && !tables.is_empty() {
         for (name, value) in node.values() {
-            let own = product.keys.iter().find(|key| key.setting == *name && !key.is_option());
-            own.into_iter().for_each(|key| put(&mut tables, key, *value));
+            let product_key = product.keys.iter().find(|key| key.setting == *name && !key.is_option());
+            if let Some(key) = product_key {
+                put(&mut tables, key, *value);
+            }
         }
         for (path, value) in product.required {
             put(&mut tables, &ProductKey::same("", path), *value);
@@ -166,7 +180,7 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
         FileFormat::Hcl => hcl(&tables),
         FileFormat::Yaml => yaml(&tables),
         FileFormat::Json => json(&tables),
-        FileFormat::Lines => plain(&tables),
+        FileFormat::Lines => plain_lines(&tables),
     };
     (options + &lines, rest.trim_end().to_owned())
 }
@@ -208,7 +222,7 @@ fn hcl(tables: &Map<String, Json>) -> String {
     text
 }
 
-fn plain(tables: &Map<String, Json>) -> String {
+fn plain_lines(tables: &Map<String, Json>) -> String {
     let settings = tables.values().filter_map(Json::as_object).flatten();
     settings.map(|(key, value)| format!("{key} {}\n", value.to_string().replace('"', ""))).collect()
 }
@@ -219,12 +233,12 @@ fn product_value(key: &ProductKey, value: SettingValue) -> Json {
         (Notation::Flag(yes, _), SettingValue::Name(name)) => (name == yes).into(),
         (Notation::YesNo, SettingValue::Flag(flag)) => if flag { "yes" } else { "no" }.into(),
         (Notation::Milliseconds, SettingValue::Duration(duration)) => (duration.as_millis() as u64).into(),
-        _ => written(value),
+        _ => to_json_value(value),
     }
 }
 
 /// The value as HCL, JSON and TOML write it. Durations have one number and unit, as in Go.
-fn written(value: SettingValue) -> Json {
+fn to_json_value(value: SettingValue) -> Json {
     match value {
         SettingValue::Duration(duration) => match duration.as_micros() {
             micros if micros % 1_000_000 == 0 => format!("{}s", micros / 1_000_000).into(),

@@ -21,15 +21,15 @@ const PERIODS_MAX: f64 = 1e6;
 pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     let nodes = scenario.cluster.nodes;
     head_start(&scenario.phases)?;
-    number(scenario)?;
+    check_fault_count(scenario)?;
     // A node stops at most once, so no two faults can list it.
     let mut stopped = BTreeSet::new();
     let mut stopped_count = 0usize;
     for fault in &scenario.faults {
         recurrence(fault, nodes)?;
-        times(fault, &scenario.phases)?;
+        check_times(fault, &scenario.phases)?;
         if fault.kind == FaultKind::Rekey {
-            number_of_keys(fault, nodes)?;
+            check_key_count(fault, nodes)?;
         }
         if fault.kind.ends_life() {
             listed_nodes(fault, nodes, &mut stopped)?;
@@ -57,7 +57,7 @@ fn head_start(phases: &Phases) -> Result<(), ScenarioError> {
 }
 
 /// Checks the number of faults. A fault with `over` counts once for each of its nodes.
-fn number(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn check_fault_count(scenario: &Scenario) -> Result<(), ScenarioError> {
     if scenario.faults.len() > FAULTS_MAX {
         let problem = format!("is a list of {}, over the limit of {FAULTS_MAX}", scenario.faults.len());
         return conflict("fault", problem, "let one fault hit several nodes");
@@ -75,7 +75,7 @@ fn number(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks that the fault begins in time, and that new or restarted nodes join in the measured phase.
-fn times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
+fn check_times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
     // Times of faults count from `head_start` before the measured phase.
     let end = phases.head_start + phases.measure;
     let at = format_duration(fault.at);
@@ -97,7 +97,7 @@ fn times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-fn number_of_keys(rekey: &Fault, nodes: usize) -> Result<(), ScenarioError> {
+fn check_key_count(rekey: &Fault, nodes: usize) -> Result<(), ScenarioError> {
     let count = rekey.nodes.count(nodes);
     if count > REKEYED_MAX {
         let problem = format!("gives {count} nodes a new key, over the limit of {REKEYED_MAX}");
@@ -108,7 +108,7 @@ fn number_of_keys(rekey: &Fault, nodes: usize) -> Result<(), ScenarioError> {
 
 /// Checks that the nodes in the fault's list exist, and that none of them is in `taken`. Adds them to it.
 fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Result<(), ScenarioError> {
-    for id in fault.named().unwrap_or_default() {
+    for id in fault.listed_nodes().unwrap_or_default() {
         if id.index() >= nodes {
             let problem = format!("contains node {}, which does not exist", id.0);
             let fix = format!("nodes are numbered from 0 to {}", nodes - 1);

@@ -47,8 +47,8 @@ impl RunDirectory {
     ///
     /// # Errors
     /// If the directory is in use or cannot be written, or if it has files that `existing` protects.
-    pub fn claim(asked: Option<&Path>, existing: Existing, scenario: &str) -> Result<Self, Error> {
-        let directory = match asked {
+    pub fn claim(requested: Option<&Path>, existing: Existing, scenario: &str) -> Result<Self, Error> {
+        let directory = match requested {
             Some(path) => Self::open(path, existing, !path.exists())?,
             None => Self::open(&Self::make(scenario)?, existing, true)?,
         };
@@ -165,7 +165,7 @@ impl RunDirectory {
     }
 
     fn try_writing(&self) -> io::Result<()> {
-        let trial = builder(&self.path.join("trial"));
+        let trial = temporary_path(&self.path.join("trial"));
         File::create(&trial)?;
         fs::remove_file(&trial)
     }
@@ -215,19 +215,19 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
         return fs::write(path, content);
     }
-    let builder = builder(path);
-    let written = File::create(&builder)
+    let temporary = temporary_path(path);
+    let written = File::create(&temporary)
         .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_all()))
-        .and_then(|()| fs::rename(&builder, path));
+        .and_then(|()| fs::rename(&temporary, path));
     if written.is_err() {
         // Report the first error, not one from the clean-up.
-        let _ = fs::remove_file(&builder);
+        let _ = fs::remove_file(&temporary);
     }
     written
 }
 
 /// The temporary path of a file while it is written.
-fn builder(path: &Path) -> PathBuf {
+fn temporary_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.{}", process::id()))
 }

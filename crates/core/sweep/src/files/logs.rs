@@ -40,19 +40,19 @@ pub fn changes(directory: &Path, variant: &str) -> Option<PathBuf> {
 /// The logs of a result, as paths relative to its directory.
 pub(crate) fn log_names(variants: &[Measured], directory: &Path) -> Vec<String> {
     // The names come from a file, so they only select existing entries.
-    let mut logs = below(directory, LOGS);
+    let mut logs = logs_below(directory, LOGS);
     logs.retain(|(variant, _)| variants.iter().any(|measured| measured.name == *variant));
     logs.into_iter().map(|(_, path)| path).collect()
 }
 
 /// Removes the logs that a failed variant of an earlier run left.
 pub(crate) fn forget_new(directory: &Path) -> Result<(), Error> {
-    let logs = below(directory, NEW_LOGS).into_iter().map(|(_, path)| directory.join(path));
+    let logs = logs_below(directory, NEW_LOGS).into_iter().map(|(_, path)| directory.join(path));
     inventory::remove(&logs.collect(), directory)
 }
 
 /// The logs below `place`, each with the name of its variant and its path relative to `directory`.
-fn below(directory: &Path, folder: &str) -> Vec<(String, String)> {
+fn logs_below(directory: &Path, folder: &str) -> Vec<(String, String)> {
     let mut logs = Vec::new();
     for variant in names(&directory.join(folder)) {
         for file in names(&directory.join(folder).join(&variant)) {
@@ -71,7 +71,7 @@ fn names(directory: &Path) -> Vec<String> {
 }
 
 /// The paths of all logs that a variant may write, relative to the directory of its result.
-pub(crate) fn possible(variant: &Variant) -> Vec<String> {
+pub(crate) fn possible_paths(variant: &Variant) -> Vec<String> {
     let nodes = if variant.has_programs() { variant.scenario.nodes_ever() } else { 0 };
     let mut names = vec![CHANGES.to_owned()];
     names.extend((0..nodes).map(|node| log_name(&host_name(node))));

@@ -5,14 +5,14 @@ use rumormill_harness::Error;
 use super::{Existing, RunDirectory};
 
 /// The name of the directory with files that are not complete.
-const BUILDER: &str = ".unfinished-answer";
+const STAGING_NAME: &str = ".unfinished-answer";
 
 /// A new directory for the answer of a command. Its files appear all together at the end. After an error or an interruption, none is left,
 /// and the same directory can be used again.
 pub struct NewDirectory {
     home: RunDirectory,
     /// The place of the files until the end.
-    pub builder: RunDirectory,
+    pub staging: RunDirectory,
 }
 
 impl NewDirectory {
@@ -20,16 +20,16 @@ impl NewDirectory {
     ///
     /// # Errors
     /// If the directory is in use, cannot be written, or is not empty.
-    pub fn claim(asked: Option<&Path>, command: &str) -> Result<Self, Error> {
-        let home = RunDirectory::claim(asked, Existing::Overwrite, command)?;
+    pub fn claim(requested: Option<&Path>, command: &str) -> Result<Self, Error> {
+        let home = RunDirectory::claim(requested, Existing::Overwrite, command)?;
         // A command that was killed can have left one. It does not run any more, because the directory is locked.
-        let _ = fs::remove_dir_all(home.path().join(BUILDER));
+        let _ = fs::remove_dir_all(home.path().join(STAGING_NAME));
         if !home.is_empty().is_ok_and(|empty| empty) {
             let directory = home.path().display();
             return Err(Error::BadInput(format!("--out {directory} is not empty: choose another directory")));
         }
-        let builder = home.within(BUILDER)?;
-        Ok(Self { home, builder })
+        let staging = home.within(STAGING_NAME)?;
+        Ok(Self { home, staging })
     }
 
     /// The place of the files after the end.
@@ -42,14 +42,14 @@ impl NewDirectory {
     /// # Errors
     /// If a file cannot be moved.
     pub fn finish(&self) -> Result<(), Error> {
-        self.builder.move_into(&self.home)
+        self.staging.move_into(&self.home)
     }
 }
 
 impl Drop for NewDirectory {
     fn drop(&mut self) {
         // After `finish`, it does not exist.
-        let _ = fs::remove_dir_all(self.builder.path());
+        let _ = fs::remove_dir_all(self.staging.path());
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
         let asked = home.path().join("answer");
         let write = || {
             let answer = NewDirectory::claim(Some(&asked), "tune").expect("it is empty");
-            answer.builder.within("now").and_then(|now| now.write("result.json", b"{}")).expect("writable");
+            answer.staging.within("now").and_then(|now| now.write("result.json", b"{}")).expect("writable");
             assert!(!asked.join("now").exists());
             answer
         };

@@ -4,7 +4,7 @@ use std::{
 };
 
 use rand::seq::{IteratorRandom, SliceRandom};
-use rumormill_protocol::{Dot, Later, NodeId, Random, Time};
+use rumormill_protocol::{DelayQueue, Dot, NodeId, Random, Time};
 
 use super::{
     broadcast::{Broadcast, Sends},
@@ -50,7 +50,7 @@ pub(super) struct Plumtree {
     /// Announced writes that have not arrived, with the peer that announced them first.
     missing: BTreeMap<Dot, (NodeId, u32)>,
     /// Questions for missing writes.
-    questions: Later<Question>,
+    questions: DelayQueue<Question>,
     /// The peers that get no PRUNE until this time.
     no_prune_until: BTreeMap<NodeId, Time>,
     select_at: Option<Time>,
@@ -88,7 +88,7 @@ impl Plumtree {
             news: Vec::new(),
             announce_at: None,
             missing: BTreeMap::new(),
-            questions: Later::new(),
+            questions: DelayQueue::new(),
             no_prune_until: BTreeMap::new(),
             select_at: None,
             selected_at: None,
@@ -260,7 +260,7 @@ impl Broadcast for Plumtree {
         if self.select_at.is_some_and(|at| at <= now) {
             self.select(now, members);
         }
-        while let Some(question) = self.questions.pop(now) {
+        while let Some(question) = self.questions.pop_due(now) {
             self.ask(now, question, sends);
         }
         if self.announce_at.is_some_and(|at| at <= now) {

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
-use rumormill_protocol::{Later, NodeId, NodeSet, Random, Time};
+use rumormill_protocol::{DelayQueue, NodeId, NodeSet, Random, Time};
 
 use super::{
     broadcast::{Broadcast, Sends},
@@ -32,7 +32,7 @@ pub(super) struct Push {
     /// A time at which the node sent its collected writes. It does so every [`COLLECTS_FOR`] before and after it.
     beat: Time,
     /// Writes that are sent again.
-    waiting: Later<Waiting>,
+    waiting: DelayQueue<Waiting>,
 }
 
 struct Waiting {
@@ -55,7 +55,7 @@ impl Push {
             collected: Vec::new(),
             collected_bytes: 0,
             beat,
-            waiting: Later::new(),
+            waiting: DelayQueue::new(),
         }
     }
 
@@ -88,7 +88,7 @@ impl Push {
             sends.push((to, SpreadMessage::Push(write.payload.clone(), write.round as u16)));
         }
         write.sent += 1;
-        if write.sent < self.transmissions && self.waiting.count() < WRITES_MAX {
+        if write.sent < self.transmissions && self.waiting.len() < WRITES_MAX {
             self.waiting.push(now + write.sent * RESEND_AFTER, write);
         }
     }
@@ -121,7 +121,7 @@ impl Broadcast for Push {
         if self.beat <= now {
             self.send_collected(now, members, sends);
         }
-        while let Some(write) = self.waiting.pop(now) {
+        while let Some(write) = self.waiting.pop_due(now) {
             self.send(now, write, members, sends);
         }
     }

@@ -35,10 +35,14 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
     } else {
         output::print(&findings.iter().map(row).collect::<String>())?;
     }
-    questions.into_iter().for_each(output::complain);
+    for question in questions {
+        output::complain(question);
+    }
     let problem = match failure {
         Some(failure) => {
-            failure.lines().for_each(output::complain);
+            for line in failure.lines() {
+                output::complain(line);
+            }
             "the check failed".to_owned()
         }
         None if findings.iter().all(PatternFinding::is_good) => return Ok(()),

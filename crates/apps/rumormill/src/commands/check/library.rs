@@ -31,12 +31,12 @@ const SETTINGS: [&str; 7] = [
 
 /// One thing that a library should do.
 #[derive(Serialize)]
-struct Step {
+struct CheckStep {
     passed: bool,
     description: String,
 }
 
-impl Step {
+impl CheckStep {
     fn new(passed: bool, description: &str) -> Self {
         Self { passed, description: description.to_owned() }
     }
@@ -62,7 +62,7 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     if json {
         output::print_json(&json!({"passed": passed, "steps": steps}))?;
     } else {
-        output::print(&steps.iter().map(Step::line).collect::<String>())?;
+        output::print(&steps.iter().map(CheckStep::line).collect::<String>())?;
     }
     Ok(if passed { DONE } else { LIMIT_BROKEN })
 }
@@ -78,37 +78,37 @@ fn simulate(
 }
 
 /// Judges two runs with the same seed. Leaves out the steps for events that the library does not report.
-fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Step> {
+fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<CheckStep> {
     let packets = run.bandwidth.packets_per_node_per_second;
     let mut steps = vec![
-        Step::new(true, &format!("{command} starts, and answers")),
-        Step::new(
+        CheckStep::new(true, &format!("{command} starts, and answers")),
+        CheckStep::new(
             packets > 0.0,
             &format!("the nodes send packets: {} per node and second", units::significant(packets)),
         ),
     ];
     if !run.lacks(Unreported::Writes) {
-        steps.push(Step::new(
+        steps.push(CheckStep::new(
             run.convergence.unconverged_writes == 0,
             "a write reaches all nodes (received or applied)",
         ));
     }
     if !run.lacks(Unreported::Deaths) {
         steps.extend([
-            Step::new(run.detection.undetected == 0, "all nodes notice a crash (dead)"),
-            Step::new(
+            CheckStep::new(run.detection.undetected == 0, "all nodes notice a crash (dead)"),
+            CheckStep::new(
                 run.detection.first_suspect_us.count > 0 || run.lacks(Unreported::Suspicions),
                 "nodes report suspicions (suspected), or that they have none (lacks suspected)",
             ),
-            Step::new(run.detection.false_positives == 0, "live nodes are not declared dead"),
-            Step::new(
+            CheckStep::new(run.detection.false_positives == 0, "live nodes are not declared dead"),
+            CheckStep::new(
                 is_known_after_restart(run, LONG_RESTART),
                 "all nodes know a node again that was down for 20 s, in its new generation (alive)",
             ),
-            Step::new(is_known_after_restart(run, SHORT_RESTART), "the same after 1 s"),
+            CheckStep::new(is_known_after_restart(run, SHORT_RESTART), "the same after 1 s"),
         ]);
     }
-    steps.push(Step::new(
+    steps.push(CheckStep::new(
         run.event_hash == repeated.event_hash || run.lacks(Unreported::Hashes),
         "the same seed gives the same run, or the library says that it can differ (lacks repeatability)",
     ));

@@ -40,12 +40,12 @@ pub(super) fn check(
         let factory = registry.named("protocol", &cell.scenario.protocol)?;
         check_processes(capacity.processes, cell.scenario.cluster.nodes)?;
         factory.check(&cell.scenario, Local { force: false }.name())?;
-        findings.push(Finding::new(cell, factory, &capacity, &available, PacketCost::here()));
+        findings.push(MachineCheck::new(cell, factory, &capacity, &available, PacketCost::here()));
     }
-    let hardest = findings.into_iter().max_by(Finding::compare_needs);
+    let hardest = findings.into_iter().max_by(MachineCheck::compare_needs);
     let finding = hardest.expect("a matrix has at least one cell");
     output::print(&if json { finding.json() } else { finding.table() })?;
-    let lacking = finding.lacking();
+    let lacking = finding.lacking_resources();
     if lacking.is_empty() {
         return Ok(DONE);
     }
@@ -54,7 +54,7 @@ pub(super) fn check(
 }
 
 /// The result of the check for one scenario.
-struct Finding {
+struct MachineCheck {
     nodes: usize,
     /// The name of the scenario, and the cell of the matrix if there are several.
     scenario: String,
@@ -63,7 +63,7 @@ struct Finding {
     rows: Vec<ResourceCheck>,
 }
 
-impl Finding {
+impl MachineCheck {
     fn new(
         cell: &MatrixCell,
         factory: &NodeFactory,
@@ -93,7 +93,7 @@ impl Finding {
         self.worst().cmp(&other.worst()).then(self.needs.memory_bytes.total_cmp(&other.needs.memory_bytes))
     }
 
-    fn lacking(&self) -> Vec<&'static str> {
+    fn lacking_resources(&self) -> Vec<&'static str> {
         self.rows.iter().filter(|row| !row.verdict.fits()).map(|row| row.resource).collect()
     }
 
@@ -121,7 +121,7 @@ impl Finding {
         for (resource, fix) in fixes {
             text += &format!("{INDENT}{resource:resource_width$}  {fix}\n");
         }
-        let verdict = if self.lacking().is_empty() { "They fit" } else { "They do not fit" };
+        let verdict = if self.lacking_resources().is_empty() { "They fit" } else { "They do not fit" };
         text + &format!("\n{verdict}. By an estimate: {}.\n", self.needs.estimate(self.cores))
     }
 
@@ -129,7 +129,7 @@ impl Finding {
         let object = json!({
             "nodes": self.nodes,
             "scenario": self.scenario,
-            "fits": self.lacking().is_empty(),
+            "fits": self.lacking_resources().is_empty(),
             "rows": self.rows,
             "estimate": {
                 "descriptors": self.needs.descriptors,
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
     use crate::options::BackendOptions;
 
-    fn finding(descriptors: u64) -> Finding {
+    fn finding(descriptors: u64) -> MachineCheck {
         let registry = crate::standard_registry();
         let mut builder = registry.builder();
         builder.lay_preset(PRESET).expect("a preset");
@@ -161,7 +161,7 @@ mod tests {
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
         // With this cost, a packet of idle nodes takes 30 µs.
         let cost = PacketCost { small_seconds: 30e-6 / 7.0, ..PacketCost::REFERENCE };
-        Finding::new(
+        MachineCheck::new(
             &matrix.cells[0],
             factory,
             &backends::capacity(&BackendOptions::default()),

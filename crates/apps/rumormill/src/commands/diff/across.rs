@@ -24,7 +24,9 @@ pub(super) fn sides(cells: &[ComparedCell], settings: &str) -> anyhow::Result<Si
     if let Some((old_name, new_name)) = only_variant(&old).zip(only_variant(&new)) {
         let name = if old_name == new_name { old_name } else { format!("{old_name},{new_name}") };
         let runs = old.iter_mut().chain(&mut new).flat_map(|cell| &mut cell.runs);
-        runs.flat_map(|run| &mut run.variants).for_each(|variant| variant.name.clone_from(&name));
+        for variant in runs.flat_map(|run| &mut run.variants) {
+            variant.name.clone_from(&name);
+        }
     }
     Ok(Sides { old, new })
 }
@@ -40,7 +42,7 @@ fn side(
     for cell in cells {
         side.extend(match key {
             VARIANT => variant(cell, value),
-            _ => setting(cell, key, value).map(|index| named(cell, index, both_values)),
+            _ => setting(cell, key, value).map(|index| rename_cell(cell, index, both_values)),
         });
     }
     ensure!(!side.is_empty(), "no finished run has {key}={value}; available are {}", choices(cells));
@@ -66,18 +68,20 @@ fn pairs(cell: &ComparedCell) -> impl Iterator<Item = (&str, &str)> {
 /// The position of this key and value in a cell's name. `key` can be a whole path or only its last part, such
 /// as `partners`. Numbers are compared by value.
 fn setting(cell: &ComparedCell, key: &str, value: &str) -> Option<usize> {
-    pairs(cell).position(|(path, own)| {
+    pairs(cell).position(|(path, actual)| {
         let is_key = path == key || path.rsplit('.').next() == Some(key);
-        is_key && (own == value || number(own).is_some_and(|own| Some(own) == number(value)))
+        is_key
+            && (actual == value
+                || parse_number(actual).is_some_and(|actual| Some(actual) == parse_number(value)))
     })
 }
 
-fn number(text: &str) -> Option<f64> {
+fn parse_number(text: &str) -> Option<f64> {
     text.parse().ok()
 }
 
 /// A copy of the cell whose name contains both values instead of its own.
-fn named(cell: &ComparedCell, index: usize, values: &str) -> ComparedCell {
+fn rename_cell(cell: &ComparedCell, index: usize, values: &str) -> ComparedCell {
     let mut name = Vec::new();
     for (at, (key, own)) in pairs(cell).enumerate() {
         name.push(format!("{key}={}", if at == index { values } else { own }));

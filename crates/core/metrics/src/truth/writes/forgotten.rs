@@ -6,7 +6,7 @@ pub(super) struct ForgottenWrites {
     /// The highest counter.
     last: u64,
     /// The counters of the writes that the final inspection checks. Most writers have a single range.
-    inspected: Vec<RangeInclusive<u64>>,
+    inspected_counters: Vec<RangeInclusive<u64>>,
     /// The lowest and the highest version at the live nodes. `None` before the final inspection.
     versions: Option<RangeInclusive<u64>>,
 }
@@ -22,14 +22,14 @@ impl ForgottenWrites {
         if !is_inspected {
             return;
         }
-        match self.inspected.last_mut() {
+        match self.inspected_counters.last_mut() {
             Some(range) if range.end().checked_add(1) == Some(counter) => *range = *range.start()..=counter,
-            _ => self.inspected.push(counter..=counter),
+            _ => self.inspected_counters.push(counter..=counter),
         }
     }
 
     /// A live node has the writes up to `version` at the end.
-    pub(super) fn held(&mut self, version: u64) {
+    pub(super) fn record_held(&mut self, version: u64) {
         let (lowest, highest) = self.versions.take().unwrap_or(version..=version).into_inner();
         self.versions = Some(lowest.min(version)..=highest.max(version));
     }
@@ -43,7 +43,7 @@ impl ForgottenWrites {
 
     /// The number of inspected writes up to this counter.
     fn count_until(&self, counter: u64) -> u64 {
-        let begun = self.inspected.iter().filter(|range| *range.start() <= counter);
+        let begun = self.inspected_counters.iter().filter(|range| *range.start() <= counter);
         begun.map(|range| counter.min(*range.end()) - range.start() + 1).sum()
     }
 }

@@ -12,11 +12,11 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Reach<'a> {
     pub(crate) dot: Dot,
-    pub(crate) intended: Time,
+    pub(crate) intended_at: Time,
     pub(super) write: &'a OpenWrite,
     pub(super) writes: &'a Writes,
     /// By receiver index, the time at which the receiver got the write.
-    pub(super) had: &'a [Option<Time>],
+    pub(super) received_at: &'a [Option<Time>],
     /// By receiver index, this write if the receiver has reported it, and not only a later one.
     pub(super) reported: &'a [Option<Dot>],
     pub(super) receivers: &'a Receivers,
@@ -30,7 +30,7 @@ pub(crate) struct Reach<'a> {
 pub(crate) struct AwaitedPair {
     pub(crate) node: NodeId,
     /// The time at which the node got the write, or a later write that replaced it.
-    pub(crate) had: Option<Time>,
+    pub(crate) received_at: Option<Time>,
     /// Whether a later write to the same key replaced the write on its way, so that its value never arrived.
     pub(crate) is_skipped: bool,
 }
@@ -43,7 +43,7 @@ impl Reach<'_> {
 
     /// Whether the write belongs to the measured phase.
     pub(crate) fn counts(&self) -> bool {
-        self.writes.counts(self.intended)
+        self.writes.counts(self.intended_at)
     }
 
     /// The number of arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
@@ -59,18 +59,19 @@ impl Reach<'_> {
     /// The nodes that count for this write. Excludes nodes that went down without it.
     pub(crate) fn awaited(&self) -> impl Iterator<Item = AwaitedPair> {
         self.subscribers().filter_map(|(index, receiver)| {
-            let had = self.had[index];
-            let is_awaited = receiver.counts(self.intended) && (had.is_some() || receiver.is_up_at_end());
+            let had = self.received_at[index];
+            let is_awaited =
+                receiver.must_receive(self.intended_at) && (had.is_some() || receiver.is_up_at_end());
             // Some nodes report only the last one of several writes that they apply together. So a missing report proves nothing.
-            let was_replaced = self.write.replaced.zip(had).is_some_and(|(replaced, had)| replaced <= had);
+            let was_replaced = self.write.replaced_at.zip(had).is_some_and(|(replaced, had)| replaced <= had);
             let is_skipped = was_replaced && self.reported[index] != Some(self.dot);
-            is_awaited.then_some(AwaitedPair { node: receiver.node, had, is_skipped })
+            is_awaited.then_some(AwaitedPair { node: receiver.node, received_at: had, is_skipped })
         })
     }
 
     /// The time at which all awaited nodes had the write, which is [`Time::ZERO`] if there are none. `None` if one of them lacks it.
     pub(crate) fn completed(&self) -> Option<Time> {
-        self.awaited().try_fold(Time::ZERO, |last, pair| Some(last.max(pair.had?)))
+        self.awaited().try_fold(Time::ZERO, |last, pair| Some(last.max(pair.received_at?)))
     }
 
     /// Whether all live nodes have the write, or it cannot spread.
@@ -85,13 +86,13 @@ impl Reach<'_> {
 
     /// Whether no later event can change the times of the write, or the recorder stops waiting for it.
     pub(crate) fn is_finished(&self, now: Time) -> bool {
-        let age = now - self.intended;
+        let age = now - self.intended_at;
         let waits = |(receiver, had): (&Receiver, Option<Time>)| {
-            had.is_none() && receiver.is_up_at_end() && receiver.up.start <= self.intended
+            had.is_none() && receiver.is_up_at_end() && receiver.up.start <= self.intended_at
         };
         if age < WAIT_MIN {
             false
-        } else if self.writes.unordered {
+        } else if self.writes.is_unordered {
             age > WAIT_MAX || !self.others().any(waits)
         } else {
             // Stale reads also count at ignored nodes.
@@ -103,7 +104,7 @@ impl Reach<'_> {
     /// nodes do not get old writes and are excluded.
     fn live(&self) -> impl Iterator<Item = Option<Time>> {
         let live = self.others().filter(|(receiver, _)| receiver.is_up_at_end());
-        live.filter(|(receiver, _)| !self.writes.unordered || receiver.counts(self.intended))
+        live.filter(|(receiver, _)| !self.writes.is_unordered || receiver.must_receive(self.intended_at))
             .map(|(_, had)| had)
     }
 
@@ -114,13 +115,13 @@ impl Reach<'_> {
 
     /// Whether a live node lacked the write at the end.
     pub(crate) fn was_lacked(&self) -> bool {
-        if self.writes.inspected { self.write.lacked } else { self.live().any(|had| had.is_none()) }
+        if self.writes.is_inspected { self.write.is_lacked } else { self.live().any(|had| had.is_none()) }
     }
 
     /// Whether the writer went down before another node had the write.
     pub(crate) fn was_lost_with_writer(&self) -> bool {
-        if self.writes.inspected {
-            !self.receivers.is_throughout(self.dot.writer) && !self.write.held
+        if self.writes.is_inspected {
+            !self.receivers.is_throughout(self.dot.writer) && !self.write.is_held
         } else {
             self.cannot_spread()
         }
@@ -128,13 +129,13 @@ impl Reach<'_> {
 
     /// All receivers except the writer, with the time at which each got the write.
     pub(crate) fn everyone(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
-        let all = self.receivers.all().iter().zip(self.had.iter().copied());
+        let all = self.receivers.all().iter().zip(self.received_at.iter().copied());
         all.filter(|(receiver, _)| receiver.node != self.dot.writer)
     }
 
     /// The subscribers except the writer, with the time at which each got the write.
     pub(crate) fn others(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
-        self.subscribers().map(|(index, receiver)| (receiver, self.had[index]))
+        self.subscribers().map(|(index, receiver)| (receiver, self.received_at[index]))
     }
 
     /// The subscribers except the writer and ignored nodes, with their indexes.
@@ -142,7 +143,7 @@ impl Reach<'_> {
         self.receivers.all().iter().enumerate().filter(|&(index, receiver)| {
             self.topics[index].contains(self.topic)
                 && receiver.node != self.dot.writer
-                && !self.writes.ignored.contains(receiver.node)
+                && !self.writes.ignored_nodes.contains(receiver.node)
         })
     }
 }

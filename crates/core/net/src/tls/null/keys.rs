@@ -60,7 +60,8 @@ pub(super) struct NullKey(pub(super) u64);
 impl NullKey {
     /// A tag that changes with the key, the packet number, and any change within one word of header or body.
     fn tag(self, number: u64, header: &[u8], body: &[u8]) -> [u8; TAG_BYTES] {
-        let seen = sum(header).rotate_left(32).wrapping_add(sum(body)).wrapping_add(body.len() as u64);
+        let seen =
+            checksum(header).rotate_left(32).wrapping_add(checksum(body)).wrapping_add(body.len() as u64);
         let check = mix(mix(self.0 ^ mix(number)).wrapping_add(seen));
         let mut tag = [0; TAG_BYTES];
         tag[..8].copy_from_slice(&check.to_le_bytes());
@@ -68,7 +69,7 @@ impl NullKey {
     }
 
     /// Verifies the tag and returns the length of the body.
-    fn check(self, number: u64, header: &[u8], sealed: &[u8]) -> Result<usize, CryptoError> {
+    fn verify_tag(self, number: u64, header: &[u8], sealed: &[u8]) -> Result<usize, CryptoError> {
         let (body, tag) = sealed.split_last_chunk::<TAG_BYTES>().ok_or(CryptoError)?;
         if self.tag(number, header, body) == *tag { Ok(body.len()) } else { Err(CryptoError) }
     }
@@ -76,7 +77,7 @@ impl NullKey {
     /// Flips the bits of the first byte that TLS would protect.
     fn mask(self, pn_offset: usize, packet: &mut [u8]) {
         let (header, sample) = packet.split_at_mut(pn_offset + 4);
-        let noise = mix(self.0 ^ sum(&sample[..SAMPLE_BYTES]));
+        let noise = mix(self.0 ^ checksum(&sample[..SAMPLE_BYTES]));
         let protected = if header[0] & LONG_HEADER == 0 { 0x1f } else { 0x0f };
         header[0] ^= noise as u8 & protected;
     }
@@ -90,7 +91,7 @@ impl PacketKey for NullKey {
     }
 
     fn decrypt(&self, packet: u64, header: &[u8], payload: &mut BytesMut) -> Result<(), CryptoError> {
-        let body = self.check(packet, header, payload)?;
+        let body = self.verify_tag(packet, header, payload)?;
         payload.truncate(body);
         Ok(())
     }
@@ -116,7 +117,7 @@ impl AeadKey for NullKey {
     }
 
     fn open<'a>(&self, data: &'a mut [u8], additional_data: &[u8]) -> Result<&'a mut [u8], CryptoError> {
-        let body = self.check(0, additional_data, data)?;
+        let body = self.verify_tag(0, additional_data, data)?;
         Ok(&mut data[..body])
     }
 }
@@ -141,7 +142,7 @@ pub(super) fn digest(seed: u64, bytes: &[u8]) -> u64 {
 }
 
 /// A checksum for long inputs. It is much faster, but ignores the order of words.
-fn sum(bytes: &[u8]) -> u64 {
+fn checksum(bytes: &[u8]) -> u64 {
     words(bytes).fold(0, u64::wrapping_add)
 }
 

@@ -54,7 +54,7 @@ struct Handshake {
     side: Side,
     me: NodeId,
     /// The expected node at the other end. `None` for accepted connections.
-    dialled: Option<NodeId>,
+    dialled_peer: Option<NodeId>,
     peer: Option<NodeId>,
     /// Our transport parameters, until they are sent.
     params: Vec<u8>,
@@ -62,9 +62,9 @@ struct Handshake {
     /// The secret from which the current keys are derived.
     secret: Secret,
     /// The next part of the handshake that this end sends.
-    due: Option<Due>,
+    next_to_send: Option<Due>,
     /// The next flight from the peer. `None` after the handshake.
-    awaited: Option<Flight>,
+    awaited_flight: Option<Flight>,
     /// The bytes of this flight that have arrived.
     received: Vec<u8>,
 }
@@ -83,13 +83,13 @@ impl Handshake {
         Self {
             side: Side::Client,
             me,
-            dialled: Some(dialled),
+            dialled_peer: Some(dialled),
             peer: None,
             secret: Secret::handshake(&params),
             params,
             peer_params: Vec::new(),
-            due: Some(Due::ClientHello),
-            awaited: Some(Flight::ServerHello),
+            next_to_send: Some(Due::ClientHello),
+            awaited_flight: Some(Flight::ServerHello),
             received: Vec::new(),
         }
     }
@@ -98,13 +98,13 @@ impl Handshake {
         Self {
             side: Side::Server,
             me,
-            dialled: None,
+            dialled_peer: None,
             peer: None,
             secret: Secret::default(),
             params,
             peer_params: Vec::new(),
-            due: None,
-            awaited: Some(Flight::ClientHello),
+            next_to_send: None,
+            awaited_flight: Some(Flight::ClientHello),
             received: Vec::new(),
         }
     }
@@ -112,7 +112,7 @@ impl Handshake {
     /// Rejects a peer that is not the dialled node. The error text is that of TLS, because it is sent to the
     /// peer.
     fn judge(&self, peer: NodeId) -> Result<(), TransportError> {
-        let Some(dialled) = self.dialled.filter(|&dialled| dialled != peer) else { return Ok(()) };
+        let Some(dialled) = self.dialled_peer.filter(|&dialled| dialled != peer) else { return Ok(()) };
         let reason = format!(
             "invalid peer certificate: certificate not valid for name {:?}; \
              certificate is only valid for DnsName({:?})",
@@ -146,11 +146,11 @@ impl Session for Handshake {
     }
 
     fn is_handshaking(&self) -> bool {
-        self.awaited.is_some()
+        self.awaited_flight.is_some()
     }
 
     fn read_handshake(&mut self, buf: &[u8]) -> Result<bool, TransportError> {
-        let Some(awaited) = self.awaited else {
+        let Some(awaited) = self.awaited_flight else {
             return Err(alert(UNEXPECTED_MESSAGE, "the handshake is complete".into()));
         };
         self.received.extend_from_slice(buf);
@@ -161,7 +161,7 @@ impl Session for Handshake {
         if content.missing > 0 {
             return Ok(false);
         }
-        (self.due, self.awaited) = match awaited {
+        (self.next_to_send, self.awaited_flight) = match awaited {
             Flight::ClientHello => {
                 self.secret = Secret::handshake(content.params);
                 self.peer_params = content.params.to_vec();
@@ -190,7 +190,7 @@ impl Session for Handshake {
     }
 
     fn write_handshake(&mut self, buf: &mut Vec<u8>) -> Option<Keys> {
-        match (self.due.take()?, self.side) {
+        match (self.next_to_send.take()?, self.side) {
             (Due::ClientHello, _) => {
                 Flight::ClientHello.write(self.me, &self.params, buf);
                 self.params = Vec::new();
@@ -199,7 +199,7 @@ impl Session for Handshake {
             (Due::HandshakeKeys, Side::Client) => {}
             (Due::HandshakeKeys, Side::Server) => {
                 Flight::ServerHello.write(self.me, &[], buf);
-                self.due = Some(Due::ApplicationKeys);
+                self.next_to_send = Some(Due::ApplicationKeys);
             }
             (Due::ApplicationKeys, Side::Client) => Flight::ClientProof.write(self.me, &[], buf),
             (Due::ApplicationKeys, Side::Server) => {
@@ -253,7 +253,7 @@ mod tests {
     #[test]
     fn data_after_the_handshake_is_an_error() {
         let mut session = Handshake::accept(NodeId(1), Vec::new());
-        session.awaited = None;
+        session.awaited_flight = None;
         let error = session.read_handshake(&[0]).expect_err("the handshake is complete");
         assert_eq!(error.code, TransportErrorCode::crypto(UNEXPECTED_MESSAGE));
     }

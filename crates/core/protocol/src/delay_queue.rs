@@ -2,21 +2,22 @@ use std::collections::BTreeMap;
 
 use crate::Time;
 
-/// Values that become due at different times. Values of the same time keep their order.
+/// A queue of values that become due at different times. Values of the same time keep their order.
 #[derive(Debug)]
-pub struct Later<T> {
+pub struct DelayQueue<T> {
     values: BTreeMap<(Time, u64), T>,
+    /// Counts the pushes. It breaks ties between values of the same time.
     pushed: u64,
 }
 
-impl<T> Default for Later<T> {
+impl<T> Default for DelayQueue<T> {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl<T> Later<T> {
-    /// Creates an empty collection.
+impl<T> DelayQueue<T> {
+    /// Creates an empty queue.
     pub const fn new() -> Self {
         Self { values: BTreeMap::new(), pushed: 0 }
     }
@@ -28,14 +29,19 @@ impl<T> Later<T> {
     }
 
     /// Removes and returns the next value that is due.
-    pub fn pop(&mut self, now: Time) -> Option<T> {
+    pub fn pop_due(&mut self, now: Time) -> Option<T> {
         let first = self.values.first_entry().filter(|first| first.key().0 <= now)?;
         Some(first.remove())
     }
 
     /// The number of values.
-    pub fn count(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.values.len()
+    }
+
+    /// Whether the queue has no values.
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
     }
 
     /// The time of the next value.
