@@ -29,7 +29,7 @@ const SIMULATED_UPLINK: &str = "10mbit";
 /// If the scenario is not valid.
 pub fn add_defaults(builder: &mut ScenarioBuilder) -> Result<Vec<String>, ScenarioError> {
     if builder.get("workload.write_bytes").is_none() {
-        let value_bytes = builder.get("cluster.value_bytes").and_then(|bytes| bytes.as_integer());
+        let value_bytes = builder.get("cluster.value_bytes").and_then(toml::value::Value::as_integer);
         builder.set_usual_write_bytes(value_bytes.map_or(WRITE_BYTES, |bytes| bytes as usize))?;
     }
     let scenario = builder.clone().finish()?;

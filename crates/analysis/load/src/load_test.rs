@@ -86,7 +86,7 @@ impl LoadTest {
             }
             outcome.result.finished &= stepper.is_finished();
             outcome.result.variants.push(tested);
-            outcome.boots.push(stepper.boots.iter().filter_map(|boot| boot.to_toml()).collect());
+            outcome.boots.push(stepper.boots.iter().filter_map(super::plan::BootScenario::to_toml).collect());
             if progress.interrupted() {
                 break;
             }

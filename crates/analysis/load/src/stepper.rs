@@ -145,10 +145,8 @@ impl Steps for Stepper {
         match trial {
             None if self.steps.is_empty() => self.note_latency(finished),
             None => {}
-            Some(trial) => {
-                if !self.record(trial, finished, progress) || changes_cluster(&scenario) {
-                    return None;
-                }
+            Some(trial) if (!self.record(trial, finished, progress) || changes_cluster(&scenario)) => {
+                return None;
             }
         }
         let trial = self.search.next(&self.steps)?;

@@ -275,7 +275,7 @@ impl Cluster for FleetCluster {
         for (number, reply) in self.ask(|_| AgentRequest::SentBytes(ip))? {
             match reply {
                 Reply::SentBytes(sent) if sent.len() == sent_by_agent[number].len() => {
-                    sent_by_agent[number] = sent
+                    sent_by_agent[number] = sent;
                 }
                 _ => return Err(self.reject_answer(number)),
             }

@@ -90,7 +90,7 @@ impl Capacity {
             scenario,
             &variant.require_factory()?.footprint(scenario),
             &Resources::here(),
-            PacketCost::here(),
+            self.packet_cost(),
         ))
     }
 
@@ -101,7 +101,7 @@ impl Capacity {
         }
         let scenario = &variant.scenario;
         let footprint = variant.factory.as_ref()?.footprint(scenario);
-        full_state::reduction(scenario, &footprint, harness::cores(), PacketCost::here().rounded())
+        full_state::reduction(scenario, &footprint, harness::cores(), self.packet_cost().rounded())
     }
 
     /// Announces the estimated resources and duration of a variant.
@@ -111,9 +111,14 @@ impl Capacity {
     pub fn announce(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<(), Error> {
         let scenario = &variant.scenario;
         let footprint = variant.require_factory()?.footprint(scenario);
-        let needs = Needs::new(scenario, &footprint, self.processes, PacketCost::here());
+        let needs = Needs::new(scenario, &footprint, self.processes, self.packet_cost());
         progress.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(harness::cores())));
         Ok(())
+    }
+
+    /// The CPU time of a packet on this machine. With `force`, the estimate decides nothing, so it is not measured.
+    fn packet_cost(&self) -> PacketCost {
+        if self.force { PacketCost::REFERENCE } else { PacketCost::here() }
     }
 
     /// Compares the need of a scenario with a machine, one row per resource.

@@ -349,7 +349,7 @@ impl SocketNode {
             | FlightContent::Answer(_, Some(message))
             | FlightContent::Message(_, message) => self.protocol.handle_message(now, from, message),
             FlightContent::Welcome(connection_id, generation) => {
-                self.handle_welcome(now, from, connection_id, generation)
+                self.handle_welcome(now, from, connection_id, generation);
             }
             FlightContent::Request(connection_id, message) => {
                 self.unanswered.push((from, connection_id));

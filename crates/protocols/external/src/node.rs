@@ -173,7 +173,7 @@ impl Protocol for LibraryNode {
         match carrier {
             LineTransport::Datagram => process.send_line(format_args!("packet {me} {} {data}", from.0)),
             LineTransport::Request(number) => {
-                process.send_line(format_args!("request {me} {} {number} {data}", from.0))
+                process.send_line(format_args!("request {me} {} {number} {data}", from.0));
             }
             LineTransport::Answer(number) => {
                 self.requests.retain(|request| *request != (from, number));

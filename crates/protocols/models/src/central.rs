@@ -475,7 +475,7 @@ impl Central {
         match change {
             // Each member decides itself whether the coordinator is alive.
             CentralUpdate::Member(Identity(id), member) if id != self.coordinator => {
-                self.core.set_member(id, member)
+                self.core.set_member(id, member);
             }
             CentralUpdate::Member(..) => {}
             CentralUpdate::Write(Identity(writer), write) => drop(self.core.apply(&write.by(writer))),

@@ -180,7 +180,7 @@ impl Protocol for Chitchat {
             }
             Command::Leave => self.next_gossip = None,
             Command::Put { number, key, value } if self.next_gossip.is_some() => {
-                self.put(number, key, &value)
+                self.put(number, key, &value);
             }
             Command::Delete { number, .. } if self.next_gossip.is_some() => {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });

@@ -226,7 +226,7 @@ impl Protocol for Memberlist {
                 MemberlistMessage::Nack { sequence } => self.prober.hear_nack(sequence),
                 MemberlistMessage::Suspect(verdict) => self.suspect(now, verdict),
                 MemberlistMessage::Alive { incarnation, node, life } => {
-                    self.hear_alive(now, incarnation, node, life)
+                    self.hear_alive(now, incarnation, node, life);
                 }
                 MemberlistMessage::Dead(verdict) => self.declare_dead(now, verdict),
                 MemberlistMessage::Join { time, node } => {

@@ -394,9 +394,9 @@ impl Valkey {
         let is_untold =
             !member.is_known || member.health == Health::Silent || is_out || node == self.start.me;
         if is_untold {
-            self.excluded_from_gossip.insert(node)
+            self.excluded_from_gossip.insert(node);
         } else {
-            self.excluded_from_gossip.remove(node)
+            self.excluded_from_gossip.remove(node);
         }
     }
 

@@ -125,7 +125,13 @@ fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Regi
     if ["sim", "local", "fleet"].contains(&name) && has_option(command, "on") {
         return Some(format!("use --on {name}"));
     }
-    if rumormill_hunt::kinds().iter().any(|kind| kind.name() == name) && has_option(command, "set") {
+    let key = name.replace('-', "_");
+    let mut paths = keys(registry.protocols()).into_iter().map(|key| key.path);
+    let path = paths.find(|path| *path == key || path.ends_with(&format!(".{key}")));
+    // `loss` is a kind of fault too, but users more often mean the key of the network.
+    let is_network_key = path.as_ref().is_some_and(|path| path.starts_with("network."));
+    let is_fault = rumormill_hunt::kinds().iter().any(|kind| kind.name() == name);
+    if is_fault && !is_network_key && has_option(command, "set") {
         return Some(format!(
             "use --set 'fault=[{{at = \"5s\", kind = \"{name}\", nodes = 3}}]', and see rumormill keys fault"
         ));
@@ -135,10 +141,7 @@ fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Regi
     if !owners.is_empty() {
         return Some(format!("it is an option of {}, but not of {}", list(&owners), command.get_name()));
     }
-    let name = name.replace('-', "_");
-    let mut paths = keys(registry.protocols()).into_iter().map(|key| key.path);
-    let path = paths.find(|path| *path == name || path.ends_with(&format!(".{name}")))?;
-    has_option(command, "set").then(|| format!("use --set {path}=VALUE"))
+    path.filter(|_| has_option(command, "set")).map(|path| format!("use --set {path}=VALUE"))
 }
 
 /// Whether a command shows an option that has this name or alias.

@@ -247,7 +247,7 @@ fn a_run_can_continue_without_a_killed_agent() {
         Coordinator::begin("127.0.0.1", &[&LONG[..], &["--on-lost-agent", "go-on"]].concat());
     coordinator.wait_for(": measure");
     signal("-KILL", &coordinator.agent("a"));
-    coordinator.wait_for(", 3 nodes, ");
+    coordinator.wait_for(", 3 live nodes, ");
     signal("-INT", &coordinator.process.id().to_string());
     let (code, printed) = coordinator.end();
     assert_eq!(code, Some(3), "{printed}");

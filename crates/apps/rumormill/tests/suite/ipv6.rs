@@ -110,7 +110,8 @@ fn has_ipv6() -> bool {
 fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     let _machine = reserve_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
-    let counted = has_ipv6().then(|| alone(home.path(), "--set network.ip=6")).flatten();
+    // With --force, the program does not measure the machine with IPv4 packets.
+    let counted = has_ipv6().then(|| alone(home.path(), "--set network.ip=6 --force")).flatten();
     let Some(counted) = counted else {
         eprintln!("not checked: there is no IPv6 here, or no network namespace can be made");
         return;

@@ -136,10 +136,10 @@ fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     load(home.path(), &format!("{TINY} --require sustained>={}", rate + 1.0), 1);
     let diff = |options: &str| output(home.path(), &format!("diff old out {options}")).status.code();
     assert_eq!(diff(""), Some(0));
-    // Pushing to all partners sends each value several times.
-    load(home.path(), &format!("{TINY} --set node.dissemination=push"), 0);
+    // Each exchange of the whole state needs much of the uplink.
+    load(home.path(), &format!("{TINY} --set node.state=full"), 1);
     assert_eq!(diff(""), Some(1));
-    assert_eq!(diff("--require sustained>=-99%"), Some(0));
+    assert_eq!(diff("--require sustained>=0"), Some(0));
     load(home.path(), &format!("{TINY} --set workload.write_bytes=2000"), 0);
     assert_eq!(diff(""), Some(4));
 }

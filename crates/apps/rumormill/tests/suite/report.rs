@@ -213,7 +213,10 @@ fn report_writes_what_a_result_without_its_other_files_allows() {
         "{printed}"
     );
     let made = files(home.path());
-    assert_eq!(made.keys().collect::<Vec<_>>(), ["metrics.prom", "report.html", "result.json", "result.md"]);
+    assert_eq!(
+        made.keys().collect::<Vec<_>>(),
+        ["metrics.prom", "report.html", "result.json", "result.md", "writes.csv"]
+    );
 }
 
 #[test]
@@ -239,7 +242,7 @@ fn the_schema_is_printed() {
     let schema: Value = serde_json::from_str(&schema).expect("it is JSON");
     assert_eq!((code, &schema["type"]), (Some(0), &"object".into()));
     assert!(
-        schema["$defs"]["Variant"]["properties"]["peak_rss_bytes"].is_object(),
+        schema["$defs"]["VariantResult"]["properties"]["peak_rss_bytes"].is_object(),
         "flattened keys are there"
     );
 }
@@ -248,7 +251,7 @@ fn the_schema_is_printed() {
 #[test]
 fn an_index_names_each_directory_once() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let run = r#"{"directory": "a", "cell": "", "repetition": 1, "seed": 1, "verdict": null}"#;
+    let run = r#"{"directory": "a", "cell": "", "values": {}, "repetition": 1, "seed": 1, "verdict": null, "variants": []}"#;
     let index = format!(r#"{{"scenario": "idle", "repetitions": 1, "runs": [{}]}}"#, [run; 300].join(","));
     let mut directory = home.path().to_owned();
     for _ in 0..5 {

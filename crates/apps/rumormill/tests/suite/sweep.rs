@@ -122,8 +122,7 @@ fn check_the_summary_files(home: &Path, runs: &[Value]) {
     let index: Value = serde_json::from_str(&made[0]).expect("JSON");
     let mut bare = index.clone();
     for run in bare["runs"].as_array_mut().expect("a list") {
-        let run = run.as_object_mut().expect("a run");
-        ["values", "variants"].iter().for_each(|key| drop(run.remove(*key)));
+        run["variants"] = Value::Array(Vec::new());
     }
     fs::write(out.join("index.json"), bare.to_string()).expect("writable");
     NAMES[1..].iter().for_each(|name| fs::remove_file(out.join(name)).expect("it is there"));

@@ -355,7 +355,7 @@ fn a_lost_agent_ends_the_run_or_only_its_nodes() {
         let snapshot = fleet.snapshot();
         match on_loss {
             OnLoss::End => {
-                assert!(snapshot.is_err_and(|error| error.to_string().starts_with("lost agent 1")))
+                assert!(snapshot.is_err_and(|error| error.to_string().starts_with("lost agent 1")));
             }
             OnLoss::GoOn => {
                 let crashed: Vec<_> =

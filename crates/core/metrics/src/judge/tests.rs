@@ -177,7 +177,7 @@ fn a_run_with_missing_data_is_invalid() {
     let broken: [fn(&mut VariantResult, &mut Conditions); 7] = [
         |_, conditions| conditions.interrupted = true,
         |variant, conditions| {
-            (conditions.interrupted, conditions.booted, variant.measured_seconds) = (true, 0, 0.0)
+            (conditions.interrupted, conditions.booted, variant.measured_seconds) = (true, 0, 0.0);
         },
         |_, conditions| conditions.booted = 99,
         |_, conditions| conditions.lost = 1,
@@ -201,10 +201,10 @@ fn each_quality_problem_causes_one_warning() {
         |variant, _| variant.transport.overflows = 1,
         |_, conditions| conditions.leaderless = Some(Leaderless::Unexplained),
         |variant, _| {
-            variant.election = Some(ElectionResult { two_leaders_us: 1, ..ElectionResult::default() })
+            variant.election = Some(ElectionResult { two_leaders_us: 1, ..ElectionResult::default() });
         },
         |variant, _| {
-            variant.consensus = Some(ConsensusResult { acted_on_two: 1, ..ConsensusResult::default() })
+            variant.consensus = Some(ConsensusResult { acted_on_two: 1, ..ConsensusResult::default() });
         },
         |_, conditions| conditions.drift = Some(-0.3),
         |variant, _| variant.convergence.unconverged_writes = 1,
@@ -271,7 +271,7 @@ fn the_advice_to_write_more_often_needs_a_missing_schedule() {
     let none_due = hint(|variant, conditions| (variant.convergence.writes, conditions.writes_due) = (0, 0));
     assert!(none_due.contains("write more often"), "{none_due}");
     let refused = hint(|variant, conditions| {
-        (variant.convergence.writes, conditions.refusal) = (0, Some(Refusal::ValueLength))
+        (variant.convergence.writes, conditions.refusal) = (0, Some(Refusal::ValueLength));
     });
     assert!(refused.contains("value is too long") && !refused.contains("more often"), "{refused}");
     let unknown = hint(|variant, _| variant.convergence.writes = 0);

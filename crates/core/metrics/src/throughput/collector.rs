@@ -56,10 +56,8 @@ impl Collector for ThroughputCollector {
     #[inline]
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
-            Observation::Wrote { request: Some(request), .. } => {
-                if is_late(request, at, truth) {
-                    self.late_writes += 1;
-                }
+            Observation::Wrote { request: Some(request), .. } if is_late(request, at, truth) => {
+                self.late_writes += 1;
             }
             Observation::WriteDropped => self.dropped_writes += 1,
             Observation::WriteFinished(reach) => self.totals.add(reach, &truth.measured),

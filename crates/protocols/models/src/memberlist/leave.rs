@@ -69,7 +69,7 @@ impl Memberlist {
         match step {
             LeaveStep::Intends => self.say_goodbye(now),
             LeaveStep::SaysGoodbye if self.config.serf => {
-                self.enter(LeaveStep::Lingers, now + PROPAGATE_DELAY)
+                self.enter(LeaveStep::Lingers, now + PROPAGATE_DELAY);
             }
             LeaveStep::SaysGoodbye | LeaveStep::Lingers => self.stage = Stage::Gone,
         }

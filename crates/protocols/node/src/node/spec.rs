@@ -75,7 +75,7 @@ fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
     };
     PacketRates {
         packets_per_second: PACKETS_PER_PROBE * probes_per_second + write_packets_per_second,
-        write_packets_per_second: write_packets_per_second,
+        write_packets_per_second,
         handshakes_per_second: unconnected_share * probes_per_second,
     }
 }

@@ -266,7 +266,7 @@ impl ElectionState {
     fn renew(&mut self, cx: &mut Context) {
         let me = cx.start.me;
         let Some(own) = &mut self.own_term else { return };
-        own.epoch = own.epoch + 1;
+        own.epoch += 1;
         own.sent = cx.now;
         own.next_wave = cx.now + self.lease / 2;
         let has_new_term = own.next_term > own.term;

@@ -1,11 +1,11 @@
 //! Repeats the inputs that the fuzzer has kept (`fuzz/corpus`). Each goes to the function for which the fuzzer made it.
 
-#[path = "../../../../../fuzz/corpus.rs"]
-mod corpus;
 #[path = "../fuzz/decode.rs"]
 mod decode;
 #[path = "../fuzz/operations.rs"]
 mod operations;
+#[path = "../../../../../fuzz/corpus.rs"]
+mod packed_inputs;
 
 use allocation_counter::measure;
 
@@ -15,7 +15,7 @@ const BYTES_AT_MOST: u64 = 64 << 20;
 
 /// Runs a target with all its inputs.
 fn replay(packed: &str, entry: fn(&[u8])) {
-    for (line, input) in (1..).zip(corpus::inputs(packed)) {
+    for (line, input) in (1..).zip(packed_inputs::inputs(packed)) {
         println!("line {line}");
         let most = measure(|| entry(&input)).bytes_max;
         assert!(most <= BYTES_AT_MOST, "{most} bytes for {} of input", input.len());

@@ -65,7 +65,7 @@ fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
             Event::Applied(dot) => {
                 let (wrote, took, nodes) = written.get_mut(dot).expect("written before");
                 *took = at.since(*wrote);
-                *nodes = *nodes + 1;
+                *nodes += 1;
             }
             _ => {}
         }

@@ -220,8 +220,8 @@ mod tests {
                 assert_eq!(estimated.payload, written.payload);
                 let off = estimated.compressed.abs_diff(written.compressed);
                 assert!(off <= 8 + written.compressed / 5, "{estimated:?} {written:?} after {writes}");
-                all_estimated = all_estimated + estimated.compressed;
-                all_written = all_written + written.compressed;
+                all_estimated += estimated.compressed;
+                all_written += written.compressed;
             }
             let writer = random.random_range(0..2_000);
             let next = store.version(NodeId(writer)) + 1;

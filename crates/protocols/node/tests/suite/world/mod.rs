@@ -241,8 +241,8 @@ impl World {
                 let written = message.encode(&mut bytes);
                 assert_eq!(message.sizes().payload, written.payload);
                 let (messages, payload) = self.bytes.entry(*cause).or_default();
-                *messages = *messages + 1;
-                *payload = *payload + written.payload;
+                *messages += 1;
+                *payload += written.payload;
                 bytes
             }
             other => format!("{other:?}").into_bytes(),
