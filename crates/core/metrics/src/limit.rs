@@ -33,7 +33,7 @@ pub enum LimitError {
     /// No metric has this name.
     #[error(
         "has an unknown metric \"{0}\". Use a short name such as bandwidth, convergence-p99 or detection, or a path in \
-         result.json. rumormill keys metrics lists them"
+         result.json, as in 'convergence-p99 <= 500ms'. rumormill keys metrics lists them"
     )]
     UnknownMetric(String),
     /// The limit is relative, but there is only one result.

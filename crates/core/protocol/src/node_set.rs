@@ -1,3 +1,5 @@
+use std::fmt;
+
 use fixedbitset::{Block, FixedBitSet};
 
 use crate::NodeId;
@@ -6,8 +8,15 @@ use crate::NodeId;
 const GROWTH_BITS: usize = 128;
 
 /// A set of nodes with one bit per node.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct NodeSet(FixedBitSet);
+
+/// Shows the numbers of the nodes.
+impl fmt::Debug for NodeSet {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_set().entries(self.0.ones()).finish()
+    }
+}
 
 impl NodeSet {
     /// An empty set.

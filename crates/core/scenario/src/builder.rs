@@ -480,7 +480,19 @@ fn take_value(layer: &mut Table, path: &str) -> Option<Value> {
 fn syntax(text: &str, error: &toml::de::Error) -> ScenarioError {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let line = 1 + before.matches('\n').count();
-    ScenarioError::Syntax { line, problem: error.message().replace('\n', ", ") }
+    let mut problem = error.message().replace('\n', ", ");
+    let assignment = text.lines().nth(line - 1).and_then(|line| line.split_once('='));
+    if let Some((key, value)) = assignment.filter(|(_, value)| is_unquoted_word(value.trim())) {
+        problem = format!("a value with letters needs quotes: write {} = \"{}\"", key.trim(), value.trim());
+    }
+    ScenarioError::Syntax { line, problem }
+}
+
+/// Whether a value such as `5s` is one word that TOML cannot read.
+fn is_unquoted_word(value: &str) -> bool {
+    let is_word =
+        !value.is_empty() && value.chars().all(|letter| letter.is_alphanumeric() || ".%-_".contains(letter));
+    is_word && value.parse::<Value>().is_err()
 }
 
 fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) -> Result<(), ScenarioError> {

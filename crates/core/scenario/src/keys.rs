@@ -176,6 +176,10 @@ pub(crate) fn paths(protocols: &Protocols) -> Vec<String> {
 /// The existing key that is most similar to `path`. A correct name in a wrong table counts as very similar.
 /// Keys of faults are only compared with keys of faults.
 pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
+    // Outside a stage or a fault, `duration` means that of the run.
+    if last(path) == "duration" && !TABLE_LISTS.contains(&table(path)) {
+        return "phases.measure".to_owned();
+    }
     let mut nearest = (f64::MIN, String::new());
     for key in paths(protocols) {
         let mut likeness = likeness(last(path), last(&key));

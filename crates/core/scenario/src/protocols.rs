@@ -10,6 +10,9 @@ use toml::{Table, Value};
 
 use crate::{ScenarioError, limits::WRITE_BYTES_MAX, values};
 
+/// A name that differs from a known one in at most this many letters is a typing error.
+const TYPO_LETTERS_MAX: usize = 2;
+
 /// The protocol of this project.
 pub const RUMORMILL: &str = "rumormill";
 
@@ -129,8 +132,18 @@ impl Protocols {
                 .filter(|(candidate, _)| is_meant(candidate))
                 .map(|(_, fix)| fix.clone()),
         );
+        if name.contains(',') {
+            fixes.push(format!("for several, use compare --protocols {name}"));
+        }
+        let names = self.by_name.iter().map(|(candidate, _)| *candidate);
         if fixes.is_empty() {
-            let names: Vec<_> = self.iter().map(|protocol| format!("\"{}\"", protocol.name)).collect();
+            let typo = names
+                .clone()
+                .find(|candidate| strsim::osa_distance(candidate, &software) <= TYPO_LETTERS_MAX);
+            fixes.extend(typo.map(|meant| format!("did you mean \"{meant}\"?")));
+        }
+        if fixes.is_empty() {
+            let names: Vec<_> = names.map(|name| format!("\"{name}\"")).collect();
             return ScenarioError::invalid_value("protocol", &Value::from(name), names.join(" or "));
         }
         ScenarioError::conflict(

@@ -25,7 +25,15 @@ const COMMAND_SYNONYMS: [(&str, &str); 10] = [
 ];
 
 /// Options of other tools, and ours with the same meaning.
-const OPTION_SYNONYMS: [(&str, &str); 10] = [
+const OPTION_SYNONYMS: [(&str, &str); 18] = [
+    ("z", "duration"),
+    ("c", "nodes"),
+    ("vus", "nodes"),
+    ("rps", "rate"),
+    ("qps", "rate"),
+    ("export-json", "json"),
+    ("summary-export", "json"),
+    ("export-csv", "out"),
     ("size", "nodes"),
     ("peers", "nodes"),
     ("time", "duration"),
@@ -114,7 +122,10 @@ fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Regi
             ),
         });
     }
-    let name = word.strip_prefix("--")?;
+    let name = word.trim_start_matches('-');
+    if ["stage", "stages", "ramp"].contains(&name) {
+        return Some("give run a scenario with [[stage]] tables (rumormill keys stage), or use load with --rate and --max-rate".to_owned());
+    }
     let synonym = OPTION_SYNONYMS.iter().find(|(synonym, own)| *synonym == name && has_option(command, own));
     if let Some((_, own)) = synonym {
         return Some(format!("use --{own}"));

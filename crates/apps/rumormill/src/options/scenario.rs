@@ -173,7 +173,9 @@ fn advice_for_other_file(path: &Path) -> Option<String> {
             "give the configuration of a product with --config, or start from rumormill run --print"
                 .to_owned(),
         ),
-        "html" | "csv" | "md" => Some("rumormill run --print shows one".to_owned()),
+        "html" | "csv" | "md" | "js" | "py" | "lua" | "sh" => {
+            Some("rumormill run --print shows one".to_owned())
+        }
         _ => None,
     }
 }
@@ -203,6 +205,14 @@ fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String 
 fn apply_config(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let name = path.display();
     let text = read_text(path).map_err(|error| Error::BadInput(format!("--config {name}: {error}")))?;
+    if !text.trim().is_empty()
+        && path.extension().is_some_and(|extension| extension == "toml")
+        && builder.clone().overlay(&text).is_ok()
+    {
+        return Err(Error::BadInput(format!(
+            "--config {name} is a scenario, and no configuration of a product: give it without --config"
+        )));
+    }
     let imported = import::apply(builder, &text)
         .map_err(|error| Error::BadInput(format!("--config {name}: {error}")))?;
     if !imported.has_settings {
