@@ -351,9 +351,13 @@ impl Writes {
     }
 
     /// Whether every counted write was made and has reached all live nodes.
+    #[allow(
+        clippy::redundant_closure_for_method_calls,
+        reason = "the path of the method fits only one lifetime"
+    )]
     pub(crate) fn is_settled(&self, receivers: &Receivers) -> bool {
         self.pending.is_empty()
-            && self.all_since(self.counted_period.start, receivers, reach::Reach::is_settled)
+            && self.all_since(self.counted_period.start, receivers, |reach| reach.is_settled())
     }
 
     /// Visits all open writes that count, in the order of [`all_since`](Self::all_since).
