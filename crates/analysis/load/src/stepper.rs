@@ -145,8 +145,11 @@ impl Steps for Stepper {
         match trial {
             None if self.steps.is_empty() => self.note_latency(finished),
             None => {}
-            Some(trial) if (!self.record(trial, finished, progress) || changes_cluster(&scenario)) => {
-                return None;
+            Some(trial) => {
+                let has_recovered = self.record(trial, finished, progress);
+                if !has_recovered || changes_cluster(&scenario) {
+                    return None;
+                }
             }
         }
         let trial = self.search.next(&self.steps)?;

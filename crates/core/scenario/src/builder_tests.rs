@@ -54,6 +54,9 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     let faults = ALL_FAULTS.replace("nodes = 10}", "between = [\"zone:a\", \"zone:b\"]}");
     builder.overlay(&faults).expect("valid faults");
     builder.overlay("write = [{at = \"1s\", node = 3, count = 2, bytes = 9}]").expect("a valid write");
+    builder
+        .overlay("stage = [{duration = \"30s\", writes_per_second = 1, ramp = true}]")
+        .expect("a valid stage");
     builder.set_value(trace::KEY, "1,a,joins\n".into()).expect("a valid trace");
     builder.set("on=sim").expect("a backend");
     let scenario = builder.finish().expect("a valid scenario");

@@ -185,7 +185,7 @@ pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
         let mut likeness = likeness(last(path), last(&key));
         if table(path) == table(&key) {
             likeness += SAME_TABLE;
-        } else if is_table(table(path)) && likeness < OTHER_TABLE {
+        } else if (is_table(table(path)) || table(path) == stages::KEY) && likeness < OTHER_TABLE {
             continue;
         }
         if likeness > nearest.0 && key.starts_with("fault.") == path.starts_with("fault.") {

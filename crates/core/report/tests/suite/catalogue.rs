@@ -2,9 +2,10 @@
 //! needs only a line in the catalogue.
 
 use rumormill_metrics::{
-    Compared, ComparedCell, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment,
+    Busiest, Compared, ComparedCell, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment,
     EpidemicResult, LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult,
-    SCHEMA_VERSION, Shards, Staleness, Throughput, VariantResult, Verdict, cause_path, diff, metrics,
+    SCHEMA_VERSION, Shards, Staleness, Throughput, Utilization, VariantResult, Verdict, cause_path, diff,
+    metrics,
 };
 use rumormill_report::{Detail, Index, IndexEntry, comparison, exports};
 use rumormill_scenario::BackendKind;
@@ -62,6 +63,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         asked_bytes_per_second: 0.0,
         fitting_bytes_per_second: 0.0,
     };
+    let busiest = Some(Busiest::default());
     let mut cluster = VariantResult {
         name: "delta".into(),
         staleness: Some(Staleness::default()),
@@ -71,6 +73,12 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         queues: Some(QueueDepths::default()),
         shards: Some(Shards::default()),
         throughput: Some(Throughput::default()),
+        utilization: Utilization {
+            uplink: busiest,
+            downlink: busiest,
+            cpu: busiest,
+            ..Utilization::default()
+        },
         ..VariantResult::default()
     };
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
