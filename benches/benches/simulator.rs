@@ -68,7 +68,7 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 /// A cluster of 500 nodes. With the preset `crash`, 5 of them crash.
 fn experiment(registry: &Registry, protocol: &str, preset: &str) -> Experiment {
     let mut builder = registry.builder();
-    builder.lay_preset(preset).expect("the preset exists");
+    builder.apply_preset(preset).expect("the preset exists");
     for setting in [&format!("protocol={protocol}"), "cluster.nodes=500"] {
         builder.set(setting).expect("the setting exists");
     }

@@ -22,7 +22,7 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomal
     for cause in &causes.all {
         let mut proof = Proof::default();
         let (step, change) = match cause {
-            // Which ones the story tells depends on its other steps.
+            // Faults are added later, because the other steps decide which faults the story shows.
             ProvenCause::Fault(..) => continue,
             ProvenCause::Lost(messages) => {
                 proof.messages = messages.iter().map(|message| steps.arrow(message)).collect();
@@ -73,12 +73,13 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomal
 /// The results of the tests about all causes, as sentences.
 pub(crate) fn notes(causes: &Causes) -> Vec<String> {
     let mut notes = Vec::new();
-    let some = |runs: &&((usize, usize), &str)| runs.0.0 < runs.0.1;
     let runs = [(causes.similar, "one other message lost"), (causes.seeds, "another seed")];
     let rates: Vec<String> = runs
         .iter()
-        .filter(some)
-        .map(|((hits, all), with)| format!("with {with}, it happens in {hits} of {all} runs"))
+        .filter(|(frequency, _)| frequency.hits < frequency.runs)
+        .map(|(frequency, with)| {
+            format!("with {with}, it happens in {} of {} runs", frequency.hits, frequency.runs)
+        })
         .collect();
     if !rates.is_empty() {
         notes.push(format!("Chance plays a part: {}.", rates.join(", and ")));
@@ -87,7 +88,7 @@ pub(crate) fn notes(causes: &Causes) -> Vec<String> {
         notes.push("The library runs differently each time, so no cause can be tested.".to_owned());
     } else if causes.is_short {
         notes.push("The time was too short to test all possible causes.".to_owned());
-    } else if causes.all.is_empty() && causes.similar.1 > 0 {
+    } else if causes.all.is_empty() && causes.similar.runs > 0 {
         notes.push("No cause is proven.".to_owned());
     }
     notes

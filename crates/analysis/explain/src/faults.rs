@@ -26,7 +26,7 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &[ProvenCause],
         let is_near =
             steps.offset_us(begins) <= last_us && fault.nodes.iter().any(|node| nodes.contains(node));
         // The story itself tells when its nodes start and stop.
-        let is_told = fault.kind.ends_life() || fault.kind == FaultKind::JoinStorm;
+        let is_told = fault.kind.stops_nodes() || fault.kind == FaultKind::JoinStorm;
         if enough.is_none() && (is_proven || !is_near || is_told) {
             continue;
         }

@@ -84,7 +84,7 @@ pub fn explain(
     let mut steps = Steps::new(seen.measured);
     match subject {
         Subject::Node(node) => {
-            members::life(&mut steps, &seen, *node);
+            members::add_lifecycle(&mut steps, &seen, *node);
             faults::add(&mut steps, &seen, &[], "");
         }
         Subject::Write(number) => {
@@ -101,8 +101,8 @@ pub fn explain(
                     members::false_death(&mut steps, &seen, anomaly);
                 }
                 AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &seen, anomaly),
-                AnomalyKind::MissingWrite => writes::tell_missing_write(&mut steps, &seen, anomaly),
-                AnomalyKind::LostWrite => writes::tell_lost_write(&mut steps, &seen, anomaly),
+                AnomalyKind::MissingWrite => writes::narrate_missing_write(&mut steps, &seen, anomaly),
+                AnomalyKind::LostWrite => writes::narrate_lost_write(&mut steps, &seen, anomaly),
                 AnomalyKind::SlowestWrite => {
                     writes::slowest(&mut steps, &seen, anomaly.write.unwrap_or_default());
                 }

@@ -40,13 +40,13 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anoma
     if let Some(echo) = seen.opinions(member).find(is_echo) {
         steps.add_opinion(seen, echo);
     }
-    tell_gap(steps, seen, member, causes[0].at);
-    tell_followers(steps, seen, member, death);
+    narrate_gap(steps, seen, member, causes[0].at);
+    narrate_followers(steps, seen, member, death);
     if anomaly.kind == AnomalyKind::DeathByPartition {
-        tell_other_side(steps, seen, member, first);
+        narrate_other_side(steps, seen, member, first);
     }
-    tell_return(steps, seen, member, death.at);
-    tell_lasting(steps, seen, member, death);
+    narrate_return(steps, seen, member, death.at);
+    narrate_lasting(steps, seen, member, death);
 }
 
 /// Live nodes miss a restarted or a new member, until the end or for long.
@@ -56,16 +56,16 @@ pub(crate) fn restart(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) 
     let Some(started) = seen.starts.iter().rfind(is_joined) else { return };
     let stopped = seen.starts.iter().rfind(|start| start.node == member && start.at < started.at);
     if let Some(stopped) = stopped {
-        tell_start(steps, seen, stopped);
+        narrate_start(steps, seen, stopped);
         let is_gone = |event: &&TimedEvent| matches!(event.event, Event::DeclaredDead(_) | Event::Left(_));
         if let Some(missed) = seen.opinions(member).filter(|event| event.at >= stopped.at).find(is_gone) {
             steps.add_opinion(seen, missed);
-            tell_followers(steps, seen, member, missed);
+            narrate_followers(steps, seen, member, missed);
         }
     }
-    tell_start(steps, seen, started);
-    tell_deaf(steps, seen, anomaly, started.at);
-    tell_return(steps, seen, member, started.at);
+    narrate_start(steps, seen, started);
+    narrate_deaf(steps, seen, anomaly, started.at);
+    narrate_return(steps, seen, member, started.at);
 }
 
 /// Live nodes do not notice that a member has crashed.
@@ -73,12 +73,12 @@ pub(crate) fn crash(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let unaware = NodeId(anomaly.first);
     let Some(crashed) = seen.starts.iter().rfind(|start| start.node == member) else { return };
-    tell_start(steps, seen, crashed);
+    narrate_start(steps, seen, crashed);
     let is_death =
         |event: &&TimedEvent| event.at >= crashed.at && matches!(event.event, Event::DeclaredDead(_));
     if let Some(noticed) = seen.opinions(member).find(is_death) {
         steps.add_opinion(seen, noticed);
-        tell_followers(steps, seen, member, noticed);
+        narrate_followers(steps, seen, member, noticed);
     } else {
         steps.add(seen.end, unaware, format!("no node has declared {member} dead until the end"));
     }
@@ -87,7 +87,7 @@ pub(crate) fn crash(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
         count => format!("{unaware} sends {member} {count} messages after the crash, which nobody answers"),
     };
     steps.add(crashed.at, unaware, text);
-    tell_slowdown(steps, seen, unaware);
+    narrate_slowdown(steps, seen, unaware);
 }
 
 /// No node sends anything any more. Tells what the nodes believed before, and their last messages.
@@ -122,9 +122,9 @@ pub(crate) fn silence(steps: &mut Steps, seen: &RecordedRun) {
 }
 
 /// The starts and stops of a node, and what others believed about it.
-pub(crate) fn life(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
+pub(crate) fn add_lifecycle(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
     for start in seen.starts.iter().filter(|start| start.node == node) {
-        tell_start(steps, seen, start);
+        narrate_start(steps, seen, start);
     }
     for event in seen.opinions(node).filter(|event| event.at >= seen.measured) {
         steps.add(event.at, event.node, format!("{} {}", event.node, opinion(seen, event)));
@@ -168,7 +168,7 @@ pub(crate) fn causes<'a>(seen: &'a RecordedRun, member: NodeId, last: &'a TimedE
 }
 
 /// Tells that a node starts or stops.
-pub(crate) fn tell_start(steps: &mut Steps, seen: &RecordedRun, start: &NodeStart) {
+pub(crate) fn narrate_start(steps: &mut Steps, seen: &RecordedRun, start: &NodeStart) {
     let node = start.node;
     let text = match &start.kind {
         StartKind::Crashes => format!("{node} crashes"),
@@ -184,7 +184,7 @@ pub(crate) fn tell_start(steps: &mut Steps, seen: &RecordedRun, start: &NodeStar
 }
 
 /// Tells if a node had stopped sending before a time.
-fn tell_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time) {
+fn narrate_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time) {
     let all: Vec<Time> = seen
         .transfers
         .iter()
@@ -193,9 +193,9 @@ fn tell_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time) {
         .collect();
     let sent = &all[..all.partition_point(|sent| *sent <= until)];
     let &[first, .., last] = sent else { return };
-    let usual = (last - first) / sent.len() as u32;
+    let mean_gap = (last - first) / sent.len() as u32;
     let silent = until - last;
-    if silent > 20 * usual && silent > Duration::from_secs(1) {
+    if silent > 20 * mean_gap && silent > Duration::from_secs(1) {
         let lasts = match all.len() > sent.len() {
             true => format!("for at least {:.1} s", silent.as_secs_f64()),
             false => "until the end".to_owned(),
@@ -205,7 +205,7 @@ fn tell_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time) {
 }
 
 /// Tells if a node sends less than half as much after a fault as before it.
-fn tell_slowdown(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
+fn narrate_slowdown(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
     let mut faults = seen.faults.iter().filter(|fault| fault.nodes.contains(&node));
     let Some((begins, ends)) =
         faults.rfind(|fault| fault.lasts.is_some()).and_then(|fault| Some((fault.at, fault.end()?)))
@@ -234,7 +234,7 @@ fn tell_slowdown(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
 }
 
 /// Tells which of the other nodes then had the same opinion last.
-fn tell_followers(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: &TimedEvent) {
+fn narrate_followers(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: &TimedEvent) {
     let mut nodes = BTreeSet::from([first.node]);
     let later = seen.opinions(member).filter(|event| event.at >= first.at && event.event == first.event);
     let Some(last) = later.filter(|event| nodes.insert(event.node)).last() else { return };
@@ -244,7 +244,7 @@ fn tell_followers(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: 
 }
 
 /// Tells if the member has declared a node of the other side dead as well.
-fn tell_other_side(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: NodeId) {
+fn narrate_other_side(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: NodeId) {
     if let Some(death) = seen.false_deaths(first).find(|event| event.node == member) {
         let text =
             format!("{member} declares {first} dead. Both sides of the partition consider each other dead");
@@ -253,7 +253,7 @@ fn tell_other_side(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first:
 }
 
 /// Tells why a node considers a live member dead until the end: it gets no messages of the member, or ignores them.
-fn tell_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death: &TimedEvent) {
+fn narrate_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death: &TimedEvent) {
     let first = death.node;
     if !seen.opinion(first, member, seen.end).is_some_and(|event| is_bad(event.event)) {
         return;
@@ -276,7 +276,7 @@ fn tell_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death: &T
 }
 
 /// Tells which nodes received messages of a restarted or new member, and did not consider it alive.
-fn tell_deaf(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly, since: Time) {
+fn narrate_deaf(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly, since: Time) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let mut deaf = BTreeSet::new();
@@ -312,7 +312,7 @@ fn tell_deaf(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly, since: Ti
 }
 
 /// Tells when nodes consider the member alive again.
-fn tell_return(steps: &mut Steps, seen: &RecordedRun, member: NodeId, since: Time) {
+fn narrate_return(steps: &mut Steps, seen: &RecordedRun, member: NodeId, since: Time) {
     // A node that restarts itself learns of all others.
     let is_back = |event: &&TimedEvent| {
         let before = seen.opinion(event.node, member, Time(event.at.0.saturating_sub(1)));

@@ -52,14 +52,21 @@ pub(crate) enum ProvenCause {
     Moment(usize, Put, Duration),
 }
 
+/// How many of the tested runs have the anomaly.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Frequency {
+    pub(crate) hits: usize,
+    pub(crate) runs: usize,
+}
+
 /// The proven causes of a trouble.
 #[derive(Default)]
 pub(crate) struct Causes {
     pub(crate) all: Vec<ProvenCause>,
-    /// The number of similar runs that have the anomaly too, and of all.
-    pub(crate) similar: (usize, usize),
+    /// How often similar runs have the anomaly too.
+    pub(crate) similar: Frequency,
     /// The same for runs with other seeds.
-    pub(crate) seeds: (usize, usize),
+    pub(crate) seeds: Frequency,
     /// Whether the time was too short for all tests.
     pub(crate) is_short: bool,
     /// Whether the same run differs each time, so that no test is possible.
@@ -92,10 +99,10 @@ pub(crate) fn causes(
     let mut search = CauseSearch { seen, anomaly, span, trials };
     let others = search.unrelated_losses();
     let all = others.len();
-    let similar = (search.trials.compare(others)?, all);
+    let similar = Frequency { hits: search.trials.find_similar_runs(others)?, runs: all };
     let faults = search.prove_faults()?;
     // If few similar runs have the anomaly, a single run without it proves nothing.
-    let messages = if 2 * similar.0 > all { search.prove_messages(&faults)? } else { Vec::new() };
+    let messages = if 2 * similar.hits > all { search.prove_messages(&faults)? } else { Vec::new() };
     let mut causes = search.prove_statistically(faults, &messages)?;
     causes.extend(messages);
     let writes = search.prove_writes(variant)?;
@@ -189,7 +196,7 @@ impl CauseSearch<'_> {
         }
         single.sort_by_key(|transfer| (transfer.sent, transfer.to));
         let found = single.len();
-        // If most messages would help, it is only chance.
+        // If the arrival of most lost messages prevents the anomaly, that is chance and proves no cause.
         if lost.len() > SINGLES_MAX && 2 * found > lost.len() {
             return Ok(Vec::new());
         }
@@ -258,7 +265,7 @@ impl CauseSearch<'_> {
         for lasts in [Duration::ZERO, TCP] {
             let lose = |event: &TimedEvent| {
                 let from = event.delivery.map_or(event.node, |delivery| delivery.from);
-                // The times of a delivery are rounded.
+                // Delivery times are rounded, so match a window of 5 µs on each side of the departure.
                 let left = Time(seen.departure_time(event).0.saturating_sub(5_000));
                 let sent = left..left + Duration::from_micros(10) + lasts;
                 vec![Change::Packets { from, to: event.node, sent, arrive: false }]
@@ -314,13 +321,13 @@ impl CauseSearch<'_> {
                 _ => false,
             });
             let change = match cause {
-                // Its other nodes can have similar trouble.
+                // Omit the whole fault, because its other nodes could cause a similar anomaly.
                 ProvenCause::Fault(number, _) => omit_fault(number, None),
                 ProvenCause::Write(number, _) => Change::Write { number, later: None },
                 ProvenCause::Moment(number, _, later) => Change::Write { number, later: Some(later) },
                 _ => continue,
             };
-            if is_proven || self.trials.is_likelier_without(&change)? {
+            if is_proven || self.trials.test_without(&change)? {
                 kept.push(cause);
             }
         }
@@ -339,7 +346,7 @@ impl CauseSearch<'_> {
         };
         let least = all.clone().map(named).min();
         let others: Vec<_> = all.filter(|transfer| Some(named(transfer)) == least).collect();
-        // Losses at the same time would change the same things.
+        // Spread the chosen losses over time, because simultaneous losses would change the run in the same way.
         let step = others.len().div_ceil(SIMILAR_RUNS).max(1);
         others.into_iter().step_by(step).map(|transfer| packet(transfer, false)).collect()
     }

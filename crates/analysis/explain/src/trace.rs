@@ -156,7 +156,7 @@ impl Observer for Trace {
                 recorded.up.insert(node);
                 return;
             }
-            // A running node only gets new contacts.
+            // A join command starts only a node that is down. A running node just gets new contacts.
             Action::Command(Command::Join { seeds }) if !recorded.up.contains(node) => {
                 StartKind::Joins(seeds.iter().map(|seed| seed.id).collect())
             }

@@ -2,12 +2,13 @@
 
 use std::{ops::Range, sync::Arc};
 
-use rumormill_harness::{Change, Error, Interrupted, Progress, Variant, at_once, room_for};
+use rumormill_harness::{Change, Error, Interrupted, Progress, Variant, parallel_map, room_for};
 use rumormill_metrics::{Anomaly, statistics::fisher};
 use web_time::Instant;
 
 use crate::{
     Subject,
+    proof::Frequency,
     trace::{Noted, Trace},
     trouble::Trouble,
 };
@@ -28,7 +29,7 @@ pub(crate) struct Trials<'a> {
     /// Losses of messages that do not prevent the anomaly.
     similar: Vec<Change>,
     /// For other seeds, whether the run has a similar anomaly.
-    usual: Vec<bool>,
+    baseline_outcomes: Vec<bool>,
     /// Whether the time was too short for a run.
     pub(crate) is_short: bool,
 }
@@ -43,13 +44,22 @@ impl<'a> Trials<'a> {
     ) -> Self {
         let limit = TrialLimit { until, interrupted, death: None };
         let similar = Vec::new();
-        let usual = Vec::new();
+        let baseline = Vec::new();
         let threads = room_for(variant.backend.memory_needed(&variant));
-        Self { variant, anomaly, trouble, limit, threads, similar, usual, is_short: false }
+        Self {
+            variant,
+            anomaly,
+            trouble,
+            limit,
+            threads,
+            similar,
+            baseline_outcomes: baseline,
+            is_short: false,
+        }
     }
 
     /// Finds similar runs: each has one of these changes, which have nothing to do with the anomaly. Returns how many have it too.
-    pub(crate) fn compare(&mut self, others: Vec<Change>) -> Result<usize, Error> {
+    pub(crate) fn find_similar_runs(&mut self, others: Vec<Change>) -> Result<usize, Error> {
         let prevented = self.find_preventing(others.clone(), |other| vec![other.clone()])?;
         self.similar = others.into_iter().filter(|other| !prevented.contains(other)).collect();
         let same = self.similar.len();
@@ -66,7 +76,7 @@ impl<'a> Trials<'a> {
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
         let changes: Vec<_> = all.iter().map(change).collect();
-        let runs = at_once(self.threads, all.len(), |number| self.repeat(&changes[number], 0));
+        let runs = parallel_map(self.threads, all.len(), |number| self.repeat(&changes[number], 0));
         let prevented = self.collect_outcomes(runs)?;
         Ok(all
             .into_iter()
@@ -90,15 +100,15 @@ impl<'a> Trials<'a> {
         Ok(sure)
     }
 
-    /// Whether other seeds have similar trouble less often with this large change.
-    pub(crate) fn is_likelier_without(&mut self, change: &Change) -> Result<bool, Error> {
+    /// Runs other seeds with and without this large change. Returns whether the change makes similar trouble rarer.
+    pub(crate) fn test_without(&mut self, change: &Change) -> Result<bool, Error> {
         let changes = std::slice::from_ref(change);
         let mut changed = Vec::new();
         for seeds in SEEDS {
-            let usual = self.test_seeds(&[], self.usual.len() as u64..seeds)?;
-            self.usual.extend(usual);
+            let usual = self.test_seeds(&[], self.baseline_outcomes.len() as u64..seeds)?;
+            self.baseline_outcomes.extend(usual);
             changed.extend(self.test_seeds(changes, changed.len() as u64..seeds)?);
-            let with = hits(&self.usual);
+            let with = hits(&self.baseline_outcomes);
             let without = hits(&changed);
             if fisher(with, without) < SIGNIFICANCE_LEVEL {
                 return Ok(with.0 * without.1 > without.0 * with.1);
@@ -109,16 +119,16 @@ impl<'a> Trials<'a> {
         Ok(is_only && !self.is_short && !changed.contains(&true))
     }
 
-    /// The number of other seeds with similar trouble, and of all that were tested.
-    pub(crate) fn seeds(&self) -> (usize, usize) {
-        let (same, all) = hits(&self.usual);
-        (same as usize, all as usize)
+    /// How often the other seeds that were tested have similar trouble.
+    pub(crate) fn seeds(&self) -> Frequency {
+        let (same, all) = hits(&self.baseline_outcomes);
+        Frequency { hits: same as usize, runs: all as usize }
     }
 
     /// For each of these other seeds, whether the run with changes has a similar anomaly.
     fn test_seeds(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<bool>, Error> {
         let seeds: Vec<u64> = seeds.collect();
-        let runs = at_once(self.threads, seeds.len(), |number| self.repeat(changes, seeds[number] + 1));
+        let runs = parallel_map(self.threads, seeds.len(), |number| self.repeat(changes, seeds[number] + 1));
         Ok(self.collect_outcomes(runs)?.into_iter().flatten().collect())
     }
 
@@ -143,7 +153,7 @@ impl<'a> Trials<'a> {
         let variant = variant.on_one_thread();
         let trace =
             Arc::new(Trace::without_packets(&Subject::Anomaly(self.anomaly.clone()), &variant.scenario));
-        // A run with the same death has shown enough.
+        // With the original seed, stop the run as soon as the same false death happens again.
         let death = (self.anomaly.kind.is_death() && seed == 0).then(|| Arc::clone(&trace));
         let mut limit = TrialLimit { death: death.clone(), ..self.limit.clone() };
         let mut noted = Noted { progress: &mut limit, trace: &trace };

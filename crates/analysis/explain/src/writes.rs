@@ -16,7 +16,7 @@ use crate::{
 const DROPPED_MAX: usize = 3;
 
 /// A write does not reach a node.
-pub(crate) fn tell_missing_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn narrate_missing_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.find_write(number) else { return };
     let writer = write.writer;
@@ -28,32 +28,32 @@ pub(crate) fn tell_missing_write(steps: &mut Steps, seen: &RecordedRun, anomaly:
             steps.add(seen.end, writer, format!("no other node receives write {number}"));
         }
         [first, .., last] => {
-            tell_arrival(steps, seen, first, number);
+            narrate_arrival(steps, seen, first, number);
             let node = last.node;
             let nodes = arrivals.len();
             steps.add(last.at, node, format!("{node} receives write {number}, as the last of {nodes} nodes"));
         }
-        [only] => tell_arrival(steps, seen, only, number),
+        [only] => narrate_arrival(steps, seen, only, number),
     }
     if let Some(stop) = seen.starts.iter().find(|start| start.node == writer && start.at >= made) {
-        members::tell_start(steps, seen, stop);
+        members::narrate_start(steps, seen, stop);
     }
-    tell_ignorance(steps, seen, made, writer, lacking);
-    tell_contact(steps, seen, made, write, lacking);
+    narrate_ignorance(steps, seen, made, writer, lacking);
+    narrate_contact(steps, seen, made, write, lacking);
     if has_fixed_paths(seen, write, &arrivals) {
-        tell_branches(steps, writer, &arrivals, number);
+        narrate_branches(steps, writer, &arrivals, number);
     }
 }
 
 /// A node loses a write again.
-pub(crate) fn tell_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn narrate_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
     let Some((made, write)) = seen.find_write(number) else { return };
     let writer = write.writer;
     let first = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
     if let Some(arrival) = seen.arrivals(write).into_iter().find(|event| event.node == first) {
-        tell_arrival(steps, seen, arrival, number);
+        narrate_arrival(steps, seen, arrival, number);
     }
     let losses: Vec<_> = seen.losses(write).collect();
     let Some(loss) = losses.iter().find(|event| event.node == first) else { return };
@@ -79,7 +79,7 @@ pub(crate) fn tell_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &A
 }
 
 /// Tells if the writer considered the other node dead, or did not know it yet.
-fn tell_ignorance(steps: &mut Steps, seen: &RecordedRun, made: Time, writer: NodeId, lacking: NodeId) {
+fn narrate_ignorance(steps: &mut Steps, seen: &RecordedRun, made: Time, writer: NodeId, lacking: NodeId) {
     let has_joined = seen.starts.iter().any(|start| start.node == lacking && start.at <= made);
     let text = match seen.opinion(writer, lacking, made) {
         Some(last) if is_bad(last.event) => {
@@ -97,7 +97,7 @@ fn tell_ignorance(steps: &mut Steps, seen: &RecordedRun, made: Time, writer: Nod
 }
 
 /// Tells what came to the node that lacks the write, from nodes that have it.
-fn tell_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot, lacking: NodeId) {
+fn narrate_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot, lacking: NodeId) {
     let dropped = seen.events.iter().filter(|event| event.event == Event::Dropped(write));
     for event in dropped.take(DROPPED_MAX) {
         steps.add(
@@ -149,7 +149,7 @@ fn has_fixed_paths(seen: &RecordedRun, write: Dot, arrivals: &[&TimedEvent]) -> 
 }
 
 /// Names a node that passed the write on to fewer nodes than others that had it over as many hops. The first such node is the best suspect.
-fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], number: u64) {
+fn narrate_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], number: u64) {
     let mut level = vec![writer];
     while !level.is_empty() {
         let children_of = |node: NodeId| {
@@ -160,12 +160,12 @@ fn tell_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], nu
         };
         let branches: Vec<(NodeId, Vec<NodeId>)> =
             level.iter().map(|&node| (node, children_of(node))).collect();
-        let most = branches.iter().map(|(_, children)| children.len()).max().unwrap_or_default();
-        let fewer = branches.iter().find(|(_, children)| children.len() < most);
+        let children_max = branches.iter().map(|(_, children)| children.len()).max().unwrap_or_default();
+        let fewer = branches.iter().find(|(_, children)| children.len() < children_max);
         if let Some((node, children)) = fewer {
             let Some(arrival) = arrivals.iter().find(|event| event.node == *node) else { return };
             let text = format!(
-                "{node} passes write {number} on to {} of the nodes that lack it. Others with as many hops pass it on to {most}",
+                "{node} passes write {number} on to {} of the nodes that lack it. Others with as many hops pass it on to {children_max}",
                 children.len()
             );
             steps.add(arrival.at, *node, text);
@@ -183,14 +183,14 @@ pub(crate) fn slowest(steps: &mut Steps, seen: &RecordedRun, number: u64) {
     let mut next = arrivals.last();
     let mut nodes = BTreeSet::from([write.writer]);
     while let Some(arrival) = next.filter(|arrival| nodes.insert(arrival.node)) {
-        tell_arrival(steps, seen, arrival, number);
+        narrate_arrival(steps, seen, arrival, number);
         let from = arrival.delivery.map(|delivery| delivery.from);
         next = arrivals.iter().find(|arrival| Some(arrival.node) == from);
     }
 }
 
 /// Tells how a write came to a node, and how long it waited on its way.
-fn tell_arrival(steps: &mut Steps, seen: &RecordedRun, arrival: &TimedEvent, number: u64) {
+fn narrate_arrival(steps: &mut Steps, seen: &RecordedRun, arrival: &TimedEvent, number: u64) {
     let node = arrival.node;
     let Some(delivery) = arrival.delivery else {
         steps.add(arrival.at, node, format!("{node} has write {number}"));

@@ -124,14 +124,14 @@ fn repeat(
     let counted = CountedMetric::new(&gate.limits, &gate.only);
     let is_simulated = gate.is_simulated();
     let began = Instant::now();
-    let least = if is_simulated { SIMULATED_LEAST } else { RUNS_LEAST };
+    let runs_min = if is_simulated { SIMULATED_LEAST } else { RUNS_LEAST };
     loop {
         let before = began.elapsed();
         if is_simulated {
-            // A busy machine does not change virtual time.
+            // Run both versions in parallel, because the load of the machine does not affect virtual time.
             let new_run = new.start(gate, home);
             let old_run = old.start(gate, home);
-            // Both must end, even if one fails or does not start.
+            // Wait for both runs before returning an error, so that no process is left behind.
             let ended = [
                 new_run.and_then(|run| new.finish(gate, run, home)),
                 old_run.and_then(|run| old.finish(gate, run, home)),
@@ -151,10 +151,10 @@ fn repeat(
         let is_over = elapsed + (elapsed - before) > within
             || old.why_invalid().is_some()
             || new.why_invalid().is_some();
-        if runs < least && !is_over {
+        if runs < runs_min && !is_over {
             continue;
         }
-        let found = growths(&counted, &old.runs, &new.runs, runs.saturating_sub(least) + 1);
+        let found = growths(&counted, &old.runs, &new.runs, runs.saturating_sub(runs_min) + 1);
         let is_worse = found.iter().any(|growth| growth.answer == VersionAnswer::Worse);
         let open: Vec<&str> = found
             .iter()
@@ -204,7 +204,7 @@ fn finish(
     let command = advice::command(gate, growths, old, new, home.path());
     let inside = advice::command(gate, growths, old, new, Path::new(""));
     let versions = Versions { growths, broken, runs: old.runs.len(), command: &command, obstacle };
-    // The comment is read where the results are an archive of their own.
+    // Readers of the comment have the results as a separate archive, so its command uses paths inside that.
     home.staging.write(COMMENT, Versions { command: &inside, ..versions.clone() }.markdown().as_bytes())?;
     home.staging.write(CHART, versions.svg().as_bytes())?;
     home.finish()?;

@@ -80,7 +80,7 @@ pub(crate) fn compare(
     for (number, found) in regressions(&tried).into_iter().enumerate() {
         let name = format!("fault-{}", number + 1);
         home.staging.write(&format!("{name}.toml"), found.trial.file.as_bytes())?;
-        // The run that shows it.
+        // Find the run that showed this regression.
         let place =
             tried.iter().position(|tried| std::ptr::eq(&tried.trial, found.trial)).unwrap_or_default();
         let version = format!("{}-{}", numbers[place], new.name);

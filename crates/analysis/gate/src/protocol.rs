@@ -73,6 +73,6 @@ fn names(program: &Path) -> Result<Vec<String>, Error> {
         let problem = "does not have the command line of rumormill";
         return Err(Error::BadInput(format!("{} {problem}", program.display())));
     };
-    // The names have quotation marks.
+    // The names are in quotation marks, so every second piece is a name.
     Ok(takes.split('"').skip(1).step_by(2).map(str::to_owned).collect())
 }

@@ -30,7 +30,7 @@ pub(crate) fn wait(
         }
         let is_over = until.is_some_and(|until| Instant::now() >= until) || interrupted();
         if is_over && !is_terminated {
-            // It can have ended in the meantime.
+            // Ignore the error, because the process may have exited in the meantime.
             let _ = kill_process(Pid::from_child(run), Signal::TERM);
             is_terminated = true;
         }

@@ -67,7 +67,7 @@ pub(crate) struct AttemptSize {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Written {
     /// The time of the first one in the measured phase.
-    pub from: Duration,
+    pub first_at: Duration,
     /// Their number if all faults are over then. During a fault, a node can miss a write because it has just started.
     pub after_faults: Option<u64>,
 }
@@ -101,7 +101,7 @@ impl Attempt {
 
     /// Whether at least two nodes are up at the end. A single node has nobody to talk to.
     pub(crate) fn leaves_a_cluster(&self) -> bool {
-        let ends = |fault: &&Fault| fault.kind.ends_life() && fault.lasts.is_none();
+        let ends = |fault: &&Fault| fault.kind.stops_nodes() && fault.lasts.is_none();
         let stopped: usize = self.faults.iter().filter(ends).map(|fault| fault.nodes.count(self.nodes)).sum();
         stopped + usize::from(self.checks.crash) + 2 <= self.nodes
     }
@@ -156,7 +156,7 @@ impl Attempt {
     pub(crate) fn written(&self, traits: &ProtocolTraits) -> Written {
         let writes = self.write_times(traits);
         let from = writes.first().copied().unwrap_or_default();
-        Written { from, after_faults: (from > self.faults_end()).then_some(writes.len() as u64) }
+        Written { first_at: from, after_faults: (from > self.faults_end()).then_some(writes.len() as u64) }
     }
 
     /// Lays the attempt on top of the conditions in `base`.

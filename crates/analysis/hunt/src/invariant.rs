@@ -45,7 +45,7 @@ impl Invariant {
     ];
 
     /// All usual invariants.
-    pub fn usual() -> Vec<Self> {
+    pub fn defaults() -> Vec<Self> {
         Self::USUAL.map(|(_, invariant)| invariant).into()
     }
 
@@ -73,7 +73,7 @@ impl Invariant {
                 Self::Writes => {
                     // Protocols without repair lose writes during a fault, so earlier parts of the run do not count.
                     let part_us = (run.measured_seconds * 1e6) as u64 / CONVERGENCE_PARTS;
-                    let later = |from_us| from_us + part_us > written.from.as_micros() as u64;
+                    let later = |from_us| from_us + part_us > written.first_at.as_micros() as u64;
                     let mut parts = run.convergence.over_time.iter();
                     // The scenario can have other writes, which a node may miss because it has just started.
                     let is_late = written.after_faults == Some(run.convergence.writes);

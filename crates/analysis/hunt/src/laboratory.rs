@@ -110,7 +110,7 @@ impl Laboratory<'_> {
         let mut places = Vec::new();
         let mut variants = Vec::new();
         for attempt in attempts {
-            let place = self.place(attempt);
+            let place = self.get_or_insert_index(attempt);
             let tested = &self.tested[place];
             let Some(experiment) = &tested.experiment else { continue };
             let done = tested.runs.iter().filter(|run| run.repetition >= self.stage.first).count();
@@ -154,7 +154,8 @@ impl Laboratory<'_> {
         broken
     }
 
-    fn place(&mut self, attempt: &Attempt) -> usize {
+    /// The index of an attempt in `tested`. Adds the attempt if it is new.
+    fn get_or_insert_index(&mut self, attempt: &Attempt) -> usize {
         if let Some(place) = self.tested.iter().position(|tested| tested.attempt == *attempt) {
             return place;
         }
@@ -202,8 +203,12 @@ impl Laboratory<'_> {
                 1.0
             };
         };
-        let usual = self.hits(&baseline, invariant);
-        if rate.hits * usual.runs > usual.hits * rate.runs { rate.fisher(usual) } else { 1.0 }
+        let baseline_hits = self.hits(&baseline, invariant);
+        if rate.hits * baseline_hits.runs > baseline_hits.hits * rate.runs {
+            rate.fisher(baseline_hits)
+        } else {
+            1.0
+        }
     }
 
     /// Tests an attempt until it is clear whether it breaks an invariant. Most attempts that break nothing end after a few runs.
@@ -224,11 +229,11 @@ impl Laboratory<'_> {
         Ok(self.breaks(attempt, invariant))
     }
 
-    /// Whether an attempt also breaks the invariant with new seeds.
-    pub(crate) fn reproduces(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
+    /// Runs an attempt with new seeds, and returns whether it still breaks the invariant.
+    pub(crate) fn test_with_new_seeds(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
         let both: Vec<_> = [attempt.clone()].into_iter().chain(attempt.baseline()).collect();
         self.test(&both, SEEDS)?;
-        // At the end of the time, fewer seeds must be enough.
+        // If the time budget ran out before all seeds were tested, accept the attempt without confirmation.
         let breaks =
             self.confirm(attempt, invariant)? || self.is_over() && self.hits(attempt, invariant).runs < SEEDS;
         Ok(breaks && self.first_hits(attempt, invariant).hits > 0)

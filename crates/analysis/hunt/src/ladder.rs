@@ -147,7 +147,7 @@ pub(crate) fn faults(kinds: &[FaultKind], nodes: &Victims, lasts: Duration) -> V
             ),
             FaultKind::Loss => faults.push(with(FaultSettings { loss: LOSS, ..FaultSettings::default() })),
             FaultKind::Slow => faults.push(with(FaultSettings { delay: DELAY, ..FaultSettings::default() })),
-            // New nodes have no number yet.
+            // A join storm cannot name its nodes, because new nodes have no ID yet.
             FaultKind::JoinStorm if nodes.named().is_some() => {}
             FaultKind::JoinStorm | FaultKind::Crash => faults.push(Fault { lasts: None, ..fault }),
             _ => faults.push(fault),

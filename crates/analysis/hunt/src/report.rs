@@ -93,7 +93,7 @@ impl HuntReport {
         let relevant: Vec<_> = laboratory.tested.iter().filter(has_size).collect();
         let mut different = Vec::new();
         for tested in relevant.iter().filter(|tested| !tested.runs.is_empty()) {
-            // A search repeats attempts with fewer checks.
+            // List each set of faults once. The search repeats attempts with fewer checks.
             if tested.attempt.faults.is_empty() || different.contains(&&tested.attempt.faults) {
                 continue;
             }

@@ -106,14 +106,14 @@ impl Hunt<'_> {
             return Err(Error::BadInput(problem));
         }
         if invariants.iter().any(|invariant| matches!(invariant, Invariant::Values)) {
-            // This write exists when the faults begin.
+            // Add an early write, so that the nodes have data when the faults begin.
             base.add_write(EARLY_WRITE_TIME);
         }
         let special = self.registry.special_nodes(&base.clone().finish()?);
         let mut ladder = Ladder { kinds: self.kinds.clone(), special: special.clone(), is_slow: false };
         let runs = SCREENING_RUNS * ladder.singles(sizes[0], 1).iter().flatten().count() as u64;
         let needed = begun.elapsed().mul_f64(runs as f64 / cores() as f64);
-        // The finds need as much time again.
+        // Double the estimate, because confirming and shrinking the finds takes as long as the search.
         ladder.is_slow = 2 * needed > budget.mul_f64(SEARCH_BUDGET_SHARE);
         info!(?sizes, invariants = invariants.len(), is_slow = ladder.is_slow, "the search begins");
         let laboratory = Laboratory {
@@ -193,7 +193,7 @@ impl Hunt<'_> {
         base.set("on=sim")?;
         base.set_faults(&[])?;
         if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Limit(_))) {
-            // Nodes that a fault hits cannot keep a limit.
+            // Count only healthy nodes, because nodes that a fault hits cannot keep a limit.
             base.set("workload.counted=healthy")?;
             if !scenario.has_writes() {
                 base.set("workload.writes_per_second=1")?;
@@ -210,7 +210,7 @@ impl FaultSearch<'_, '_> {
         for &size in sizes {
             nodes = size;
             self.examine(&[Attempt::new(nodes, Vec::new())])?;
-            // An old cluster costs more time than ten others.
+            // Late restarts need a long run that costs more than ten others, so slow protocols skip them.
             if !self.ladder.is_slow {
                 self.scout(vec![self.ladder.late_restarts(nodes)], nodes)?;
             }
@@ -359,7 +359,7 @@ impl FaultSearch<'_, '_> {
         for (invariant, steps) in shrunk {
             let mut repeated = None;
             for attempt in steps.iter().rev() {
-                if repeated.is_none() && self.laboratory.reproduces(attempt, invariant)? {
+                if repeated.is_none() && self.laboratory.test_with_new_seeds(attempt, invariant)? {
                     repeated = Some(Counterexample { invariant, attempt: attempt.clone() });
                 }
             }

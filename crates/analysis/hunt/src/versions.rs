@@ -81,7 +81,7 @@ pub struct Regression<'a> {
 /// Finds the invariants that the new version breaks in significantly more runs. Chance decides about all durations of a fault together, and
 /// the sentence names the one that differs most.
 pub fn regressions(tried: &[VersionTrial]) -> Vec<Regression<'_>> {
-    let invariants = Invariant::usual();
+    let invariants = Invariant::defaults();
     let mut compared = Vec::new();
     for group in tried.chunk_by(|left, right| left.trial.attempt.has_same_faults(&right.trial.attempt)) {
         for invariant in &invariants {

@@ -226,7 +226,7 @@ impl HuntedLibrary {
                 .into_iter()
                 .filter(|kind| !self.without.iter().any(|name| name == kind.name()))
                 .collect(),
-            invariants: Invariant::usual(),
+            invariants: Invariant::defaults(),
             budget,
             goes_on: false,
             interrupted: progress.interruption(),

@@ -177,7 +177,7 @@ fn plan(
     for (cells, repetitions) in [(repeated, REPETITIONS), (single, 1)] {
         let mut builder = registry.builder();
         builder.overlay(text)?;
-        let mut all = builder.series()?;
+        let mut all = builder.into_matrix()?;
         all.cells = cells;
         all.repetitions = repetitions;
         if !all.cells.is_empty() {

@@ -55,7 +55,7 @@ impl LeagueLibrary {
         builder.overlay(&node.to_string())?;
         builder.set(&format!("cluster.nodes={nodes}"))?;
         let scenario = builder.finish()?;
-        // Some limits belong to the simulation.
+        // Build the simulation only to check its limits, which the scenario does not know.
         rumormill_sim::simulated(scenario.clone(), registry)?;
         Ok(scenario)
     }

@@ -64,7 +64,7 @@ impl PaperFile {
         let mut builder = registry.builder();
         info!("repeating {}", self.name);
         builder.overlay(&self.text).with_context(|| self.name.clone()).map_err(Error::bad_input)?;
-        let series = builder.series()?;
+        let series = builder.into_matrix()?;
         let plan = Plan::new(&series, registry, |scenario| {
             rumormill_epidemic::experiment(&scenario)
                 .unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))

@@ -306,7 +306,7 @@ impl Reproduction {
     fn section(&self) -> String {
         let Self { name, paper, comparisons, .. } = self;
         let mut text = format!("## {}\n\n{}\n\n", escape(name), escape(&paper.finding));
-        // An address has none of these characters. They would end the link.
+        // Remove characters that would end the Markdown link. A valid URL has none of them.
         let link = paper.link.replace(|c: char| !c.is_ascii_graphic() || "<>()\"".contains(c), "");
         text += &format!("Source: [{}]({link}), {}.\n\n", escape(&paper.source), escape(&paper.section));
         let mut table = Table::new(COLUMNS.map(str::to_owned).into());

@@ -92,7 +92,7 @@ impl SteadyAnswer<'_, '_> {
     pub(crate) fn reachable(&self) -> String {
         let expected = self.search.formula.expect(self.found.choice);
         let mut options = String::new();
-        if expected.detection_max > self.search.limits.detection {
+        if expected.detection_max > self.search.limits.detection_seconds {
             options += &format!(" --detect-within {}s", (expected.detection_max * 1.02 * 2.0).ceil() / 2.0);
         }
         let deaths = self.metrics(self.found.choice).false_deaths.max(expected.false_deaths * 2.0);
@@ -139,14 +139,14 @@ impl SteadyAnswer<'_, '_> {
 
     /// A table with the metrics of the current and the best settings, and the limits.
     fn table(&self) -> String {
-        let now = self.metrics(self.search.current);
+        let current_metrics = self.metrics(self.search.current);
         let then = self.metrics(self.found.choice);
-        let Limits { detection, false_deaths } = self.search.limits;
+        let Limits { detection_seconds: detection, false_deaths } = self.search.limits;
         let mut text = format!("\n{:<36}{:>13}{:>13}{:>10}\n", "", "now", "then", "limit");
-        let before = units::bytes_per_second(now.wire);
+        let before = units::bytes_per_second(current_metrics.wire);
         let after = units::bytes_per_second(then.wire);
         text += &format!("{:<36}{before:>13}{after:>13}\n", "sent per node");
-        let before = units::seconds(now.detection);
+        let before = units::seconds(current_metrics.detection);
         let after = units::seconds(then.detection);
         let limit = units::seconds(detection);
         text += &format!("{:<36}{before:>13}{after:>13}{limit:>10}\n", "all nodes know of a dead node, p99");
@@ -186,7 +186,7 @@ impl SteadyAnswer<'_, '_> {
         text += " If stops last twice as long and twice as many packets are lost, ";
         let mut broken = Vec::new();
         let detection = harder.detection(0.99);
-        if detection > self.search.limits.detection {
+        if detection > self.search.limits.detection_seconds {
             broken.push(format!("a detection takes {} (p99)", units::seconds(detection)));
         }
         let deaths = harder.certain_deaths_per_hour();
@@ -227,7 +227,7 @@ impl SteadyAnswer<'_, '_> {
                 _ => None,
             };
             let is_best = false_deaths <= limits.false_deaths
-                && detection <= limits.detection * SLOWEST_SHOWN
+                && detection <= limits.detection_seconds * SLOWEST_SHOWN
                 && wire < cheapest * CHEAPER_BYTES_SHARE;
             if is_best {
                 cheapest = wire;

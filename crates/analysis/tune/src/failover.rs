@@ -26,12 +26,15 @@ struct Outage {
     change: SettingsChange,
     /// The line of the configuration file.
     line: String,
-    /// The time until a shard without a primary was served again, in seconds: the median, and the longest one.
-    usual: f64,
-    longest: f64,
+    /// The time until a shard without a primary was served again: the median of all runs.
+    median_seconds: f64,
+    /// The longest such time in any run.
+    longest_seconds: f64,
     /// For how long all queries were refused, in seconds. This is the median of all runs.
-    refused: f64,
-    wire: f64,
+    refused_seconds: f64,
+    /// The mean that one node sends.
+    wire_bytes_per_second: f64,
+    /// The mean per run.
     false_deaths: f64,
 }
 
@@ -46,15 +49,15 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
     }
     let product = import::product(&scenario, registry.protocols())?;
     let home = tune.claim_directory()?;
-    let now = scenario.node.read::<ValkeySettings>().node_timeout;
+    let current_timeout = scenario.node.read::<ValkeySettings>().node_timeout;
     let mut outages = Vec::new();
-    for factor in if now < SHORT_TIMEOUT { LONGER_FACTORS } else { SHORTER_FACTORS } {
-        // Ten values per second are enough.
-        let timeout = ((now.as_secs_f64() * factor * 10.0).round() as u64).max(1) * 100;
+    for factor in if current_timeout < SHORT_TIMEOUT { LONGER_FACTORS } else { SHORTER_FACTORS } {
+        // Round the timeout to a multiple of 100 ms.
+        let timeout = ((current_timeout.as_secs_f64() * factor * 10.0).round() as u64).max(1) * 100;
         info!(runs = RUNS, "testing a node timeout of {timeout} ms");
         let mut base_builder = tune.builder.clone();
         base_builder.set(&format!("node.node_timeout={timeout}ms"))?;
-        let mut series = base_builder.series()?;
+        let mut series = base_builder.into_matrix()?;
         series.repetitions = RUNS;
         let node = series.cells[0].scenario.node.clone();
         let mut plan = Plan::new(&series, registry, |scenario| rumormill_sim::simulated(scenario, registry))?;
@@ -67,12 +70,16 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
         change.lines = format!("{line}\n");
         let outage = Outage::from_results(&results, change, line)
             .ok_or_else(|| Error::BadInput("no shard lost its primary: let a zone crash".into()))?;
-        progress.say(&format!("{}: {} without a primary", outage.line, units::seconds(outage.usual)));
+        progress.say(&format!(
+            "{}: {} without a primary",
+            outage.line,
+            units::seconds(outage.median_seconds)
+        ));
         outages.push(outage);
     }
     let limit = tune.detect_within.map(|limit| limit.as_secs_f64());
     // A longer timeout sends fewer bytes, and survives longer pauses.
-    let proposed = limit.and_then(|limit| outages.iter().rposition(|outage| outage.longest <= limit));
+    let proposed = limit.and_then(|limit| outages.iter().rposition(|outage| outage.longest_seconds <= limit));
     let headline = match (limit, proposed.map(|index| &outages[index])) {
         (None, _) => "A shorter timeout serves all slots sooner, and sends more bytes.".to_owned(),
         (Some(limit), None) => {
@@ -81,7 +88,7 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
         (Some(_), Some(outage)) => format!(
             "Set {}. All slots are then served again within {}.",
             outage.line,
-            units::seconds(outage.longest)
+            units::seconds(outage.longest_seconds)
         ),
     };
     let text = paragraph("", &headline) + &table(&outages);
@@ -94,8 +101,8 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
     for (index, outage) in outages.iter().enumerate() {
         tried.push(Candidate {
             settings: outage.line.clone(),
-            detection_seconds: outage.longest,
-            wire_bytes_per_second: outage.wire,
+            detection_seconds: outage.longest_seconds,
+            wire_bytes_per_second: outage.wire_bytes_per_second,
             false_deaths: outage.false_deaths,
             is_estimate: false,
             role: match proposed == Some(index) {
@@ -118,25 +125,33 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
 impl Outage {
     /// The metrics of these runs. `None` if no shard lost its primary.
     fn from_results(results: &[RunResult], change: SettingsChange, line: String) -> Option<Self> {
-        let mut usual = Vec::new();
-        let mut longest = 0.0_f64;
-        let mut refused = Vec::new();
-        let mut wire = 0.0;
+        let mut run_medians = Vec::new();
+        let mut longest_seconds = 0.0_f64;
+        let mut refused_seconds = Vec::new();
+        let mut wire_bytes_per_second = 0.0;
         let mut false_deaths = 0.0;
         for run in results.iter().filter_map(|result| result.variants.first()) {
-            wire += run.wire_rate() / results.len() as f64;
+            wire_bytes_per_second += run.wire_rate() / results.len() as f64;
             false_deaths += run.detection.false_positives as f64 / results.len() as f64;
             let Some(shards) = &run.shards else { continue };
             let times = shards.unserved_us.including_missing();
             if times.max > 0 {
-                usual.push(times.p50 as f64 / 1e6);
-                longest = longest.max(times.max as f64 / 1e6);
+                run_medians.push(times.p50 as f64 / 1e6);
+                longest_seconds = longest_seconds.max(times.max as f64 / 1e6);
             }
-            refused.push(shards.refused_us.including_missing().max as f64 / 1e6);
+            refused_seconds.push(shards.refused_us.including_missing().max as f64 / 1e6);
         }
-        let usual = median(&usual)?;
-        let refused = median(&refused)?;
-        Some(Self { change, line, usual, longest, refused, wire, false_deaths })
+        let median_seconds = median(&run_medians)?;
+        let refused_seconds = median(&refused_seconds)?;
+        Some(Self {
+            change,
+            line,
+            median_seconds,
+            longest_seconds,
+            refused_seconds,
+            wire_bytes_per_second,
+            false_deaths,
+        })
     }
 }
 
@@ -146,13 +161,13 @@ fn table(outages: &[Outage]) -> String {
         "", "without a primary", "longest", "queries refused", "sent per node"
     );
     for outage in outages {
-        let now = if outage.change.values.is_empty() { " (now)" } else { "" };
-        let usual = units::seconds(outage.usual);
-        let longest = units::seconds(outage.longest);
-        let refused = units::seconds(outage.refused);
-        let wire = units::bytes_per_second(outage.wire);
-        let line = format!("{}{now}", outage.line);
-        text += &format!("{line:<34}{usual:>18}{longest:>12}{refused:>18}{wire:>15}\n");
+        let current_mark = if outage.change.values.is_empty() { " (now)" } else { "" };
+        let median = units::seconds(outage.median_seconds);
+        let longest = units::seconds(outage.longest_seconds);
+        let refused = units::seconds(outage.refused_seconds);
+        let bandwidth = units::bytes_per_second(outage.wire_bytes_per_second);
+        let line = format!("{}{current_mark}", outage.line);
+        text += &format!("{line:<34}{median:>18}{longest:>12}{refused:>18}{bandwidth:>15}\n");
     }
     text
 }

@@ -35,8 +35,8 @@ pub(crate) struct Expected {
 pub(crate) struct Formula {
     nodes: f64,
     loss: f64,
-    /// Nodes that stop or are cut off for a while: the duration in seconds, and how often this happens per hour.
-    stops: Vec<(f64, f64)>,
+    /// Nodes that stop or are cut off for a while.
+    stops: Vec<RecurringStop>,
     /// By `suspicion_mult`: the times until a crashed node is declared dead, in probe intervals and ascending order.
     crashes: Vec<Vec<f64>>,
     /// The settings that were simulated. The last test is the last entry.
@@ -55,6 +55,13 @@ struct Correction {
     more_deaths: f64,
 }
 
+/// How long nodes stop or are cut off, and how often.
+#[derive(Clone, Copy, Debug)]
+struct RecurringStop {
+    seconds: f64,
+    per_hour: f64,
+}
+
 impl Formula {
     pub(crate) fn new(scenario: &Scenario) -> Self {
         let nodes = scenario.cluster.nodes;
@@ -65,7 +72,7 @@ impl Formula {
             };
             let every = if fault.recurs() { fault.settings.every } else { scenario.phases.measure };
             let per_hour = fault.nodes.count(nodes) as f64 * 3_600.0 / every.as_secs_f64();
-            stops.push((lasts.as_secs_f64(), per_hour));
+            stops.push(RecurringStop { seconds: lasts.as_secs_f64(), per_hour });
         }
         let config = scenario.node.read::<MemberlistSettings>();
         let mut crashes = Vec::new();
@@ -164,8 +171,8 @@ impl Formula {
     /// if somebody probes it at least one interval before it goes on.
     fn suspicions(&self, choice: Choice, harder: f64) -> f64 {
         let mut suspicions = 0.0;
-        for (lasts, per_hour) in &self.stops {
-            let intervals = lasts * harder / choice.probe_interval.as_secs_f64();
+        for RecurringStop { seconds, per_hour } in &self.stops {
+            let intervals = seconds * harder / choice.probe_interval.as_secs_f64();
             suspicions += per_hour * (1.0 - (1.0 - intervals.max(1.0)).exp());
         }
         suspicions
@@ -181,8 +188,8 @@ impl Formula {
         let all = &self.crashes[choice.suspicion_mult];
         let interval = choice.probe_interval.as_secs_f64();
         let suspicion = choice.suspicion_mult as f64 * self.nodes.log10().max(1.0) * interval;
-        for (lasts, per_hour) in &self.stops {
-            let lasts = lasts * harder;
+        for RecurringStop { seconds, per_hour } in &self.stops {
+            let lasts = seconds * harder;
             let refuted = (lasts + REFUTED_AFTER) / interval;
             let too_late = all.partition_point(|declared| *declared < refuted) as f64 / all.len() as f64;
             // A node that stops can miss the refutation of another one. It declares that one dead if the suspicion ends before it goes on.

@@ -50,7 +50,7 @@ pub(crate) fn recommend(
     limits: Limits,
     progress: &mut dyn SweepProgress,
 ) -> Result<Recommendation, Error> {
-    let mut series = tune.builder.clone().series()?;
+    let mut series = tune.builder.clone().into_matrix()?;
     let scenario = &mut series.cells[0].scenario;
     scenario.phases.cool_down = scenario.phases.cool_down.max(COOL_DOWN);
     let before = scenario.node.clone();
@@ -74,12 +74,12 @@ pub(crate) fn recommend(
         tested: BTreeMap::new(),
     };
     let mut found = search.run()?;
-    let fixed = fixed.filter(|_| found.number != current);
+    let fixed = fixed.filter(|_| found.proposed_index != current);
     if let Some(product) = fixed {
         found.fixed = Some((product, search.more_gossip(product)?));
     }
     let own = product.filter(|_| fixed.is_none());
-    let mut change = import::change(&before, &search.node(found.number)?, own);
+    let mut change = import::change(&before, &search.node(found.proposed_index)?, own);
     change.node = product.map_or("", |product| product.node);
     let text = found.text(limits, &change, home.path());
     let page = Tradeoff {
@@ -87,7 +87,7 @@ pub(crate) fn recommend(
         headline: format!(
             "{} {}",
             found.headline(&change),
-            before_after(&found.now, &found.proposed, &change)
+            before_after(&found.current_results, &found.proposed, &change)
         ),
         lines: change.lines,
         applied: change.applied,
@@ -165,41 +165,47 @@ impl IncidentSearch<'_> {
     fn run(&mut self) -> Result<IncidentAnswer, Error> {
         let current = self.current;
         let limits = self.limits;
-        let now = self.keep(current, NOW)?;
-        let outcome = IncidentOutcome::from_results(&now);
+        let current_results = self.measure_and_keep(current, NOW)?;
+        let outcome = IncidentOutcome::from_results(&current_results);
         let has_few_deaths = outcome.deaths_per_run() <= limits.false_deaths;
-        if has_few_deaths && outcome.slowest_detection <= limits.detection {
-            let proposed = self.keep(current, PROPOSED)?;
-            return Ok(IncidentAnswer { number: current, now, proposed, nearest: Vec::new(), fixed: None });
+        if has_few_deaths && outcome.slowest_detection <= limits.detection_seconds {
+            let proposed = self.measure_and_keep(current, PROPOSED)?;
+            return Ok(IncidentAnswer {
+                proposed_index: current,
+                current_results,
+                proposed,
+                nearest: Vec::new(),
+                fixed: None,
+            });
         }
         let low = if has_few_deaths { 0 } else { current };
-        let slowest = self.slowest(&outcome, limits.detection);
+        let slowest = self.slowest(&outcome, limits.detection_seconds);
         let found = self.find_shortest_suspicion(low, slowest)?;
-        let mut number = found.unwrap_or(slowest);
-        let mut proposed = self.keep(number, PROPOSED)?;
-        // Other incidents can show that the first ones were lucky.
+        let mut proposed_index = found.unwrap_or(slowest);
+        let mut proposed = self.measure_and_keep(proposed_index, PROPOSED)?;
+        // The search may have been lucky with its few incidents. Lengthen the suspicion until the full set keeps the limit.
         while found.is_some()
-            && self.tested[&number].deaths_per_run() > limits.false_deaths
-            && number < slowest
+            && self.tested[&proposed_index].deaths_per_run() > limits.false_deaths
+            && proposed_index < slowest
         {
-            number = slowest.min(number + (number / STEPS).max(1));
-            proposed = self.keep(number, PROPOSED)?;
+            proposed_index = slowest.min(proposed_index + (proposed_index / STEPS).max(1));
+            proposed = self.measure_and_keep(proposed_index, PROPOSED)?;
         }
-        let nearest = self.find_nearest_limits(&outcome, number)?;
-        Ok(IncidentAnswer { number, now, proposed, nearest, fixed: None })
+        let nearest = self.find_nearest_limits(&outcome, proposed_index)?;
+        Ok(IncidentAnswer { proposed_index, current_results, proposed, nearest, fixed: None })
     }
 
     /// Says whether more gossip helps, if users of the product can ask for it. Otherwise, the text is empty.
     fn more_gossip(&self, product: &Product) -> Result<String, Error> {
-        let now = self.node(self.current)?;
-        let settings = now.read::<MemberlistSettings>();
+        let current_node = self.node(self.current)?;
+        let settings = current_node.read::<MemberlistSettings>();
         let mut builder = self.tune.builder.clone();
         let mut words = Vec::new();
         for (setting, value) in [
             ("gossip_nodes", SettingValue::Whole(settings.gossip_nodes as u64 * 2)),
             ("gossip_interval", SettingValue::Duration(settings.gossip_interval / 2)),
         ] {
-            // The options come last.
+            // Search from the end to prefer a command-line option, because the product lists those last.
             let Some(key) = product.keys.iter().rfind(|key| key.setting == setting) else { continue };
             builder.set(&format!("node.{setting}={}", import::shown(value)))?;
             words.push(format!("{}={}", key.path, import::shown(value)));
@@ -207,14 +213,15 @@ impl IncidentSearch<'_> {
         if words.is_empty() {
             return Ok(String::new());
         }
-        let more = builder.series()?.cells.remove(0).scenario.node;
+        let more = builder.into_matrix()?.cells.remove(0).scenario.node;
         let runs = INCIDENTS_MIN * 3;
-        let now = IncidentOutcome::from_results(&self.measure(now, 3, runs, None)?).runs_with_deaths;
+        let current_deaths =
+            IncidentOutcome::from_results(&self.measure(current_node, 3, runs, None)?).runs_with_deaths;
         let more = IncidentOutcome::from_results(&self.measure(more, 3, runs, None)?).runs_with_deaths;
         let words = words.join(" and ");
-        Ok(if more < now {
+        Ok(if more < current_deaths {
             format!(
-                " {words} help a little: live nodes are declared dead in {more} of {runs} cases instead of {now}."
+                " {words} help a little: live nodes are declared dead in {more} of {runs} cases instead of {current_deaths}."
             )
         } else {
             format!(" {words} do not help.")
@@ -226,12 +233,12 @@ impl IncidentSearch<'_> {
         let limits = self.limits;
         let reached = self.tested[&number].clone();
         let within = |seconds: f64| format!("--detect-within {}s", (seconds * LIMIT_MARGIN).ceil());
-        let is_slow = reached.slowest_detection > limits.detection;
+        let is_slow = reached.slowest_detection > limits.detection_seconds;
         if reached.deaths_per_run() <= limits.false_deaths {
             return Ok(if is_slow { vec![within(reached.slowest_detection)] } else { Vec::new() });
         }
         let mut nearest = Vec::new();
-        let farthest = self.slowest(now, limits.detection * DETECTION_FACTOR_MAX);
+        let farthest = self.slowest(now, limits.detection_seconds * DETECTION_FACTOR_MAX);
         if let Some(slower) = self.find_shortest_suspicion(number, farthest)? {
             nearest.push(within(self.expected_detection(now, slower).slowest));
         }
@@ -250,7 +257,7 @@ impl IncidentSearch<'_> {
         if number != self.current {
             self.suspicions[number - 1].apply(&mut builder)?;
         }
-        Ok(builder.series()?.cells.remove(0).scenario.node)
+        Ok(builder.into_matrix()?.cells.remove(0).scenario.node)
     }
 
     /// The longest suspicion with which all nodes are expected to know of a crash in this time.
@@ -265,7 +272,7 @@ impl IncidentSearch<'_> {
         let new = self.suspicions[number - 1].suspicion_seconds(nodes);
         let old = self.suspicions[self.current - 1].suspicion_seconds(nodes);
         ExpectedDetection {
-            median: (now.detection + new - old).max(0.0),
+            median: (now.detection_seconds + new - old).max(0.0),
             slowest: (now.slowest_detection + new - old).max(0.0),
         }
     }
@@ -314,7 +321,7 @@ impl IncidentSearch<'_> {
     }
 
     /// Measures the incidents of the report, and keeps their results.
-    fn keep(&mut self, number: usize, name: &str) -> Result<Vec<RunResult>, Error> {
+    fn measure_and_keep(&mut self, number: usize, name: &str) -> Result<Vec<RunResult>, Error> {
         info!(incidents = self.incidents(), "measuring the result \"{name}\" with {}", self.words(number));
         let home = self.home.within(name)?;
         let results = self.measure(self.node(number)?, 0, self.incidents(), Some(&home))?;
@@ -345,20 +352,20 @@ impl IncidentSearch<'_> {
 
     /// The tested values for the page.
     fn tested_candidates(&self, found: &IncidentAnswer) -> Vec<Candidate> {
-        let now = IncidentOutcome::from_results(&found.now);
+        let now = IncidentOutcome::from_results(&found.current_results);
         let mut tried = Vec::new();
         for (&number, outcome) in &self.tested {
             let role = match number {
                 _ if number == self.current => Some(Role::Now),
-                _ if number == found.number => Some(Role::Proposed),
+                _ if number == found.proposed_index => Some(Role::Proposed),
                 _ => None,
             };
-            let is_estimate = outcome.detection == 0.0;
+            let is_estimate = outcome.detection_seconds == 0.0;
             tried.push(Candidate {
                 settings: self.words(number),
                 detection_seconds: match is_estimate {
                     true => self.expected_detection(&now, number).median,
-                    false => outcome.detection,
+                    false => outcome.detection_seconds,
                 },
                 wire_bytes_per_second: outcome.quiet.or(now.quiet).map_or(0.0, |quiet| quiet.mean),
                 false_deaths: outcome.deaths_per_run(),

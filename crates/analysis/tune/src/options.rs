@@ -33,14 +33,14 @@ pub struct Tune<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     /// In seconds.
-    pub(crate) detection: f64,
+    pub(crate) detection_seconds: f64,
     /// Per hour or per incident.
     pub(crate) false_deaths: f64,
 }
 
 impl Limits {
     pub(crate) fn are_kept(self, detection: f64, false_deaths: f64) -> bool {
-        detection <= self.detection && false_deaths <= self.false_deaths
+        detection <= self.detection_seconds && false_deaths <= self.false_deaths
     }
 }
 
@@ -69,7 +69,7 @@ impl Tune<'_> {
         } else if !(0.0..f64::INFINITY).contains(&false_deaths) {
             format!("{option} {false_deaths}: give a number from 0, such as 1")
         } else {
-            return Ok(Limits { detection: detect_within.as_secs_f64(), false_deaths });
+            return Ok(Limits { detection_seconds: detect_within.as_secs_f64(), false_deaths });
         };
         Err(Error::BadInput(problem))
     }

@@ -82,7 +82,7 @@ impl SteadySearch<'_> {
                 Some(measured) if measured.detections.count() < (few.crashes + many.crashes) as u64 => many,
                 Some(_) => break,
             };
-            // More probes take longer to simulate.
+            // Simulate fewer hours for a short probe interval, because more probes take longer to simulate.
             effort.hours *= found.choice.probe_interval.as_secs_f64().min(1.0);
             let mut measured = self.runner.test(found.choice, 1, effort)?;
             if let Some(before) = &before {
@@ -165,13 +165,13 @@ impl SteadySearch<'_> {
     /// The logarithm of the factor by which these settings exceed the limits. 0 if they keep them.
     fn excess(&self, choice: Choice) -> f64 {
         let Expected { detection_max, false_deaths, .. } = self.formula.expect(choice);
-        // The true number can be twice the expected one.
+        // Add a safety margin: there can be twice as many false deaths as the formula expects.
         let mut deaths = false_deaths * 2.0;
         if let Some(measured) = self.formula.measured_result(choice) {
             deaths = deaths.max(measured.certain_deaths_per_hour());
         }
-        let Limits { detection: detection_limit, false_deaths: deaths_limit } = self.limits;
-        // Nobody can show that false deaths never happen.
+        let Limits { detection_seconds: detection_limit, false_deaths: deaths_limit } = self.limits;
+        // Raise a limit of 0, because no simulation can show that false deaths never happen.
         let deaths_limit = deaths_limit.max(0.1);
         (detection_max / detection_limit).max(1.0).ln() + (deaths / deaths_limit).max(1.0).ln()
     }
@@ -189,8 +189,8 @@ impl SteadySearch<'_> {
             measured.false_deaths,
             units::significant(hours),
         );
-        if detection > self.limits.detection {
-            text += &format!("; breaks --detect-within {}", units::seconds(self.limits.detection));
+        if detection > self.limits.detection_seconds {
+            text += &format!("; breaks --detect-within {}", units::seconds(self.limits.detection_seconds));
         }
         if measured.certain_deaths_per_hour() > self.limits.false_deaths {
             text += &format!("; breaks --false-deaths-per-hour {}", self.limits.false_deaths);

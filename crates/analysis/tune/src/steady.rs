@@ -35,7 +35,7 @@ pub(crate) fn recommend(
         builder: tune.builder.clone(),
         pause: tune.pause,
         seed: seed.wrapping_sub(1) % SEARCHES * SEEDS + 1,
-        cool_down: Duration::from_secs_f64(limits.detection * 2.0 + 60.0),
+        cool_down: Duration::from_secs_f64(limits.detection_seconds * 2.0 + 60.0),
         registry: tune.registry,
         progress,
         work: WorkProgress { begun: Instant::now(), planned: 0.0, done: 0.0 },

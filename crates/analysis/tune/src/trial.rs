@@ -74,8 +74,8 @@ impl TrialResult {
             let news = rate("news");
             // Most packets are probes or news, so these share the headers.
             let headers = 1.0 + rate("ip-udp-headers") / (probes + news).max(1.0);
-            let wire = run.bandwidth.wire_bytes_per_node_per_second.mean;
-            measured.wire_bytes = wire * seconds;
+            let wire_bytes_per_second = run.bandwidth.wire_bytes_per_node_per_second.mean;
+            measured.wire_bytes = wire_bytes_per_second * seconds;
             measured.probe_bytes = probes * headers * seconds;
             measured.news_bytes = news * headers * seconds;
             measured.quiet_seconds = seconds;
@@ -171,7 +171,7 @@ impl TrialRunner<'_> {
         }
         scenario.network.loss = (scenario.network.loss * f64::from(harder)).min(1.0);
         for between in &mut scenario.between {
-            between.lose_more(f64::from(harder));
+            between.scale_loss(f64::from(harder));
         }
         for fault in &mut scenario.faults {
             fault.settings.loss = (fault.settings.loss * f64::from(harder)).min(1.0);
@@ -190,7 +190,7 @@ impl TrialRunner<'_> {
     /// # Errors
     /// If a simulation fails, or the user interrupts the search.
     pub(crate) fn test(&mut self, choice: Choice, harder: u32, effort: Effort) -> Result<TrialResult, Error> {
-        let runs = self.plan(&self.scenario(Some(choice), harder)?, effort)?;
+        let runs = self.plan_runs(&self.scenario(Some(choice), harder)?, effort)?;
         info!(?choice, harder, runs = runs.len(), effort.crashes, effort.hours, "testing settings");
         let work = &mut self.work;
         if work.planned == 0.0 {
@@ -215,7 +215,7 @@ impl TrialRunner<'_> {
     }
 
     /// The runs of a test, each with its own seed. The faults happen all the time, so runs can have any length.
-    fn plan(&mut self, scenario: &Scenario, effort: Effort) -> Result<Vec<TrialRun>, Error> {
+    fn plan_runs(&mut self, scenario: &Scenario, effort: Effort) -> Result<Vec<TrialRun>, Error> {
         let crashes = (scenario.cluster.nodes / 10).clamp(1, CRASHES_OF_RUN);
         let crashing = (CRASH_EVERY * crashes as u32).max(CRASHING_MIN);
         let quiet = HOUR.mul_f64(effort.hours / effort.hours.ceil().max(2.0));
@@ -237,7 +237,7 @@ impl TrialRunner<'_> {
         for fault in &mut scenario.faults {
             fault.settings.during = fault.settings.during.min(length);
             let most = nodes - crashes;
-            if !fault.kind.ends_life() && fault.nodes.named().is_none() && fault.nodes.count(nodes) > most {
+            if !fault.kind.stops_nodes() && fault.nodes.named().is_none() && fault.nodes.count(nodes) > most {
                 fault.nodes = Victims::Count(most);
             }
         }

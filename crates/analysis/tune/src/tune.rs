@@ -18,7 +18,7 @@ impl Tune<'_> {
     /// # Errors
     /// If the scenario or a limit cannot be tuned, if a simulation fails, or if the user interrupts the search.
     pub fn run(&self, progress: &mut dyn SweepProgress) -> Result<Recommendation, Error> {
-        let cells = self.builder.clone().series()?.cells;
+        let cells = self.builder.clone().into_matrix()?.cells;
         if cells.len() > 1 {
             return Err(Error::BadInput(
                 "the scenario has a [matrix], and tune takes one scenario: leave it out".into(),

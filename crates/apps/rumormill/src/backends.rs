@@ -57,7 +57,7 @@ impl Backends<'_> {
             BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
                 Capacity { processes: 1, force } => Arc::new(Local { force }),
                 capacity => {
-                    Arc::new(Processes::new(capacity, VERSION, output::complain, log::active_filter()))
+                    Arc::new(Processes::new(capacity, VERSION, output::print_error, log::active_filter()))
                 }
             },
             BackendKind::Fleet => match self.fleet {

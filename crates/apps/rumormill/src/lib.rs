@@ -49,7 +49,7 @@ pub fn run_command_line(registry: &Registry) -> ExitCode {
     }
     let line: Vec<_> = std::env::args_os().collect();
     ExitCode::from(commands::dispatch(&line, registry).unwrap_or_else(|error| {
-        output::complain(&error.to_string());
+        output::print_error(&error.to_string());
         exit_code::for_error(&error)
     }))
 }

@@ -53,7 +53,7 @@ impl SweepProgress for Monitor {
     }
 
     fn warn(&mut self, sentence: &str) {
-        output::complain(sentence);
+        output::print_error(sentence);
     }
 }
 
@@ -77,7 +77,7 @@ impl Progress for Monitor {
     }
 
     fn interrupted(&self) -> bool {
-        interruption::is_asked()
+        interruption::is_requested()
     }
 
     fn say(&mut self, sentence: &str) {
@@ -97,7 +97,7 @@ impl Progress for Monitor {
 
     fn failed(&mut self, variant: &str, why: &str) {
         self.display.clear();
-        output::complain(&format!("{variant}: {why}"));
+        output::print_error(&format!("{variant}: {why}"));
     }
 
     fn repetitions(&mut self, done: u64, total: u64, elapsed: Duration) {

@@ -141,7 +141,7 @@ pub(crate) struct RunOptions {
 impl RunOptions {
     /// The scenarios of the source with all options applied. `protocols` names the protocols that the user chose.
     pub(crate) fn matrix(&self, protocols: &[String], registry: &Registry) -> Result<Matrix, Error> {
-        Ok(self.builder(protocols, registry)?.series()?)
+        Ok(self.builder(protocols, registry)?.into_matrix()?)
     }
 
     /// Like [`Self::matrix`], but the caller can still change keys.

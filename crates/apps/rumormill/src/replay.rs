@@ -33,7 +33,7 @@ pub(crate) fn scenario(
     registry: &Registry,
 ) -> Result<Scenario, Error> {
     if variant.is_library() && registry.protocols().find(&variant.protocol).is_err() {
-        // A result of others must not start a program.
+        // Never run a command from a result file, because the file may come from somebody else.
         let command = variant.follows.as_deref().unwrap_or("COMMAND");
         let problem = format!(
             "this command started the nodes of this run: add --library {command:?} to start it again"

@@ -91,7 +91,7 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.stop.take();
         if let Some(Ok(Err(error))) = self.thread.take().map(JoinHandle::join) {
-            output::complain(&format!("the server of the page failed: {error}"));
+            output::print_error(&format!("the server of the page failed: {error}"));
         }
     }
 }

@@ -52,7 +52,7 @@ pub(crate) fn measure_and_print(
 /// Starts the page of --watch.
 fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Error> {
     let live = Live::open(port, &plan.first().scenario.name, registry)?;
-    output::complain(&format!("the page of this run is {}", live.server().url));
+    output::print_error(&format!("the page of this run is {}", live.server().url));
     // A new browser would end with the sandbox of the programs. A simulation can end before the browser shows it.
     let is_real = |variant: &Variant| !variant.backend.name().has_virtual_time();
     if !plan.has_programs() && plan.first().variants.iter().any(is_real) {
@@ -85,7 +85,7 @@ fn show_one(run: OneRun, home: &Path, options: &RunOptions, monitor: &mut Monito
         output::print(&format!("{}\n\n{place}\n{why}", text.trim_end()))?;
     }
     for sentence in &broken_limits {
-        output::complain(sentence);
+        output::print_error(sentence);
     }
     saved?.files?;
     Ok(exit_code(result.verdict.status, broken_limits.is_empty()))

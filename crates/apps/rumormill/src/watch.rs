@@ -61,7 +61,7 @@ struct Shown(Arc<Mutex<WatchedVariant>>);
 struct WatchedVariant {
     name: String,
     /// Counts the variants of all runs.
-    number: u32,
+    sequence_number: u32,
     is_over: bool,
     /// The file with its changes.
     changes: PathBuf,
@@ -104,14 +104,14 @@ impl Live {
         let mut shown = self.shown.lock();
         *shown = WatchedVariant {
             name: variant.to_owned(),
-            number: shown.number + 1,
+            sequence_number: shown.sequence_number + 1,
             changes: changes.join(CHANGES),
             ..WatchedVariant::default()
         };
         match made {
             Ok(file) => self.kept = Some(KeptChanges { file, bytes_left: KEPT_BYTES_MAX }),
             Err(error) => {
-                output::complain(&format!(
+                output::print_error(&format!(
                     "the page does not show {variant}: {}: {error}",
                     changes.display()
                 ));
@@ -150,7 +150,7 @@ impl Live {
         if let Some(kept) = &mut self.kept
             && let Err(why) = kept.add(&json_line(part))
         {
-            output::complain(&format!("the page does not show the rest of this variant: {why}"));
+            output::print_error(&format!("the page does not show the rest of this variant: {why}"));
             self.kept = None;
         }
     }
@@ -193,14 +193,14 @@ impl Shown {
     fn send(&self, lines: &Lines) -> Result<(), Gone> {
         let (number, changes) = {
             let variant = self.lock();
-            (variant.number, variant.changes.clone())
+            (variant.sequence_number, variant.changes.clone())
         };
         let Ok(mut file) = File::open(changes) else { return Ok(()) };
         let mut part = vec![0; 1 << 16];
         loop {
             let is_over = {
                 let variant = self.lock();
-                variant.is_over || variant.number != number
+                variant.is_over || variant.sequence_number != number
             };
             match file.read(&mut part) {
                 Ok(0) if is_over => return Ok(()),
@@ -215,7 +215,7 @@ impl Shown {
 impl WatchedVariant {
     /// The first view of the page.
     fn start(&self) -> Value {
-        json!({"runs": [self.name], "number": self.number, "live": true})
+        json!({"runs": [self.name], "number": self.sequence_number, "live": true})
     }
 }
 

@@ -130,7 +130,7 @@ impl PageUpdates {
                 self.add(at, UpdateKind::Wrote, node, number);
             }
             Event::Applied(dot) | Event::Received(dot) => {
-                // Writes of the boot have no number.
+                // Skip the initial writes of the boot, which have no write number.
                 if let Some(&number) = self.writes.get(&dot) {
                     self.add(at, UpdateKind::Received, node, number);
                 }

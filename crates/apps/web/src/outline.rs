@@ -42,7 +42,7 @@ struct Cut {
 pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Error> {
     let mut builder = registry.builder();
     builder.overlay(text)?;
-    let series = builder.clone().series()?;
+    let series = builder.clone().into_matrix()?;
     if series.cells.len() > 1 || series.repetitions > 1 {
         return Err(Error::BadInput(
             "a page simulates one run: leave out [matrix] and repetitions, or use rumormill run".to_owned(),

@@ -112,7 +112,7 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let nodes = scenario.nodes_ever() as f64;
     let entries = nodes * cluster.keys_per_node as f64;
     let random = scenario.random_writes();
-    let (fixed, fixed_bytes) = scenario.fixed_writes();
+    let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = scenario.fixed_writes();
     let writes = random + fixed as f64;
     let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;
     let process_bytes =
@@ -133,7 +133,7 @@ pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost
     let failures: usize = scenario
         .faults
         .iter()
-        .filter(|fault| fault.kind.ends_life())
+        .filter(|fault| fault.kind.stops_nodes())
         .map(|fault| fault.nodes.count(nodes))
         .sum();
     let failures_per_second = failures as f64 / scenario.phases.measure.as_secs_f64();

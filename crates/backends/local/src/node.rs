@@ -59,7 +59,7 @@ impl LocalNode {
         self.allow_dials(now, shard);
         let due = self.lifecycle.poll_timeout().filter(|&deadline| deadline <= now);
         if let Some(deadline) = due
-            && let Some((current, own_time)) = self.lifecycle.running(now)
+            && let Some((current, own_time)) = self.lifecycle.running_mut(now)
         {
             shard.record_lateness(now - deadline.max(self.awake_since));
             current.handle_timeout(own_time);
@@ -120,12 +120,12 @@ impl LocalNode {
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
         let mut snapshot = self.lifecycle.snapshot(now);
-        self.port.egress.count_in(now, &mut snapshot.traffic_counters);
+        self.port.egress.add_traffic_to(now, &mut snapshot.traffic_counters);
         snapshot
     }
 
     fn allow_dials(&mut self, now: Time, shard: &ShardState) {
-        if let Some((current, own_time)) = self.lifecycle.running(now) {
+        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
             current.allow_dials(own_time, shard.may_dial());
         }
     }
@@ -161,7 +161,7 @@ impl LocalNode {
     }
 
     fn handle_blocked(&mut self, now: Time, blocked: bool, shard: &mut ShardState) {
-        if let Some((current, own_time)) = self.lifecycle.running(now) {
+        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
             current.handle_blocked(own_time, blocked);
             self.transmit(now, shard);
         }
@@ -171,7 +171,7 @@ impl LocalNode {
     fn receive(&mut self, now: Time, shard: &mut ShardState) -> usize {
         for received in 0..BATCH {
             let Some((size, from)) = self.port.receive(&mut shard.incoming[..]) else { return received };
-            if let Some((current, own_time)) = self.lifecycle.running(now) {
+            if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
                 // There are no congestion marks (ECN), because nodes send all packets without ECN.
                 current.handle_datagram(own_time, from, None, BytesMut::from(&shard.incoming[..size]));
             }
@@ -182,7 +182,7 @@ impl LocalNode {
     /// Sends all packets of the node and records its events.
     fn transmit(&mut self, now: Time, shard: &mut ShardState) {
         let node = self.lifecycle.node();
-        let Some((current, own_time)) = self.lifecycle.running(now) else { return };
+        let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
         while let Some(transmit) = current.poll_transmit(own_time, &mut shard.packet) {
             self.port.send(now, transmit.destination, &shard.packet[..transmit.size]);
         }

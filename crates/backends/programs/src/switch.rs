@@ -93,7 +93,7 @@ impl PacketSwitch {
             ports.push(SwitchPort {
                 device,
                 uplink: Uplink::new(network.clone(), node, seed),
-                traffic_counters: TrafficCounters { is_of_program: true, ..TrafficCounters::default() },
+                traffic_counters: TrafficCounters { is_external: true, ..TrafficCounters::default() },
                 is_plugged: false,
                 under_way: 0,
             });
@@ -278,7 +278,7 @@ impl Fabric {
                     let mut counters_by_node: Vec<_> =
                         self.ports.iter().map(|port| port.traffic_counters.clone()).collect();
                     for (port, traffic_counters) in self.ports.iter().zip(&mut counters_by_node) {
-                        port.uplink.count_in(self.now(), traffic_counters);
+                        port.uplink.add_traffic_to(self.now(), traffic_counters);
                     }
                     let _ = reply.send(counters_by_node);
                 }

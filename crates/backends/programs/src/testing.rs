@@ -6,6 +6,6 @@ use rumormill_scenario::ScenarioBuilder;
 /// A builder with the keys of a preset.
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
     let mut builder = Registry::new([rumormill_node::all()]).builder();
-    builder.lay_preset(preset).expect("a preset");
+    builder.apply_preset(preset).expect("a preset");
     builder
 }

@@ -255,7 +255,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         snapshot.nodes = by_number(nodes);
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
-                shortcut.count_in(id, &mut node.traffic_counters);
+                shortcut.add_traffic_to(id, &mut node.traffic_counters);
             }
         }
         Ok(snapshot)
@@ -272,7 +272,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let by_shard = self.ask(|shard| {
             let mut sent = TrafficCounters::default();
             for node in shard.nodes() {
-                node.count_in(now, &mut sent);
+                node.add_traffic_to(now, &mut sent);
             }
             (sent, shard.nodes().iter().map(|node| node.lifecycle.look()).collect::<Vec<_>>())
         });
@@ -284,7 +284,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         }
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for id in (0..self.nodes as u32).map(NodeId) {
-                shortcut.count_in(id, &mut sent);
+                shortcut.add_traffic_to(id, &mut sent);
             }
         }
         Ok(Look { sent, nodes: by_number(nodes), ..Look::default() })

@@ -60,7 +60,7 @@ pub(crate) trait ConnectionModel: Sized + Send {
     fn expire(node: &mut ConnectedNode<Self>, now: Time);
 
     /// Adds traffic that is not in the traffic counters yet.
-    fn count_in(_node: &ConnectedNode<Self>, _now: Time, _sent: &mut TrafficCounters) {}
+    fn add_traffic_to(_node: &ConnectedNode<Self>, _now: Time, _sent: &mut TrafficCounters) {}
 }
 
 /// The part of an end that its owner needs.
@@ -191,9 +191,9 @@ impl<T: ConnectionModel> NodeGeneration for ConnectedNode<T> {
         timeouts.into_iter().flatten().min()
     }
 
-    fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
+    fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.traffic_counters);
-        T::count_in(self, now, sent);
+        T::add_traffic_to(self, now, sent);
     }
 
     fn links_up(&self) -> usize {
@@ -244,7 +244,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
                     }
                     let sizes = message.sizes();
                     let queued = T::queue(self, now, OutgoingMessage { channel, cause, sizes, message });
-                    match self.links.route(now, to) {
+                    match self.links.use_connection(now, to) {
                         Some(connection_id) => T::hand_over(self, now, connection_id, queued),
                         None => self.links.wait(now, to, sizes.compressed, queued),
                     }
@@ -264,8 +264,8 @@ impl<T: ConnectionModel> ConnectedNode<T> {
                 LinkAction::Close(connection_id, reason) => self.close(now, connection_id, reason),
                 LinkAction::Tell(peer, link) => {
                     if link == LinkEvent::Up {
-                        while let Some(connection_id) = self.links.route(now, peer) {
-                            let Some(queued) = self.links.next_waiting(peer) else { break };
+                        while let Some(connection_id) = self.links.use_connection(now, peer) {
+                            let Some(queued) = self.links.pop_waiting(peer) else { break };
                             T::hand_over(self, now, connection_id, queued);
                         }
                     }

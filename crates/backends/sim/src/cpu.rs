@@ -100,7 +100,7 @@ impl<P> Cpu<P> {
     }
 
     /// Adds the busy time and the dropped packets.
-    pub(crate) fn count_in(&self, now: Time, counters: &mut TrafficCounters) {
+    pub(crate) fn add_traffic_to(&self, now: Time, counters: &mut TrafficCounters) {
         counters.cpu_busy_ns += self.busy_time(now).as_nanos() as u64;
         counters.cpu_drops += self.dropped;
     }

@@ -117,7 +117,7 @@ impl<M: Simulated> SimNode<M> {
     /// Takes a packet that has passed the downlink. It waits for the CPU, if the node has one.
     pub(crate) fn receive(&mut self, now: Time, incoming: Incoming<M::Packet>) {
         match &mut self.cpu {
-            Some(cpu) if incoming.load.packets > 0 && self.lifecycle.running(now).is_some() => {
+            Some(cpu) if incoming.load.packets > 0 && self.lifecycle.running_mut(now).is_some() => {
                 if let Err(Incoming { from, load, packet, .. }) = cpu.receive(now, incoming) {
                     let revealed = cpu.free_at();
                     self.report_loss(revealed, from, packet, load);
@@ -130,7 +130,7 @@ impl<M: Simulated> SimNode<M> {
     /// Spends CPU time for received packets whose content took a shortcut.
     pub(crate) fn spend_cpu(&mut self, now: Time, packets: u32) {
         if let Some(cpu) = &mut self.cpu
-            && self.lifecycle.running(now).is_some()
+            && self.lifecycle.running_mut(now).is_some()
         {
             cpu.reserve(now, packets);
         }
@@ -139,7 +139,7 @@ impl<M: Simulated> SimNode<M> {
     /// Spends CPU time for sent packets whose content took a shortcut. Returns the work for their receiver.
     pub(crate) fn poll_work(&mut self, now: Time) -> Option<Work> {
         let cpu = self.cpu.as_mut()?;
-        let shortcut = self.lifecycle.running(now)?.0.shortcut()?;
+        let shortcut = self.lifecycle.running_mut(now)?.0.shortcut()?;
         loop {
             let (to, packets) = shortcut.poll_unpaid()?;
             if let Some(ready_at) = cpu.reserve(now, packets) {
@@ -163,7 +163,7 @@ impl<M: Simulated> SimNode<M> {
     /// Passes a packet to the node.
     fn read(&mut self, now: Time, Incoming { from, travelled, packet, .. }: Incoming<M::Packet>) {
         self.collect_events(now);
-        let Some((current, own_time)) = self.lifecycle.running(now) else { return };
+        let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
         let lost = M::delayed_by_losses(&packet);
         current.handle_packet(own_time, from, packet);
         self.last = Some(Arrived { from, travelled, lost });
@@ -174,7 +174,7 @@ impl<M: Simulated> SimNode<M> {
         if self.last.is_none() {
             return;
         }
-        if let Some((current, _)) = self.lifecycle.running(now) {
+        if let Some((current, _)) = self.lifecycle.running_mut(now) {
             current.collect();
         }
         while let Some(event) = self.next_event(now) {
@@ -196,7 +196,7 @@ impl<M: Simulated> SimNode<M> {
         // A CPU wakes its node for each packet.
         if !self.has_cpu() || self.lifecycle.poll_timeout().is_some_and(|due| due <= now) {
             self.collect_events(now);
-            let Some((current, own_time)) = self.lifecycle.running(now) else { return };
+            let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
             current.handle_timeout(own_time);
         }
         self.blocked.take_if(|blocked| blocked.is_over());
@@ -225,7 +225,7 @@ impl<M: Simulated> SimNode<M> {
     /// Sends all packets.
     pub(crate) fn transmit(&mut self, now: Time, buffers: &mut SendBuffers<M::Packet>) {
         buffers.sent.append(&mut self.released);
-        if let Some((current, own_time)) = self.lifecycle.running(now) {
+        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
             let held = self.blocked.as_mut().and_then(|blocked| blocked.outgoing_mut());
             current.transmit(
                 own_time,
@@ -241,7 +241,7 @@ impl<M: Simulated> SimNode<M> {
 
     /// The next event, which belongs to the last packet. After the last event, the next ones belong to no packet.
     fn next_event(&mut self, now: Time) -> Option<(Event, Option<Delivery>)> {
-        let next = self.lifecycle.running(now).and_then(|(current, _)| current.poll_event());
+        let next = self.lifecycle.running_mut(now).and_then(|(current, _)| current.poll_event());
         if next.is_none() {
             self.last = None;
         }
@@ -268,18 +268,18 @@ impl<M: Simulated> SimNode<M> {
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
         let mut snapshot = self.lifecycle.snapshot(now);
-        self.uplink.count_in(now, &mut snapshot.traffic_counters);
+        self.uplink.add_traffic_to(now, &mut snapshot.traffic_counters);
         snapshot.traffic_counters.wire_bytes_received = self.received_wire_bytes;
         snapshot.traffic_counters.downlink_drops +=
             self.downlink.as_ref().map_or(0, |downlink| downlink.dropped());
         if let Some(cpu) = &self.cpu {
-            cpu.count_in(now, &mut snapshot.traffic_counters);
+            cpu.add_traffic_to(now, &mut snapshot.traffic_counters);
         }
         snapshot
     }
 
     /// Adds the traffic of all generations.
-    pub(crate) fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
+    pub(crate) fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.snapshot(now).traffic_counters);
     }
 
@@ -310,7 +310,7 @@ impl<M: Simulated> SimNode<M> {
             return;
         }
         self.blocked.get_or_insert_default().hold(reading);
-        if let Some((current, own_time)) = self.lifecycle.running(now) {
+        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
             current.handle_blocked(own_time, true);
         }
     }
@@ -320,7 +320,7 @@ impl<M: Simulated> SimNode<M> {
         let Some(outgoing) = self.blocked.as_mut().and_then(|blocked| blocked.release(now)) else { return };
         self.released.extend(outgoing.leave(now));
         self.blocked.take_if(|blocked| blocked.is_over());
-        if let Some((current, own_time)) = self.lifecycle.running(now) {
+        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
             current.handle_blocked(own_time, false);
         }
         self.handle_due(now);

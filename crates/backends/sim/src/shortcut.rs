@@ -27,7 +27,7 @@ impl ShortcutCounters {
     }
 
     /// Adds what a node has received.
-    pub(crate) fn count_in(&self, node: NodeId, counters: &mut TrafficCounters) {
+    pub(crate) fn add_traffic_to(&self, node: NodeId, counters: &mut TrafficCounters) {
         let Some(received) = self.by_receiver.get(node.index()) else { return };
         counters.packets_received += received.packets.load(Ordering::Relaxed);
         counters.wire_bytes_received += received.wire_bytes.load(Ordering::Relaxed);

@@ -31,7 +31,7 @@ pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, 
 /// If there is no such preset or setting, or the protocol refuses the scenario.
 pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<RunResult, Error> {
     let mut builder = registry.builder();
-    builder.lay_preset(preset)?;
+    builder.apply_preset(preset)?;
     for setting in settings {
         builder.set(setting)?;
     }

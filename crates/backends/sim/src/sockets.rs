@@ -199,7 +199,7 @@ impl NodeGeneration for SocketNode {
             .min()
     }
 
-    fn count_in(&self, _now: Time, sent: &mut TrafficCounters) {
+    fn add_traffic_to(&self, _now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.traffic_counters);
     }
 
@@ -656,8 +656,8 @@ mod tests {
         let mut outbox = Outbox::new(Time::ZERO, None, &mut uplink, &mut buffers, None);
         node.transmit(Time::ZERO, &mut outbox);
         let mut traffic_counters = TrafficCounters::default();
-        node.count_in(Time::ZERO, &mut traffic_counters);
-        uplink.count_in(Time(u64::MAX), &mut traffic_counters);
+        node.add_traffic_to(Time::ZERO, &mut traffic_counters);
+        uplink.add_traffic_to(Time(u64::MAX), &mut traffic_counters);
         assert!(traffic_counters.crowded_out > 0 && traffic_counters.packets < 1_000);
         let departed = traffic_counters.departed();
         assert_eq!(

@@ -70,7 +70,7 @@ pub(crate) fn boot(
         ticker.check_interruption()?;
         let starts_at = began + START_SPREAD * number / others.len() as u32;
         if has_discovery && starts_at >= cluster.now() + START_STEP {
-            ticker.go_on(&mut **cluster, starts_at)?;
+            ticker.advance_cluster(&mut **cluster, starts_at)?;
         }
         let chosen = random_members(scenario, &contacts, other.id, Duration::ZERO);
         join(scenario, cluster, other.id, chosen.as_deref().unwrap_or(seeds))?;
@@ -209,16 +209,16 @@ impl<'a> Looks<'a> {
         while in_a_row < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
             let until = cluster.now() + ticker.pause(POLL_INTERVAL_MIN);
-            ticker.go_on(&mut **cluster, until)?;
+            ticker.advance_cluster(&mut **cluster, until)?;
             // Events of the boot count in no metric. Drain them so that they do not use memory.
             cluster.drain_events(record);
             let now = cluster.now();
-            let look = ticker.timed_look(&mut **cluster)?;
+            let look = ticker.take_timed_look(&mut **cluster)?;
             if ticker.is_due(now) {
                 ticker.tick(now, &look, None);
             }
             let was_up = in_a_row > 0;
-            in_a_row = if self.nodes_up(&look) == nodes { in_a_row + 1 } else { 0 };
+            in_a_row = if self.update_nodes_up(&look) == nodes { in_a_row + 1 } else { 0 };
             // The second check only confirms the first, so the first one sets the boot time.
             if !(was_up && in_a_row > 0) {
                 self.record_look(now, &look);
@@ -229,7 +229,7 @@ impl<'a> Looks<'a> {
 
     fn record_look(&mut self, now: Time, look: &Look) {
         let nodes = self.knew_all.len();
-        let nodes_up = self.nodes_up(look) as u64;
+        let nodes_up = self.update_nodes_up(look) as u64;
         for (node, knew_all) in look.nodes.iter().zip(&mut self.knew_all) {
             if !*knew_all && is_member(&self.traits, node.alive, nodes) {
                 *knew_all = true;
@@ -247,7 +247,8 @@ impl<'a> Looks<'a> {
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 
-    fn nodes_up(&mut self, look: &Look) -> usize {
+    /// Marks the nodes that have all their links now, and returns the number of nodes that are up.
+    fn update_nodes_up(&mut self, look: &Look) -> usize {
         let all = self.knew_all.len();
         let mut up = 0;
         for (node, was_linked) in look.nodes.iter().zip(&mut self.was_linked) {

@@ -60,7 +60,7 @@ impl Variant {
                 Change::Write { number, later: None } => never.push(*number),
             }
         }
-        // The numbers above count until here.
+        // Remove faults and writes only now, because the changes above refer to them by index.
         plan.faults.retain(|fault| !fault.nodes.is_empty());
         let mut numbers = 0..;
         writes.retain(|_| numbers.next().is_some_and(|number| !never.contains(&number)));

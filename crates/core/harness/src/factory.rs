@@ -133,7 +133,7 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
 /// The number of starts after a crash or a leave.
 fn restarts(scenario: &Scenario) -> usize {
     let mut restarts = 0;
-    for fault in scenario.plan.faults.iter().filter(|fault| fault.kind.ends_life()) {
+    for fault in scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes()) {
         let Some(lasts) = fault.lasts else { continue };
         restarts += match &fault.recurrence {
             Some(recurrence) => {

@@ -106,7 +106,7 @@ impl<'a> FaultInjector<'a> {
         for (_, node) in plan.leaves.iter().filter(|(left, _)| head_start + *left <= at) {
             is_up[node.index()] = false;
         }
-        for fault in self.all().iter().filter(|fault| fault.kind.ends_life()) {
+        for fault in self.all().iter().filter(|fault| fault.kind.stops_nodes()) {
             for node in fault.nodes.iter().filter(|node| fault.is_down(**node, at)) {
                 is_up[node.index()] = false;
             }
@@ -131,7 +131,7 @@ impl<'a> FaultInjector<'a> {
         for &node in &fault.nodes {
             let mut pace = 1.0;
             for other in self.all() {
-                // Only a skew has a drift.
+                // Faults other than a clock skew have a drift of 0, so they leave the pace unchanged.
                 if is_active(other, node, at) {
                     pace *= 1.0 + other.settings.drift;
                 }

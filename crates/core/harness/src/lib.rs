@@ -44,7 +44,7 @@ pub use machine::{
 pub use machine::{Lock, raise_descriptor_limit};
 pub use network::{idle_timeout, network};
 pub use observer::Observer;
-pub use pool::{at_once, pool, repeat};
+pub use pool::{parallel_map, pool, repeat};
 pub use progress::{Light, LiveStatus, LiveWrites, NEW_LOGS, Progress, Silent, Strain};
 pub use registry::{Registry, SpecialNodes};
 pub use runner::BootedCluster;

@@ -14,65 +14,65 @@ use web_time::Instant;
 
 use crate::{Progress, cores};
 
-/// The longest time between two calls of `listen`.
-const LISTEN_EVERY: Duration = Duration::from_millis(250);
+/// The longest time between two calls of `on_event`.
+const EVENT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Calls `job` with each number below `count`, on this many threads. A job can tell news at any time. The calling thread passes them to
-/// `listen`, and calls it with `None` if there were none for a while.
-pub fn pool<N: Send>(
+/// Calls `job` with each index below `count`, on this many threads. A job can send events at any time. The calling thread passes them to
+/// `on_event`, and calls it with `None` if there were none for a while.
+pub fn pool<E: Send>(
     threads: usize,
     count: usize,
-    job: impl Fn(usize, &dyn Fn(N)) + Sync,
-    mut listen: impl FnMut(Option<N>),
+    job: impl Fn(usize, &dyn Fn(E)) + Sync,
+    mut on_event: impl FnMut(Option<E>),
 ) {
     let threads = threads.min(count);
     // A web page has no threads.
     if threads <= 1 {
-        let listen = RefCell::new(listen);
-        let tell = |news| (*listen.borrow_mut())(Some(news));
-        for number in 0..count {
-            job(number, &tell);
+        let on_event = RefCell::new(on_event);
+        let send = |event| (*on_event.borrow_mut())(Some(event));
+        for index in 0..count {
+            job(index, &send);
         }
         return;
     }
     let next = AtomicUsize::new(0);
-    let (tell, told) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     thread::scope(|scope| {
-        for tell in vec![tell; threads] {
+        for sender in vec![sender; threads] {
             let next = &next;
             let job = &job;
             scope.spawn(move || {
                 loop {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    if number >= count {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    if index >= count {
                         return;
                     }
-                    // The calling thread listens until all others have ended.
-                    job(number, &|news| drop(tell.send(news)));
+                    // Sending cannot fail, because the calling thread receives until all workers have ended.
+                    job(index, &|event| drop(sender.send(event)));
                 }
             });
         }
         loop {
-            match told.recv_timeout(LISTEN_EVERY) {
-                Ok(news) => listen(Some(news)),
-                Err(RecvTimeoutError::Timeout) => listen(None),
+            match receiver.recv_timeout(EVENT_TIMEOUT) {
+                Ok(event) => on_event(Some(event)),
+                Err(RecvTimeoutError::Timeout) => on_event(None),
                 Err(RecvTimeoutError::Disconnected) => return,
             }
         }
     });
 }
 
-/// Like [`pool`], for jobs that only have a result. Returns the results in the order of the numbers.
-pub fn at_once<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -> T + Sync) -> Vec<T> {
+/// Like [`pool`], for jobs that only have a result. Returns the results in the order of the indexes.
+pub fn parallel_map<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -> T + Sync) -> Vec<T> {
     let mut done = Vec::new();
-    pool(threads, count, |number, tell| tell((number, job(number))), |result| done.extend(result));
-    done.sort_by_key(|(number, _)| *number);
+    pool(threads, count, |index, send| send((index, job(index))), |result| done.extend(result));
+    done.sort_by_key(|(index, _)| *index);
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs `count` repetitions of a calculation on all cores, and reports their progress. Returns the results in the order of the numbers.
+/// Runs `count` repetitions of a calculation on all cores, and reports their progress. Returns the results in the order of the indexes.
 ///
-/// `job` gets the number of a repetition, and a function that tells whether the user has interrupted the run. It can then return `None`.
+/// `job` gets the index of a repetition, and a function that tells whether the user has interrupted the run. It can then return `None`.
 pub fn repeat<T: Send>(
     count: u64,
     progress: &mut dyn Progress,
@@ -82,20 +82,20 @@ pub fn repeat<T: Send>(
     let begun = Instant::now();
     let mut reported = begun;
     let mut done = Vec::new();
-    let run = |number: usize, tell: &dyn Fn((usize, T))| {
+    let run = |index: usize, send: &dyn Fn((usize, T))| {
         if !interrupted()
-            && let Some(result) = job(number as u64, &*interrupted)
+            && let Some(result) = job(index as u64, &*interrupted)
         {
-            tell((number, result));
+            send((index, result));
         }
     };
     pool(cores(), count as usize, run, |result| {
         done.extend(result);
-        if reported.elapsed() >= LISTEN_EVERY {
+        if reported.elapsed() >= EVENT_TIMEOUT {
             reported = Instant::now();
             progress.repetitions(done.len() as u64, count, begun.elapsed());
         }
     });
-    done.sort_unstable_by_key(|(number, _)| *number);
+    done.sort_unstable_by_key(|(index, _)| *index);
     done.into_iter().map(|(_, result)| result).collect()
 }

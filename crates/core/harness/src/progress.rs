@@ -269,7 +269,7 @@ impl<'a> Ticker<'a> {
     /// Runs a cluster until `until`, unless the run is interrupted. The machine can need minutes for one
     /// second of a simulated cluster, so the step size follows the wall clock. The step size does not change
     /// the result.
-    pub(crate) fn go_on(&mut self, cluster: &mut dyn Cluster, until: Time) -> Result<(), Abort> {
+    pub(crate) fn advance_cluster(&mut self, cluster: &mut dyn Cluster, until: Time) -> Result<(), Abort> {
         loop {
             let began = Instant::now();
             let now = cluster.now();
@@ -301,7 +301,7 @@ impl<'a> Ticker<'a> {
     }
 
     /// Reads the state of the cluster and measures how long that takes.
-    pub(crate) fn timed_look(&mut self, cluster: &mut dyn Cluster) -> Result<Look, ClusterError> {
+    pub(crate) fn take_timed_look(&mut self, cluster: &mut dyn Cluster) -> Result<Look, ClusterError> {
         let began = cluster.now();
         let look = cluster.look()?;
         self.look_took = cluster.now() - began;
@@ -332,7 +332,7 @@ impl<'a> Ticker<'a> {
         let new_packets = packets.saturating_sub(self.last_packets);
         let new_drops = look.kernel_drops.saturating_sub(self.last_drops);
         let dropped_share = new_drops as f64 / new_packets.max(1) as f64;
-        // Both ends of a connection count it.
+        // Halve the sum, because both ends count each connection.
         let links_up = look.nodes.iter().map(|node| node.links_up).sum::<usize>() / 2;
         let known_pairs = live.iter().map(|node| node.alive as u64).sum();
         let nodes_agreed = live.iter().filter(|node| node.alive == nodes_up).count();

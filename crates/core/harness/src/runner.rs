@@ -109,7 +109,7 @@ impl<'a> BootedCluster<'a> {
             boot: self.formed.boot.clone(),
             is_steady: self.formed.is_steady,
             is_interrupted: self.is_interrupted,
-            snapshot: run.snapshot()?,
+            snapshot: run.take_snapshot()?,
             fleet: run.cluster.fleet(),
             capabilities: run.cluster.capabilities(),
             load: run.load_report,
@@ -168,7 +168,7 @@ impl Run<'_, '_> {
 
     /// Runs the measured phase, with a snapshot after each part.
     fn measure(&mut self, time: &Range<Time>) -> Result<(), Abort> {
-        let snapshot = self.snapshot()?;
+        let snapshot = self.take_snapshot()?;
         self.recorder.begin_measured(snapshot);
         self.cluster.begin_load();
         let is_alone = self.cluster.capabilities().uses_one_thread;
@@ -182,7 +182,7 @@ impl Run<'_, '_> {
                 self.recorder.end_second(&self.cluster.sent_wire_bytes(self.scenario.network.ip)?);
             }
             self.advance(part_end)?;
-            let snapshot = self.snapshot()?;
+            let snapshot = self.take_snapshot()?;
             self.recorder.end_part(&(began..self.cluster.now()), snapshot);
         }
         self.stop_load();
@@ -196,7 +196,7 @@ impl Run<'_, '_> {
             let stop = slice.min(end);
             let due = self.schedule.next_at().filter(|&at| at < stop);
             let until = due.map_or(stop, |due| before(due, self.cluster.lead()));
-            self.ticker.go_on(&mut **self.cluster, until)?;
+            self.ticker.advance_cluster(&mut **self.cluster, until)?;
             if let Some(due) = due {
                 self.act(due)?;
                 continue;
@@ -330,7 +330,7 @@ impl Run<'_, '_> {
                 && !self.recorder.can_alarm(self.cluster.now())
                 && self.recorder.settled()
                 && !self.cluster.has_open_suspicions();
-            if done && self.all_agree()? {
+            if done && self.check_agreement()? {
                 return Ok(());
             }
             self.ticker.check_interruption()?;
@@ -341,17 +341,17 @@ impl Run<'_, '_> {
 
     /// Whether all live nodes have the same number of members, and know the latest generation of restarted
     /// nodes. Events do not tell this about nodes that joined or restarted.
-    fn all_agree(&mut self) -> Result<bool, ClusterError> {
+    fn check_agreement(&mut self) -> Result<bool, ClusterError> {
         if self.cluster.capabilities().has_partial_views(self.scenario) {
             return Ok(true);
         }
-        let look = self.ticker.timed_look(&mut **self.cluster)?;
+        let look = self.ticker.take_timed_look(&mut **self.cluster)?;
         if !self.ticker.all_agree(&look) {
             return Ok(false);
         }
         for members in self.recorder.restarted().chunks(INSPECTED_AT_ONCE) {
             let inspections = self.cluster.inspect(members, &[])?;
-            if !self.recorder.know_new_lives(members, &inspections) {
+            if !self.recorder.all_know_generations(members, &inspections) {
                 return Ok(false);
             }
         }
@@ -363,7 +363,7 @@ impl Run<'_, '_> {
         self.drain();
         let now = self.cluster.now();
         if self.ticker.is_due(now) {
-            let look = self.ticker.timed_look(&mut **self.cluster)?;
+            let look = self.ticker.take_timed_look(&mut **self.cluster)?;
             self.ticker.tick(now, &look, Some(self.recorder.take_recent()));
             self.recorder.look(now, &look);
         }
@@ -387,7 +387,7 @@ impl Run<'_, '_> {
         }
     }
 
-    fn snapshot(&mut self) -> Result<TimedSnapshot, ClusterError> {
+    fn take_snapshot(&mut self) -> Result<TimedSnapshot, ClusterError> {
         Ok(TimedSnapshot { at: self.cluster.now(), snapshot: self.cluster.snapshot()? })
     }
 

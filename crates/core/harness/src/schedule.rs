@@ -69,7 +69,7 @@ impl Schedule {
             events.extend(periods(fault, number, faults_from));
             let ends = if fault.kind == FaultKind::Rekey { &mut key_changes } else { &mut events };
             ends.extend(fault.ends_after().map(|lasts| (at + lasts, ScheduledStep::End(number))));
-            if fault.kind.ends_life() {
+            if fault.kind.stops_nodes() {
                 let until = fault.lasts.map_or(Time(u64::MAX), |lasts| at + lasts);
                 for &node in &fault.nodes {
                     down.entry(node).or_default().push(at..until);

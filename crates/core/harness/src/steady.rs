@@ -37,13 +37,13 @@ pub(crate) fn wait_until_steady(
     for _ in 0..WINDOWS_MAX {
         run_idle(cluster, ticker, window, record)?;
         let total = cluster.look()?.sent.wire_bytes(scenario.network.ip);
-        let now = total.saturating_sub(sent);
+        let window_bytes = total.saturating_sub(sent);
         sent = total;
         report.settle_seconds = (cluster.now() - began).as_secs_f64();
-        if let Some(before) = last.replace(now) {
-            let change = relative_change(before, now);
+        if let Some(before) = last.replace(window_bytes) {
+            let change = relative_change(before, window_bytes);
             report.last_change = Some(change);
-            if change <= CHANGE_MAX || before.max(now) < tiny {
+            if change <= CHANGE_MAX || before.max(window_bytes) < tiny {
                 return Ok(true);
             }
         }
@@ -62,11 +62,11 @@ fn run_idle(
     while cluster.now() < end {
         ticker.check_interruption()?;
         let until = (cluster.now() + SLICE).min(end);
-        ticker.go_on(&mut **cluster, until)?;
+        ticker.advance_cluster(&mut **cluster, until)?;
         cluster.drain_events(record);
         let now = cluster.now();
         if ticker.is_due(now) {
-            let look = ticker.timed_look(&mut **cluster)?;
+            let look = ticker.take_timed_look(&mut **cluster)?;
             ticker.tick(now, &look, None);
         }
     }

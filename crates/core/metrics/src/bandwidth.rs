@@ -250,7 +250,7 @@ pub fn wire_bytes_by_cause(
 ) -> impl Iterator<Item = (&'static str, i128)> {
     let header = i128::from(ip.header_bytes());
     let traffic_counters = traffic_counters.departed();
-    if traffic_counters.is_of_program {
+    if traffic_counters.is_external {
         let tcp = i128::from(traffic_counters.tcp_bytes) + i128::from(traffic_counters.tcp_packets) * header;
         let rest = i128::from(traffic_counters.wire_bytes(ip)) - tcp;
         let udp = i128::from(traffic_counters.udp_wire_bytes).min(rest);
@@ -453,7 +453,7 @@ mod tests {
             udp_wire_bytes: 800,
             tcp_packets: 4,
             tcp_bytes: 284,
-            is_of_program: true,
+            is_external: true,
             ..TrafficCounters::default()
         };
         let split: Vec<_> = wire_bytes_by_cause(&traffic_counters, IpVersion::V4).collect();

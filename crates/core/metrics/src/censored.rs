@@ -19,12 +19,12 @@ pub struct CensoredHistogram {
 
 impl CensoredHistogram {
     /// Records an event that happened after this time.
-    pub fn came(&mut self, after: Duration) {
+    pub fn record_observed(&mut self, after: Duration) {
         self.observed.record(after);
     }
 
     /// Records an event that had not happened after this time, when the run ended.
-    pub fn missing(&mut self, waited: Duration) {
+    pub fn record_censored(&mut self, waited: Duration) {
         self.censored.record(waited);
     }
 
@@ -63,7 +63,7 @@ impl CensoredHistogram {
     }
 
     /// The times of the events that happened.
-    pub fn into_came(self) -> Histogram {
+    pub fn into_observed(self) -> Histogram {
         self.observed
     }
 }
@@ -90,15 +90,15 @@ mod tests {
     fn missing_events_count_with_their_waiting_time() {
         let mut awaited = CensoredHistogram::default();
         for after in 1..=4 {
-            awaited.came(s(after));
+            awaited.record_observed(s(after));
         }
-        (0..6).for_each(|_| awaited.missing(s(30)));
+        (0..6).for_each(|_| awaited.record_censored(s(30)));
         let summary = awaited.summary();
         let all = awaited.summary().including_missing();
         assert_eq!((summary.count, summary.at_least.map(|all| all.missing)), (4, Some(6)));
         assert!(is_about(all.p50, 30) && is_about(all.max, 30), "{summary:?}");
         assert!(summary.is_bound(all.p50) && !summary.is_bound(summary.max));
-        let came = awaited.into_came().summary();
+        let came = awaited.into_observed().summary();
         assert_eq!(
             Summary { at_least: None, ..summary },
             came,
@@ -109,8 +109,8 @@ mod tests {
     #[test]
     fn missing_events_do_not_change_lower_percentiles() {
         let mut awaited = CensoredHistogram::default();
-        (1..=9).for_each(|after| awaited.came(s(after)));
-        awaited.missing(s(20));
+        (1..=9).for_each(|after| awaited.record_observed(s(after)));
+        awaited.record_censored(s(20));
         let all = awaited.summary().including_missing();
         assert!(is_about(all.p50, 5) && !all.is_bound(all.p50), "{all:?}");
         assert!(is_about(all.p99, 20) && all.is_bound(all.p99), "{all:?}");
@@ -119,8 +119,8 @@ mod tests {
     #[test]
     fn one_missing_event_of_many_does_not_change_the_median() {
         let mut awaited = CensoredHistogram::default();
-        (1..=1_000).for_each(|after| awaited.came(Duration::from_millis(after)));
-        awaited.missing(Duration::from_millis(5));
+        (1..=1_000).for_each(|after| awaited.record_observed(Duration::from_millis(after)));
+        awaited.record_censored(Duration::from_millis(5));
         let all = awaited.summary().including_missing();
         assert!(!all.is_bound(all.p50) && !all.is_bound(all.p99) && all.is_bound(all.max), "{all:?}");
     }

@@ -75,7 +75,7 @@ pub(crate) enum Observation<'a> {
     /// The final views that nodes have of some members. Each member comes once.
     Inspected { members: &'a [NodeId], inspections: &'a [Inspection] },
     /// The final view that a live observer has of one member, with the generation that it knows.
-    FinalView { pair: Pair, status: Status, life: u32 },
+    FinalView { pair: Pair, status: Status, generation: u32 },
     /// The final view is a false death.
     FalseDeathPersists(Pair),
     /// The run ended. This is the last observation.

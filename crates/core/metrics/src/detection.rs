@@ -339,7 +339,7 @@ impl Detection {
         match &self.at_least {
             // A live node that is considered dead at the end keeps the views from healing.
             Some(all) if self.no_false_death_us.is_none() => {
-                Some(MetricValue { value: all.recovery_us as f64, is_bound: true, is_of_all: true })
+                Some(MetricValue { value: all.recovery_us as f64, is_bound: true, includes_missing: true })
             }
             _ => self.no_false_death_us.read(None),
         }

@@ -64,7 +64,7 @@ pub fn differences(variants: &[VariantResult], gossip_interval_us: u64) -> Vec<D
     // Percentiles above the median vary too much between runs, and the machine's own costs differ between
     // backends.
     metrics.retain(|metric| {
-        metric.is_compared() && !metric.is_of_machine() && metric.statistic != Some(Statistic::P99)
+        metric.is_compared() && !metric.is_machine_cost() && metric.statistic != Some(Statistic::P99)
     });
     let mut all = Vec::new();
     for variant in others {

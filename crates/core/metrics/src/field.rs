@@ -10,7 +10,7 @@ pub struct MetricValue {
     /// Whether the number is a lower bound, because the run ended first.
     pub is_bound: bool,
     /// Whether the number includes events that had not happened when the run ended. It is then in the block `at_least` of `result.json`.
-    pub is_of_all: bool,
+    pub includes_missing: bool,
 }
 
 /// A number that describes many samples.
@@ -118,7 +118,7 @@ pub(crate) trait Readable {
 
 impl Readable for f64 {
     fn read(&self, _: Option<Statistic>) -> Option<MetricValue> {
-        self.is_finite().then_some(MetricValue { value: *self, is_bound: false, is_of_all: false })
+        self.is_finite().then_some(MetricValue { value: *self, is_bound: false, includes_missing: false })
     }
 }
 
@@ -163,7 +163,8 @@ impl Readable for Summary {
         let is_incomplete = self.at_least.is_some();
         let value = match statistic? {
             Statistic::Mean => {
-                let mean = MetricValue { value: self.mean as f64, is_bound: is_incomplete, is_of_all: false };
+                let mean =
+                    MetricValue { value: self.mean as f64, is_bound: is_incomplete, includes_missing: false };
                 return (self.count > 0).then_some(mean);
             }
             Statistic::P50 => all.p50,
@@ -172,8 +173,11 @@ impl Readable for Summary {
             Statistic::P999 => all.p999,
             Statistic::Max => all.max,
         };
-        let measured =
-            MetricValue { value: value as f64, is_bound: self.is_bound(value), is_of_all: is_incomplete };
+        let measured = MetricValue {
+            value: value as f64,
+            is_bound: self.is_bound(value),
+            includes_missing: is_incomplete,
+        };
         (self.count > 0 || is_incomplete).then_some(measured)
     }
 

@@ -22,12 +22,12 @@ impl Histogram {
     /// Records one time, rounded down to microseconds.
     pub fn record(&mut self, time: Duration) {
         let us = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        self.record_often(us, 1);
+        self.record_n(us, 1);
     }
 
     /// Records one value in the unit of the histogram.
     pub fn record_value(&mut self, value: u64) {
-        self.record_often(value, 1);
+        self.record_n(value, 1);
     }
 
     /// Adds the counts of another histogram.
@@ -82,17 +82,17 @@ impl Histogram {
     /// Adds times in microseconds, each with its count. Counts saturate.
     pub fn add_entries(&mut self, entries: impl IntoIterator<Item = (u64, u64)>) {
         for (us, count) in entries {
-            self.record_often(us, count);
+            self.record_n(us, count);
         }
     }
 
-    fn record_often(&mut self, us: u64, count: u64) {
+    fn record_n(&mut self, us: u64, count: u64) {
         self.counts.record_n(us.min(MAX_US), count).expect("the histogram grows automatically");
     }
 
     /// The same counts in a histogram with a fixed range of one day. Equal times then give equal histograms,
     /// whatever their history.
-    pub fn with_all_room(&self) -> Hdr<u64> {
+    pub fn with_full_range(&self) -> Hdr<u64> {
         let mut counts =
             Hdr::new_with_bounds(1, MAX_US, 3).expect("hdrhistogram accepts these constant bounds");
         counts.add(&self.counts).expect("every recorded time is within the range");

@@ -27,7 +27,7 @@ impl Histograms {
         let times = times.into();
         let summary = times.summary();
         if summary.count > 0 {
-            self.by_path.insert(row.path(), times.into_came());
+            self.by_path.insert(row.path(), times.into_observed());
         }
         summary
     }

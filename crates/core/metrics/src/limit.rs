@@ -103,7 +103,7 @@ impl Limit {
         let unit = self.metric.unit;
         let Some((value, is_bound)) = new else { return Some("was not measured".to_owned()) };
         let is_same = self.is_change() && old == Some(value);
-        // The true value can be any longer time.
+        // The value is only a lower bound, so the true time may exceed any upper limit.
         if is_bound && self.is_upper && !is_same {
             return Some(format!("is longer than {}", unit.show(value)));
         }

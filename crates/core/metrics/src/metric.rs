@@ -151,8 +151,8 @@ impl Metric {
         self.get(variant).map(|measured| measured.value)
     }
 
-    /// The path of the value that includes events which had not happened when the run ended. See [`MetricValue::is_of_all`].
-    pub fn path_of_all(&self) -> String {
+    /// The path of the value that includes events which had not happened when the run ended. See [`MetricValue::includes_missing`].
+    pub fn path_including_missing(&self) -> String {
         let (block, key) = self.path.rsplit_once('.').unwrap_or(("", &self.path));
         format!("{block}.at_least.{key}")
     }
@@ -184,7 +184,7 @@ impl Metric {
     }
 
     /// Whether the metric is a cost of the machine, such as CPU time, and not of the protocol.
-    pub fn is_of_machine(&self) -> bool {
+    pub fn is_machine_cost(&self) -> bool {
         self.family == Family::Machine
     }
 

@@ -103,7 +103,7 @@ impl<'a> Recorder<'a> {
             meter: None,
             writes_due: 0,
             applied_writes: 0,
-            folds: FoldSchedule::new(start.capabilities.real_time, truth.lives.nodes()),
+            folds: FoldSchedule::new(start.capabilities.real_time, truth.generations.nodes()),
             recent: RecentWrites::new(&truth),
             roles: Roles::default(),
             start,
@@ -190,9 +190,11 @@ impl<'a> Recorder<'a> {
         for node in planned.nodes {
             match planned.kind {
                 FaultKind::JoinStorm => self.join(node, at),
-                FaultKind::Leave if planned.lasts.is_none() => self.go_down(node, at, DepartureKind::Leave),
-                FaultKind::Crash => self.go_down(node, at, DepartureKind::Crash),
-                kind if kind.ends_life() => self.go_down(node, at, DepartureKind::Stop),
+                FaultKind::Leave if planned.lasts.is_none() => {
+                    self.record_node_down(node, at, DepartureKind::Leave);
+                }
+                FaultKind::Crash => self.record_node_down(node, at, DepartureKind::Crash),
+                kind if kind.stops_nodes() => self.record_node_down(node, at, DepartureKind::Stop),
                 _ => {}
             }
         }
@@ -202,9 +204,9 @@ impl<'a> Recorder<'a> {
     /// The fault with this index in the plan ends now.
     pub fn end(&mut self, fault: usize, at: Time) {
         let planned = self.truth.faults.end(fault, at);
-        if planned.kind.ends_life() {
+        if planned.kind.stops_nodes() {
             for node in planned.nodes.clone() {
-                self.come_up(node, at);
+                self.record_node_up(node, at);
             }
         }
         self.observe(at, Observation::FaultEnded(fault));
@@ -219,7 +221,7 @@ impl<'a> Recorder<'a> {
 
     /// A node leaves now.
     pub fn left(&mut self, node: NodeId, at: Time) {
-        self.go_down(node, at, DepartureKind::Leave);
+        self.record_node_down(node, at, DepartureKind::Leave);
         self.check_recovery(at);
     }
 
@@ -230,7 +232,7 @@ impl<'a> Recorder<'a> {
 
     /// Whether a node should be up after all actions so far.
     pub fn is_up(&self, node: NodeId) -> bool {
-        self.truth.lives.is_up_at_end(node)
+        self.truth.generations.is_up_at_end(node)
     }
 
     /// Whether a fault that has ended can still cause new false alarms.
@@ -248,27 +250,27 @@ impl<'a> Recorder<'a> {
     }
 
     fn join(&mut self, node: NodeId, at: Time) {
-        self.come_up(node, at);
-        self.truth.joins.record_join(at, node, &self.truth.lives);
+        self.record_node_up(node, at);
+        self.truth.joins.record_join(at, node, &self.truth.generations);
     }
 
-    fn come_up(&mut self, node: NodeId, at: Time) {
+    fn record_node_up(&mut self, node: NodeId, at: Time) {
         let needs_data = self.truth.catch_up.begin(node);
-        self.truth.lives.begin(node, at, needs_data);
+        self.truth.generations.begin(node, at, needs_data);
         self.observe(at, Observation::Up(node));
     }
 
-    fn go_down(&mut self, node: NodeId, at: Time, kind: DepartureKind) {
+    fn record_node_down(&mut self, node: NodeId, at: Time, kind: DepartureKind) {
         let truth = &mut self.truth;
         let departure = Departure {
             node,
             kind,
-            was_throughout: truth.lives.is_throughout(node),
+            was_throughout: truth.generations.is_throughout(node),
             was_suspected: !truth.false_suspicions.holders(node).is_empty(),
             declared_dead_by: truth.false_deaths.holders(node),
         };
         truth.joins.record_down(at, node, departure.was_throughout);
-        truth.lives.end(node, at);
+        truth.generations.end(node, at);
         truth.writes.record_down(node);
         truth.catch_up.record_down(node);
         truth.false_suspicions.record_down(node);

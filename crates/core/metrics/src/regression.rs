@@ -193,7 +193,7 @@ impl Diff {
 
     /// Whether all metrics are equal. Costs of the machine are ignored.
     pub fn is_same(&self) -> bool {
-        self.rows.iter().all(|row| row.finding == Finding::Same || row.metric.is_of_machine())
+        self.rows.iter().all(|row| row.finding == Finding::Same || row.metric.is_machine_cost())
     }
 }
 

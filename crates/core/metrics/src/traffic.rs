@@ -52,7 +52,7 @@ impl<'a> Traffic<'a> {
         Self {
             scenario,
             counters_by_node: after.snapshot.counters_by_node_since(&before.snapshot),
-            live_seconds: truth.lives.seconds(&(before.at..after.at)),
+            live_seconds: truth.generations.seconds(&(before.at..after.at)),
             parts: Vec::new(),
             sent_per_second: Histogram::default(),
             before,

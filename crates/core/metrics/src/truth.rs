@@ -4,8 +4,8 @@ mod catch_up;
 mod disappeared;
 mod false_alarms;
 mod faults;
+mod generations;
 mod joins;
-mod lives;
 mod pending;
 mod receivers;
 mod writes;
@@ -20,8 +20,8 @@ use catch_up::CatchUp;
 use disappeared::Disappeared;
 use false_alarms::FalseAlarms;
 pub(crate) use faults::{ActiveFault, Faults};
+pub(crate) use generations::Generations;
 use joins::Joins;
-pub(crate) use lives::Lives;
 pub(crate) use pending::Pending;
 pub(crate) use receivers::{Receiver, Receivers};
 pub(crate) use writes::{Arrival, Reach, WriteHistory, WriteProgress, WriteRequest, Writes};
@@ -40,7 +40,7 @@ pub(crate) use zones::ZoneMap;
 pub(crate) struct GroundTruth {
     /// The planned time of the measured phase.
     pub(crate) measured: Range<Time>,
-    pub(crate) lives: Lives,
+    pub(crate) generations: Generations,
     pub(crate) joins: Joins,
     pub(crate) faults: Faults,
     pub(crate) writes: Writes,
@@ -66,7 +66,7 @@ impl GroundTruth {
         faults: Vec<PlannedFault>,
     ) -> Self {
         Self {
-            lives: Lives::new(residents, newcomers),
+            generations: Generations::new(residents, newcomers),
             joins: Joins::default(),
             faults: Faults::new(faults),
             writes: Writes::new(measured.clone(), booted),

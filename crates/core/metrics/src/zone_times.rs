@@ -19,16 +19,16 @@ impl ZoneTimes {
         Self { zones: zones.clone(), times: BTreeMap::new(), complete: BTreeMap::new() }
     }
 
-    /// Adds the time `came` after which an event reached a node. `None` means that the event was still missing when the run ended,
+    /// Adds the `latency` after which an event reached a node. `None` means that the event was still missing when the run ended,
     /// `waited` after its start.
-    pub(crate) fn add(&mut self, from: NodeId, to: NodeId, came: Option<Duration>, waited: Duration) {
+    pub(crate) fn add(&mut self, from: NodeId, to: NodeId, latency: Option<Duration>, waited: Duration) {
         let Some(to) = self.zones.zone_index(to) else { return };
         let by_origin = self.times.entry(to).or_default();
         for origin in [None, self.zones.zone_index(from)] {
             let times = by_origin.entry(origin).or_default();
-            match came {
-                Some(time) => times.came(time),
-                None => times.missing(waited),
+            match latency {
+                Some(time) => times.record_observed(time),
+                None => times.record_censored(waited),
             }
         }
     }
@@ -44,19 +44,19 @@ impl ZoneTimes {
             return;
         }
         let mut last = BTreeMap::<u8, Option<Duration>>::new();
-        for (to, came) in by_node {
-            self.add(from, to, came, waited);
+        for (to, latency) in by_node {
+            self.add(from, to, latency, waited);
             if let Some(zone) = self.zones.zone_index(to) {
                 let last = last.entry(zone).or_insert(Some(Duration::ZERO));
-                // One missing node decides.
-                *last = last.zip(came).map(|(last, came)| last.max(came));
+                // The zone is complete when its last node has the event. If any node lacks it, the time is `None`.
+                *last = last.zip(latency).map(|(last, latency)| last.max(latency));
             }
         }
         for (zone, last) in last {
             let times = self.complete.entry(zone).or_default();
             match last {
-                Some(time) => times.came(time),
-                None => times.missing(waited),
+                Some(time) => times.record_observed(time),
+                None => times.record_censored(waited),
             }
         }
     }

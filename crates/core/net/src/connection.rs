@@ -102,7 +102,7 @@ impl Connection {
         self.backlog_bytes += framed.len();
         self.backlog.push_back(framed);
         self.flush()?;
-        // A stream must not lose single messages.
+        // If the backlog overflows, close the connection, because a reliable stream must not drop single messages.
         if self.backlog_bytes > self.backlog_max { Err(CloseReason::Overflow) } else { Ok(()) }
     }
 

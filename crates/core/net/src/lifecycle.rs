@@ -32,7 +32,7 @@ pub trait NodeGeneration: Sized {
     fn poll_timeout(&self) -> Option<Time>;
 
     /// Adds the traffic that was sent until `now`.
-    fn count_in(&self, now: Time, sent: &mut TrafficCounters);
+    fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters);
 
     /// Established connections.
     fn links_up(&self) -> usize;
@@ -139,7 +139,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
 
     /// The current generation and the time of its clock. `None` if the node is paused or has crashed.
     #[inline]
-    pub fn running(&mut self, now: Time) -> Option<(&mut M, Time)> {
+    pub fn running_mut(&mut self, now: Time) -> Option<(&mut M, Time)> {
         let local_time = self.local_time(now);
         match &mut self.state {
             State::Running(current) => Some((current, local_time)),
@@ -179,7 +179,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
         let local_time = self.local_time(now);
         let (State::Running(current) | State::Paused(current, _)) = &self.state else { return };
         let past = self.past_counters.get_or_insert_default();
-        current.count_in(local_time, &mut past.traffic_counters);
+        current.add_traffic_to(local_time, &mut past.traffic_counters);
         past.traffic_counters.add_counters(current.view());
         past.messages_dropped += current.messages_dropped();
         self.state = State::Crashed;
@@ -230,7 +230,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
         let messages_dropped = self.current().map_or(0, M::messages_dropped)
             + self.past_counters.as_ref().map_or(0, |past| past.messages_dropped);
         let mut traffic_counters = TrafficCounters::default();
-        self.count_in(now, &mut traffic_counters);
+        self.add_traffic_to(now, &mut traffic_counters);
         NodeSnapshot {
             traffic_counters,
             links_up,
@@ -244,9 +244,9 @@ impl<M: NodeGeneration> Lifecycle<M> {
     }
 
     /// Adds the traffic of all generations.
-    pub fn count_in(&self, now: Time, sent: &mut TrafficCounters) {
+    pub fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
         if let Some(current) = self.current() {
-            current.count_in(self.local_time(now), sent);
+            current.add_traffic_to(self.local_time(now), sent);
             sent.add_counters(current.view());
         }
         if let Some(past) = &self.past_counters {

@@ -17,7 +17,7 @@ pub enum LinkAction<K> {
     Dial(NodeId),
     /// Close a connection. The policy has already removed it.
     Close(K, CloseReason),
-    /// Tell the protocol. On [`LinkEvent::Up`], first send the messages of [`Links::next_waiting`].
+    /// Tell the protocol. On [`LinkEvent::Up`], first send the messages of [`Links::pop_waiting`].
     Tell(NodeId, LinkEvent),
 }
 
@@ -124,7 +124,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
 
     /// The protocol requests a permanent connection to a peer. If there is a connection, it becomes permanent.
     pub fn pin(&mut self, now: Time, id: NodeId) {
-        let Some(peer) = self.admit(id) else {
+        let Some(peer) = self.get_or_insert_peer(id) else {
             self.actions.push_back(LinkAction::Tell(id, LinkEvent::DialFailed));
             return;
         };
@@ -166,8 +166,8 @@ impl<K: Copy + Eq, M> Links<K, M> {
         }
     }
 
-    /// The connection for a message to a peer, if there is one. This counts as use.
-    pub fn route(&mut self, now: Time, id: NodeId) -> Option<K> {
+    /// Returns the connection to a peer, if there is one, and marks it as used now.
+    pub fn use_connection(&mut self, now: Time, id: NodeId) -> Option<K> {
         let up = self.peers.get_mut(&id)?.up.as_mut()?;
         up.used_at = now;
         Some(up.key)
@@ -178,7 +178,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
     pub fn wait(&mut self, now: Time, id: NodeId, bytes: usize, message: M) {
         let messages_max = self.config.waiting_messages;
         let bytes_max = self.config.waiting_bytes;
-        let Some(peer) = self.admit(id) else {
+        let Some(peer) = self.get_or_insert_peer(id) else {
             self.dropped += 1;
             return;
         };
@@ -188,13 +188,13 @@ impl<K: Copy + Eq, M> Links<K, M> {
     }
 
     /// Removes and returns the oldest message that waits for this peer.
-    pub fn next_waiting(&mut self, id: NodeId) -> Option<M> {
+    pub fn pop_waiting(&mut self, id: NodeId) -> Option<M> {
         self.peers.get_mut(&id)?.waiting.pop()
     }
 
     /// Records messages from a peer, so that its connection counts as used.
     pub fn received(&mut self, now: Time, id: NodeId) {
-        self.route(now, id);
+        self.use_connection(now, id);
     }
 
     /// Reports the connection of a dial that [`LinkAction::Dial`] requested.
@@ -224,7 +224,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
     /// Reports an established connection. `dialler` is this node or the peer.
     pub fn connected(&mut self, now: Time, id: NodeId, key: K, dialler: NodeId) {
         let ours = dialler == self.me;
-        let Some(peer) = self.admit(id) else {
+        let Some(peer) = self.get_or_insert_peer(id) else {
             self.actions.push_back(LinkAction::Close(key, CloseReason::Unwanted));
             return;
         };
@@ -338,7 +338,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
     }
 
     /// The entry of a peer, which is created if necessary. `None` if the table is full.
-    fn admit(&mut self, id: NodeId) -> Option<&mut Peer<K, M>> {
+    fn get_or_insert_peer(&mut self, id: NodeId) -> Option<&mut Peer<K, M>> {
         if !self.peers.contains_key(&id) && self.peers.len() >= self.config.peers {
             return None;
         }

@@ -89,8 +89,8 @@ impl NetworkConfig {
     /// The rates of a node.
     pub fn access(&self, node: NodeId) -> Access {
         let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
-        let usual = Access { up: self.rate_bits_per_second, down: self.down_bits_per_second };
-        group.map_or(usual, |(_, access)| *access)
+        let default_access = Access { up: self.rate_bits_per_second, down: self.down_bits_per_second };
+        group.map_or(default_access, |(_, access)| *access)
     }
 
     /// The path of packets between two nodes.
@@ -107,7 +107,7 @@ impl NetworkConfig {
         traffic_counters.packets += packets;
         traffic_counters.quic_bytes += bytes;
         if let Some(zones) = &self.zones {
-            *traffic_counters.to_zone(zones.zone(to)) += bytes + packets * self.ip.header_bytes();
+            *traffic_counters.zone_bytes_mut(zones.zone(to)) += bytes + packets * self.ip.header_bytes();
         }
     }
 

@@ -152,10 +152,10 @@ impl QuicNode {
     pub fn poll_transmit(&mut self, now: Time, buf: &mut Vec<u8>) -> Option<Transmit> {
         loop {
             buf.clear();
-            if let Some(transmit) = self.next_packet(now, buf) {
+            if let Some(transmit) = self.poll_packet(now, buf) {
                 return Some(transmit);
             }
-            while let Some(handle) = self.connections.next_to_settle() {
+            while let Some(handle) = self.connections.pop_to_settle() {
                 self.settle(now, handle);
             }
             self.drain(now);
@@ -200,7 +200,7 @@ impl QuicNode {
     }
 
     /// Returns the next packet to send, and counts it in the traffic counters.
-    fn next_packet(&mut self, now: Time, buf: &mut Vec<u8>) -> Option<Transmit> {
+    fn poll_packet(&mut self, now: Time, buf: &mut Vec<u8>) -> Option<Transmit> {
         if let Some(response) = self.responses.pop_front() {
             response.class.count(response.transmit.size, 0, &mut self.traffic_counters);
             buf.extend_from_slice(&response.bytes);
@@ -316,7 +316,7 @@ impl NodeGeneration for QuicNode {
         timeouts.into_iter().flatten().min()
     }
 
-    fn count_in(&self, _now: Time, sent: &mut TrafficCounters) {
+    fn add_traffic_to(&self, _now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.traffic_counters);
     }
 

@@ -106,8 +106,8 @@ impl ConnectionTable {
         }
     }
 
-    /// The next connection whose timers and events must be handled.
-    pub(crate) fn next_to_settle(&mut self) -> Option<ConnectionHandle> {
+    /// Removes and returns the next connection whose timers and events must be handled.
+    pub(crate) fn pop_to_settle(&mut self) -> Option<ConnectionHandle> {
         let handle = self.settling.pop_front()?;
         if let Some(slot) = &mut self.slots[handle.0] {
             slot.attention = Attention::None;

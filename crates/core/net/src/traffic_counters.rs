@@ -48,7 +48,7 @@ pub struct TrafficCounters {
     pub missing_header_bytes: u64,
     /// Whether an external program sent the packets. This is no count, so [`counts`](Self::counts) leaves it
     /// out.
-    pub is_of_program: bool,
+    pub is_external: bool,
     /// Connections dialled.
     pub dials: u64,
     /// Packets received.
@@ -127,7 +127,7 @@ macro_rules! parts {
         )
     };
     ($traffic_counters:expr, $($single:ident),+) => {{
-        let TrafficCounters { messages, compressed, counters, wire_bytes_to_zones, is_of_program: _, $($single),+ } = $traffic_counters;
+        let TrafficCounters { messages, compressed, counters, wire_bytes_to_zones, is_external: _, $($single),+ } = $traffic_counters;
         ([messages, compressed], [$($single),+], counters, wire_bytes_to_zones)
     }};
 }
@@ -214,13 +214,13 @@ impl TrafficCounters {
     }
 
     /// The counter of bytes on the wire to the nodes of a zone.
-    pub fn to_zone(&mut self, zone: usize) -> &mut u64 {
+    pub fn zone_bytes_mut(&mut self, zone: usize) -> &mut u64 {
         assert!(zone < ZONES_MAX, "a cluster has a bounded number of zones");
-        self.know_zones(zone + 1);
+        self.grow_zones(zone + 1);
         &mut self.wire_bytes_to_zones[zone]
     }
 
-    fn know_zones(&mut self, count: usize) {
+    fn grow_zones(&mut self, count: usize) {
         if self.wire_bytes_to_zones.len() < count {
             self.wire_bytes_to_zones.resize(count, 0);
         }
@@ -249,7 +249,7 @@ impl TrafficCounters {
     /// ignored.
     pub fn add_counts(&mut self, more: impl IntoIterator<Item = (usize, u64)>) {
         let zones = self.wire_bytes_to_zones.len();
-        self.know_zones(ZONES_MAX);
+        self.grow_zones(ZONES_MAX);
         let mut used = 0;
         let (by_cause, single, counters, by_zone) = parts!(self);
         let mut counts: Vec<&mut u64> =
@@ -265,8 +265,8 @@ impl TrafficCounters {
     }
 
     fn combine(&mut self, other: &Self, join: impl Fn(u64, u64) -> u64) {
-        self.know_zones(other.wire_bytes_to_zones.len());
-        self.is_of_program |= other.is_of_program;
+        self.grow_zones(other.wire_bytes_to_zones.len());
+        self.is_external |= other.is_external;
         let (by_cause, single, counters, zones) = parts!(self);
         let (their_by_cause, their_single, their_counters, their_zones) = parts!(other);
         // Plain loops over arrays are several times as fast as one chained iterator.
@@ -320,7 +320,7 @@ mod tests {
             handshakes_failed: 21 * scale,
             ..TrafficCounters::default()
         };
-        *traffic_counters.to_zone(2) += 31 * scale;
+        *traffic_counters.zone_bytes_mut(2) += 31 * scale;
         for cause in Cause::ALL {
             for _ in 0..scale {
                 let payload = 100 + cause.index();

@@ -72,21 +72,21 @@ impl LinkConfig {
 
     /// Limits for connections that are idle for up to `pause` between two messages. They stay open.
     pub fn with_pauses(pause: Duration) -> Self {
-        let usual = Self::default();
-        Self { linger: usual.linger.max(2 * pause), ..usual }
+        let defaults = Self::default();
+        Self { linger: defaults.linger.max(2 * pause), ..defaults }
     }
 
     /// Limits for a node that contacts random members of a cluster of `nodes` nodes. Nearly every message goes to a different peer. So the
     /// node keeps as many idle connections as memory allows, and dials more at the same time.
     pub fn to_anybody(nodes: usize) -> Self {
-        let usual = Self::default();
+        let defaults = Self::default();
         let unpinned = connections_kept(nodes);
         Self {
-            connections: 2 * unpinned + usual.connections,
+            connections: 2 * unpinned + defaults.connections,
             dials_at_once: DIALS_TO_ANYBODY,
             unpinned,
             linger: CACHED_FOR,
-            ..usual
+            ..defaults
         }
     }
 

@@ -393,7 +393,7 @@ macro_rules! settings {
                 meaning: concat!($($meaning),+),
                 range: $range,
                 default: || <$Type as $crate::SettingType>::to_value($default),
-                // Without a mark, the list has only the second value.
+                // Takes the given scope, or `Scope::Node` if the setting declares none.
                 scope: [$($crate::Scope::$scope,)? $crate::Scope::Node][0],
             },)+];
 

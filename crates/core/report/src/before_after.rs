@@ -8,7 +8,7 @@ use crate::{IncidentOutcome, answers::false_deaths, story::faults};
 
 /// Tells what happened in the incident, and what the changed settings do.
 pub fn before_after(before: &[RunResult], after: &[RunResult], change: &SettingsChange) -> String {
-    let now = IncidentOutcome::from_results(before);
+    let outcome_before = IncidentOutcome::from_results(before);
     let then = IncidentOutcome::from_results(after);
     // The first run in which something went wrong stands for all of them.
     let worst = before
@@ -16,7 +16,7 @@ pub fn before_after(before: &[RunResult], after: &[RunResult], change: &Settings
         .find(|result| IncidentOutcome::from_results(std::slice::from_ref(result)).runs_with_deaths > 0);
     let shown = worst.or(before.first()).and_then(|result| result.variants.first());
     let mut sentences = shown.map_or_else(Vec::new, incident);
-    let cases = format!("in {} of {} such cases", now.runs_with_deaths, now.runs);
+    let cases = format!("in {} of {} such cases", outcome_before.runs_with_deaths, outcome_before.runs);
     sentences.push(match worst {
         Some(_) => format!("This happened {cases}"),
         None => format!("Live nodes were declared dead {cases}"),
@@ -26,11 +26,11 @@ pub fn before_after(before: &[RunResult], after: &[RunResult], change: &Settings
         let old = change.replaced();
         sentences
             .push(format!("With {settings} {old}, it happens in {} of {}", then.runs_with_deaths, then.runs));
-        if now.has_detected_all() && then.has_detected_all() {
-            let now = units::seconds(now.detection);
-            let then = units::seconds(then.detection);
+        if outcome_before.has_detected_all() && then.has_detected_all() {
+            let detection_before = units::seconds(outcome_before.detection_seconds);
+            let then = units::seconds(then.detection_seconds);
             let price = "The price is a slower detection: all nodes know of a crashed one after";
-            sentences.push(format!("{price} {then} instead of {now}"));
+            sentences.push(format!("{price} {then} instead of {detection_before}"));
         }
     }
     change.in_words(&(sentences.join(". ") + "."))

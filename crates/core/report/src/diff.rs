@@ -242,8 +242,10 @@ fn verdict(diff: &Diff) -> String {
         }
         // Costs of the machine are usually not judged, so they need no note.
         let open = diff.rows.iter().filter(|row| row.finding == Finding::NotJudged && row.old != row.new);
-        let kinds: BTreeSet<String> =
-            open.filter(|row| !row.metric.is_of_machine()).map(|row| row.metric.family.to_string()).collect();
+        let kinds: BTreeSet<String> = open
+            .filter(|row| !row.metric.is_machine_cost())
+            .map(|row| row.metric.family.to_string())
+            .collect();
         if !kinds.is_empty() {
             let kinds: Vec<String> = kinds.into_iter().collect();
             doubts.push(format!(

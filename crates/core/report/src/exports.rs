@@ -89,7 +89,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
 /// The names of the files that belong to a result, if all its data was recorded.
 pub fn export_names(result: &RunResult) -> Vec<String> {
     let is_epidemic = result.variants.iter().any(|variant| variant.epidemic.is_some());
-    let mut names = names_of_all(is_epidemic);
+    let mut names = shared_file_names(is_epidemic);
     if result.variants.iter().all(|variant| convergence::DELIVERY.summary(variant).count == 0) {
         names.retain(|name| name != CURVES);
     }
@@ -111,7 +111,7 @@ pub fn export_names(result: &RunResult) -> Vec<String> {
 
 /// The names of all files that a run with these variants may create beside its result.
 pub fn possible_names<'a>(variants: impl IntoIterator<Item = &'a str>, is_epidemic: bool) -> Vec<String> {
-    let mut names = names_of_all(is_epidemic);
+    let mut names = shared_file_names(is_epidemic);
     if !is_epidemic {
         for stem in stems(variants) {
             names.push(format!("{stem}.hlog"));
@@ -137,7 +137,7 @@ pub fn is_export(name: &str, content: &[u8]) -> bool {
 }
 
 /// The files with data of all variants.
-fn names_of_all(is_epidemic: bool) -> Vec<String> {
+fn shared_file_names(is_epidemic: bool) -> Vec<String> {
     let data: &[&str] = if is_epidemic { &[ROUNDS] } else { &[SERIES, CURVES, WRITES, EVENTS, NODES] };
     [data, &[TABLES, GAUGES, PAGE]].concat().into_iter().map(str::to_owned).collect()
 }
@@ -180,8 +180,8 @@ pub fn kept(
         let read = hlog::read(&log).map_err(|problem| problem.in_file(&name))?;
         let differs = Histograms::rows().find(|&metric| {
             // Histograms do not contain events that had not happened when the run ended.
-            let came = Summary { at_least: None, ..metric.summary(variant) };
-            read.get(metric).map(Histogram::summary).unwrap_or_default() != came
+            let observed = Summary { at_least: None, ..metric.summary(variant) };
+            read.get(metric).map(Histogram::summary).unwrap_or_default() != observed
         });
         match differs {
             None => record.histograms = read,

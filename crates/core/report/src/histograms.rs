@@ -43,15 +43,15 @@ fn lines(histogram: &Histogram, unit: Unit, missing: u64) -> String {
     if missing > 0 {
         rows.push(("not by the end".to_owned(), missing));
     }
-    let most = rows.iter().map(|(_, samples)| *samples).max().unwrap_or(0).max(1);
+    let samples_max = rows.iter().map(|(_, samples)| *samples).max().unwrap_or(0).max(1);
     let label_width = rows.iter().map(|(label, _)| width(label)).max().unwrap_or(0);
-    let count_width = width(&units::count(most));
+    let count_width = width(&units::count(samples_max));
     let mut text = String::new();
     for (label, samples) in rows {
         let line = format!(
             "  {label:<label_width$}  {:>count_width$} {}",
             units::count(samples),
-            bar(samples as f64 / most as f64)
+            bar(samples as f64 / samples_max as f64)
         );
         text += &format!("{}\n", line.trim_end());
     }

@@ -34,7 +34,7 @@ pub(crate) fn write(variant: &VariantResult, histograms: &Histograms) -> Option<
     let lasted = Duration::try_from_secs_f64(variant.measured_seconds).unwrap_or_default();
     for (metric, histogram) in histograms.iter() {
         let written = writer.write_histogram(
-            &histogram.with_all_room(),
+            &histogram.with_full_range(),
             Duration::ZERO,
             lasted,
             Tag::new(metric.path()),

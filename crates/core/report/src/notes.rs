@@ -78,7 +78,7 @@ fn last_delivery(variant: &VariantResult) -> Option<String> {
     let all: u64 = parts.iter().map(|(time_us, _)| time_us).sum();
     let mut named = Vec::new();
     for (time_us, cause) in parts {
-        // Smaller parts limit nothing.
+        // Name only parts that take at least 1 % of the total time.
         if time_us * 100 >= all {
             named.push(format!("{} for {cause}", units::duration_us(time_us)));
         }
@@ -95,7 +95,7 @@ fn last_delivery(variant: &VariantResult) -> Option<String> {
 fn false_deaths(variant: &VariantResult) -> Option<String> {
     let spans = &variant.detection.false_death_spans;
     let from = units::duration_us(spans.iter().map(|span| span.from_us).min()?);
-    // Missing if a node was considered dead until the end.
+    // `None` if a node was still considered dead when the run ended.
     let until: Option<Vec<u64>> = spans.iter().map(|span| span.until_us).collect();
     let time = match until.and_then(|times| times.into_iter().max()) {
         Some(until) => format!("Between {from} and {}", units::duration_us(until)),

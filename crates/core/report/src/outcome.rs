@@ -20,7 +20,7 @@ pub struct IncidentOutcome {
     /// Number of crashed nodes that some node missed. The times below are then lower bounds.
     pub undetected: u64,
     /// Time until all nodes know of a crash, in seconds: the median of the runs.
-    pub detection: f64,
+    pub detection_seconds: f64,
     /// The same for the slowest crash of all runs.
     pub slowest_detection: f64,
     /// Bytes per node and second while no fault has an effect.
@@ -49,7 +49,7 @@ impl IncidentOutcome {
                 outcome.slowest_detection = outcome.slowest_detection.max(times.max as f64 / 1e6);
             }
         }
-        outcome.detection = median(&detections).unwrap_or_default();
+        outcome.detection_seconds = median(&detections).unwrap_or_default();
         outcome.deaths = Interval::from_values(&deaths);
         outcome.quiet = Interval::from_values(&quiet);
         outcome

@@ -99,7 +99,7 @@ pub(crate) fn answer(result: &RunResult) -> Option<String> {
     {
         return None;
     }
-    // The main question is full state against deltas.
+    // Put full state and deltas first, because the answer compares the first two strategies.
     others.sort_by_key(|column| !matches!(column.replication.strategy, Strategy::Full | Strategy::Delta));
     let mut more = others.remove(0);
     let mut less = others.remove(0);
@@ -158,9 +158,9 @@ fn conditions(Column { variant, replication }: Column<'_>) -> String {
 fn longer_interval(result: &RunResult) -> Option<String> {
     let reduction = result.variants.iter().find_map(|variant| variant.bandwidth.reduction)?;
     let used = time(reduction.used_interval_us as f64 / 1e6);
-    let asked = time(reduction.asked_interval_us as f64 / 1e6);
+    let requested_interval = time(reduction.asked_interval_us as f64 / 1e6);
     Some(format!(
-        "All periodic variants send every {used} instead of every {asked}, because this machine cannot send more."
+        "All periodic variants send every {used} instead of every {requested_interval}, because this machine cannot send more."
     ))
 }
 

@@ -94,7 +94,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If the preset does not exist.
-    pub fn lay_preset(&mut self, name: &str) -> Result<(), ScenarioError> {
+    pub fn apply_preset(&mut self, name: &str) -> Result<(), ScenarioError> {
         self.overlay(preset::text(name)?)?;
         self.has_usual_writes = self.write_bytes().is_some();
         Ok(())
@@ -138,9 +138,9 @@ impl ScenarioBuilder {
         for name in names {
             let settings = self.protocols.find(&name).and_then(|protocol| protocol.settings(node));
             let Ok(settings) = settings else { continue };
-            let most = settings.traits.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
-            if shortest.as_ref().is_none_or(|(_, least, _)| most < *least) {
-                shortest = Some((name, most, settings.traits.write_limit));
+            let bytes_max = settings.traits.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
+            if shortest.as_ref().is_none_or(|(_, least, _)| bytes_max < *least) {
+                shortest = Some((name, bytes_max, settings.traits.write_limit));
             }
         }
         shortest

@@ -196,7 +196,7 @@ fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_refused() {
             .compare(&protocols.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
             .expect("protocols");
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        let first = builder.series().map(|series| series.cells[0].scenario.workload.write_bytes);
+        let first = builder.into_matrix().map(|series| series.cells[0].scenario.workload.write_bytes);
         first.map_err(|error| error.to_string())
     };
     assert_eq!(bytes(&["rumormill"], &[]), Ok(1_024));
@@ -463,7 +463,7 @@ fn syntax_errors_are_reported_with_their_line() {
     }
     assert!(
         testing::builder()
-            .lay_preset("idel")
+            .apply_preset("idel")
             .expect_err("a typo")
             .to_string()
             .contains("the nearest is `idle`")

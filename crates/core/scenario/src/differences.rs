@@ -24,13 +24,13 @@ pub struct KeyDifference {
 
 impl KeyDifference {
     /// Whether the nodes of both scenarios only have different settings.
-    pub fn is_of_settings(&self) -> bool {
+    pub fn is_node_setting(&self) -> bool {
         self.path.starts_with("node.")
     }
 
     /// Whether the values are different defaults of two versions of the program. `changed` has the
     /// [`changed`] settings of both scenarios. Faults, zones and other lists have no defaults.
-    pub fn is_of_defaults(&self, changed: [&[String]; 2]) -> bool {
+    pub fn is_changed_default(&self, changed: [&[String]; 2]) -> bool {
         let is_in_list = self.path.contains(' ');
         let set = format!("{}=", self.path);
         let is_set = changed.into_iter().flatten().any(|setting| setting.starts_with(&set));
@@ -51,9 +51,10 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
         table.get_mut("network").and_then(Value::as_table_mut).and_then(|network| network.remove("between"));
     let defaults = pairs(&defaults(&table, protocols));
     let mut changed = pairs(&table);
-    let usual = ("node.preset".to_owned(), "\"lan\"".to_owned());
-    changed
-        .retain(|pair| !defaults.contains(pair) && *pair != usual && !TITLE_KEYS.contains(&pair.0.as_str()));
+    let default_preset = ("node.preset".to_owned(), "\"lan\"".to_owned());
+    changed.retain(|pair| {
+        !defaults.contains(pair) && *pair != default_preset && !TITLE_KEYS.contains(&pair.0.as_str())
+    });
     let names: Vec<String> =
         tables(zones).iter().filter_map(|zone| Some(zone.get("name")?.as_str()?.to_owned())).collect();
     let zones = (!names.is_empty()).then(|| shortened(&format!("zones={}", names.join(","))));
@@ -78,7 +79,7 @@ fn defaults(table: &Table, protocols: &Protocols) -> Table {
     let identifying_keys = ["on", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
     let kind = if table.contains_key(MARK) { "epidemic" } else { "idle" };
     let mut builder = ScenarioBuilder::new(protocols.clone());
-    builder.lay_preset(kind).expect("the preset exists");
+    builder.apply_preset(kind).expect("the preset exists");
     // In a comparison of protocols, the node preset can belong to any of them.
     builder.compared_protocols = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
     for (key, value) in identifying_keys.chain(node) {
@@ -242,7 +243,7 @@ mod tests {
         let set = changed(&file("6", "partners = 8"), &testing::protocols());
         let found: Vec<_> = differences(&old, &new, false, ["there", "here"], &testing::protocols())
             .into_iter()
-            .map(|difference| (difference.is_of_defaults([&set, &set]), difference.path))
+            .map(|difference| (difference.is_changed_default([&set, &set]), difference.path))
             .collect();
         assert_eq!(
             found,

@@ -15,8 +15,8 @@ pub fn without_effect(
     protocols: &Protocols,
     behaves_the_same: impl Fn(&ProtocolSettings) -> bool,
 ) -> Vec<String> {
-    let mut idle = changed_in_vain("", &scenario.run, scenario);
-    idle.extend(changed_in_vain("cluster", &scenario.cluster, scenario));
+    let mut idle = changed_without_effect("", &scenario.run, scenario);
+    idle.extend(changed_without_effect("cluster", &scenario.cluster, scenario));
     let protocol = protocols.find(&scenario.protocol).expect("the scenario is valid");
     let explicit = &scenario.node.explicit;
     if replaces_preset(protocol, explicit) {
@@ -44,9 +44,9 @@ pub fn without_effect(
             idle.push(format!("node.{}", setting.name));
         }
     }
-    idle.extend(changed_in_vain("network", &scenario.network, scenario));
-    idle.extend(changed_in_vain("workload", &scenario.workload, scenario));
-    idle.extend(changed_in_vain("phases", &scenario.phases, scenario));
+    idle.extend(changed_without_effect("network", &scenario.network, scenario));
+    idle.extend(changed_without_effect("workload", &scenario.workload, scenario));
+    idle.extend(changed_without_effect("phases", &scenario.phases, scenario));
     if !has_use(scenario, "cluster", "connections")
         && scenario.groups.iter().any(|group| group.connections.is_some())
     {
@@ -68,7 +68,7 @@ fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
     let mut replaces = false;
     for setting in protocol.settings {
         let Some((_, value)) = preset.values.iter().find(|(name, _)| *name == setting.name) else { continue };
-        // A preset can repeat a default. Such a value tells nothing.
+        // Skip a value that equals the default, because it does not show that the preset was applied.
         if *value == (setting.default)() {
             continue;
         }
@@ -83,7 +83,7 @@ fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
     replaces
 }
 
-fn changed_in_vain<S: Declared>(table: &str, settings: &S, scenario: &Scenario) -> Vec<String> {
+fn changed_without_effect<S: Declared>(table: &str, settings: &S, scenario: &Scenario) -> Vec<String> {
     let changed =
         S::SETTINGS.iter().zip(settings.values()).filter(|(setting, value)| (setting.default)() != *value);
     let idle = changed.filter(|(setting, _)| !has_use(scenario, table, setting.name));

@@ -114,7 +114,7 @@ impl Fault {
 
     /// Whether the fault stops nodes that start again and join.
     pub(crate) const fn restarts(&self) -> bool {
-        self.kind.ends_life() && self.lasts.is_some()
+        self.kind.stops_nodes() && self.lasts.is_some()
     }
 
     /// The time after which the fault has ended at all nodes. `None` for a fault that does not end.

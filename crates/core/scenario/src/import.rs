@@ -59,8 +59,8 @@ impl ImportError {
 pub fn apply(builder: &mut ScenarioBuilder, text: &str) -> Result<Imported, ImportError> {
     if builder.product()?.is_none() {
         let is_redis_file = text.lines().any(|line| line.trim_start().starts_with("cluster-"));
-        let usual = if is_redis_file { "valkey" } else { DEFAULT_PRODUCT };
-        builder.set(&format!("protocol={usual}"))?;
+        let default_product = if is_redis_file { "valkey" } else { DEFAULT_PRODUCT };
+        builder.set(&format!("protocol={default_product}"))?;
     }
     let product = builder.product()?.expect("the builder has a product");
     if product.keys.is_empty() {
@@ -204,15 +204,15 @@ pub fn product(
 ) -> Result<Option<&'static Product>, ScenarioError> {
     let Scenario { protocol, node, .. } = scenario;
     let mut nearest = node.product;
-    let mut least = protocols.find(protocol)?.changes(node)?.len();
+    let mut changes_min = protocols.find(protocol)?.changes(node)?.len();
     if nearest.is_some() {
         return Ok(nearest);
     }
     for product in protocols.products() {
         let declared = protocols.find(product.name)?;
-        if declared.name == protocol && declared.changes(node)?.len() < least {
+        if declared.name == protocol && declared.changes(node)?.len() < changes_min {
             nearest = Some(product);
-            least = declared.changes(node)?.len();
+            changes_min = declared.changes(node)?.len();
         }
     }
     Ok(nearest)

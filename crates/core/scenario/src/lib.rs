@@ -68,5 +68,5 @@ pub use stages::Stage;
 pub use topology::topologies;
 pub use trace::Move;
 pub use victims::{ParseVictimsError, Victims};
-pub use writes::FixedWrites;
+pub use writes::{FixedWrites, WriteTotals};
 pub use zones::{Between, Zone};

@@ -267,7 +267,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If there are too many cells, or if settings of a cell contradict each other.
-    pub fn series(mut self) -> Result<Matrix, ScenarioError> {
+    pub fn into_matrix(mut self) -> Result<Matrix, ScenarioError> {
         let repetitions = self.take_repetitions();
         // All cells of a matrix have equal writes, also if their protocols differ.
         self.shorten_usual_writes();
@@ -335,7 +335,7 @@ mod tests {
     fn series(text: &str) -> Result<Matrix, ScenarioError> {
         let mut builder = testing::builder();
         builder.overlay(text)?;
-        builder.series()
+        builder.into_matrix()
     }
 
     fn refusal(text: &str) -> String {
@@ -377,7 +377,7 @@ mod tests {
             let series = series(text).expect("a matrix");
             let mut again = testing::builder();
             again.overlay(&series.to_toml()).expect("printed by to_toml");
-            assert_eq!(again.series().map(|again| again.cells), Ok(series.cells), "{text}");
+            assert_eq!(again.into_matrix().map(|again| again.cells), Ok(series.cells), "{text}");
         }
     }
 
@@ -386,7 +386,7 @@ mod tests {
         let mut builder = testing::builder();
         builder.compare(&["rumormill", "consul"].map(str::to_owned)).expect("two protocols");
         builder.set("node.probe_interval=5s").expect("a setting of memberlist");
-        let text = builder.series().expect("a valid scenario").to_toml();
+        let text = builder.into_matrix().expect("a valid scenario").to_toml();
         assert!(text.contains("probe_interval = \"5s\"") && text.contains("tags = \"consul\""), "{text}");
     }
 
@@ -396,7 +396,7 @@ mod tests {
         builder.overlay("[matrix]\nnodes = [10, 20]\n\"node.fanout\" = [2, 3]").expect("a matrix");
         builder.set("cluster.nodes=50").expect("a valid size");
         let names = |builder: &ScenarioBuilder| -> Vec<String> {
-            builder.clone().series().expect("a matrix").cells.iter().map(MatrixCell::name).collect()
+            builder.clone().into_matrix().expect("a matrix").cells.iter().map(MatrixCell::name).collect()
         };
         assert_eq!(names(&builder), ["node.fanout=2", "node.fanout=3"]);
         builder.set("node.fanout=4").expect("a valid fanout");

@@ -45,10 +45,10 @@ impl FaultPlan {
                 plan.nodes += fault.nodes.len();
                 coming.extend(fault.nodes.iter().map(|&node| (fault.at, node)));
             }
-            if fault.kind.ends_life() {
+            if fault.kind.stops_nodes() {
                 stopped.extend(&fault.nodes);
             }
-            // All nodes get a new key, and they may leave with it.
+            // A rekey hits every node, so it must not exclude its nodes from those that may leave.
             if fault.kind != FaultKind::Rekey {
                 hit.extend(&fault.nodes);
             }

@@ -36,7 +36,7 @@ impl PlannedFault {
     ) -> Vec<Self> {
         let recurrence = fault.recurs().then(|| Recurrence::draw(&fault.settings, nodes.len(), random));
         let mut planned = Vec::new();
-        if fault.kind.ends_life()
+        if fault.kind.stops_nodes()
             && let Some(recurrence) = &recurrence
             && let Some(lasts) = fault.lasts
         {
@@ -115,12 +115,12 @@ impl PlannedFault {
     /// Whether the fault keeps nodes down at some moment of this time.
     #[inline]
     pub(crate) fn keeps_down(&self, span: &Range<Duration>) -> bool {
-        self.kind.ends_life() && self.at < span.end && self.end().is_none_or(|end| span.start < end)
+        self.kind.stops_nodes() && self.at < span.end && self.end().is_none_or(|end| span.start < end)
     }
 
     /// Whether the fault keeps its nodes down for the whole of this time.
     pub(crate) fn outlasts(&self, span: &Range<Duration>) -> bool {
-        self.kind.ends_life() && self.at <= span.start && self.end().is_none_or(|end| span.end <= end)
+        self.kind.stops_nodes() && self.at <= span.start && self.end().is_none_or(|end| span.end <= end)
     }
 
     /// Whether the fault keeps this node down at this time.

@@ -74,18 +74,18 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
             let problem = || format!("the first cell is {:?}, but must be {QUANTITIES}", first.text);
             let quantity = Quantity::read(&first.text).ok_or_else(|| file.error(first, problem()))?;
             let columns =
-                rest.iter().map(|cell| regions.classify_line(file, cell)).collect::<Result<_, _>>()?;
+                rest.iter().map(|cell| regions.register_line(file, cell)).collect::<Result<_, _>>()?;
             parts.push(RegionShare { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
             continue;
         };
-        let line = regions.classify_line(file, first)?;
+        let line = regions.register_line(file, first)?;
         part.rows.push((line, first.line));
         for (index, cell) in rest.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let column = part.columns.get(index).copied().unwrap_or(Line::Nothing);
             regions.add(file, &part.quantity, [line, column], cell)?;
         }
     }
-    regions.check(file, &parts)?;
+    regions.prune_and_check(file, &parts)?;
     Ok(regions.into_keys())
 }
 
@@ -163,8 +163,8 @@ impl Regions {
         self.names.contains(&to_zone_name(&cell.text))
     }
 
-    /// The role of the row or column that begins with this cell.
-    fn classify_line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, ScenarioError> {
+    /// Returns the role of the row or column that begins with this cell. Adds its region if that is new.
+    fn register_line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, ScenarioError> {
         let name = to_zone_name(&cell.text);
         if cell.text.is_empty() {
             return Ok(Line::Nothing);
@@ -212,7 +212,7 @@ impl Regions {
     }
 
     /// Leaves out regions without nodes, and checks that each table has a value for each pair of the others.
-    fn check(&mut self, file: TextFile<'_>, parts: &[RegionShare]) -> Result<(), ScenarioError> {
+    fn prune_and_check(&mut self, file: TextFile<'_>, parts: &[RegionShare]) -> Result<(), ScenarioError> {
         if self.sizes.is_empty() {
             self.sizes = (0..self.names.len()).map(|region| (region, 1.0)).collect();
         }

@@ -77,9 +77,9 @@ fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
         return conflict("cluster.keys_per_node", problem, fix);
     }
     // Later writes of a node replace its earlier ones.
-    let (_, fixed_bytes) = scenario.fixed_writes();
-    let most = scenario.writes.iter().map(|write| write.all_bytes(scenario)).max();
-    let stored = fixed_bytes.min(nodes * most.unwrap_or(0));
+    let fixed_bytes = scenario.fixed_writes().bytes;
+    let bytes_max = scenario.writes.iter().map(|write| write.all_bytes(scenario)).max();
+    let stored = fixed_bytes.min(nodes * bytes_max.unwrap_or(0));
     if stored > STATE_BYTES_MAX {
         let problem = format!("makes nodes store up to {stored} bytes, over the limit of {STATE_BYTES_MAX}");
         return conflict("write.count", problem, "lower it, or write.bytes");
@@ -124,10 +124,10 @@ fn newcomers(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
     let network = &scenario.network;
     // The mean length of a series of losses if packets are lost independently.
-    let least = 1.0 / (1.0 - network.loss);
-    if network.burst > 1.0 && network.burst < least {
+    let burst_min = 1.0 / (1.0 - network.loss);
+    if network.burst > 1.0 && network.burst < burst_min {
         let problem = format!(
-            "is {}, but at a network.loss of {} independent losses already come {least:.1} in a row",
+            "is {}, but at a network.loss of {} independent losses already come {burst_min:.1} in a row",
             network.burst, network.loss
         );
         return conflict("network.burst", problem, "raise it, or leave it at 1");
@@ -160,7 +160,7 @@ fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
         let problem = format!("is {proposers}, but there are only {nodes} nodes");
         return conflict("workload.proposers", problem, "give at most cluster.nodes");
     }
-    let (fixed, _) = scenario.fixed_writes();
+    let fixed = scenario.fixed_writes().count;
     if fixed as f64 > FIXED_WRITES_MAX {
         let problem = format!("gives {fixed} writes with all tables, over the limit of {FIXED_WRITES_MAX}");
         return conflict("write.count", problem, "lower it");

@@ -55,11 +55,11 @@ impl Scenario {
     /// The usual seed nodes, if a fault stops all of them together and others replace them. A list in the
     /// scenario prevents this.
     pub fn replaced_seeds(&self) -> Option<u64> {
-        let usual = (0..self.cluster.seeds as u32).map(NodeId);
+        let default_seeds = (0..self.cluster.seeds as u32).map(NodeId);
         let restarts =
-            self.plan.faults.iter().filter(|fault| fault.kind.ends_life() && fault.lasts.is_some());
+            self.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.lasts.is_some());
         let all_stop =
-            restarts.into_iter().any(|fault| usual.clone().all(|node| fault.nodes.contains(&node)));
+            restarts.into_iter().any(|fault| default_seeds.clone().all(|node| fault.nodes.contains(&node)));
         let has_seeds = !self.node.traits.dials_random_members;
         (self.cluster.seeds > 1 && all_stop && has_seeds && self.seeds.is_empty())
             .then_some(self.cluster.seeds as u64)

@@ -63,7 +63,7 @@ impl<'a> Selection<'a> {
     /// The faults that stop nodes, or all others, with their indexes.
     fn faults(&self, stop_nodes: bool) -> Vec<(usize, &'a Fault)> {
         let faults = self.scenario.faults.iter().enumerate();
-        faults.filter(|(_, fault)| fault.kind.ends_life() == stop_nodes).collect()
+        faults.filter(|(_, fault)| fault.kind.stops_nodes() == stop_nodes).collect()
     }
 
     /// Plans all faults that stop nodes.
@@ -141,7 +141,7 @@ impl<'a> Selection<'a> {
     /// The leader at this time, if a node is left.
     fn leader_at(&self, at: Duration) -> Option<NodeId> {
         let mut up = self.all.clone();
-        for (_, stop) in self.planned.iter().filter(|(_, stop)| stop.kind.ends_life() && stop.at <= at) {
+        for (_, stop) in self.planned.iter().filter(|(_, stop)| stop.kind.stops_nodes() && stop.at <= at) {
             for node in &stop.nodes {
                 up.remove(node);
             }

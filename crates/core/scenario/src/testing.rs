@@ -22,6 +22,6 @@ pub(crate) fn builder() -> ScenarioBuilder {
 
 pub(crate) fn preset(name: &str) -> ScenarioBuilder {
     let mut builder = builder();
-    builder.lay_preset(name).expect("a preset");
+    builder.apply_preset(name).expect("a preset");
     builder
 }

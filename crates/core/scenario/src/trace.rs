@@ -130,7 +130,7 @@ impl FaultPlan {
                     self.leaves.push((*at, node));
                     nodes.insert(name, None);
                 }
-                // It was up before the trace began.
+                // A node whose first event is a leave was up before the trace began.
                 (false, None) => {
                     if staying.is_empty() {
                         let problem =

@@ -122,6 +122,15 @@ impl FixedWrites {
     }
 }
 
+/// The totals of all `[[write]]` tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteTotals {
+    /// The number of writes.
+    pub count: usize,
+    /// The bytes of all writes together.
+    pub bytes: usize,
+}
+
 impl Scenario {
     /// Whether nodes make writes after the boot.
     pub fn has_writes(&self) -> bool {
@@ -141,14 +150,14 @@ impl Scenario {
     }
 
     /// The number of all writes of `[[write]]`, and their bytes.
-    pub fn fixed_writes(&self) -> (usize, usize) {
+    pub fn fixed_writes(&self) -> WriteTotals {
         let mut count = 0;
         let mut all_bytes = 0;
         for write in &self.writes {
             count += write.count;
             all_bytes += write.all_bytes(self);
         }
-        (count, all_bytes)
+        WriteTotals { count, bytes: all_bytes }
     }
 
     /// The topics of writes, and the nodes that subscribe to them.
@@ -190,7 +199,7 @@ mod tests {
         let single =
             FixedWrites { at: Duration::from_secs(9), node: None, zone: None, count: 1, bytes: None };
         assert_eq!(scenario.writes, [blobs, single]);
-        assert_eq!(scenario.fixed_writes(), (13, 12 * 300 + 128));
+        assert_eq!(scenario.fixed_writes(), super::WriteTotals { count: 13, bytes: 12 * 300 + 128 });
         assert_eq!(scenario.longest_write(), Some(("write.bytes", 300)));
         let mut again = testing::builder();
         again.overlay(&scenario.to_toml()).expect("printed by to_toml");
@@ -260,7 +269,7 @@ mod tests {
     fn a_matrix_varies_the_number_of_writes() {
         let mut builder = testing::builder();
         builder.overlay("write = [{at = \"1s\"}]\n[matrix]\n\"write.count\" = [2, 5]").expect("a matrix");
-        let series = builder.series().expect("a matrix");
+        let series = builder.into_matrix().expect("a matrix");
         let counts: Vec<_> = series.cells.iter().map(|cell| cell.scenario.writes[0].count).collect();
         assert_eq!(counts, [2, 5]);
         assert_eq!(series.cells[1].name(), "write.count=5");

@@ -110,7 +110,7 @@ impl Between {
     }
 
     /// Multiplies the share of lost packets, if this pair has its own.
-    pub fn lose_more(&mut self, factor: f64) {
+    pub fn scale_loss(&mut self, factor: f64) {
         if let Some(loss) = self.set.get_mut("loss") {
             let share = loss.as_float().or(loss.as_integer().map(|whole| whole as f64)).unwrap_or_default();
             *loss = (share * factor).min(1.0).into();

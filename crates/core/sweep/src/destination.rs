@@ -26,7 +26,7 @@ impl Destination {
     /// If the directory cannot be used, or if the plan would replace a file that is no part of an earlier result.
     pub fn claim(plan: &Plan<'_>, requested: Option<&Path>, existing: Existing) -> Result<Self, Error> {
         let home = RunDirectory::claim(requested, existing, &plan.first().scenario.name)?;
-        inventory::spare_others(&home, &output_paths(&plan.runs(), &home))?;
+        inventory::refuse_foreign_files(&home, &output_paths(&plan.runs(), &home))?;
         Ok(Self { home, existing })
     }
 

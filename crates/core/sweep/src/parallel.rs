@@ -218,7 +218,7 @@ impl Progress for WorkerProgress<'_> {
         let Some(left) = snapshot.left else { return };
         let all = *self.time_left.get_or_insert(left);
         let share = 1.0 - left.as_secs_f64() / all.as_secs_f64().max(f64::MIN_POSITIVE);
-        // The cool-down can end early, so only the end of the variant is 1.
+        // Stay below 100 % until the variant ends, because the length of the cool-down is not known in advance.
         (self.send_update)(WorkerUpdate::Share(self.job, share.min(0.99)));
     }
 

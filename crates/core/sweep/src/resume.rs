@@ -36,7 +36,7 @@ pub(crate) fn finished_result(
         );
         return Err(cannot_resume(&file, &problem));
     }
-    // All builds with local changes have the same commit.
+    // The commit does not tell builds with local changes apart, so compare the file times.
     if commit.ends_with("-dirty") && is_older_than_program(&file) {
         let problem = "was measured before this program was built, and the program has uncommitted changes: use \
                            --overwrite, or another --out";
@@ -52,12 +52,12 @@ pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<R
             return Ok(aside);
         }
     }
-    must_be_the_same(plan, home)?;
+    check_same_scenario(plan, home)?;
     Ok(RunDirectory::existing(home.path()))
 }
 
 /// Returns an error if the directory contains the runs of another scenario.
-fn must_be_the_same(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Error> {
+fn check_same_scenario(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Error> {
     let path = directory.path();
     let there = match fs::read_to_string(path.join(SCENARIO)) {
         Ok(there) => there,

@@ -60,7 +60,7 @@ pub fn measure_and_save(
         }
     }
     let mut measured = None;
-    let task = Task { number: 0, directory: "", experiment: plan.first().clone() };
+    let task = Task { run_index: 0, directory: "", experiment: plan.first().clone() };
     let ended = task::schedule(plan, &[task], home, progress, |_, result, records, _| {
         measured = Some((result, records));
         Ok(())

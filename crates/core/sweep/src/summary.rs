@@ -92,7 +92,7 @@ pub(crate) fn collect(
             if result.is_finished() {
                 finished += 1;
             }
-            collected.add(task.number, &result, progress);
+            collected.add(task.run_index, &result, progress);
             collected.update_files(&directory)
         });
     collected.index.better = better(&collected.results);

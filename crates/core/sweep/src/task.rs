@@ -17,7 +17,7 @@ use crate::{
 /// A run to measure.
 pub(crate) struct Task<'a> {
     /// The number of the run in the sweep, from 0.
-    pub(crate) number: usize,
+    pub(crate) run_index: usize,
     /// The directory of the run, relative to that of the sweep. Empty if there is only one run.
     pub(crate) directory: &'a str,
     pub(crate) experiment: Experiment,
@@ -27,7 +27,7 @@ impl<'a> Task<'a> {
     /// The task to measure a run, which has this number in the sweep.
     pub(crate) fn new(number: usize, run: &'a Run<'_>) -> Result<Self, Error> {
         let experiment = run.cell.experiment.repetition(run.repetition)?;
-        Ok(Self { number, directory: &run.directory, experiment })
+        Ok(Self { run_index: number, directory: &run.directory, experiment })
     }
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn schedule(
         done += task.experiment.weight();
         let mut experiment = task.experiment.clone();
         progress.begin_run(&mut experiment, &home.path().join(task.directory));
-        debug!(run = task.number + 1, seed = experiment.scenario.run.seed, "the run begins");
+        debug!(run = task.run_index + 1, seed = experiment.scenario.run.seed, "the run begins");
         let outcome = experiment.measure_variants(plan.registry, progress);
         progress.end_run(outcome.is_ok())?;
         let (result, records) = outcome?;

@@ -19,7 +19,7 @@ use crate::{
 pub fn metrics(plan: &Plan<'_>, others: &[Metric], progress: &mut dyn SweepProgress) -> Result<Index, Error> {
     let mut index = plan.index();
     measure(plan, None, progress, |task, result, _, _| {
-        let run = &mut index.runs[task.number];
+        let run = &mut index.runs[task.run_index];
         run.finish_with(&result, others);
         if run.directory.is_empty() {
             // Files of the index name a directory for each run.
@@ -48,8 +48,8 @@ pub fn results(
             let run_directory = home.within(task.directory)?;
             save::save(&run_directory, &task.experiment.scenario_toml(), &result, &records)?.files?;
         }
-        index.runs[task.number].finish(&result);
-        results.insert(task.number, result);
+        index.runs[task.run_index].finish(&result);
+        results.insert(task.run_index, result);
         Ok(())
     })?;
     if let Some(home) = home {

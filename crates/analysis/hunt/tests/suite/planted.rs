@@ -23,7 +23,7 @@ fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> HuntRepo
         conditions,
         nodes,
         kinds: kinds(),
-        invariants: Invariant::usual(),
+        invariants: Invariant::defaults(),
         budget,
         goes_on: false,
         interrupted: Arc::new(|| false),

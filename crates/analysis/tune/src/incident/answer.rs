@@ -12,9 +12,9 @@ use crate::options::Limits;
 
 /// The answer of a search.
 pub(super) struct IncidentAnswer {
-    /// The number of the proposed settings.
-    pub(super) number: usize,
-    pub(super) now: Vec<RunResult>,
+    /// The index of the proposed settings among the candidates.
+    pub(super) proposed_index: usize,
+    pub(super) current_results: Vec<RunResult>,
     pub(super) proposed: Vec<RunResult>,
     /// If no settings keep both limits: the nearest ones that can be kept, as options. Each entry is one possibility.
     pub(super) nearest: Vec<String>,
@@ -48,42 +48,43 @@ impl IncidentAnswer {
     /// The answer as text. The results are below `home`.
     pub(super) fn text(&self, limits: Limits, change: &SettingsChange, home: &Path) -> String {
         let mut text = paragraph("", &self.headline(change)) + "\n";
-        text += &paragraph("", &before_after(&self.now, &self.proposed, change));
+        text += &paragraph("", &before_after(&self.current_results, &self.proposed, change));
         text += &self.table(limits);
         if !change.lines.is_empty() {
             text += &format!("\nLines for {}:\n{}", change.place, change.lines);
         }
-        let now = home.join(NOW).display().to_string();
+        let current_path = home.join(NOW).display().to_string();
         let proposed = home.join(PROPOSED).display().to_string();
         text + &format!(
-            "\nOne page with both results:\nrumormill report {now} {proposed} --picture page.pdf\n"
+            "\nOne page with both results:\nrumormill report {current_path} {proposed} --picture page.pdf\n"
         )
     }
 
     /// The metrics of both results, and the limits.
     fn table(&self, limits: Limits) -> String {
-        let now = IncidentOutcome::from_results(&self.now);
+        let current_outcome = IncidentOutcome::from_results(&self.current_results);
         let proposed = IncidentOutcome::from_results(&self.proposed);
         let mut text = row("", "now", "proposed", "limit");
         text += &row(
             "live nodes declared dead per incident",
-            &deaths(now.deaths_per_run()),
+            &deaths(current_outcome.deaths_per_run()),
             &deaths(proposed.deaths_per_run()),
             &deaths(limits.false_deaths),
         );
         text += &row(
             "all nodes know of a dead node, median",
-            &units::seconds(now.detection),
-            &units::seconds(proposed.detection),
+            &units::seconds(current_outcome.detection_seconds),
+            &units::seconds(proposed.detection_seconds),
             "",
         );
         text += &row(
             "the slowest detection",
-            &units::seconds(now.slowest_detection),
+            &units::seconds(current_outcome.slowest_detection),
             &units::seconds(proposed.slowest_detection),
-            &units::seconds(limits.detection),
+            &units::seconds(limits.detection_seconds),
         );
-        text += &row("sent per node without faults", &now.quiet_rate(), &proposed.quiet_rate(), "");
+        text +=
+            &row("sent per node without faults", &current_outcome.quiet_rate(), &proposed.quiet_rate(), "");
         text + "\n"
     }
 }

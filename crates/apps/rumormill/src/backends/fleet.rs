@@ -153,7 +153,7 @@ impl FleetOptions {
             on_loss,
             wait,
             version: VERSION,
-            log: output::complain,
+            log: output::print_error,
             log_filter: log::active_filter(),
         })
     }

@@ -56,7 +56,7 @@ pub(crate) struct CompareArgs {
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
 pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Error> {
-    let matrix = args.matrix(registry)?;
+    let matrix = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
@@ -66,12 +66,12 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
 
 impl CompareArgs {
     /// Fills in the defaults of the command, and reads the scenario.
-    fn matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
+    fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
         self.options.use_default_scenario();
         if self.variants.is_empty() {
             self.variants.variants = Strategy::ALL.to_vec();
         }
-        Ok(self.variants.builder(&mut self.options, registry)?.series()?)
+        Ok(self.variants.builder(&mut self.options, registry)?.into_matrix()?)
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -95,7 +95,7 @@ mod tests {
     fn experiment(options: &str) -> Experiment {
         let registry = crate::standard_registry();
         let CliCommand::Compare(mut args) = parse(options) else { panic!("another command") };
-        let matrix = args.matrix(&registry).expect("a valid scenario");
+        let matrix = args.prepare_matrix(&registry).expect("a valid scenario");
         args.experiment(matrix.cells[0].scenario.clone(), &registry).expect("a valid experiment")
     }
 

@@ -212,7 +212,7 @@ fn explain_broken_limit(limit: &Limit, found: &rumormill_metrics::Diff, sides: &
             let place = if cell.name.is_empty() { name.clone() } else { format!("{}, {name}", cell.name) };
             let mut rows = found.rows.iter().filter(|row| row.cell == cell.name && row.variant == *name);
             let (new, old) = if let Some(row) = rows.find(|row| row.metric == *metric) {
-                // Only changes need the correction for the number of writes.
+                // A limit on a change uses the value corrected for the number of writes. Other limits use the measured value.
                 let new = if limit.is_change() { row.new } else { row.new_measured };
                 (Some((new, row.new_is_bound)), Some(row.old))
             } else {
@@ -291,8 +291,9 @@ fn scenarios(
         let found = differences(old_text, new_text, false, ["in OLD", "in NEW"], protocols);
         let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
         for difference in found {
-            let is_of_defaults = changed.is_some_and(|(old, new)| difference.is_of_defaults([old, new]));
-            let lines = if is_of_defaults { &mut defaults } else { &mut mismatches };
+            let is_changed_default =
+                changed.is_some_and(|(old, new)| difference.is_changed_default([old, new]));
+            let lines = if is_changed_default { &mut defaults } else { &mut mismatches };
             lines.push(format!("{name}{}", difference.text));
         }
     }
@@ -304,7 +305,7 @@ pub(super) fn other_differences(old: &RunResult, new: &RunResult, protocols: &Pr
     let old = old.scenario_toml.as_deref().unwrap_or_default();
     let new = new.scenario_toml.as_deref().unwrap_or_default();
     let mut found = differences(old, new, false, ["before", "after"], protocols);
-    found.retain(|difference| !difference.is_of_settings());
+    found.retain(|difference| !difference.is_node_setting());
     found.into_iter().map(|difference| difference.text).collect()
 }
 

@@ -93,7 +93,7 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
     if repeated.event_hash != variant.event_hash {
         let culprit =
             if variant.lacks(Unreported::Hashes) { "the library" } else { "this version of rumormill" };
-        output::complain(&format!("{culprit} runs differently this time, so the story can differ too"));
+        output::print_error(&format!("{culprit} runs differently this time, so the story can differ too"));
     }
     if let Some(file) = &args.picture {
         save_chart(file, &chart(&story))?;

@@ -120,7 +120,7 @@ pub(crate) fn run(mut args: GateArgs) -> Result<u8, Error> {
     interruption::watch(quiet)?;
     let report = gate.run(&programs, protocol.as_deref(), &mut |sentence| {
         if !quiet {
-            output::complain(sentence);
+            output::print_error(sentence);
         }
     })?;
     if json {

@@ -214,13 +214,13 @@ fn keep(
     registry: &Registry,
     monitor: &mut Monitor,
 ) -> Result<Option<RunResult>, Error> {
-    if interruption::is_asked() {
+    if interruption::is_requested() {
         return Ok(None);
     }
     let experiment = rumormill_sim::simulated(find.scenario.clone(), registry)?;
     let outcome = experiment.measure_variants(registry, monitor);
     monitor.clear();
-    if interruption::is_asked() {
+    if interruption::is_requested() {
         return Ok(None);
     }
     let (result, records) = outcome?;
@@ -231,7 +231,7 @@ fn keep(
 
 /// The invariants that the user named, or all, and the limits of the user.
 fn invariants(args: &HuntArgs) -> Result<Vec<Invariant>, Error> {
-    let mut invariants = if args.invariants.is_empty() { Invariant::usual() } else { Vec::new() };
+    let mut invariants = if args.invariants.is_empty() { Invariant::defaults() } else { Vec::new() };
     for name in &args.invariants {
         let Some((_, invariant)) = Invariant::USUAL.into_iter().find(|(known, _)| known == name) else {
             let known = Invariant::USUAL.map(|(known, _)| known).join(", ");

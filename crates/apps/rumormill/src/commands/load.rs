@@ -85,7 +85,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     if !args.options.source.is_given() {
         builder.set("name=load")?;
     }
-    let matrix = builder.clone().series()?;
+    let matrix = builder.clone().into_matrix()?;
     if matrix.cells.len() > 1 || matrix.repetitions > 1 {
         let problem = "load tests one scenario once: remove [matrix] and repetitions, and repeat the command with --set or --seed";
         return Err(Error::BadInput(problem.to_owned()));
@@ -93,7 +93,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     refuse_epidemic(&matrix.cells[0].scenario, "load")?;
     let notes = add_defaults(&mut builder)?;
     if args.options.preview.print {
-        return output::print(&builder.series()?.to_toml()).map(|()| DONE);
+        return output::print(&builder.into_matrix()?.to_toml()).map(|()| DONE);
     }
     let scenario = builder.finish()?;
     backends::refuse_fleet_options(scenario.run.on, &args.fleet)?;
@@ -160,7 +160,7 @@ fn exit_code(result: &LoadResult, limits: &[RateLimit]) -> u8 {
             code = LIMIT_BROKEN;
         }
         for limit in limits.iter().filter(|limit| !limit.is_kept(rate, rate)) {
-            output::complain(&format!(
+            output::print_error(&format!(
                 "{}: {limit} is not kept: it sustains {}.",
                 variant.name,
                 variant.sustained()

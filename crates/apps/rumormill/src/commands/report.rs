@@ -180,7 +180,7 @@ fn remake_all(path: &Path, mut index: Index) -> Result<(), Error> {
     let mut left_out = BTreeMap::<String, usize>::new();
     let mut finished = 0;
     let home = RunDirectory::existing(path);
-    inventory::spare_others(&home, &Index::MADE.map(|name| path.join(name)))?;
+    inventory::refuse_foreign_files(&home, &Index::MADE.map(|name| path.join(name)))?;
     for entry in &mut index.runs {
         let run_path = path.join(&entry.directory);
         // The index keeps the metrics of deleted runs.
@@ -238,7 +238,7 @@ impl StoredRun {
         let directory = RunDirectory::existing(path);
         let exports = rumormill_report::exports(&result, &json, &kept.records);
         let written: Vec<_> = exports.iter().map(|export| path.join(&export.name)).collect();
-        inventory::spare_others(&directory, &written)?;
+        inventory::refuse_foreign_files(&directory, &written)?;
         let names = directory.write_all(exports)?;
         Ok((names, kept.missing))
     }

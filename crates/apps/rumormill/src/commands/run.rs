@@ -78,7 +78,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
-    let matrix = args.matrix(registry)?;
+    let matrix = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
@@ -99,7 +99,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 
 impl RunArgs {
     /// Fills in the defaults of the command, and reads the scenario.
-    fn matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
+    fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
         if self.options.use_default_scenario() {
             self.options.scenario.set_defaults(&DEFAULT_SETTINGS);
         }
@@ -148,7 +148,7 @@ mod tests {
     fn experiment(options: &str) -> Result<Experiment, Error> {
         let registry = crate::standard_registry();
         let CliCommand::Run(mut args) = parse(options) else { panic!("another command") };
-        let matrix = args.matrix(&registry)?;
+        let matrix = args.prepare_matrix(&registry)?;
         args.experiment(matrix.cells[0].scenario.clone(), &registry)
     }
 

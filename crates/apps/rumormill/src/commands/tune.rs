@@ -75,11 +75,11 @@ pub(crate) fn run(args: &TuneArgs, registry: &Registry) -> Result<u8, Error> {
     let builder = builder(args, registry)?;
     if args.preview.print {
         if pause.is_some() {
-            output::complain(
+            output::print_error(
                 "the pauses of --stress are no part of the scenario: give them again when you use this file",
             );
         }
-        return output::print(&builder.series()?.to_toml()).map(|()| DONE);
+        return output::print(&builder.into_matrix()?.to_toml()).map(|()| DONE);
     }
     args.parallel.apply();
     let tune = Tune {

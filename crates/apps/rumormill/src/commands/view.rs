@@ -144,7 +144,7 @@ fn answer_all(requests: &Mutex<Receiver<PageRequest>>, registry: &Registry) {
                 outcome.map(|story| json!({"story": story}))
             }
         };
-        // The page can have closed.
+        // Ignore the error, because the user may have closed the page.
         let _ = lines.send(&answer.unwrap_or_else(|error| json!({"problem": error.to_string()})));
     }
 }
@@ -242,7 +242,7 @@ fn first_view(args: &ViewArgs, registry: &Registry) -> Result<(Value, Option<Kep
             return open_result(directory, registry);
         }
         (Some(path), _) => apply_file(&mut builder, path)?,
-        (None, Some(preset)) => builder.lay_preset(preset)?,
+        (None, Some(preset)) => builder.apply_preset(preset)?,
         (None, None) if has_changes || args.library.is_some() => {}
         // The page has its own example.
         (None, None) => return Ok((json!({}), None)),
@@ -288,7 +288,7 @@ fn check_view(args: &ViewArgs, scenario: &str, registry: &Registry) -> Result<()
 /// The text of a scenario that runs in virtual time.
 fn simulated_scenario_text(mut builder: ScenarioBuilder, registry: &Registry) -> Result<String, Error> {
     builder.set("on=sim")?;
-    let text = builder.series()?.to_toml();
+    let text = builder.into_matrix()?.to_toml();
     outline(&text, registry)?;
     Ok(text)
 }
@@ -314,7 +314,7 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
     let (scenario, against) =
         scenario_and_difference(&directory.join(SCENARIO), &result, registry).map_err(cannot_show)?;
     if !result.backend.has_virtual_time() {
-        output::complain(
+        output::print_error(
             "the page simulates this scenario; to see the real nodes, measure them again with --watch",
         );
     }

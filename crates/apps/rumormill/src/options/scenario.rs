@@ -38,7 +38,10 @@ impl Source {
         let file = self.file.as_deref()?;
         let table: toml::Table = read_text(file).ok()?.parse().ok()?;
         let command = table.get(LIBRARY)?.get("command")?.as_str()?;
-        output::complain(&format!("{} names this command, which runs all nodes: {command}", file.display()));
+        output::print_error(&format!(
+            "{} names this command, which runs all nodes: {command}",
+            file.display()
+        ));
         Some(command.to_owned())
     }
 
@@ -46,7 +49,7 @@ impl Source {
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         match (&self.file, &self.preset) {
             (Some(path), _) => apply_file(builder, path),
-            (None, Some(name)) => Ok(builder.lay_preset(name)?),
+            (None, Some(name)) => Ok(builder.apply_preset(name)?),
             (None, None) => Ok(()),
         }
     }
@@ -217,7 +220,7 @@ fn apply_config(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error>
         .map_err(|error| Error::BadInput(format!("--config {name}: {error}")))?;
     if !imported.has_settings {
         let title = imported.product.title;
-        output::complain(&format!("{name} has no gossip settings, so {title}'s defaults apply"));
+        output::print_error(&format!("{name} has no gossip settings, so {title}'s defaults apply"));
     }
     Ok(())
 }

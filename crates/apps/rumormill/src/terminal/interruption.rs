@@ -53,23 +53,23 @@ fn handle(first_at: &mut Option<Instant>, quiet: bool) {
     }
     let was_requested = IS_REQUESTED.swap(true, Ordering::Relaxed);
     if !was_requested && !quiet {
-        output::complain("interrupted: the command ends soon; interrupt again to end it immediately");
+        output::print_error("interrupted: the command ends soon; interrupt again to end it immediately");
     }
 }
 
 /// Whether the user asked this process to stop.
-pub(crate) fn is_asked() -> bool {
+pub(crate) fn is_requested() -> bool {
     IS_REQUESTED.load(Ordering::Relaxed)
 }
 
 /// A function that tells whether the user asked this process to stop.
 pub(crate) fn flag() -> Interrupted {
-    Arc::new(is_asked)
+    Arc::new(is_requested)
 }
 
 /// Returns an error if the user asked this process to stop.
 pub(crate) fn check() -> Result<(), Error> {
-    if is_asked() { Err(Error::Interrupted) } else { Ok(()) }
+    if is_requested() { Err(Error::Interrupted) } else { Ok(()) }
 }
 
 /// Whether a signal ends the process immediately, if the first one came at `first_at`.
@@ -92,8 +92,8 @@ fn start(mut handle: impl FnMut() + Send + 'static) -> io::Result<()> {
         runtime.block_on(async {
             loop {
                 future::poll_fn(|context| {
-                    let came = signals.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
-                    if came { Poll::Ready(()) } else { Poll::Pending }
+                    let has_signal = signals.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
+                    if has_signal { Poll::Ready(()) } else { Poll::Pending }
                 })
                 .await;
                 handle();

@@ -32,7 +32,7 @@ pub(crate) fn start(filter: &str) {
     }
     // RUST_LOG can be meant for another program, so the command goes on.
     let Ok(targets) = filter.parse::<Targets>() else {
-        return output::complain(&format!(
+        return output::print_error(&format!(
             "RUST_LOG={filter} has no effect: give a filter such as debug or rumormill_fleet=debug"
         ));
     };

@@ -24,7 +24,7 @@ pub(crate) fn print_json(value: &serde_json::Value) -> Result<(), Error> {
 }
 
 /// Prints one sentence to standard error, on one line.
-pub(crate) fn complain(sentence: &str) {
+pub(crate) fn print_error(sentence: &str) {
     let line = printable(&sentence.replace('\n', " "));
     // If standard error is closed, the exit code still reports the problem.
     let _ = writeln!(io::stderr(), "rumormill: {line}");

@@ -54,10 +54,11 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
         "--protocols",
         "central,all-to-all,rumormill",
     ]);
-    let count_in = |variant: &Value, block: &str, key: &str| variant[block][key].as_u64().expect("a count");
+    let add_traffic_to =
+        |variant: &Value, block: &str, key: &str| variant[block][key].as_u64().expect("a count");
     for variant in &variants {
-        let undetected = count_in(variant, "detection", "undetected");
-        let unconverged = count_in(variant, "convergence", "unconverged_writes");
+        let undetected = add_traffic_to(variant, "detection", "undetected");
+        let unconverged = add_traffic_to(variant, "convergence", "unconverged_writes");
         if variant["name"] == "central" {
             // Each member detects the failure of the coordinator itself, but no later ones.
             assert_eq!(undetected, 3);

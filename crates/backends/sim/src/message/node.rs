@@ -170,7 +170,7 @@ impl ConnectionModel for QuicMessages {
         }
     }
 
-    fn count_in(node: &MessageNode, now: Time, sent: &mut TrafficCounters) {
+    fn add_traffic_to(node: &MessageNode, now: Time, sent: &mut TrafficCounters) {
         for end in node.ends.values() {
             if let Some(bytes) = end.overdue_ack_bytes(now) {
                 node.model.count_ack(sent, end.peer, bytes);

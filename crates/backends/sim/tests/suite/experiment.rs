@@ -71,8 +71,8 @@ fn presets_set_nothing_without_effect() {
     let registry = registry();
     for preset in presets() {
         let mut builder = registry.builder();
-        builder.lay_preset(preset).expect("a preset");
-        for cell in builder.series().expect("a valid scenario").cells {
+        builder.apply_preset(preset).expect("a preset");
+        for cell in builder.into_matrix().expect("a valid scenario").cells {
             let factory = registry.named("protocol", &cell.scenario.protocol).expect("a protocol");
             let sim = Arc::new(Sim::from_settings(&cell.scenario.run));
             let idle = Variant::new(cell.scenario, factory, sim).settings_without_effect(&registry);

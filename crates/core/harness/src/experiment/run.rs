@@ -60,8 +60,10 @@ impl Experiment {
             true => "in several backends".to_owned(),
             false => format!("on {}", self.variants[0].backend.name()),
         };
-        let most = format_duration(self.duration_max());
-        progress.say(&format!("{name}: {nodes} nodes {place}, at most {most} besides booting and settling"));
+        let duration_max = format_duration(self.duration_max());
+        progress.say(&format!(
+            "{name}: {nodes} nodes {place}, at most {duration_max} besides booting and settling"
+        ));
         if let Some(Problem { text, .. }) = self.idle_settings(registry) {
             progress.say(&format!("{name}: {text}"));
         }

@@ -86,7 +86,7 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
 
 /// The bytes of this number of writes, including those at fixed times.
 fn written_bytes(traffic: &Traffic<'_>, writes: u64) -> f64 {
-    let (count, fixed_bytes) = traffic.scenario.fixed_writes();
+    let rumormill_scenario::WriteTotals { count, bytes: fixed_bytes } = traffic.scenario.fixed_writes();
     let random = writes.saturating_sub(count as u64);
     random as f64 * traffic.scenario.workload.write_bytes as f64 + fixed_bytes as f64
 }

@@ -6,7 +6,7 @@ use super::{Churn, restarts::Restarts};
 use crate::{
     CensoredHistogram,
     collector::{Collector, Departure, DepartureKind, Details, End, Observation},
-    truth::{GroundTruth, Lives, Pair, Pending},
+    truth::{Generations, GroundTruth, Pair, Pending},
 };
 
 /// Tracks joins, leaves and restarts until all nodes know about them. Stores one bit for each pair of a leaving node and another node.
@@ -35,18 +35,18 @@ impl Collector for ChurnCollector {
                 self.restarts.record_alive(at, node, member);
             }
             Observation::Reported { node, event: Event::Left(member) } => {
-                self.record_missed_member(at, Pair { observer: node, member }, &truth.lives);
+                self.record_missed_member(at, Pair { observer: node, member }, &truth.generations);
                 self.restarts.record_left(at, node, member);
             }
             Observation::Detected(pair) => {
-                self.record_missed_member(at, pair, &truth.lives);
+                self.record_missed_member(at, pair, &truth.generations);
                 self.restarts.record_declared_dead(at, pair.observer, pair.member);
             }
             Observation::DetectedLate(pair) => {
                 self.restarts.record_declared_dead(at, pair.observer, pair.member);
             }
             Observation::Up(node) => self.restarts.record_return(at, node),
-            Observation::Down(departure) => self.record_departure(at, departure, &truth.lives),
+            Observation::Down(departure) => self.record_departure(at, departure, &truth.generations),
             _ => {}
         }
     }
@@ -54,12 +54,12 @@ impl Collector for ChurnCollector {
     /// Whether all joins and leaves have become known.
     fn is_settled(&self, truth: &GroundTruth) -> bool {
         truth.has_partial_views
-            || truth.joins.all().keys().all(|&node| truth.joins.is_integrated(node, &truth.lives))
+            || truth.joins.all().keys().all(|&node| truth.joins.is_integrated(node, &truth.generations))
                 && self.leaves.values().all(|leave| leave.informed_observers.completed_at().is_some())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Churn {
-        let GroundTruth { joins, lives, measured, .. } = end.truth;
+        let GroundTruth { joins, generations, measured, .. } = end.truth;
         details.anomalies.extend(self.restarts.anomaly(measured.start));
         let mut churn =
             Churn { joined: joins.all().len() as u64, left: self.leaves.len() as u64, ..Churn::default() };
@@ -70,11 +70,11 @@ impl Collector for ChurnCollector {
         let mut knows = CensoredHistogram::default();
         for (&node, join) in joins.all() {
             for (times, at) in
-                [(&mut known, lives.known_again_at(node)), (&mut knows, join.knows.completed_at())]
+                [(&mut known, generations.known_again_at(node)), (&mut knows, join.knows.completed_at())]
             {
                 match at {
-                    Some(at) => times.came(at - join.at),
-                    None if !join.gone => times.missing(end.at - join.at),
+                    Some(at) => times.record_observed(at - join.at),
+                    None if !join.gone => times.record_censored(end.at - join.at),
                     None => {}
                 }
             }
@@ -82,21 +82,21 @@ impl Collector for ChurnCollector {
         let mut missed = CensoredHistogram::default();
         for leave in self.leaves.values() {
             match leave.informed_observers.completed_at() {
-                Some(at) => missed.came(at - leave.at),
-                None => missed.missing(end.at - leave.at),
+                Some(at) => missed.record_observed(at - leave.at),
+                None => missed.record_censored(end.at - leave.at),
             }
         }
         churn.known_us = known.summary();
         churn.knows_us = knows.summary();
         churn.missed_us = missed.summary();
-        churn.data_us = lives.data_times(end.at).summary();
+        churn.data_us = generations.data_times(end.at).summary();
         self.restarts.report(end.at, &mut churn);
         churn
     }
 }
 
 impl ChurnCollector {
-    fn record_departure(&mut self, at: Time, departure: &Departure, lives: &Lives) {
+    fn record_departure(&mut self, at: Time, departure: &Departure, generations: &Generations) {
         let node = departure.node;
         if departure.was_throughout {
             for leave in self.leaves.values_mut() {
@@ -106,14 +106,14 @@ impl ChurnCollector {
         self.restarts.remove_observer(at, node);
         match departure.kind {
             DepartureKind::Leave => {
-                let mut missed = Pending::new(at, lives.count_throughout());
+                let mut missed = Pending::new(at, generations.count_throughout());
                 // An observer that never heard of a new node does not report its leave.
-                for observer in lives.unaware_observers(node) {
+                for observer in generations.unaware_observers(node) {
                     missed.mark_seen(at, observer, true);
                 }
                 self.leaves.insert(node, PendingLeave { at, informed_observers: missed });
                 for &observer in &departure.declared_dead_by {
-                    self.record_missed_member(at, Pair { observer, member: node }, lives);
+                    self.record_missed_member(at, Pair { observer, member: node }, generations);
                 }
             }
             DepartureKind::Stop => self.restarts.record_stop(at, node, &departure.declared_dead_by),
@@ -122,9 +122,9 @@ impl ChurnCollector {
     }
 
     /// An observer considers a member dead or left.
-    fn record_missed_member(&mut self, at: Time, Pair { observer, member }: Pair, lives: &Lives) {
+    fn record_missed_member(&mut self, at: Time, Pair { observer, member }: Pair, generations: &Generations) {
         if let Some(leave) = self.leaves.get_mut(&member) {
-            leave.informed_observers.mark_seen(at, observer, lives.is_throughout(observer));
+            leave.informed_observers.mark_seen(at, observer, generations.is_throughout(observer));
         }
     }
 }

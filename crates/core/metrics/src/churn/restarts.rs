@@ -116,13 +116,13 @@ impl Restarts {
         let mut missing = CensoredHistogram::default();
         for stop in self.stops.values().flatten() {
             match stop.declared_dead {
-                Some(at) => dead.came(at - stop.at),
-                None if !stop.is_up && stop.missing_from.is_none() => dead.missing(end - stop.at),
+                Some(at) => dead.record_observed(at - stop.at),
+                None if !stop.is_up && stop.missing_from.is_none() => dead.record_censored(end - stop.at),
                 None => {}
             }
             match (stop.missing_from, stop.missing_until) {
-                (Some(from), Some(until)) => missing.came(until - from),
-                (Some(from), None) => missing.missing(end - from),
+                (Some(from), Some(until)) => missing.record_observed(until - from),
+                (Some(from), None) => missing.record_censored(end - from),
                 (None, _) => {}
             }
         }

@@ -6,7 +6,7 @@ use super::Conflicts;
 use crate::{
     bits::Bits,
     collector::{Collector, Details, End, Observation},
-    truth::{GroundTruth, Lives},
+    truth::{Generations, GroundTruth},
 };
 
 /// Records which writes each write to a shared key had seen, that is, which writes its node had applied
@@ -68,7 +68,7 @@ impl Collector for ConflictsCollector {
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Conflicts> {
-        self.is_enabled.then(|| self.report(&end.truth.lives))
+        self.is_enabled.then(|| self.report(&end.truth.generations))
     }
 }
 
@@ -126,24 +126,24 @@ impl ConflictsCollector {
     }
 
     /// Writes that live nodes have at the end, without dropped ones.
-    fn held_writes(&self, lives: &Lives) -> Bits {
+    fn held_writes(&self, generations: &Generations) -> Bits {
         let mut held = Bits::default();
         let nodes =
-            (0u32..).map(NodeId).zip(&self.known_by_node).filter(|(node, _)| lives.is_up_at_end(*node));
+            (0u32..).map(NodeId).zip(&self.known_by_node).filter(|(node, _)| generations.is_up_at_end(*node));
         for (_, known) in nodes {
             held.add(known);
         }
         held.difference(&self.disowned_writes)
     }
 
-    fn report(&self, lives: &Lives) -> Conflicts {
+    fn report(&self, generations: &Generations) -> Conflicts {
         let mut keys = BTreeMap::<&Key, Vec<(usize, &Write)>>::new();
         for (number, write) in self.writes.iter().enumerate() {
             if let Some(write) = write {
                 keys.entry(&write.key).or_default().push((number, write));
             }
         }
-        let held = self.held_writes(lives);
+        let held = self.held_writes(generations);
         let mut report = Conflicts::default();
         let mut judged = 0;
         for writes in keys.values_mut() {

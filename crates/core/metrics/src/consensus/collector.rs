@@ -41,11 +41,11 @@ impl Collector for ConsensusCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        self.all_settled(&truth.lives.up_since())
+        self.all_settled(&truth.generations.up_since())
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ConsensusResult> {
-        let consensus = self.report(end.at, &end.truth.lives.up_since())?;
+        let consensus = self.report(end.at, &end.truth.generations.up_since())?;
         (consensus.settled > 0 || end.traffic.has_cause(Cause::Consensus)).then_some(consensus)
     }
 }
@@ -87,8 +87,8 @@ impl ConsensusCollector {
                 [(&mut first, slot.first_acted_at()), (&mut all, slot.last(intended, up_since))]
             {
                 match at {
-                    Some(at) => times.came(at - intended),
-                    None => times.missing(end - intended),
+                    Some(at) => times.record_observed(at - intended),
+                    None => times.record_censored(end - intended),
                 }
             }
         }

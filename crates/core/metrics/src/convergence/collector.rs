@@ -72,12 +72,12 @@ impl Collector for ConvergenceCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        truth.catch_up.is_settled() && truth.writes.is_settled(&truth.lives.receivers())
+        truth.catch_up.is_settled() && truth.writes.is_settled(&truth.generations.receivers())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Convergence {
-        let GroundTruth { writes, disappeared, lives, measured, .. } = end.truth;
-        let receivers = lives.receivers();
+        let GroundTruth { writes, disappeared, generations, measured, .. } = end.truth;
+        let receivers = generations.receivers();
         let mut totals = self.totals.clone();
         writes.for_each(&receivers, |reach| totals.add(reach, reach.was_lacked(), end.at, end.truth));
         details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
@@ -130,7 +130,7 @@ impl ConvergenceCollector {
 
     fn all_clock_effects(&self, truth: &GroundTruth) -> ClockEffects {
         let mut effects = self.clock_effects.clone();
-        truth.writes.for_each(&truth.lives.receivers(), |reach| effects.add(reach));
+        truth.writes.for_each(&truth.generations.receivers(), |reach| effects.add(reach));
         effects
     }
 }

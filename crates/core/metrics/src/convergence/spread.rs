@@ -25,7 +25,7 @@ struct ShareTimes {
 
 impl ShareTimes {
     /// Each histogram with its share in percent.
-    const fn by_percent(&mut self) -> [(usize, &mut CensoredHistogram); 5] {
+    const fn by_percent_mut(&mut self) -> [(usize, &mut CensoredHistogram); 5] {
         [
             (50, &mut self.t50),
             (90, &mut self.t90),
@@ -86,16 +86,16 @@ impl WriteSpread {
         }
         self.over_time.add(reach.number(), reach.intended_at, &times, awaited, route.map(|route| route.hops));
         for &time in &times {
-            self.pairs.came(time);
+            self.pairs.record_observed(time);
         }
         for _ in 0..missing {
-            self.pairs.missing(waited);
+            self.pairs.record_censored(waited);
         }
-        for (percent, share) in self.shares.by_percent() {
+        for (percent, share) in self.shares.by_percent_mut() {
             let rank = (awaited * percent).div_ceil(100);
             match times.get(rank.wrapping_sub(1)) {
-                Some(&time) => share.came(time),
-                None if rank > 0 => share.missing(waited),
+                Some(&time) => share.record_observed(time),
+                None if rank > 0 => share.record_censored(waited),
                 None => {}
             }
         }

@@ -54,11 +54,11 @@ impl Collector for StalenessCollector {
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Option<Staleness> {
-        let GroundTruth { writes, lives, measured, .. } = end.truth;
+        let GroundTruth { writes, generations, measured, .. } = end.truth;
         if !writes.are_ordered() {
             return None;
         }
-        let receivers = lives.receivers();
+        let receivers = generations.receivers();
         let mut all = self.clone();
         all.end_writer();
         all.measured.end = end.traffic.after.at.min(measured.end);
@@ -71,7 +71,7 @@ impl Collector for StalenessCollector {
             return None;
         }
         let seconds: f64 =
-            receivers.all().iter().map(|receiver| all.read_seconds(receiver, lives.residents())).sum();
+            receivers.all().iter().map(|receiver| all.read_seconds(receiver, generations.residents())).sum();
         let shares = all.parts.map(|part| if seconds > 0.0 { part.as_secs_f64() / seconds } else { 0.0 });
         let error = error_of_sum(&shares).expect("there are several parts");
         details.standard_errors.insert(STALE_READS.path(), error);
@@ -94,7 +94,7 @@ impl StalenessCollector {
     /// Adds a write. The writes of a writer come in batches, each in reverse order. Returns whether this write begins a batch.
     fn add(&mut self, reach: &Reach<'_>, truth: &GroundTruth) -> bool {
         self.has_writes |= reach.counts();
-        let mut until = vec![Time::ZERO; truth.lives.nodes()];
+        let mut until = vec![Time::ZERO; truth.generations.nodes()];
         for (receiver, had) in
             reach.everyone().filter(|(receiver, _)| receiver.must_receive(reach.intended_at))
         {

@@ -39,7 +39,7 @@ impl Collector for DetectionCollector {
                 self.record_crash(at, departure);
             }
             Observation::Reported { event: Event::Suspected(member), .. }
-                if !truth.lives.is_up(member, at) =>
+                if !truth.generations.is_up(member, at) =>
             {
                 self.failures.record_suspicion(at, member);
             }
@@ -51,8 +51,10 @@ impl Collector for DetectionCollector {
                     self.false_deaths.record_end(at, pair, &truth.zones);
                 }
             }
-            Observation::FinalView { pair, status, life } if truth.lives.is_up_at_end(pair.member) => {
-                self.check_live_member(at, pair, status, life, truth);
+            Observation::FinalView { pair, status, generation }
+                if truth.generations.is_up_at_end(pair.member) =>
+            {
+                self.check_live_member(at, pair, status, generation, truth);
             }
             Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
             Observation::FalseDeathPersists(pair) => {
@@ -63,17 +65,17 @@ impl Collector for DetectionCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        truth.has_partial_views || self.failures.is_settled(&truth.lives.up_throughout_by_node())
+        truth.has_partial_views || self.failures.is_settled(&truth.generations.up_throughout_by_node())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Detection {
-        let GroundTruth { lives, zones, measured, .. } = end.truth;
+        let GroundTruth { generations, zones, measured, .. } = end.truth;
         details.anomalies.extend(self.sightings.anomalies(measured.start));
         details.standard_errors.extend(alarm_errors(&end.traffic.parts));
         if end.truth.has_partial_views {
             return Detection { failures: self.failures.count(), ..Detection::default() };
         }
-        let observers = lives.up_throughout_by_node();
+        let observers = generations.up_throughout_by_node();
         let mut detection = Detection {
             false_suspicions: end.truth.false_suspicions.counted(),
             false_deaths_per_outage: self.misjudged.per_outage(end.truth.faults.outages()),
@@ -86,8 +88,8 @@ impl Collector for DetectionCollector {
             )
         };
         self.false_deaths.detection(zones, &mut detection);
-        self.misjudged.detection(measured.start, end.at, lives.count_up(), &mut detection);
-        let node_hours = lives.seconds(&(measured.start..end.at)).iter().sum::<f64>() / 3_600.0;
+        self.misjudged.detection(measured.start, end.at, generations.count_up(), &mut detection);
+        let node_hours = generations.seconds(&(measured.start..end.at)).iter().sum::<f64>() / 3_600.0;
         if node_hours > 0.0 {
             detection.false_positives_per_node_hour = detection.false_positives as f64 / node_hours;
         }
@@ -121,7 +123,7 @@ impl DetectionCollector {
 
     /// For each crash that all observers know, its time and the time of the last detection.
     pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<(Time, Time)> {
-        self.failures.detection_times(&truth.lives.up_throughout_by_node())
+        self.failures.detection_times(&truth.generations.up_throughout_by_node())
     }
 
     /// A node crashed. False alarms about it become detections.
@@ -145,17 +147,25 @@ impl DetectionCollector {
     }
 
     /// Checks the final view of a member that is up.
-    fn check_live_member(&mut self, at: Time, pair: Pair, status: Status, life: u32, truth: &GroundTruth) {
+    fn check_live_member(
+        &mut self,
+        at: Time,
+        pair: Pair,
+        status: Status,
+        generation: u32,
+        truth: &GroundTruth,
+    ) {
         let Pair { observer, member } = pair;
         let is_gone = matches!(status, Status::Dead | Status::Left);
-        if let Some(restarted) = truth.lives.restarted(member)
-            && (is_gone || status != Status::Unknown && life < truth.lives.life(member))
+        if let Some(restarted) = truth.generations.restarted(member)
+            && (is_gone || status != Status::Unknown && generation < truth.generations.generation(member))
         {
             self.sightings.record(AnomalyKind::RestartUnknown, member, restarted, observer);
         }
         if status == Status::Unknown
             && !truth.has_partial_views
-            && let Some(joined) = truth.lives.joined_at(member).filter(|joined| *joined + JOINS_WITHIN < at)
+            && let Some(joined) =
+                truth.generations.joined_at(member).filter(|joined| *joined + JOINS_WITHIN < at)
         {
             self.sightings.record(AnomalyKind::JoinUnknown, member, joined, observer);
         }
@@ -168,7 +178,7 @@ impl DetectionCollector {
     fn check_gone_member(&mut self, Pair { observer, member }: Pair, status: Status, truth: &GroundTruth) {
         // Some protocols forget dead members after a while.
         let has_forgotten = status == Status::Unknown && self.failures.is_known(observer, member);
-        if truth.lives.is_throughout(observer)
+        if truth.generations.is_throughout(observer)
             && status != Status::Dead
             && !has_forgotten
             && let Some(crashed) = self.failures.mark_missed(member)

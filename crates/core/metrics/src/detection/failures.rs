@@ -118,36 +118,36 @@ impl Failures {
             let waited = end - crash.at;
             let dead = crash.dead.iter().min().filter(|&&at| at != NEVER);
             match crash.suspected_at {
-                Some(at) => first_suspect.came(at - crash.at),
-                None if dead.is_none() && nodes > 0 => first_suspect.missing(waited),
+                Some(at) => first_suspect.record_observed(at - crash.at),
+                None if dead.is_none() && nodes > 0 => first_suspect.record_censored(waited),
                 // Some detectors declare nodes dead without suspecting them first.
                 None => {}
             }
             match dead {
-                Some(&at) => first_dead.came(at - crash.at),
-                None if nodes > 0 => first_dead.missing(waited),
+                Some(&at) => first_dead.record_observed(at - crash.at),
+                None if nodes > 0 => first_dead.record_censored(waited),
                 None => {}
             }
             let mut declared: Vec<Time> = crash.observers(live).collect();
             declared.sort_unstable();
             for &at in &declared {
-                pairs.came(at - crash.at);
+                pairs.record_observed(at - crash.at);
             }
             for _ in declared.len()..nodes {
-                pairs.missing(waited);
+                pairs.record_censored(waited);
             }
             for (times, percent) in [(&mut half_dead, 50), (&mut most_dead, 99)] {
                 match (nodes * percent).div_ceil(100).checked_sub(1).map(|last| declared.get(last)) {
-                    Some(Some(&at)) => times.came(at - crash.at),
-                    Some(None) => times.missing(waited),
+                    Some(Some(&at)) => times.record_observed(at - crash.at),
+                    Some(None) => times.record_censored(waited),
                     None => {}
                 }
             }
             // A node that considers the dead one alive again has not noticed the failure.
             let known_to_all = declared.last().filter(|_| declared.len() == nodes && !crash.is_missed);
             match known_to_all {
-                Some(&at) => all_dead.came(at - crash.at),
-                None if nodes > 0 => all_dead.missing(waited),
+                Some(&at) => all_dead.record_observed(at - crash.at),
+                None if nodes > 0 => all_dead.record_censored(waited),
                 None => {}
             }
             each.push(FailureTimes {

@@ -81,7 +81,7 @@ impl Collector for RecoveryCollector {
         match *observation {
             Observation::FaultBegan(number) => self.begin(at, number, truth),
             Observation::FaultEnded(number) => {
-                self.all[number].awaited_nodes = truth.lives.not_known_again();
+                self.all[number].awaited_nodes = truth.generations.not_known_again();
                 self.healing.push(number);
             }
             Observation::WronglyDeclaredDead(pair) => self.record_false_death(at, pair, truth),
@@ -125,7 +125,7 @@ impl RecoveryCollector {
     fn begin(&mut self, at: Time, number: usize, truth: &GroundTruth) {
         let planned = &truth.faults.all()[number].planned;
         let recovery = &mut self.all[number];
-        recovery.live = planned.nodes.iter().filter(|node| truth.lives.is_up(**node, at)).count();
+        recovery.live = planned.nodes.iter().filter(|node| truth.generations.is_up(**node, at)).count();
         // A join storm ends when it begins. Only its effects must heal.
         if planned.kind == FaultKind::JoinStorm {
             recovery.awaited_nodes.clone_from(&planned.nodes);
@@ -138,7 +138,7 @@ impl RecoveryCollector {
     pub(crate) fn update_healed(&mut self, at: Time, truth: &GroundTruth) {
         let deaths = truth.false_deaths.held_pairs();
         let wrong = truth.false_suspicions.held_pairs() + deaths;
-        let up = truth.lives.count_up();
+        let up = truth.generations.count_up();
         let pairs = (up * up.saturating_sub(1)) as f64;
         for (since, share) in self.mostly_right.iter_mut().zip(WRONG_VIEW_SHARES) {
             *since = (wrong as f64 <= share * pairs).then(|| since.unwrap_or(at));
@@ -184,7 +184,8 @@ impl RecoveryCollector {
             if planned.nodes.binary_search(&member).is_ok() {
                 recovery.declared_dead.insert(member);
             }
-            let pairs = (2 * recovery.live * truth.lives.count_up().saturating_sub(recovery.live)) as f64;
+            let pairs =
+                (2 * recovery.live * truth.generations.count_up().saturating_sub(recovery.live)) as f64;
             for (noticed, share) in recovery.noticed_at.iter_mut().zip(NOTICED_SHARES) {
                 if noticed.is_none() && recovery.deaths_across as f64 >= share * pairs {
                     *noticed = Some(at);
@@ -246,7 +247,7 @@ impl RecoveryCollector {
             healed_us,
             agreed_us: ended.and_then(|ended| {
                 let mut agreement = recovery.agreement;
-                truth.writes.for_each(&truth.lives.receivers(), |reach| agreement.add(reach, fault));
+                truth.writes.for_each(&truth.generations.receivers(), |reach| agreement.add(reach, fault));
                 Some(micros(agreement.0?.max(ended) - ended))
             }),
         })
@@ -256,7 +257,7 @@ impl RecoveryCollector {
 /// Whether others know a restarted or new node, or it has gone down again.
 fn is_integrated(fault: FaultKind, node: NodeId, truth: &GroundTruth) -> bool {
     match fault {
-        FaultKind::JoinStorm => truth.joins.is_integrated(node, &truth.lives),
-        _ => !truth.lives.is_up_at_end(node) || truth.lives.is_known_again(node),
+        FaultKind::JoinStorm => truth.joins.is_integrated(node, &truth.generations),
+        _ => !truth.generations.is_up_at_end(node) || truth.generations.is_known_again(node),
     }
 }

@@ -4,7 +4,7 @@ use rumormill_protocol::{NodeId, Status, Time};
 use super::MembershipResult;
 use crate::{
     collector::{Collector, Details, End, Observation},
-    truth::{GroundTruth, Lives},
+    truth::{Generations, GroundTruth},
 };
 
 /// Compares the final member lists with the truth.
@@ -17,7 +17,7 @@ impl Collector for MembershipCollector {
     #[inline]
     fn observe(&mut self, _: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         if let Observation::Inspected { members, inspections } = *observation {
-            add(&mut self.0, &truth.lives, members, inspections);
+            add(&mut self.0, &truth.generations, members, inspections);
         }
     }
 
@@ -28,12 +28,19 @@ impl Collector for MembershipCollector {
 
 /// Adds the final view that live nodes have of these members. Ignores inspections of nodes that are down. The
 /// members include the observer itself.
-fn add(membership: &mut MembershipResult, lives: &Lives, members: &[NodeId], inspections: &[Inspection]) {
+fn add(
+    membership: &mut MembershipResult,
+    generations: &Generations,
+    members: &[NodeId],
+    inspections: &[Inspection],
+) {
     let mut observers = 0;
-    for inspection in inspections.iter().filter(|inspection| lives.is_up_at_end(inspection.node)) {
+    for inspection in inspections.iter().filter(|inspection| generations.is_up_at_end(inspection.node)) {
         observers += 1;
-        for ((&member, &status), &life) in members.iter().zip(&inspection.statuses).zip(&inspection.lives) {
-            if !lives.is_up_at_end(member) {
+        for ((&member, &status), &generation) in
+            members.iter().zip(&inspection.statuses).zip(&inspection.lives)
+        {
+            if !generations.is_up_at_end(member) {
                 let phantom = matches!(status, Status::Alive | Status::Suspect);
                 membership.phantom_pairs += u64::from(phantom);
                 continue;
@@ -44,7 +51,7 @@ fn add(membership: &mut MembershipResult, lives: &Lives, members: &[NodeId], ins
                 Status::Dead | Status::Left => &mut membership.wrongly_gone_pairs,
                 Status::Unknown => &mut membership.unknown_pairs,
             } += 1;
-            let old = status != Status::Unknown && life < lives.life(member);
+            let old = status != Status::Unknown && generation < generations.generation(member);
             membership.old_life_pairs += u64::from(old);
         }
     }

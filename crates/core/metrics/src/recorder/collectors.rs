@@ -43,11 +43,11 @@ pub(super) struct Collectors {
 
 impl Collectors {
     pub(super) fn new(scenario: &Scenario, truth: &GroundTruth) -> Self {
-        let nodes = truth.lives.nodes();
+        let nodes = truth.generations.nodes();
         let start = truth.measured.start;
         let elects = scenario.node.traits.election_lease.is_some();
         Self {
-            election: ElectionCollector::new(elects, nodes, truth.lives.residents(), start),
+            election: ElectionCollector::new(elects, nodes, truth.generations.residents(), start),
             consensus: ConsensusCollector::default(),
             shards: ShardsCollector::new(start),
             conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),

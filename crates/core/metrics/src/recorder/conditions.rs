@@ -42,7 +42,7 @@ impl Recorder<'_> {
         let last = &ending.snapshot.snapshot;
         let is_leaderless = variant.election.is_some() && !election.any_led(traffic.after.at);
         let several_led_at = election.first_several().map_or(Duration::MAX, |at| at - traffic.before.at);
-        // Faults begin in the order of the plan.
+        // Faults begin in the order of the plan, so those that began are a prefix of it.
         let began = &scenario.plan.faults[..variant.faults.len()];
         Conditions {
             booted: variant.boot.nodes_up.max(count_booted_nodes(&traffic.before.snapshot, scenario)),
@@ -180,7 +180,7 @@ fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures:
 /// end when all pairs are connected.
 fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
     let nodes = traffic.scenario.nodes_ever();
-    // Both ends of a connection count it.
+    // Halve the sum, because both ends count each connection.
     let open =
         |snapshot: &CounterSnapshot| snapshot.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
     let kept = open(&traffic.after.snapshot).saturating_sub(open(&traffic.before.snapshot));
@@ -233,7 +233,7 @@ fn handshakes(counters_by_node: &[TrafficCounters]) -> f64 {
 /// within three standard errors, because writes come at random times.
 fn drift(parts: &[PartCounts], ip: IpVersion) -> Option<f64> {
     if parts.len() < 4 {
-        // One value per half has no standard error.
+        // Each half of the phase needs at least two parts for a standard error.
         return None;
     }
     let bytes: Vec<f64> = parts.iter().map(|part| part.traffic_counters.wire_bytes(ip) as f64).collect();

@@ -16,7 +16,7 @@ impl Recorder<'_> {
         if matches!(event, Event::Applied(_) | Event::Received(_)) {
             self.applied_writes += 1;
         }
-        if !self.truth.lives.is_up(node, at) {
+        if !self.truth.generations.is_up(node, at) {
             return;
         }
         if !matches!(event, Event::Wrote { .. } | Event::Applied(_) | Event::Received(_)) {
@@ -48,7 +48,7 @@ impl Recorder<'_> {
         if !matches!(event, Event::Wrote { .. } | Event::Refused { .. })
             && self.truth.catch_up.try_finish(node)
         {
-            self.truth.lives.record_caught_up(node, at);
+            self.truth.generations.record_caught_up(node, at);
         }
         self.check_recovery(at);
     }
@@ -77,7 +77,7 @@ impl Recorder<'_> {
         if !has_earlier {
             return self.truth.writes.spread_separately();
         }
-        if 2 * progress.count >= self.truth.lives.count_up() {
+        if 2 * progress.count >= self.truth.generations.count_up() {
             self.truth.catch_up.mark_spread(dot);
         }
         self.has_writes_until(node, dot);
@@ -94,14 +94,16 @@ impl Recorder<'_> {
         let truth = &mut self.truth;
         if at >= truth.measured.start {
             let is_hit = truth.faults.ever_hits(node, dot.writer) || truth.faults.ever_hits(dot.writer, node);
-            truth.disappeared.record_loss(at, node, dot, !is_hit && truth.lives.is_up(dot.writer, at));
+            truth.disappeared.record_loss(at, node, dot, !is_hit && truth.generations.is_up(dot.writer, at));
         }
     }
 
     /// An observer suspects a member.
     fn record_suspicion(&mut self, at: Time, pair: Pair) {
         let Pair { observer, member } = pair;
-        if self.truth.lives.is_up(member, at) && self.truth.lives.has_heard(observer, member) {
+        if self.truth.generations.is_up(member, at)
+            && self.truth.generations.knows_generation(observer, member)
+        {
             self.retract_false_death(at, pair);
             self.truth.false_suspicions.raise(at, observer, member);
         }
@@ -110,9 +112,9 @@ impl Recorder<'_> {
     /// An observer declares a member dead. This is a detection, late news about an earlier life, or a false death.
     fn record_declared_dead(&mut self, at: Time, pair: Pair) {
         let Pair { observer, member } = pair;
-        if !self.truth.lives.is_up(member, at) {
+        if !self.truth.generations.is_up(member, at) {
             self.observe(at, Observation::Detected(pair));
-        } else if !self.truth.lives.has_heard(observer, member) {
+        } else if !self.truth.generations.knows_generation(observer, member) {
             self.observe(at, Observation::DetectedLate(pair));
         } else {
             self.truth.false_suspicions.retract(observer, member);
@@ -129,9 +131,9 @@ impl Recorder<'_> {
     fn record_alive(&mut self, at: Time, pair: Pair) {
         self.retract_alarms(at, pair);
         let truth = &mut self.truth;
-        if truth.lives.is_up(pair.member, at) {
-            truth.lives.record_alive(at, pair.observer, pair.member);
-            truth.joins.record_alive(at, pair.observer, pair.member, &truth.lives);
+        if truth.generations.is_up(pair.member, at) {
+            truth.generations.record_alive(at, pair.observer, pair.member);
+            truth.joins.record_alive(at, pair.observer, pair.member, &truth.generations);
         }
     }
 

@@ -42,7 +42,7 @@ impl Recorder<'_> {
 
     pub(super) fn fold(&mut self, now: Time) {
         let mut finished = Vec::new();
-        self.truth.writes.for_each_since(Time::ZERO, &self.truth.lives.receivers(), |reach| {
+        self.truth.writes.for_each_since(Time::ZERO, &self.truth.generations.receivers(), |reach| {
             if reach.is_finished(now) {
                 self.collectors.observe(now, &Observation::WriteFinished(reach), &self.truth);
                 finished.push(reach.dot);

@@ -12,17 +12,19 @@ impl Recorder<'_> {
     /// Nodes that are up after a restart.
     pub fn restarted(&self) -> Vec<NodeId> {
         self.truth
-            .lives
+            .generations
             .transient_nodes()
-            .filter(|&node| self.truth.lives.life(node) > 0 && self.truth.lives.is_up_at_end(node))
+            .filter(|&node| {
+                self.truth.generations.generation(node) > 0 && self.truth.generations.is_up_at_end(node)
+            })
             .collect()
     }
 
     /// Whether all live nodes know the current generation of these members.
-    pub fn know_new_lives(&self, members: &[NodeId], inspections: &[Inspection]) -> bool {
-        let up = inspections.iter().filter(|inspection| self.truth.lives.is_up_at_end(inspection.node));
+    pub fn all_know_generations(&self, members: &[NodeId], inspections: &[Inspection]) -> bool {
+        let up = inspections.iter().filter(|inspection| self.truth.generations.is_up_at_end(inspection.node));
         let mut known = up.flat_map(|inspection| members.iter().zip(&inspection.lives));
-        known.all(|(&member, &life)| life >= self.truth.lives.life(member))
+        known.all(|(&member, &generation)| generation >= self.truth.generations.generation(member))
     }
 
     /// All nodes that made writes.
@@ -35,7 +37,7 @@ impl Recorder<'_> {
     pub fn doubted(&self) -> Vec<NodeId> {
         let doubted = self
             .truth
-            .lives
+            .generations
             .transient_nodes()
             .chain(self.truth.false_suspicions.members())
             .chain(self.truth.false_deaths.members());
@@ -51,13 +53,14 @@ impl Recorder<'_> {
             if !self.is_up(observer) {
                 continue;
             }
-            for ((&member, &status), &life) in members.iter().zip(&inspection.statuses).zip(&inspection.lives)
+            for ((&member, &status), &generation) in
+                members.iter().zip(&inspection.statuses).zip(&inspection.lives)
             {
                 let pair = Pair { observer, member };
-                self.observe(at, Observation::FinalView { pair, status, life });
+                self.observe(at, Observation::FinalView { pair, status, generation });
                 if status == Status::Dead
                     && self.is_up(member)
-                    && self.truth.lives.has_heard(observer, member)
+                    && self.truth.generations.knows_generation(observer, member)
                 {
                     if self.truth.false_deaths.raise(at, observer, member) {
                         self.observe(at, Observation::FalsePositive(pair));
@@ -70,8 +73,9 @@ impl Recorder<'_> {
 
     /// Records the final version of these writers' data at each node.
     pub fn inspected_writers(&mut self, writers: &[NodeId], inspections: &[Inspection]) {
-        let counts =
-            |node| self.truth.lives.is_up_at_end(node) && !self.truth.writes.ignored_nodes.contains(node);
+        let counts = |node| {
+            self.truth.generations.is_up_at_end(node) && !self.truth.writes.ignored_nodes.contains(node)
+        };
         let counted: Vec<_> = inspections.iter().filter(|inspection| counts(inspection.node)).collect();
         for inspection in counted {
             for (&writer, &version) in writers.iter().zip(&inspection.versions) {

@@ -36,10 +36,11 @@ impl RecentWrites {
         let mut subscribers = Vec::new();
         if truth.writes.topics.count() > 1 {
             topics.extend(
-                (0..truth.lives.nodes() as u32).map(|node| truth.writes.topics.node_topics(NodeId(node))),
+                (0..truth.generations.nodes() as u32)
+                    .map(|node| truth.writes.topics.node_topics(NodeId(node))),
             );
             subscribers.resize(Topics::MAX, 0);
-            for topic in topics[..truth.lives.residents()].iter().flat_map(|topics| topics.iter()) {
+            for topic in topics[..truth.generations.residents()].iter().flat_map(|topics| topics.iter()) {
                 subscribers[usize::from(topic)] += 1;
             }
         }
@@ -60,7 +61,7 @@ impl RecentWrites {
         truth: &GroundTruth,
     ) {
         let receivers = self.receivers(dot, truth);
-        // Restarted nodes get old writes again.
+        // Skip arrivals beyond the expected receivers: restarted nodes get old writes again.
         if progress.count == 0 || progress.count > receivers {
             return;
         }
@@ -74,7 +75,7 @@ impl RecentWrites {
 
     fn receivers(&self, dot: Dot, truth: &GroundTruth) -> usize {
         let Some(writer_topics) = self.topics.get(dot.writer.index()) else {
-            return truth.lives.count_up().saturating_sub(1);
+            return truth.generations.count_up().saturating_sub(1);
         };
         let topic = truth.writes.topics.write_topic(dot);
         self.subscribers[usize::from(topic)].saturating_sub(usize::from(writer_topics.contains(topic)))

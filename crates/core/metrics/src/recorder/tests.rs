@@ -99,11 +99,17 @@ fn inspect(recorder: &mut Recorder, node: u32, statuses: [Status; 3], version: u
     inspect_lives(recorder, node, statuses, [0; 3], version);
 }
 
-fn inspect_lives(recorder: &mut Recorder, node: u32, statuses: [Status; 3], lives: [u32; 3], version: u64) {
+fn inspect_lives(
+    recorder: &mut Recorder,
+    node: u32,
+    statuses: [Status; 3],
+    generations: [u32; 3],
+    version: u64,
+) {
     let inspection = Inspection {
         node: NodeId(node),
         statuses: statuses.to_vec(),
-        lives: lives.to_vec(),
+        lives: generations.to_vec(),
         versions: vec![BOOTED + version],
     };
     recorder.inspected_members(ms(11_000), &[0, 1, 2].map(NodeId), std::slice::from_ref(&inspection));
@@ -113,7 +119,7 @@ fn inspect_lives(recorder: &mut Recorder, node: u32, statuses: [Status; 3], live
 /// The result if the run ends at [`END`] without further events.
 fn result(recorder: &Recorder) -> VariantResult {
     let snapshot = CounterSnapshot {
-        nodes: vec![NodeSnapshot::default(); recorder.truth.lives.nodes()],
+        nodes: vec![NodeSnapshot::default(); recorder.truth.generations.nodes()],
         ..CounterSnapshot::default()
     };
     let before = TimedSnapshot { at: ms(1_000), snapshot: snapshot.clone() };

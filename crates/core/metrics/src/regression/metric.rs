@@ -77,7 +77,7 @@ impl Samples {
             all.iter().map(|variant| writes_per_node(variant)).sum::<f64>() / all.len().max(1) as f64;
         let mut values = sides.map(|side| values(&metric, side, usual_writes)).transpose()?;
         let kind = match machine_obstacle(runs) {
-            Some(why) if metric.is_of_machine() => Kind::Machine(why.to_owned()),
+            Some(why) if metric.is_machine_cost() => Kind::Machine(why.to_owned()),
             _ => kind(&metric, sides, &mut values),
         };
         let parts_variance = if metric.is(WIRE) { variance_of_parts(sides) } else { None };

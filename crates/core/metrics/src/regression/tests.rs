@@ -305,8 +305,8 @@ fn with_failure(seed: u64, declared: Option<u64>) -> RunResult {
     let mut result = run(seed, 500.0, 100.0, 5.0, 900);
     let mut times = CensoredHistogram::default();
     match declared {
-        Some(after) => times.came(Duration::from_secs(after)),
-        None => times.missing(Duration::from_secs(60)),
+        Some(after) => times.record_observed(Duration::from_secs(after)),
+        None => times.record_censored(Duration::from_secs(60)),
     }
     let detection = &mut result.variants[0].detection;
     detection.failures = 1;

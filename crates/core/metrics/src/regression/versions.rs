@@ -81,8 +81,9 @@ pub enum VersionAnswer {
 impl CountedMetric {
     /// The metrics that count. Without `only`, these are the usual ones and those of `limits`.
     pub fn new(limits: &[Limit], only: &[Metric]) -> Vec<Self> {
-        let usual = DEFAULT_METRICS.into_iter().map(MetricSpec::metric);
-        let mut metrics: Vec<Metric> = if only.is_empty() { usual.collect() } else { only.to_vec() };
+        let default_metrics = DEFAULT_METRICS.into_iter().map(MetricSpec::metric);
+        let mut metrics: Vec<Metric> =
+            if only.is_empty() { default_metrics.collect() } else { only.to_vec() };
         for limit in limits {
             metrics.retain(|metric| metric != limit.metric());
         }
@@ -143,7 +144,7 @@ pub fn growths(counted: &[CountedMetric], old: &[RunResult], new: &[RunResult], 
             answer: VersionAnswer::NotMeasured,
         });
     }
-    // The shares of all looks add up to 1.
+    // Look n uses 1 / (n (n + 1)) of the significance level. These shares add up to 1 over all looks.
     let rules = Rules { method, level: FAMILY_LEVEL / (look * (look + 1)) as f64, min_effect: &allowed };
     let rows = rows(tests, &rules, Sides { old: old.len(), new: new.len() });
     for ((place, is_suspicious), row) in places.into_iter().zip(rows) {
@@ -168,7 +169,7 @@ pub fn can_answer(growths: &[Growth]) -> bool {
 
 impl Growth {
     fn fill(&mut self, row: &ComparedMetric, noticed: f64, is_suspicious: bool) {
-        let value = |value, is_bound| Some(MetricValue { value, is_bound, is_of_all: false });
+        let value = |value, is_bound| Some(MetricValue { value, is_bound, includes_missing: false });
         self.values = [value(row.old, row.old_is_bound), value(row.new, row.new_is_bound)];
         self.growth = row.change;
         self.noise = row.noise;

@@ -214,18 +214,18 @@ impl ShardsCollector {
         let mut waits = self.waits.clone();
         let mut recoveries = self.recoveries.clone();
         for lost in self.shards.values().filter_map(|shard| shard.lost) {
-            waits.missing(end - lost.max(self.start));
+            waits.record_censored(end - lost.max(self.start));
         }
         if let Some(at) = self.suspected_at {
-            recoveries.missing(end - at);
+            recoveries.record_censored(end - at);
         }
         let mut refused = CensoredHistogram::default();
         match self.refused_since {
-            Some(since) => refused.missing(self.refused_time + (end - since.max(self.start))),
-            None => refused.came(self.refused_time),
+            Some(since) => refused.record_censored(self.refused_time + (end - since.max(self.start))),
+            None => refused.record_observed(self.refused_time),
         }
         let step = self.changes.len().div_ceil(CHANGES_MAX).max(1);
-        // The last change is always there.
+        // Thin out the changes from the end, so that the last one is always kept.
         let mut over_time: Vec<_> = self.changes.iter().rev().step_by(step).copied().collect();
         over_time.reverse();
         (!self.shards.is_empty()).then(|| Shards {
@@ -288,7 +288,7 @@ impl ShardsCollector {
                 shard.lost = None;
                 self.unserved -= 1;
                 if at >= self.start {
-                    self.waits.came(at - lost.unwrap_or(at).max(self.start));
+                    self.waits.record_observed(at - lost.unwrap_or(at).max(self.start));
                 }
             }
             _ => return,
@@ -296,7 +296,7 @@ impl ShardsCollector {
         if self.unserved == 0
             && let Some(suspected) = self.suspected_at.take()
         {
-            self.recoveries.came(at - suspected);
+            self.recoveries.record_observed(at - suspected);
         }
         if at >= self.start {
             let from_us = micros(at - self.start);

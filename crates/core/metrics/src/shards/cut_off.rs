@@ -77,9 +77,9 @@ impl CutOffNode {
     fn add_to(&self, times: &mut CensoredHistogram, end: Time) {
         match self.until {
             _ if !self.is_replaced => {}
-            Some(until) if until > self.since => times.came(until - self.since),
+            Some(until) if until > self.since => times.record_observed(until - self.since),
             Some(_) => {}
-            None => times.missing(end - self.since),
+            None => times.record_censored(end - self.since),
         }
     }
 }

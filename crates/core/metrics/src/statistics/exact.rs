@@ -12,10 +12,10 @@ pub fn fisher(first: (u64, u64), second: (u64, u64)) -> f64 {
     let hits = a + b;
     let all = ln_binomial(m + n, hits);
     let probability = |k: u64| (ln_binomial(m, k) + ln_binomial(n, hits - k) - all).exp();
-    let least = hits.saturating_sub(n);
-    let most = hits.min(m);
-    let low: f64 = (least..=a).map(probability).sum();
-    let high: f64 = (a..=most).map(probability).sum();
+    let hits_min = hits.saturating_sub(n);
+    let hits_max = hits.min(m);
+    let low: f64 = (hits_min..=a).map(probability).sum();
+    let high: f64 = (a..=hits_max).map(probability).sum();
     (2.0 * low.min(high)).min(1.0)
 }
 

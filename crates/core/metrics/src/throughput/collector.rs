@@ -66,13 +66,13 @@ impl Collector for ThroughputCollector {
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Throughput> {
-        let GroundTruth { writes, lives, measured, .. } = end.truth;
+        let GroundTruth { writes, generations, measured, .. } = end.truth;
         let offered = writes.count_offered();
         if offered + self.dropped_writes == 0 || end.capabilities.unreported.contains(&Unreported::Writes) {
             return None;
         }
         let mut totals = self.totals.clone();
-        writes.for_each_since(Time::ZERO, &lives.receivers(), |reach| totals.add(reach, measured));
+        writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| totals.add(reach, measured));
         let seconds = (end.at.min(measured.end) - measured.start).as_secs_f64();
         let awaited = totals.awaited_pairs as f64;
         let receivers = ratio(awaited, totals.writes as f64);
@@ -168,7 +168,7 @@ fn is_late(request: &WriteRequest, at: Time, truth: &GroundTruth) -> bool {
     let writer = request.writer;
     truth.writes.counts(request.at)
         && at - request.at > delay_max
-        && truth.lives.is_throughout(writer)
+        && truth.generations.is_throughout(writer)
         && !truth.faults.disturb(writer, writer, request.at)
         && !truth.faults.disturb(writer, writer, at)
 }

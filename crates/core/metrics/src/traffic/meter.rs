@@ -70,7 +70,7 @@ impl Meter {
 
     /// Ends the present second with the bytes that each node has sent since the run began.
     pub(crate) fn end_second(&mut self, truth: &GroundTruth, sent_wire_bytes: &[u64]) {
-        self.samples.end_second(sent_wire_bytes, &truth.lives.seconds(&self.samples.current_second()));
+        self.samples.end_second(sent_wire_bytes, &truth.generations.seconds(&self.samples.current_second()));
     }
 
     /// Ends a part that lasted for `time`. `applied` and `alarms` count since the run began.
@@ -87,7 +87,7 @@ impl Meter {
         self.parts.push(PartCounts {
             traffic_counters: now.traffic_counters.since(&before.traffic_counters),
             across_zones_bytes: now.across_zones_bytes - before.across_zones_bytes,
-            node_seconds: truth.lives.seconds(time).iter().sum(),
+            node_seconds: truth.generations.seconds(time).iter().sum(),
             applied_writes: applied - before.applied_writes,
             false_suspicions: alarms.false_suspicions - before.alarms.false_suspicions,
             false_positives: alarms.false_positives - before.alarms.false_positives,
@@ -111,7 +111,7 @@ impl Meter {
         let after = self.after.unwrap_or_else(|| last.clone());
         // The last snapshot ends the last second, so that the samples add up to the bytes of the phase.
         let second = self.samples.current_second();
-        let live_seconds = truth.lives.seconds(&(second.start..after.at.min(second.end)));
+        let live_seconds = truth.generations.seconds(&(second.start..after.at.min(second.end)));
         self.samples.end_second(&after.snapshot.sent_wire_bytes(scenario.network.ip), &live_seconds);
         Traffic {
             midpoint: self.midpoint,

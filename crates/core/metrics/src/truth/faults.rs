@@ -107,6 +107,6 @@ impl ActiveFault {
 
     /// Whether the fault disturbs its nodes without ending them.
     pub(crate) fn disturbs(&self) -> bool {
-        !self.planned.kind.ends_life() && self.planned.kind != FaultKind::JoinStorm
+        !self.planned.kind.stops_nodes() && self.planned.kind != FaultKind::JoinStorm
     }
 }

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, Time};
 
-use super::{Lives, Pending};
+use super::{Generations, Pending};
 
 /// The nodes that joined during the run, and the members that they know. Stores one bit for each pair of a new node and another node.
 #[derive(Debug, Default)]
@@ -23,8 +23,8 @@ impl Joins {
     }
 
     /// A new node joins.
-    pub(crate) fn record_join(&mut self, at: Time, node: NodeId, lives: &Lives) {
-        let knows = Pending::new(at, lives.count_throughout());
+    pub(crate) fn record_join(&mut self, at: Time, node: NodeId, generations: &Generations) {
+        let knows = Pending::new(at, generations.count_throughout());
         self.0.insert(node, Join { at, knows, gone: false });
     }
 
@@ -41,16 +41,22 @@ impl Joins {
     }
 
     /// `observer` considers `member` alive.
-    pub(crate) fn record_alive(&mut self, at: Time, observer: NodeId, member: NodeId, lives: &Lives) {
+    pub(crate) fn record_alive(
+        &mut self,
+        at: Time,
+        observer: NodeId,
+        member: NodeId,
+        generations: &Generations,
+    ) {
         if let Some(join) = self.0.get_mut(&observer) {
-            join.knows.mark_seen(at, member, lives.is_throughout(member));
+            join.knows.mark_seen(at, member, generations.is_throughout(member));
         }
     }
 
     /// Whether a new node and all permanent nodes know each other. Also true if the new node has left.
-    pub(crate) fn is_integrated(&self, node: NodeId, lives: &Lives) -> bool {
+    pub(crate) fn is_integrated(&self, node: NodeId, generations: &Generations) -> bool {
         self.0.get(&node).is_some_and(|join| {
-            join.gone || join.knows.completed_at().is_some() && lives.is_known_again(node)
+            join.gone || join.knows.completed_at().is_some() && generations.is_known_again(node)
         })
     }
 }

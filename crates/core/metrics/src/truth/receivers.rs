@@ -2,7 +2,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
 
-/// One life of a node, as a receiver of writes.
+/// One generation of a node, as a receiver of writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Receiver {
     pub(crate) node: NodeId,
@@ -13,7 +13,7 @@ pub(crate) struct Receiver {
 }
 
 impl Receiver {
-    /// The end of a life that is still going on.
+    /// The end of a generation that is still going on.
     pub(crate) const NEVER: Time = Time(u64::MAX);
 
     /// Whether a write with this scheduled time must reach this receiver.
@@ -21,7 +21,7 @@ impl Receiver {
         self.caught_up.is_some_and(|since| since <= intended) && intended < self.up.end
     }
 
-    /// Whether the life began with a join or a restart during the run.
+    /// Whether the generation began with a join or a restart during the run.
     pub(crate) fn is_new(&self) -> bool {
         self.up.start > Time::ZERO
     }
@@ -31,16 +31,16 @@ impl Receiver {
     }
 }
 
-/// All lives of all nodes. The first life of a node has the node's number as index.
+/// All generations of all nodes. The first generation of a node has the node's number as index.
 #[derive(Debug)]
 pub(crate) struct Receivers {
     all: Vec<Receiver>,
-    /// Indexes of the later lives of restarted nodes, in order.
-    later_lives: BTreeMap<NodeId, Vec<usize>>,
+    /// Indexes of the later generations of restarted nodes, in order.
+    later_generations: BTreeMap<NodeId, Vec<usize>>,
 }
 
 impl Receivers {
-    /// Takes the first life of each node, in the order of node numbers, and the later lives in order.
+    /// Takes the first generation of each node, in the order of node numbers, and the later generations in order.
     pub(crate) fn new(first: impl IntoIterator<Item = Receiver>, again: Vec<Receiver>) -> Self {
         let mut all: Vec<_> = first.into_iter().collect();
         let mut places = BTreeMap::<_, Vec<_>>::new();
@@ -48,18 +48,18 @@ impl Receivers {
             places.entry(receiver.node).or_default().push(index);
         }
         all.extend(again);
-        Self { all, later_lives: places }
+        Self { all, later_generations: places }
     }
 
     pub(crate) fn all(&self) -> &[Receiver] {
         &self.all
     }
 
-    /// The index of the life in which a node was at this time.
+    /// The index of the generation in which a node was at this time.
     pub(crate) fn index(&self, node: NodeId, at: Time) -> Option<usize> {
-        let later = self.later_lives.get(&node).into_iter().flatten().copied();
-        let mut lives = std::iter::once(node.index()).chain(later);
-        lives.find(|&index| at < self.all[index].up.end)
+        let later = self.later_generations.get(&node).into_iter().flatten().copied();
+        let mut generations = std::iter::once(node.index()).chain(later);
+        generations.find(|&index| at < self.all[index].up.end)
     }
 
     /// Whether a node is up for the whole run.

@@ -69,7 +69,7 @@ pub(crate) struct WriteRequest {
 #[derive(Debug, Default)]
 struct OpenWrite {
     /// The number of the request.
-    number: u64,
+    request_number: u64,
     intended_at: Option<Time>,
     /// The time of the next write to the same key.
     replaced_at: Option<Time>,
@@ -181,7 +181,7 @@ impl Writes {
             }
         }
         let write = self.open.entry(dot).or_default();
-        write.number = number;
+        write.request_number = number;
         write.intended_at = request.as_ref().map(|request| if self.from_origin { at } else { request.at });
         request
     }
@@ -189,7 +189,7 @@ impl Writes {
     /// The number and the scheduled time of an open write. `None` for other writes.
     pub(crate) fn request(&self, dot: Dot) -> Option<(u64, Time)> {
         let write = self.open.get(&dot)?;
-        write.intended_at.map(|intended| (write.number, intended))
+        write.intended_at.map(|intended| (write.request_number, intended))
     }
 
     /// A node refused a requested write.

@@ -102,7 +102,7 @@ fn waiting_messages_are_limited_and_the_oldest_are_dropped() {
     links.wait(at(0), NodeId(2), 500, "f");
     assert_eq!(links.dropped(), 2);
     let waiting = |links: &mut Links<_, _>, peer| -> Vec<&str> {
-        std::iter::from_fn(|| links.next_waiting(NodeId(peer))).collect()
+        std::iter::from_fn(|| links.pop_waiting(NodeId(peer))).collect()
     };
     assert_eq!(waiting(&mut links, 1), ["b", "c", "d"]);
     assert_eq!(waiting(&mut links, 2), ["f"]);
@@ -168,7 +168,7 @@ fn both_ends_keep_the_connection_from_the_lower_id() {
                 ];
                 assert_eq!(heard, replaced);
             }
-            assert_eq!(links.route(at(1), other), Some(low.0));
+            assert_eq!(links.use_connection(at(1), other), Some(low.0));
             links.lost(at(2), other, high.0);
             assert_eq!(links.up(), 1, "closing the other connection has no effect");
         }
@@ -181,7 +181,7 @@ fn a_new_connection_replaces_a_dead_one() {
     links.pin(at(0), NodeId(200));
     links.connected(at(0), NodeId(200), 1, ME);
     links.connected(at(60), NodeId(200), 2, NodeId(200));
-    assert_eq!(links.route(at(60), NodeId(200)), Some(2));
+    assert_eq!(links.use_connection(at(60), NodeId(200)), Some(2));
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn the_least_recently_used_connection_is_closed_first() {
     for peer in 0..3 {
         links.connected(at(1 + u64::from(peer)), NodeId(peer), peer, NodeId(peer));
     }
-    links.route(at(5), NodeId(0));
+    links.use_connection(at(5), NodeId(0));
     actions(&mut links);
     links.connected(at(6), NodeId(3), 3, NodeId(3));
     let heard = [
@@ -250,7 +250,7 @@ fn connections_in_use_are_not_closed_for_others() {
     assert_eq!(links.up(), 50);
     links.handle_timeout(settled);
     assert_eq!(links.up(), 3);
-    assert_eq!(links.route(settled, NodeId(7)), Some(7), "the connection was used in the meantime");
+    assert_eq!(links.use_connection(settled, NodeId(7)), Some(7), "the connection was used in the meantime");
     let closed = |action: &LinkAction<u32>| matches!(action, LinkAction::Close(_, CloseReason::Unwanted));
     assert_eq!(actions(&mut links).iter().filter(|action| closed(action)).count(), 47);
 }

@@ -78,9 +78,9 @@ impl<P: Clone> Egress<P> {
         self.uplink.record_refusal(to, bytes);
     }
 
-    /// See [`Uplink::count_in`].
-    pub fn count_in(&self, now: Time, traffic_counters: &mut TrafficCounters) {
-        self.uplink.count_in(now, traffic_counters);
+    /// See [`Uplink::add_traffic_to`].
+    pub fn add_traffic_to(&self, now: Time, traffic_counters: &mut TrafficCounters) {
+        self.uplink.add_traffic_to(now, traffic_counters);
     }
 
     /// Puts a packet in flight until `arrival`. Returns whether there was room for it.

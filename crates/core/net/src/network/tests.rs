@@ -44,7 +44,7 @@ fn network(config: NetworkConfig) -> Egress<usize> {
 fn sent(egress: &Egress<usize>, now: Time, packets: u64) -> TrafficCounters {
     let mut traffic_counters =
         TrafficCounters { packets, quic_bytes: 1_000 * packets, ..TrafficCounters::default() };
-    egress.count_in(now, &mut traffic_counters);
+    egress.add_traffic_to(now, &mut traffic_counters);
     traffic_counters
 }
 

@@ -159,21 +159,22 @@ impl Uplink {
     /// Sends a packet with this many bytes of UDP payload. For TCP, the payload includes the headers beyond the length of
     /// UDP's. `to` is `None` if the destination is not a node of the cluster.
     pub fn send(&mut self, now: Time, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> Fate {
-        let fate = self.usual_fate(now, to, carrier, bytes);
+        let fate = self.draw_fate(now, to, carrier, bytes);
         // This needs no random numbers, so later packets travel as they would without the decision.
         match self.forced_outcome(now, to) {
-            Some(true) if fate.arrival.is_none() => {
+            Some(ForcedOutcome::Arrives) if fate.arrival.is_none() => {
                 Fate { arrival: Some(now + self.path_to(self.zone_of(to)).latency), copy: None }
             }
-            Some(false) => Fate::default(),
+            Some(ForcedOutcome::Lost) => Fate::default(),
             _ => fate,
         }
     }
 
-    fn usual_fate(&mut self, now: Time, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> Fate {
+    /// Queues and counts a packet, and draws its loss and delay. Ignores forced outcomes.
+    fn draw_fate(&mut self, now: Time, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> Fate {
         let zone = self.zone_of(to);
         let ready_at = now.max(self.ready_at);
-        let departure = match self.line_to(zone) {
+        let departure = match self.rate_limit_mut(zone) {
             Some(line) => line.enqueue(ready_at, zone, bytes),
             None => Some(ready_at),
         };
@@ -189,8 +190,8 @@ impl Uplink {
         }
         let copied = chance(self.config.duplicate, &mut self.random);
         let path = self.path_to(zone);
-        let arrival = Some(self.arrival(now, departure, to, path));
-        let copy = copied.then(|| self.arrival(now, departure, to, path));
+        let arrival = Some(self.schedule_arrival(now, departure, to, path));
+        let copy = copied.then(|| self.schedule_arrival(now, departure, to, path));
         if copied {
             self.counters.copied_packets += 1;
             self.counters.copied_quic_bytes += bytes as u64;
@@ -211,9 +212,9 @@ impl Uplink {
         let zone = self.zone_of(to);
         let path = self.path_to(zone);
         let never_lost = path.loss == 0.0 && self.impairments.is_empty();
-        // Without chance and a rate limit, all packets arrive at the same time.
+        // Without loss, jitter, reordering, duplicates or a rate limit, all packets arrive at the same time.
         let is_even = path.jitter.is_zero() && self.config.reorder == 0.0 && self.config.duplicate == 0.0;
-        if never_lost && is_even && self.line_to(zone).is_none() {
+        if never_lost && is_even && self.rate_limit_mut(zone).is_none() {
             self.count(zone, packets - 1, 0);
             return (self.send(now, to, carrier, bytes).arrival, 0);
         }
@@ -236,7 +237,8 @@ impl Uplink {
     pub fn occupy(&mut self, now: Time, to: Option<NodeId>, bytes: usize) -> bool {
         let zone = self.zone_of(to);
         let ready_at = now.max(self.ready_at);
-        let has_room = self.line_to(zone).is_none_or(|line| line.enqueue(ready_at, zone, bytes).is_some());
+        let has_room =
+            self.rate_limit_mut(zone).is_none_or(|line| line.enqueue(ready_at, zone, bytes).is_some());
         if has_room {
             self.count(zone, 1, bytes);
         } else {
@@ -330,11 +332,11 @@ impl Uplink {
 
     /// Corrects the traffic counters of this sender, which include all packets that the sender offered. Packets that never left the sender or still wait
     /// for its rate limit do not count as sent.
-    pub fn count_in(&self, now: Time, traffic_counters: &mut TrafficCounters) {
+    pub fn add_traffic_to(&self, now: Time, traffic_counters: &mut TrafficCounters) {
         (traffic_counters.offered_packets, traffic_counters.offered_quic_bytes) =
             (traffic_counters.packets, traffic_counters.quic_bytes);
         for (zone, route) in self.routes.iter().enumerate() {
-            *traffic_counters.to_zone(zone) += route.wire_bytes;
+            *traffic_counters.zone_bytes_mut(zone) += route.wire_bytes;
         }
         let mut packets = 0;
         let mut quic_bytes = 0;
@@ -343,7 +345,7 @@ impl Uplink {
             packets += 1;
             quic_bytes += bytes;
             if !self.routes.is_empty() {
-                *traffic_counters.to_zone(zone) -= bytes + self.config.ip.header_bytes();
+                *traffic_counters.zone_bytes_mut(zone) -= bytes + self.config.ip.header_bytes();
             }
         }
         traffic_counters.packets =
@@ -374,7 +376,7 @@ impl Uplink {
 
     /// The rate limit for packets to a zone, if there is one.
     #[inline]
-    fn line_to(&mut self, zone: usize) -> Option<&mut RateLimit> {
+    fn rate_limit_mut(&mut self, zone: usize) -> Option<&mut RateLimit> {
         let route_line = self.routes.get_mut(zone).and_then(|route| route.line.as_mut());
         route_line.or(self.line.as_mut())
     }
@@ -398,35 +400,43 @@ impl Uplink {
     }
 
     /// Whether an impairment decides that a packet arrives, or that it is lost.
-    fn forced_outcome(&self, now: Time, to: Option<NodeId>) -> Option<bool> {
+    fn forced_outcome(&self, now: Time, to: Option<NodeId>) -> Option<ForcedOutcome> {
         for impairment in self.impairments.values() {
             if let Some((sent, arrives)) = &impairment.decides
                 && impairment.affects(to)
                 && sent.contains(&now)
             {
-                return Some(*arrives);
+                return Some(if *arrives { ForcedOutcome::Arrives } else { ForcedOutcome::Lost });
             }
         }
         None
     }
 
-    fn arrival(&mut self, now: Time, departure: Time, to: Option<NodeId>, path: Path) -> Time {
+    /// Draws the arrival time of a packet. Unless it is reordered, later packets to this node cannot arrive before it.
+    fn schedule_arrival(&mut self, now: Time, departure: Time, to: Option<NodeId>, path: Path) -> Time {
         let impaired = self.impairments.values().filter(|impairment| impairment.affects(to));
         let delay = impaired.fold(Duration::ZERO, |delay, impairment| delay.saturating_add(impairment.delay));
-        let mut arrival = self.floors.earliest_arrival(now, to).max(departure + delay + self.travel(path));
+        let mut arrival =
+            self.floors.earliest_arrival(now, to).max(departure + delay + self.draw_travel_time(path));
         if chance(self.config.reorder, &mut self.random) {
-            arrival += self.travel(path).max(HOLD_BACK_MIN);
+            arrival += self.draw_travel_time(path).max(HOLD_BACK_MIN);
         } else if arrival > departure {
             self.floors.raise(now, to, arrival);
         }
         arrival
     }
 
-    fn travel(&mut self, path: Path) -> Duration {
+    fn draw_travel_time(&mut self, path: Path) -> Duration {
         let jitter = u64::try_from(path.jitter.as_nanos()).unwrap_or(u64::MAX);
         let share = if jitter == 0 { 0 } else { self.random.random_range(0..jitter) };
         path.latency.saturating_add(Duration::from_nanos(share))
     }
+}
+
+/// What an impairment decides for a packet, whatever chance would do.
+enum ForcedOutcome {
+    Arrives,
+    Lost,
 }
 
 impl Impairment {

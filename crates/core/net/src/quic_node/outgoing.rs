@@ -73,7 +73,7 @@ impl QuicNode {
         }
         assert!(body.len() <= self.links.config().message_bytes, "a protocol must split larger data");
         assert!(to != self.me, "a protocol must not send to itself");
-        if let Some(handle) = self.links.route(now, to) {
+        if let Some(handle) = self.links.use_connection(now, to) {
             self.hand_over(now, to, handle, &queued);
         } else {
             self.links.wait(
@@ -86,8 +86,8 @@ impl QuicNode {
     }
 
     fn send_waiting(&mut self, now: Time, peer: NodeId) {
-        while let Some(handle) = self.links.route(now, peer) {
-            let Some(queued) = self.links.next_waiting(peer) else { return };
+        while let Some(handle) = self.links.use_connection(now, peer) {
+            let Some(queued) = self.links.pop_waiting(peer) else { return };
             self.hand_over(now, peer, handle, &queued);
         }
     }

@@ -42,7 +42,7 @@ fn packets_without_room_in_the_queue_do_not_count_for_the_zone_of_their_receiver
     }
     let mut traffic_counters =
         TrafficCounters { packets: 2_000, quic_bytes: 2_000 * 1_000, ..TrafficCounters::default() };
-    uplink.count_in(Time(u64::MAX), &mut traffic_counters);
+    uplink.add_traffic_to(Time(u64::MAX), &mut traffic_counters);
     // A packet has 28 bytes of headers. The queue to the other zone has room for 262,144 bytes, which are 255 packets.
     assert_eq!(traffic_counters.wire_bytes_to_zones, [1_000 * 1_028, 255 * 1_028]);
     assert_eq!((traffic_counters.packets, traffic_counters.crowded_out), (1_255, 745));

@@ -29,7 +29,7 @@ pub fn better(results: &[RunResult]) -> Option<String> {
     let worse = labels(&growths, VersionAnswer::Worse);
     let old = &first.variants[0].name;
     let new = &first.variants[1].name;
-    // A large improvement that chance could explain.
+    // Look for large improvements that are not statistically significant.
     let unsure =
         growths.iter().filter(|growth| matches!(growth.answer, VersionAnswer::Fine | VersionAnswer::Open));
     let unsure: Vec<_> = unsure

@@ -26,27 +26,32 @@ pub fn before_after_chart(
     change: &SettingsChange,
 ) -> Option<String> {
     let words = before_after(before, after, change);
-    let now = IncidentOutcome::from_results(before);
+    let outcome_before = IncidentOutcome::from_results(before);
     let then = IncidentOutcome::from_results(after);
     let mut sections = Vec::new();
-    let false_deaths = [&now, &then].map(IncidentOutcome::deaths_per_run);
+    let false_deaths = [&outcome_before, &then].map(IncidentOutcome::deaths_per_run);
     let meaning = change.in_words("live nodes declared dead per case");
     sections.push(comparison_section("False deaths", &meaning, false_deaths, deaths));
-    if now.has_detected_all() && then.has_detected_all() {
+    if outcome_before.has_detected_all() && then.has_detected_all() {
         let meaning = change.in_words("until all nodes know of a dead node");
-        sections.push(comparison_section("Price", &meaning, [now.detection, then.detection], units::seconds));
+        sections.push(comparison_section(
+            "Price",
+            &meaning,
+            [outcome_before.detection_seconds, then.detection_seconds],
+            units::seconds,
+        ));
     }
     // A smaller difference can be chance.
-    if let Some(now) = now.quiet
+    if let Some(outcome_before) = outcome_before.quiet
         && let Some(then) = then.quiet
-        && (now.low > then.high || then.low > now.high)
+        && (outcome_before.low > then.high || then.low > outcome_before.high)
     {
-        let error = (now.high / now.mean).max(then.high / then.mean) - 1.0;
+        let error = (outcome_before.high / outcome_before.mean).max(then.high / then.mean) - 1.0;
         let meaning = change.in_words(&format!("sent per node without faults, ±{:.0} %", error * 100.0));
         sections.push(comparison_section(
             "Bandwidth",
             &meaning,
-            [now.mean, then.mean],
+            [outcome_before.mean, then.mean],
             units::bytes_per_second,
         ));
     }

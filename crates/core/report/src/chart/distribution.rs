@@ -165,10 +165,10 @@ impl Plot {
     fn bars(&mut self, base: f64, row: &Row<'_>, histogram: &Histogram) {
         let bins = bins(histogram, self.scale, (self.svg.width() / BIN) as usize);
         let step = self.svg.width() / bins.len() as f64;
-        let most = bins.iter().map(|bin| bin.samples).max().unwrap_or(0).max(1) as f64;
+        let samples_max = bins.iter().map(|bin| bin.samples).max().unwrap_or(0).max(1) as f64;
         let class = format!("fill {}", colour(row.index));
         for (position, bin) in bins.iter().enumerate().filter(|(_, bin)| bin.samples > 0) {
-            let height = ((self.row_height - TEXTS) * bin.samples as f64 / most).max(1.5);
+            let height = ((self.row_height - TEXTS) * bin.samples as f64 / samples_max).max(1.5);
             let up_to = self.distribution.unit().show(bin.up_to);
             let title = format!("{}: {} samples up to {up_to}", row.variant.name, units::count(bin.samples));
             self.svg.rect(

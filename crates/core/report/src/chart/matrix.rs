@@ -144,7 +144,7 @@ impl<'a> Lines<'a> {
             most = (estimate.interval.high * factor).max(most);
             has_bounds |= estimate.is_bound;
         }
-        (most > 0.0).then_some(ValueRange { least, most, has_bounds })
+        (most > 0.0).then_some(ValueRange { min: least, max: most, has_bounds })
     }
 
     /// The chart of a metric over the valid runs. `None` if it is missing or 0 in all of them.
@@ -155,8 +155,8 @@ impl<'a> Lines<'a> {
     /// The chart of a metric with an axis for this range. `panel` stands above the axis.
     pub(crate) fn chart_within(&self, metric: &Metric, range: ValueRange, panel: &str) -> Chart {
         let (factor, label) = in_unit(metric.unit);
-        let by_factors = Scale::by_factors(range.least, range.most, LOG_SCALE_RATIO);
-        let scale = by_factors.unwrap_or_else(|| Scale::up_to(range.most));
+        let by_factors = Scale::by_factors(range.min, range.max, LOG_SCALE_RATIO);
+        let scale = by_factors.unwrap_or_else(|| Scale::up_to(range.max));
         let scale = if range.has_bounds { scale.with_room_above() } else { scale };
         let name = match (panel, by_factors) {
             ("", Some(_)) => "log scale".to_owned(),
@@ -202,9 +202,9 @@ impl<'a> Lines<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ValueRange {
     /// The smallest mean.
-    least: f64,
+    min: f64,
     /// The upper end of the highest interval.
-    most: f64,
+    max: f64,
     has_bounds: bool,
 }
 
@@ -212,8 +212,8 @@ impl ValueRange {
     /// The range of both.
     pub(crate) fn union(self, other: Self) -> Self {
         Self {
-            least: self.least.min(other.least),
-            most: self.most.max(other.most),
+            min: self.min.min(other.min),
+            max: self.max.max(other.max),
             has_bounds: self.has_bounds || other.has_bounds,
         }
     }

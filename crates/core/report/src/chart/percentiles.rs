@@ -21,8 +21,8 @@ pub(crate) fn percentiles(
     records: &[Record],
 ) -> Option<Chart> {
     let lines = drawn_variants(variants, records, |_, record| record.histograms.get(metric));
-    let most = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
-    let nines = (most as f64).log10().ceil().clamp(2.0, NINES_MAX);
+    let count_max = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
+    let nines = (count_max as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =
         lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;

@@ -36,11 +36,11 @@ pub(super) struct Row {
 /// The bars on a common axis. If their values differ strongly, the axis is logarithmic, so that small bars stay visible. Also returns the
 /// words for the title that say so. `None` if all values are 0.
 pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'static str)> {
-    let least = rows.iter().map(|row| row.value).filter(|&value| value > 0.0).reduce(f64::min)?;
-    let most = rows.iter().map(|row| row.high).fold(0.0, f64::max);
+    let value_min = rows.iter().map(|row| row.value).filter(|&value| value > 0.0).reduce(f64::min)?;
+    let value_max = rows.iter().map(|row| row.high).fold(0.0, f64::max);
     let by_factors =
-        Scale::by_factors(least / SHORTEST_BAR_FACTOR, most, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
-    let scale = by_factors.unwrap_or_else(|| Scale::up_to(most));
+        Scale::by_factors(value_min / SHORTEST_BAR_FACTOR, value_max, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
+    let scale = by_factors.unwrap_or_else(|| Scale::up_to(value_max));
     let x = |value: f64| scale.position(value) * (WIDTH - ARROW);
     let bottom = ROW * rows.len() as f64;
     let mut svg = Svg::new(WIDTH, bottom + FOOT);

@@ -23,19 +23,19 @@ impl Scale {
     /// A scale through these ascending values with a little room at both ends. It is logarithmic if that separates the values better, or
     /// for sizes, which differ by factors.
     pub(super) fn through(values: &[f64], are_sizes: bool) -> Self {
-        let least = values[0];
-        let most = values[values.len() - 1];
+        let value_min = values[0];
+        let value_max = values[values.len() - 1];
         let gap = |from: fn(f64) -> f64| {
             let gaps = values.windows(2).map(|pair| from(pair[1]) - from(pair[0]));
-            gaps.fold(f64::INFINITY, f64::min) / (from(most) - from(least))
+            gaps.fold(f64::INFINITY, f64::min) / (from(value_max) - from(value_min))
         };
         let is_even = |value| value;
         let apart = if are_sizes { SIZES_APART } else { FACTORS_APART };
-        let by_factors = Self::by_factors(least, most, apart);
-        let margin = (most - least) * 0.04;
+        let by_factors = Self::by_factors(value_min, value_max, apart);
+        let margin = (value_max - value_min) * 0.04;
         by_factors
             .filter(|_| are_sizes || gap(f64::ln) > gap(is_even))
-            .unwrap_or(Self::Linear(least - margin, most + margin))
+            .unwrap_or(Self::Linear(value_min - margin, value_max + margin))
     }
 
     /// The same scale, with a sixth more at the upper end.

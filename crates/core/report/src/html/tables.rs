@@ -53,7 +53,7 @@ fn rows(metrics: &[Metric], variants: &[VariantResult]) -> Markup {
 fn cell(metric: &Metric, index: usize, variant: &VariantResult) -> Markup {
     let text = with_marks(&format_metric(variant, metric));
     let Some(measured) = metric.get(variant) else { return html! { td { (text) } } };
-    let path = if measured.is_of_all { metric.path_of_all() } else { metric.path.clone() };
+    let path = if measured.includes_missing { metric.path_including_missing() } else { metric.path.clone() };
     let unit = format!("{:?}", metric.unit).to_lowercase();
     html! {
         td data-variant=(index) data-path=(path) data-unit=(unit) data-value=(measured.value) { (text) }

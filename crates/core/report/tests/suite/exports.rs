@@ -143,8 +143,8 @@ fn all_files_can_be_created_again_from_the_stored_files() {
 fn distributions_with_missing_events_belong_to_their_run() {
     let (mut result, mut records) = run(&["delta"], 60);
     let mut times = CensoredHistogram::default();
-    times.came(Duration::from_secs(3));
-    times.missing(Duration::from_secs(20));
+    times.record_observed(Duration::from_secs(3));
+    times.record_censored(Duration::from_secs(20));
     result.variants[0].detection.all_dead_us = records[0].histograms.keep(detection::ALL_DEAD, times);
     let files = made(&result, &records);
     let again = kept(&result, |name| Ok(files.get(name).cloned())).expect("written above");

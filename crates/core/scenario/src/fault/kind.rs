@@ -253,7 +253,7 @@ impl FaultKind {
     /// Whether the fault stops its nodes. A node can be stopped at most once in a run, except by a recurring
     /// fault.
     #[inline]
-    pub const fn ends_life(self) -> bool {
+    pub const fn stops_nodes(self) -> bool {
         matches!(self.spec().target, FaultTarget::Life)
     }
 
@@ -312,12 +312,12 @@ impl<'de> Deserialize<'de> for FaultKind {
 pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Need)> {
     let kind_keys = kind.spec().keys;
     let mut keys = kind_keys.to_vec();
-    if kind.ends_life() || kind == FaultKind::JoinStorm {
+    if kind.stops_nodes() || kind == FaultKind::JoinStorm {
         keys.push(("over", Need::Optional));
     }
-    // The nodes can go through these faults several times.
+    // Only faults from which nodes recover can recur, so only they get the keys of a recurrence.
     let always_ends = kind_keys.iter().any(|(name, need)| *name == "for" && *need != Need::Optional);
-    if kind.holds_up() || kind.ends_life() && always_ends {
+    if kind.holds_up() || kind.stops_nodes() && always_ends {
         keys.extend(["every", "during", "timing"].map(|name| (name, Need::Optional)));
     }
     if kind.concerns_links() {

@@ -147,7 +147,7 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
             Some(key) if key.notation == Notation::Secret => {
                 rest = format!("Encryption also needs your key in {}. ", key.path);
             }
-            // Each node has its own name.
+            // Write no line for the node name, because it differs between nodes.
             Some(key) if matches!(key.notation, Notation::Name { .. }) => {}
             Some(key) => match key.notation {
                 Notation::Selects(selected, example) if selected == shown(*value) => {
@@ -157,7 +157,7 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
                 _ if key.is_option() => options += &format!("{}={}\n", key.path, shown(*value)),
                 _ => put(&mut tables, key, *value),
             },
-            // The table stands for the preset, such as `gossip_wan`.
+            // The preset needs no key, because the name of the table selects it, as `gossip_wan` does.
             None if *name == "preset" => {}
             None => missing.push(*name),
         }
@@ -197,7 +197,7 @@ fn yaml(tables: &Map<String, Json>) -> String {
     for (name, table) in tables {
         text += &format!("{name}:\n");
         for (key, value) in table.as_object().into_iter().flatten() {
-            // A key can have a table of its own.
+            // A dotted key becomes a nested YAML table.
             let key = key.replace('.', ":\n    ");
             text += &format!("  {key}: {}\n", value.to_string().replace('"', ""));
         }

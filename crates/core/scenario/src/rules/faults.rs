@@ -31,7 +31,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
         if fault.kind == FaultKind::Rekey {
             check_key_count(fault, nodes)?;
         }
-        if fault.kind.ends_life() {
+        if fault.kind.stops_nodes() {
             listed_nodes(fault, nodes, &mut stopped)?;
             stopped_count = stopped_count.saturating_add(down_at_once(fault, nodes));
         } else {
@@ -151,10 +151,10 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
     let times = during.as_nanos().div_ceil(every.as_nanos()) as f64;
     let periods = times * fault.nodes.count(nodes) as f64;
     // Each restart counts as a fault.
-    let most = if fault.restarts() { FAULTS_MAX as f64 } else { PERIODS_MAX };
-    if periods > most {
+    let count_max = if fault.restarts() { FAULTS_MAX as f64 } else { PERIODS_MAX };
+    if periods > count_max {
         let during = format_duration(during);
-        let problem = format!("is {during}, which gives {periods:.0} periods, over the limit of {most}");
+        let problem = format!("is {during}, which gives {periods:.0} periods, over the limit of {count_max}");
         return conflict("fault.during", problem, "shorten it, lengthen fault.every or hit fewer nodes");
     }
     Ok(())
@@ -183,7 +183,7 @@ pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
     for write in &scenario.writes {
         let Some(node) = write.node else { continue };
-        for stop in scenario.plan.faults.iter().filter(|fault| fault.kind.ends_life()) {
+        for stop in scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes()) {
             if stop.at <= scenario.phases.head_start + write.at && stop.nodes.contains(&node) {
                 let at = format_duration(write.at);
                 let stopped = format_duration(stop.at);

@@ -28,7 +28,7 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
     let mut visited = BTreeSet::new();
     let mut waiting = vec![(directory.path().to_owned(), 0)];
     while let Some((path, depth)) = waiting.pop() {
-        // An index of others can name a directory that another index names too.
+        // Visit each directory once, because foreign index files can name the same directory several times.
         let is_new = path.canonicalize().is_ok_and(|real| visited.insert(real));
         if !is_new || depth > DEPTH_MAX {
             continue;
@@ -67,7 +67,7 @@ fn is_own(path: &Path) -> bool {
 ///
 /// # Errors
 /// If there is such a file.
-pub fn spare_others(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
+pub fn refuse_foreign_files(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
     let earlier = files(home);
     for path in written {
         if path.symlink_metadata().is_ok() && !earlier.contains(path) {

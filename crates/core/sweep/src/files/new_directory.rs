@@ -48,7 +48,7 @@ impl NewDirectory {
 
 impl Drop for NewDirectory {
     fn drop(&mut self) {
-        // After `finish`, it does not exist.
+        // Ignore the error, because the staging directory no longer exists after `finish`.
         let _ = fs::remove_dir_all(self.staging.path());
     }
 }

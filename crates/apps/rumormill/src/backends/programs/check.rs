@@ -19,7 +19,7 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
     interruption::watch(true)?;
     let interrupted = interruption::flag();
     let checked =
-        rumormill_programs::check(recipe, logs.path().to_owned(), interrupted, &mut output::complain);
+        rumormill_programs::check(recipe, logs.path().to_owned(), interrupted, &mut output::print_error);
     let Checked { findings, failure } = match checked {
         Ok(checked) => checked,
         Err(ClusterError::Interrupted) => return Err(ClusterError::Interrupted.into()),
@@ -36,12 +36,12 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
         output::print(&findings.iter().map(row).collect::<String>())?;
     }
     for question in questions {
-        output::complain(question);
+        output::print_error(question);
     }
     let problem = match failure {
         Some(failure) => {
             for line in failure.lines() {
-                output::complain(line);
+                output::print_error(line);
             }
             "the check failed".to_owned()
         }

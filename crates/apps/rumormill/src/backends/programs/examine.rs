@@ -16,25 +16,25 @@ pub(crate) fn examine(program: &str, wanted: Option<u64>, json: bool) -> Result<
     let logs = tempfile::tempdir().map_err(|error| failed("cannot make a directory for the logs", &error))?;
     interruption::watch(true)?;
     let interrupted = interruption::flag();
-    output::complain(&format!("starts a few nodes of {name}, and measures them for half a minute"));
+    output::print_error(&format!("starts a few nodes of {name}, and measures them for half a minute"));
     let footprint = rumormill_programs::measure(recipe, logs.path().to_owned(), interrupted)?;
     let rooms = rooms(&footprint, &available);
-    let least = rooms.iter().min_by_key(|room| room.nodes).expect("there are several resources");
+    let tightest = rooms.iter().min_by_key(|room| room.nodes).expect("there are several resources");
     let text = if json {
         let object = json!({
-            "program": name, "nodes": least.nodes, "limited_by": least.resource, "resources": rooms,
+            "program": name, "nodes": tightest.nodes, "limited_by": tightest.resource, "resources": rooms,
         });
         format!("{object:#}\n")
     } else {
-        table(&name, &rooms, least)
+        table(&name, &rooms, tightest)
     };
     output::print(&text)?;
-    match wanted.filter(|&wanted| wanted > least.nodes) {
+    match wanted.filter(|&wanted| wanted > tightest.nodes) {
         Some(wanted) => Err(Error::BadInput(format!(
             "{} nodes of {name} do not fit: {} are enough for about {}",
             units::count(wanted),
-            least.resource,
-            units::count(least.nodes)
+            tightest.resource,
+            units::count(tightest.nodes)
         ))),
         None => Ok(()),
     }

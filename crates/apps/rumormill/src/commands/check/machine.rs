@@ -154,9 +154,9 @@ mod tests {
     fn finding(descriptors: u64) -> MachineCheck {
         let registry = crate::standard_registry();
         let mut builder = registry.builder();
-        builder.lay_preset(PRESET).expect("a preset");
+        builder.apply_preset(PRESET).expect("a preset");
         builder.set("cluster.nodes=10000").expect("a valid size");
-        let matrix = builder.series().expect("a valid scenario");
+        let matrix = builder.into_matrix().expect("a valid scenario");
         let available = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
         // With this cost, a packet of idle nodes takes 30 µs.

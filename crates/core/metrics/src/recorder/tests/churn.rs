@@ -30,7 +30,7 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     assert!(near(churn.known_us.min, 700_000) && near(churn.known_us.max, 1_000_000));
     assert!(near(churn.knows_us.min, 200_000) && near(churn.knows_us.max, 400_000));
     assert!(near(churn.data_us.min, 800_000) && near(churn.data_us.max, 900_000));
-    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0, 9.0]);
+    assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0, 9.0]);
     // The node is up and known, so a suspicion of it is false.
     feed(
         &mut recorder,
@@ -61,7 +61,7 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     assert_eq!((churn.known_us.count, churn.knows_us.count, churn.missed_us.count), (2, 1, 2));
     assert!(near(churn.known_us.max, 1_000_000) && near(churn.knows_us.max, 1_000_000));
     assert!(near(churn.missed_us.min, 400_000) && near(churn.missed_us.max, 600_000));
-    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
+    assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
     let detection = detected(&recorder);
     assert_eq!((detection.failures, detection.false_positives), (0, 0));
 }

@@ -15,7 +15,7 @@ fn a_crash_is_detected_by_one_node_and_then_by_all() {
     assert!(near(detection.first_dead_us.max, 2_000_000));
     assert!(near(detection.all_dead_us.max, 4_000_000));
     assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
-    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 10.0, 3.0]);
+    assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 3.0]);
     assert_eq!(recorder.doubted(), [NodeId(2)]);
 }
 

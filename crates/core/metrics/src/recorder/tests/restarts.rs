@@ -20,7 +20,7 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
     // From now on the observer knows the new life, so its suspicion is false.
     feed(&mut recorder, &[(8_000, 1, Event::Suspected(NodeId(2))), (8_100, 2, Event::Suspected(NodeId(1)))]);
     assert_eq!(detected(&recorder).false_suspicions, 2);
-    assert_eq!(recorder.truth.lives.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0]);
+    assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0]);
     inspect_lives(&mut recorder, 0, [Status::Alive; 3], [0, 0, 1], 0);
     inspect_lives(&mut recorder, 1, [Status::Alive, Status::Alive, Status::Suspect], [0, 0, 0], 0);
     inspect_lives(&mut recorder, 2, [Status::Unknown, Status::Dead, Status::Alive], [0, 0, 1], 0);

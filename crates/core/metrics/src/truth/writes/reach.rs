@@ -38,7 +38,7 @@ pub(crate) struct AwaitedPair {
 impl Reach<'_> {
     /// The number of the request.
     pub(crate) const fn number(&self) -> u64 {
-        self.write.number
+        self.write.request_number
     }
 
     /// Whether the write belongs to the measured phase.
@@ -95,7 +95,7 @@ impl Reach<'_> {
         } else if self.writes.is_unordered {
             age > WAIT_MAX || !self.others().any(waits)
         } else {
-            // Stale reads also count at ignored nodes.
+            // Wait for ignored nodes too, because their stale reads are counted.
             !self.everyone().any(waits)
         }
     }

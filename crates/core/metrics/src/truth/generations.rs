@@ -9,9 +9,9 @@ use super::{
 use crate::CensoredHistogram;
 
 /// The times at which each node is up. A node of the boot can go down and restart several times. A node that
-/// joins later has one life, which can end.
+/// joins later has one generation, which can end.
 #[derive(Debug)]
-pub(crate) struct Lives {
+pub(crate) struct Generations {
     /// Number of nodes that start with the run. Others join later.
     residents: usize,
     /// Number of all nodes, later joiners included.
@@ -24,42 +24,42 @@ pub(crate) struct Lives {
 
 #[derive(Debug)]
 struct Passing {
-    /// The end of the first life. `None` for a node that joins later.
+    /// The end of the first generation. `None` for a node that joins later.
     first_ended_at: Option<Time>,
-    /// Lives between the first and the latest one.
-    middle_lives: Vec<Life>,
-    next: Option<Life>,
+    /// Generations between the first and the latest one.
+    middle_generations: Vec<Generation>,
+    next: Option<Generation>,
 }
 
 impl Passing {
-    /// All lives except the one that began with the run.
-    fn later_lives(&self) -> impl Iterator<Item = &Life> {
-        self.middle_lives.iter().chain(&self.next)
+    /// All generations except the one that began with the run.
+    fn later_generations(&self) -> impl Iterator<Item = &Generation> {
+        self.middle_generations.iter().chain(&self.next)
     }
 }
 
-/// A life that began after a restart or a late join.
+/// A generation that began after a restart or a late join.
 #[derive(Debug)]
-struct Life {
+struct Generation {
     at: Time,
     until: Option<Time>,
-    /// Whether others had data at the beginning of this life.
+    /// Whether others had data at the beginning of this generation.
     needs_data: bool,
-    /// The time at which the node caught up with data that others had before this life.
+    /// The time at which the node caught up with data that others had before this generation.
     caught_up: Option<Time>,
-    /// Observers that have reported the member alive in this life. Awaits all that were up before it began.
+    /// Observers that have reported the member alive in this generation. Awaits all that were up before it began.
     informed_observers: Pending,
 }
 
-impl Life {
+impl Generation {
     fn receiver(&self, node: NodeId) -> Receiver {
         let up = self.at..self.until.unwrap_or(Receiver::NEVER);
         Receiver { node, up, caught_up: self.caught_up }
     }
 }
 
-impl Lives {
-    /// Creates the lives of `residents` nodes of the boot and `newcomers` that join later.
+impl Generations {
+    /// Creates the generations of `residents` nodes of the boot and `newcomers` that join later.
     pub(crate) fn new(residents: usize, newcomers: usize) -> Self {
         let nodes = residents + newcomers;
         let late = (residents..nodes).map(|number| NodeId(number as u32));
@@ -67,7 +67,9 @@ impl Lives {
             residents,
             nodes,
             passing: late
-                .map(|node| (node, Passing { first_ended_at: None, middle_lives: Vec::new(), next: None }))
+                .map(|node| {
+                    (node, Passing { first_ended_at: None, middle_generations: Vec::new(), next: None })
+                })
                 .collect(),
             up: residents,
         }
@@ -84,18 +86,21 @@ impl Lives {
     }
 
     pub(crate) fn end(&mut self, node: NodeId, at: Time) {
-        let Some(began) = self.life_began_at(node) else { return };
+        let Some(began) = self.generation_began_at(node) else { return };
         self.up -= 1;
-        // Observers need not notice a life that has already ended.
-        let lives = self.passing.values_mut().filter_map(|passing| passing.next.as_mut());
-        for life in lives.filter(|life| life.until.is_none() && life.at > began) {
-            life.informed_observers.stop_awaiting(at, node);
+        // Observers need not notice a generation that has already ended.
+        let generations = self.passing.values_mut().filter_map(|passing| passing.next.as_mut());
+        for generation in generations.filter(|generation| generation.until.is_none() && generation.at > began)
+        {
+            generation.informed_observers.stop_awaiting(at, node);
         }
         match self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
-            Some(life) => life.until = Some(at),
+            Some(generation) => generation.until = Some(at),
             None => {
-                self.passing
-                    .insert(node, Passing { first_ended_at: Some(at), middle_lives: Vec::new(), next: None });
+                self.passing.insert(
+                    node,
+                    Passing { first_ended_at: Some(at), middle_generations: Vec::new(), next: None },
+                );
             }
         }
     }
@@ -105,26 +110,26 @@ impl Lives {
         self.end(node, at);
         // Nodes that begin together need not know each other.
         let later = self.passing.values().filter_map(|passing| passing.next.as_ref());
-        let later = later.filter(|life| life.until.is_none() && life.at < at).count();
+        let later = later.filter(|generation| generation.until.is_none() && generation.at < at).count();
         let heard = Pending::new(at, self.count_throughout() + later);
         if let Some(passing) = self.passing.get_mut(&node) {
             self.up += 1;
-            passing.middle_lives.extend(passing.next.take());
+            passing.middle_generations.extend(passing.next.take());
             passing.next =
-                Some(Life { at, until: None, needs_data, caught_up: None, informed_observers: heard });
+                Some(Generation { at, until: None, needs_data, caught_up: None, informed_observers: heard });
         }
     }
 
-    /// The beginning of the present life of a node. `None` if the node is down.
-    fn life_began_at(&self, node: NodeId) -> Option<Time> {
+    /// The beginning of the present generation of a node. `None` if the node is down.
+    fn generation_began_at(&self, node: NodeId) -> Option<Time> {
         let Some(passing) = self.passing.get(&node) else { return Some(Time::ZERO) };
-        passing.next.as_ref().filter(|life| life.until.is_none()).map(|life| life.at)
+        passing.next.as_ref().filter(|generation| generation.until.is_none()).map(|generation| generation.at)
     }
 
     /// A restarted or new node has caught up with data that others had before.
     pub(crate) fn record_caught_up(&mut self, node: NodeId, at: Time) {
-        if let Some(life) = self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
-            life.caught_up.get_or_insert(at);
+        if let Some(generation) = self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
+            generation.caught_up.get_or_insert(at);
         }
     }
 
@@ -135,54 +140,57 @@ impl Lives {
 
     /// `observer` reports that it considers `member` alive.
     pub(crate) fn record_alive(&mut self, at: Time, observer: NodeId, member: NodeId) {
-        let began = self.life_began_at(observer);
-        let Some(life) = self.passing.get_mut(&member).and_then(|passing| passing.next.as_mut()) else {
+        let began = self.generation_began_at(observer);
+        let Some(generation) = self.passing.get_mut(&member).and_then(|passing| passing.next.as_mut()) else {
             return;
         };
-        let was_up = began.is_some_and(|began| began < life.at);
-        life.informed_observers.mark_seen(at, observer, was_up);
+        let was_up = began.is_some_and(|began| began < generation.at);
+        generation.informed_observers.mark_seen(at, observer, was_up);
     }
 
-    /// Whether `observer` knows about the current life of `member`. If not, its reports about the member are
-    /// late news of an earlier life.
-    pub(crate) fn has_heard(&self, observer: NodeId, member: NodeId) -> bool {
-        self.next(member).is_none_or(|life| life.informed_observers.has_seen(observer))
+    /// Whether `observer` knows about the current generation of `member`. If not, its reports about the member are
+    /// late news of an earlier generation.
+    pub(crate) fn knows_generation(&self, observer: NodeId, member: NodeId) -> bool {
+        self.next(member).is_none_or(|generation| generation.informed_observers.has_seen(observer))
     }
 
-    /// Permanent nodes that do not know about the latest life of `member`.
+    /// Permanent nodes that do not know about the latest generation of `member`.
     pub(crate) fn unaware_observers(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
-        self.next(member).into_iter().flat_map(move |life| {
-            self.ids()
-                .filter(move |&node| !life.informed_observers.has_seen(node) && self.is_throughout(node))
+        self.next(member).into_iter().flat_map(move |generation| {
+            self.ids().filter(move |&node| {
+                !generation.informed_observers.has_seen(node) && self.is_throughout(node)
+            })
         })
     }
 
-    /// Nodes that are up after a restart or a late join, and whose current life is not known to all.
+    /// Nodes that are up after a restart or a late join, and whose current generation is not known to all.
     pub(crate) fn not_known_again(&self) -> Vec<NodeId> {
         let mut nodes = Vec::new();
         for (&node, passing) in &self.passing {
-            let life = passing.next.as_ref().filter(|life| life.until.is_none());
-            if life.is_some_and(|life| life.informed_observers.completed_at().is_none()) {
+            let generation = passing.next.as_ref().filter(|generation| generation.until.is_none());
+            if generation.is_some_and(|generation| generation.informed_observers.completed_at().is_none()) {
                 nodes.push(node);
             }
         }
         nodes
     }
 
-    /// Whether all nodes that were up before the current life of a restarted or new node know about it.
+    /// Whether all nodes that were up before the current generation of a restarted or new node know about it.
     pub(crate) fn is_known_again(&self, node: NodeId) -> bool {
         self.known_again_at(node).is_some()
     }
 
     /// The time since which [`is_known_again`](Self::is_known_again) is true.
     pub(crate) fn known_again_at(&self, node: NodeId) -> Option<Time> {
-        self.next(node).and_then(|life| life.informed_observers.completed_at())
+        self.next(node).and_then(|generation| generation.informed_observers.completed_at())
     }
 
     pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
         let Some(passing) = self.passing.get(&node) else { return true };
         passing.first_ended_at.is_some_and(|ended| at < ended)
-            || passing.later_lives().any(|life| at >= life.at && life.until.is_none_or(|until| at < until))
+            || passing
+                .later_generations()
+                .any(|generation| at >= generation.at && generation.until.is_none_or(|until| at < until))
     }
 
     /// Whether the node is up for the whole run so far.
@@ -199,26 +207,26 @@ impl Lives {
     pub(crate) fn is_up_at_end(&self, node: NodeId) -> bool {
         self.passing
             .get(&node)
-            .is_none_or(|passing| passing.next.as_ref().is_some_and(|life| life.until.is_none()))
+            .is_none_or(|passing| passing.next.as_ref().is_some_and(|generation| generation.until.is_none()))
     }
 
     /// When the node last restarted. `None` if it never did.
     pub(crate) fn restarted(&self, node: NodeId) -> Option<Time> {
         let passing = self.passing.get(&node)?;
-        passing.first_ended_at.and(passing.next.as_ref()).map(|life| life.at)
+        passing.first_ended_at.and(passing.next.as_ref()).map(|generation| generation.at)
     }
 
     /// When the node joined for the first time, if this was in the measured phase.
     pub(crate) fn joined_at(&self, node: NodeId) -> Option<Time> {
         let passing = self.passing.get(&node).filter(|passing| passing.first_ended_at.is_none())?;
-        passing.next.as_ref().map(|life| life.at)
+        passing.next.as_ref().map(|generation| generation.at)
     }
 
     /// The current generation of a node: 0 at first, plus 1 for each restart.
-    pub(crate) fn life(&self, node: NodeId) -> u32 {
+    pub(crate) fn generation(&self, node: NodeId) -> u32 {
         match self.passing.get(&node) {
             Some(passing) if passing.next.is_some() => {
-                (passing.later_lives().count() - usize::from(passing.first_ended_at.is_none())) as u32
+                (passing.later_generations().count() - usize::from(passing.first_ended_at.is_none())) as u32
             }
             _ => 0,
         }
@@ -234,20 +242,21 @@ impl Lives {
         self.ids().map(|node| self.is_throughout(node)).collect()
     }
 
-    /// All lives of all nodes, as receivers of writes.
+    /// All generations of all nodes, as receivers of writes.
     pub(crate) fn receivers(&self) -> Receivers {
         let again = self.passing.iter().filter(|(_, passing)| passing.first_ended_at.is_some());
-        let again =
-            again.flat_map(|(&node, passing)| passing.later_lives().map(move |life| life.receiver(node)));
-        Receivers::new(self.ids().map(|node| self.first_life(node)), again.collect())
+        let again = again.flat_map(|(&node, passing)| {
+            passing.later_generations().map(move |generation| generation.receiver(node))
+        });
+        Receivers::new(self.ids().map(|node| self.first_generation(node)), again.collect())
     }
 
-    /// The first life of a node.
-    fn first_life(&self, node: NodeId) -> Receiver {
+    /// The first generation of a node.
+    fn first_generation(&self, node: NodeId) -> Receiver {
         let up = match self.passing.get(&node) {
             None => Time::ZERO..Receiver::NEVER,
             Some(&Passing { first_ended_at: Some(ended), .. }) => Time::ZERO..ended,
-            Some(Passing { next: Some(life), .. }) => return life.receiver(node),
+            Some(Passing { next: Some(generation), .. }) => return generation.receiver(node),
             // A node that never joined.
             Some(_) => return Receiver { node, up: Receiver::NEVER..Receiver::NEVER, caught_up: None },
         };
@@ -258,11 +267,11 @@ impl Lives {
     /// ended at `end`. Leaves out nodes that went down before.
     pub(crate) fn data_times(&self, end: Time) -> CensoredHistogram {
         let mut times = CensoredHistogram::default();
-        let later = self.passing.values().flat_map(Passing::later_lives);
-        for life in later.filter(|life| life.needs_data) {
-            match life.caught_up {
-                Some(at) => times.came(at - life.at),
-                None if life.until.is_none() => times.missing(end - life.at),
+        let later = self.passing.values().flat_map(Passing::later_generations);
+        for generation in later.filter(|generation| generation.needs_data) {
+            match generation.caught_up {
+                Some(at) => times.record_observed(at - generation.at),
+                None if generation.until.is_none() => times.record_censored(end - generation.at),
                 None => {}
             }
         }
@@ -271,7 +280,7 @@ impl Lives {
 
     /// By node number, the time since which the node has been up. `None` if it is down.
     pub(crate) fn up_since(&self) -> Vec<Option<Time>> {
-        self.ids().map(|node| self.life_began_at(node)).collect()
+        self.ids().map(|node| self.generation_began_at(node)).collect()
     }
 
     /// How long each node was up within `time`, in seconds.
@@ -282,13 +291,13 @@ impl Lives {
     fn time_up(&self, node: NodeId, time: &Range<Time>) -> Duration {
         let Some(passing) = self.passing.get(&node) else { return time.end - time.start };
         let mut up = passing.first_ended_at.map_or(Duration::ZERO, |ended| ended.min(time.end) - time.start);
-        for life in passing.later_lives() {
-            up += life.until.unwrap_or(time.end).min(time.end) - life.at.max(time.start);
+        for generation in passing.later_generations() {
+            up += generation.until.unwrap_or(time.end).min(time.end) - generation.at.max(time.start);
         }
         up
     }
 
-    fn next(&self, node: NodeId) -> Option<&Life> {
+    fn next(&self, node: NodeId) -> Option<&Generation> {
         self.passing.get(&node).and_then(|passing| passing.next.as_ref())
     }
 
@@ -309,23 +318,28 @@ mod tests {
 
     #[test]
     fn a_node_is_up_only_during_its_lives() {
-        let mut lives = Lives::new(3, 2);
-        lives.end(NodeId(1), at(4));
-        lives.end(NodeId(2), at(6));
-        lives.begin(NodeId(1), at(7), true);
-        lives.begin(NodeId(3), at(3), true);
-        lives.end(NodeId(3), at(8));
-        let up = |node| (0..10).filter(|&second| lives.is_up(NodeId(node), at(second))).collect::<Vec<_>>();
+        let mut generations = Generations::new(3, 2);
+        generations.end(NodeId(1), at(4));
+        generations.end(NodeId(2), at(6));
+        generations.begin(NodeId(1), at(7), true);
+        generations.begin(NodeId(3), at(3), true);
+        generations.end(NodeId(3), at(8));
+        let up =
+            |node| (0..10).filter(|&second| generations.is_up(NodeId(node), at(second))).collect::<Vec<_>>();
         assert_eq!([up(0), up(1), up(2)], [(0..10).collect(), vec![0, 1, 2, 3, 7, 8, 9], (0..6).collect()]);
         assert_eq!([up(3), up(4)], [(3..8).collect(), Vec::new()]);
         // For any range, the result is the number of seconds in which the node was up.
         for (from, to) in [(0, 10), (0, 3), (5, 6), (4, 7), (5, 9), (7, 10), (8, 9)] {
             let in_range =
                 |node| up(node).into_iter().filter(|second| (from..to).contains(second)).count() as f64;
-            assert_eq!(lives.seconds(&(at(from)..at(to))), [0, 1, 2, 3, 4].map(in_range), "{from}..{to}");
+            assert_eq!(
+                generations.seconds(&(at(from)..at(to))),
+                [0, 1, 2, 3, 4].map(in_range),
+                "{from}..{to}"
+            );
         }
-        lives.record_caught_up(NodeId(1), at(8));
-        let receivers = lives.receivers();
+        generations.record_caught_up(NodeId(1), at(8));
+        let receivers = generations.receivers();
         let never = Receiver::NEVER;
         let up = receivers.all().iter().map(|receiver| (receiver.node.0, receiver.up.clone()));
         assert_eq!(
@@ -346,45 +360,52 @@ mod tests {
             [from_the_start, from_the_start, from_the_start, None, None, Some(at(8))]
         );
         assert_eq!([3, 7].map(|second| receivers.index(NodeId(1), at(second))), [Some(1), Some(5)]);
-        assert_eq!(lives.count_up(), 2);
-        assert_eq!([0, 1, 2, 3].map(|node| lives.life(NodeId(node))), [0, 1, 0, 0]);
+        assert_eq!(generations.count_up(), 2);
+        assert_eq!([0, 1, 2, 3].map(|node| generations.generation(NodeId(node))), [0, 1, 0, 0]);
         assert_eq!(
-            [0, 1, 2, 3, 4].map(|node| lives.is_up_at_end(NodeId(node))),
+            [0, 1, 2, 3, 4].map(|node| generations.is_up_at_end(NodeId(node))),
             [true, true, false, false, false]
         );
-        assert_eq!(lives.count_throughout(), 1);
+        assert_eq!(generations.count_throughout(), 1);
     }
 
     #[test]
     fn a_new_life_is_known_when_all_permanent_nodes_know_it() {
         let [a, b, c, d, late] = [0, 1, 2, 3, 4].map(NodeId);
-        let mut lives = Lives::new(4, 1);
-        lives.begin(late, at(1), true);
-        lives.end(d, at(1));
-        lives.record_alive(at(1), a, d);
-        lives.begin(d, at(2), true);
-        assert!(!lives.has_heard(a, d), "that was of the earlier life");
-        lives.record_alive(at(2), a, d);
-        lives.record_alive(at(2), a, d);
-        lives.record_alive(at(2), b, d);
-        lives.record_alive(at(2), late, d);
-        assert!(lives.has_heard(a, d) && !lives.has_heard(c, d) && !lives.is_known_again(d));
-        lives.end(c, at(3));
-        assert_eq!(lives.known_again_at(d), Some(at(3)), "the one that had not heard is gone");
-        assert!(lives.has_heard(c, a) && !lives.is_known_again(a), "nothing is to be heard of one life");
-        assert!(!lives.is_known_again(late));
-        [a, b].into_iter().for_each(|node| lives.record_alive(at(5), node, late));
-        assert_eq!(lives.known_again_at(late), Some(at(5)));
+        let mut generations = Generations::new(4, 1);
+        generations.begin(late, at(1), true);
+        generations.end(d, at(1));
+        generations.record_alive(at(1), a, d);
+        generations.begin(d, at(2), true);
+        assert!(!generations.knows_generation(a, d), "that was of the earlier life");
+        generations.record_alive(at(2), a, d);
+        generations.record_alive(at(2), a, d);
+        generations.record_alive(at(2), b, d);
+        generations.record_alive(at(2), late, d);
+        assert!(
+            generations.knows_generation(a, d)
+                && !generations.knows_generation(c, d)
+                && !generations.is_known_again(d)
+        );
+        generations.end(c, at(3));
+        assert_eq!(generations.known_again_at(d), Some(at(3)), "the one that had not heard is gone");
+        assert!(
+            generations.knows_generation(c, a) && !generations.is_known_again(a),
+            "nothing is to be heard of one life"
+        );
+        assert!(!generations.is_known_again(late));
+        [a, b].into_iter().for_each(|node| generations.record_alive(at(5), node, late));
+        assert_eq!(generations.known_again_at(late), Some(at(5)));
     }
 
     #[test]
     fn a_life_that_ended_too_early_never_becomes_known() {
-        let mut lives = Lives::new(2, 1);
+        let mut generations = Generations::new(2, 1);
         let [a, b, late] = [0, 1, 2].map(NodeId);
-        lives.begin(late, at(1), true);
-        lives.record_alive(at(2), a, late);
-        lives.end(late, at(3));
-        lives.end(b, at(9));
-        assert_eq!(lives.known_again_at(late), None, "though the one that had not heard is gone, too");
+        generations.begin(late, at(1), true);
+        generations.record_alive(at(2), a, late);
+        generations.end(late, at(3));
+        generations.end(b, at(9));
+        assert_eq!(generations.known_again_at(late), None, "though the one that had not heard is gone, too");
     }
 }
