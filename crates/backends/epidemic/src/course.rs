@@ -80,7 +80,7 @@ impl Arrivals {
             by_round: self.by_round,
             copies_until_last: self.copies_until_last,
             copies,
-            // The source does not count.
+            // The source knew the rumor from the start, so the mean leaves it out.
             mean_arrival: self.sum / f64::from((self.knew - 1).max(1)),
             last_arrival: self.last,
         }

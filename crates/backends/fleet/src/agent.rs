@@ -104,7 +104,7 @@ pub fn serve(
                 return Ok(());
             }
             Ok(request) => {
-                for reply in agent.answer(request) {
+                for reply in agent.handle_request(request) {
                     replies.send(reply).map_err(|_| AgentError)?;
                 }
             }

@@ -69,13 +69,13 @@ pub struct FleetSpec {
 }
 
 /// Decides how long to wait for silent agents.
-struct Patience {
+struct WaitPolicy {
     interrupted: Interrupted,
     /// Whether all nodes were started. If the user interrupts the run before that, there is no result.
     is_launched: bool,
 }
 
-impl Patience {
+impl WaitPolicy {
     fn silence_max(&self) -> Duration {
         match ((self.interrupted)(), self.is_launched) {
             (false, _) => SILENCE_MAX,
@@ -109,7 +109,7 @@ pub struct FleetCluster {
     /// The reason why the run cannot continue. The next call that can fail returns it.
     failed: Option<String>,
     here: Location,
-    patience: Patience,
+    wait_policy: WaitPolicy,
 }
 
 impl FleetCluster {
@@ -150,7 +150,7 @@ impl FleetCluster {
             return Err(ClusterError::Fleet(format!("{node} does not belong to this cluster")));
         };
         let link = &mut self.agents[number];
-        let offset_ns = link.offset_ns(now);
+        let offset_ns = link.estimate_offset_ns(now);
         // 0 means immediately. Real due times are above 0, because the agent's clock started before this run.
         let due_ns =
             at.map_or(0, |at| link.schedule_in_order(at, at.nanos().saturating_add_signed(offset_ns).max(1)));
@@ -221,7 +221,7 @@ impl Cluster for FleetCluster {
         let now = self.now_ns();
         for (number, reply) in replies {
             let link = &mut self.agents[number];
-            let offset_ns = link.offset_ns(now);
+            let offset_ns = link.estimate_offset_ns(now);
             let events = match reply {
                 Reply::Events { events, .. } => {
                     postcard::from_bytes::<EventsForm>(&events).ok().and_then(|form| form.read())
@@ -248,19 +248,19 @@ impl Cluster for FleetCluster {
             };
             let link = &mut self.agents[number];
             link.late_us_max = late_us_max;
-            if !link.snapshot.read(snapshot) {
+            if !link.snapshot.apply(snapshot) {
                 return Err(self.reject_answer(number));
             }
         }
         let now = self.now_ns();
         let mut snapshot = CounterSnapshot::default();
-        // This process may have been stopped until now.
+        // Beat first, so that a stall of this process that has just ended is in the snapshot.
         let mut pulse = lock(&self.pulse);
         pulse.beat(Time(now));
         snapshot.stalls.extend(pulse.stalls());
         drop(pulse);
         for link in &mut self.agents {
-            snapshot.stalls.extend(link.stalls(now));
+            snapshot.stalls.extend(link.collect_stalls(now));
             snapshot.nodes.extend(link.snapshot.last.nodes.iter().cloned());
             snapshot.lag.add(&link.snapshot.last.lag);
         }
@@ -316,7 +316,8 @@ impl Cluster for FleetCluster {
         for link in &mut self.agents {
             link.connection.end();
         }
-        while self.agents.iter_mut().any(|link| !link.lost && link.connection.is_running(&self.patience)) {
+        while self.agents.iter_mut().any(|link| !link.lost && link.connection.poll_running(&self.wait_policy))
+        {
             thread::sleep(Duration::from_millis(5));
         }
     }

@@ -39,7 +39,7 @@ impl AgentProcess {
         let lines = child.stderr.take().map(BufReader::new);
         let log = thread::spawn(move || {
             for line in lines.into_iter().flat_map(|lines| lines.split(b'\n')).map_while(Result::ok) {
-                // ssh ends its lines like a terminal.
+                // ssh ends its lines with a carriage return, which must not get into the log.
                 log(&format!("{name}: {}", String::from_utf8_lossy(&line).trim_end()));
             }
         });

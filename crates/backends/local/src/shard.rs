@@ -22,7 +22,7 @@ use tokio::{
 use crate::{
     node::LocalNode,
     port::{Numbers, Port},
-    shard_state::{DIALERS_AT_ONCE, ShardState},
+    shard_state::{CONCURRENT_DIALERS, ShardState},
 };
 
 /// A write that has waited for its shard longer than this is lost. So the queue of requests stays short, whatever the rate of writes.
@@ -254,7 +254,7 @@ impl Shard {
 
     /// Lets some nodes dial while dials are allowed. The node that has waited longest is first.
     fn dial(&self) {
-        for _ in 0..DIALERS_AT_ONCE {
+        for _ in 0..CONCURRENT_DIALERS {
             let Some(index) = self.next_dialer() else { return };
             let task = &self.nodes[index];
             task.node.borrow_mut().dial(self.now(), &mut self.state.borrow_mut());

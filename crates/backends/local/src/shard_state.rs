@@ -21,7 +21,7 @@ const LATENESS_THRESHOLD: Duration = Duration::from_millis(20);
 const DIALS_LATE_MAX: usize = 8;
 
 /// Number of nodes that may start to dial before other tasks run.
-pub(crate) const DIALERS_AT_ONCE: usize = 8;
+pub(crate) const CONCURRENT_DIALERS: usize = 8;
 
 /// State that the nodes of a shard share. The node that currently acts can change it.
 pub(crate) struct ShardState {

@@ -57,7 +57,7 @@ impl LocalSpec {
     /// If the protocol refuses the scenario.
     pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Error> {
         let links = factory.limits(scenario, BackendKind::Local)?;
-        let usual = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, BackendKind::Local));
-        Ok(Self { network: network(scenario), idle_timeout: idle_timeout(&links), links, ..usual })
+        let defaults = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, BackendKind::Local));
+        Ok(Self { network: network(scenario), idle_timeout: idle_timeout(&links), links, ..defaults })
     }
 }

@@ -226,7 +226,7 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
         unsupported.push(UnsupportedSetting::Leaves);
         workload.leaves_per_second = 0.0;
     }
-    // A node can only leave after its join, so a trace stays whole.
+    // The joins and leaves of a trace depend on each other. If either kind is unsupported, drop the whole trace.
     if !can_join && traced_joins || !can_leave && traced_leaves {
         scenario.trace.clear();
     }

@@ -170,7 +170,7 @@ impl ProgramCluster {
             return Err(ClusterError::Programs(problem.to_owned()));
         }
         while let Ok(line) = self.lines.try_recv() {
-            self.hear(&line)?;
+            self.handle_log_line(&line)?;
         }
         self.start_next()?;
         if self.reaped.elapsed() >= REAP_EVERY {
@@ -180,8 +180,8 @@ impl ProgramCluster {
         Ok(())
     }
 
-    fn hear(&mut self, line: &LogLine) -> Result<(), ClusterError> {
-        let &LogLine { at, node: id, life, line_kind, ref about } = line;
+    fn handle_log_line(&mut self, line: &LogLine) -> Result<(), ClusterError> {
+        let &LogLine { at, node: id, generation, line_kind, ref about } = line;
         let is_known = match line_kind {
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 self.member(about).is_some()
@@ -192,7 +192,7 @@ impl ProgramCluster {
         let found = self.matches.entry(line_kind).or_default();
         *found = MatchedLines { lines: found.lines + 1, about: about.clone(), is_known };
         let node = &mut self.nodes[id.index()];
-        if node.life != life || node.has_ended {
+        if node.generation != generation || node.has_ended {
             return Ok(());
         }
         let event = match line_kind {
@@ -200,7 +200,7 @@ impl ProgramCluster {
                 if !std::mem::replace(&mut node.is_ready, true) {
                     debug!(node = %id, "a program accepts connections");
                     node.greet(&self.common).map_err(|error| ClusterError::system("greet a node", error))?;
-                    if life > 0 {
+                    if generation > 0 {
                         self.welcome_back(id, at);
                     }
                     self.presume_membership(id, at);
@@ -215,7 +215,7 @@ impl ProgramCluster {
                 self.clear(id, at);
                 None
             }
-            LineKind::Value => parse(about).and_then(|dot| node.obtain(dot)),
+            LineKind::Value => parse(about).and_then(|dot| node.record_write(dot)),
             LineKind::Copy => {
                 node.copies += 1;
                 None
@@ -340,7 +340,7 @@ impl ProgramCluster {
         }
     }
 
-    fn command(&mut self, id: NodeId, command: Command) -> io::Result<()> {
+    fn run_command(&mut self, id: NodeId, command: Command) -> io::Result<()> {
         let node = &mut self.nodes[id.index()];
         let contacts = match command {
             Command::Warm(boot) => boot.roster[..1].to_vec(),
@@ -412,7 +412,7 @@ impl Cluster for ProgramCluster {
         match action {
             Action::Command(command) => {
                 return self
-                    .command(id, command)
+                    .run_command(id, command)
                     .map_err(|error| ClusterError::system("run a command of the recipe", error));
             }
             Action::Crash => self.crash(id),
@@ -510,7 +510,7 @@ impl Cluster for ProgramCluster {
                 statuses.push(status);
                 // Programs do not report which generation of a member they know. It is assumed to be the
                 // present one.
-                lives.push(if status == Status::Alive { self.nodes[member.index()].life } else { 0 });
+                lives.push(if status == Status::Alive { self.nodes[member.index()].generation } else { 0 });
             }
             inspections.push(Inspection { node: node.id, statuses, lives, versions: vec![0; writers.len()] });
         }

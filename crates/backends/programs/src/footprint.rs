@@ -8,7 +8,7 @@ use rumormill_protocol::{Command, NodeId, WarmBoot};
 
 use crate::{
     cluster::{BOOT_MAX, ProgramCluster},
-    machine::{Usage, memory_bytes_of_all},
+    machine::{Usage, total_memory_bytes},
     recipe::Recipe,
     spec::{RENO, Spec},
 };
@@ -93,7 +93,7 @@ pub fn measure(
         advance(&mut cluster, MEASUREMENT_TIME, &interrupted)?;
         let report = usage.add_to(load.stop());
         cluster.stop_requests(false);
-        memory_bytes = memory_bytes_of_all() as f64 / nodes as f64;
+        memory_bytes = total_memory_bytes() as f64 / nodes as f64;
         *sample = CpuSample { nodes, cores: report.cpu_seconds / report.wall_seconds };
     }
     Ok(ProgramFootprint { memory_bytes, small, large })

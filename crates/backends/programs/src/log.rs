@@ -28,7 +28,7 @@ pub(crate) struct LogLine {
     pub(crate) at: Time,
     pub(crate) node: NodeId,
     /// The generation of the node.
-    pub(crate) life: u32,
+    pub(crate) generation: u32,
     pub(crate) line_kind: LineKind,
     /// The member or the value that the line names.
     pub(crate) about: String,
@@ -66,13 +66,13 @@ impl LogReader {
         let _ = self.open(name).and_then(|mut log| log.write_all(text.as_bytes()));
     }
 
-    /// Starts a thread that reads the output of a node until its process ends. `life` is the generation of
+    /// Starts a thread that reads the output of a node until its process ends. `generation` is the generation of
     /// the node.
     pub(crate) fn follow(
         &self,
         node: NodeId,
         host: &VirtualHost,
-        life: u32,
+        generation: u32,
         output: PipeReader,
     ) -> io::Result<()> {
         let name = &host.name;
@@ -85,10 +85,10 @@ impl LogReader {
             .collect();
         let reader = Self { patterns, ..self.clone() };
         let thread = thread::Builder::new().name(format!("log-{name}"));
-        thread.spawn(move || reader.read(node, life, output, log)).map(drop)
+        thread.spawn(move || reader.read(node, generation, output, log)).map(drop)
     }
 
-    fn read(&self, node: NodeId, life: u32, mut output: PipeReader, mut log: File) {
+    fn read(&self, node: NodeId, generation: u32, mut output: PipeReader, mut log: File) {
         // The time of a line must not depend on how busy programs keep the cores.
         be_urgent();
         let mut buffer = vec![0; LINE_BYTES_MAX];
@@ -104,7 +104,7 @@ impl LogReader {
             let text = String::from_utf8_lossy(&pending[..end]).into_owned();
             pending.drain(..end);
             for line in text.lines() {
-                self.look(&LineOrigin { at, node, life }, line);
+                self.look(&LineOrigin { at, node, generation }, line);
             }
             if kept < LOG_BYTES_MAX {
                 let timed = with_timestamps(at, &text);
@@ -118,14 +118,14 @@ impl LogReader {
         }
     }
 
-    fn look(&self, &LineOrigin { at, node, life }: &LineOrigin, line: &str) {
+    fn look(&self, &LineOrigin { at, node, generation }: &LineOrigin, line: &str) {
         for (line_kind, pattern) in &*self.patterns {
             if let Some(about) = pattern.find(line) {
                 // If the receiver does not exist, the cluster has ended.
                 let _ = self.lines.send(LogLine {
                     at,
                     node,
-                    life,
+                    generation,
                     line_kind: *line_kind,
                     about: about.to_owned(),
                 });
@@ -138,7 +138,7 @@ impl LogReader {
 struct LineOrigin {
     at: Time,
     node: NodeId,
-    life: u32,
+    generation: u32,
 }
 
 /// A text for the log. Each line begins with the time of the run in seconds.

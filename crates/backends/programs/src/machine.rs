@@ -29,7 +29,7 @@ impl Usage {
         LoadReport {
             cpu_seconds: own.cpu_seconds + cpu_seconds,
             foreign_share: own.foreign_share.map(|foreign| (foreign - share).max(0.0)),
-            peak_rss_bytes: own.peak_rss_bytes + memory_bytes_of_all(),
+            peak_rss_bytes: own.peak_rss_bytes + total_memory_bytes(),
             ..own
         }
     }
@@ -54,7 +54,7 @@ fn ticks_in(stat: &str) -> Option<u64> {
 }
 
 /// The memory of all programs in bytes.
-pub(crate) fn memory_bytes_of_all() -> u64 {
+pub(crate) fn total_memory_bytes() -> u64 {
     programs().filter_map(memory_bytes).sum()
 }
 

@@ -72,7 +72,7 @@ impl RunContext {
 pub(crate) struct ProgramNode {
     pub(crate) id: NodeId,
     /// The generation of the node.
-    pub(crate) life: u32,
+    pub(crate) generation: u32,
     pub(crate) process: Option<Process>,
     /// Whether the program accepts connections.
     pub(crate) is_ready: bool,
@@ -96,7 +96,7 @@ impl ProgramNode {
     pub(crate) fn new(id: NodeId, nodes: usize) -> Self {
         Self {
             id,
-            life: 0,
+            generation: 0,
             process: None,
             is_ready: false,
             leaves: false,
@@ -112,11 +112,11 @@ impl ProgramNode {
 
     /// The next generation of the node.
     pub(crate) fn next_generation(&self, nodes: usize) -> Self {
-        Self { life: self.life + 1, copies: self.copies, ..Self::new(self.id, nodes) }
+        Self { generation: self.generation + 1, copies: self.copies, ..Self::new(self.id, nodes) }
     }
 
     /// Applies a log line about a write. Returns an event if the node did not have the write.
-    pub(crate) fn obtain(&mut self, dot: Dot) -> Option<Event> {
+    pub(crate) fn record_write(&mut self, dot: Dot) -> Option<Event> {
         let is_own = dot.writer == self.id && self.requested_writes.contains(&dot.counter);
         let event = if is_own { Event::Wrote { number: dot.counter, dot } } else { Event::Received(dot) };
         self.has.insert(dot).then_some(event)
@@ -141,7 +141,7 @@ impl ProgramNode {
         let directory = Path::new(&values.directory);
         let (process, output) = Process::start(host, directory, &values.environment, &line, &common.groups)?;
         self.process = Some(process);
-        common.reader.follow(self.id, host, self.life, output)
+        common.reader.follow(self.id, host, self.generation, output)
     }
 
     /// Runs the commands that the recipe has for the time after the start, and then
@@ -163,7 +163,7 @@ impl ProgramNode {
         }
         let common = common.clone();
         let id = self.id;
-        let life = self.life;
+        let generation = self.generation;
         let peers = self.peers.clone();
         thread::Builder::new().name("converse".to_owned()).spawn(move || {
             let values = Placeholders::new(&common, id, &peers);
@@ -182,8 +182,13 @@ impl ProgramNode {
                 let members: BTreeSet<&str> = alive.find_all(&answer).collect();
                 known = members.len();
                 for about in members {
-                    let line =
-                        LogLine { at, node: id, life, line_kind: LineKind::Alive, about: about.to_owned() };
+                    let line = LogLine {
+                        at,
+                        node: id,
+                        generation,
+                        line_kind: LineKind::Alive,
+                        about: about.to_owned(),
+                    };
                     let _ = common.lines.send(line);
                 }
                 // A request can start a process, so all nodes together make at most 40 requests per second.
@@ -202,7 +207,7 @@ impl ProgramNode {
     ) -> io::Result<()> {
         let common = common.clone();
         let id = self.id;
-        let life = self.life;
+        let generation = self.generation;
         let peers = self.peers.clone();
         let command = command.clone();
         thread::Builder::new().name("command".to_owned()).spawn(move || {
@@ -212,7 +217,8 @@ impl ProgramNode {
                 && let Some(write) = values.write
             {
                 let at = Time::ZERO + common.epoch.elapsed();
-                let line = LogLine { at, node: id, life, line_kind: LineKind::Refused, about: write.name };
+                let line =
+                    LogLine { at, node: id, generation, line_kind: LineKind::Refused, about: write.name };
                 let _ = common.lines.send(line);
             }
         })?;
@@ -323,10 +329,10 @@ mod tests {
         let wrote = |dot: Dot| Some(Event::Wrote { number: dot.counter, dot });
         let mut node = ProgramNode::new(NodeId(0), 3);
         node.requested_writes.insert(old.counter);
-        assert_eq!([node.obtain(old), node.obtain(old)], [wrote(old), None]);
+        assert_eq!([node.record_write(old), node.record_write(old)], [wrote(old), None]);
         let mut node = node.next_generation(3);
         node.requested_writes.insert(new.counter);
-        assert_eq!(node.obtain(old), Some(Event::Received(old)));
-        assert_eq!(node.obtain(new), wrote(new));
+        assert_eq!(node.record_write(old), Some(Event::Received(old)));
+        assert_eq!(node.record_write(new), wrote(new));
     }
 }

@@ -48,7 +48,7 @@ impl Pattern {
 
 impl<'de> Deserialize<'de> for Pattern {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Any name shows whether the pattern is valid.
+        // Compile the pattern with a sample name and address, to report errors while the recipe is read.
         Self::new(Text::deserialize(deserializer)?, "n0", "10.77.0.1").map_err(de::Error::custom)
     }
 }

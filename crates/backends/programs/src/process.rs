@@ -67,7 +67,7 @@ impl Process {
         let (output, input) = pipe()?;
         let mut command = shell(line, directory, environment);
         command.stdout(input.try_clone()?).stderr(input);
-        // The child process inherits the slack of this thread.
+        // The child inherits the timer slack of the thread that spawns it, so set it there.
         let child = host.run_inside(|| {
             set_timerslack(TIMER_SLACK.as_nanos() as u64)?;
             command.spawn()

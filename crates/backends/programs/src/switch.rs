@@ -126,28 +126,28 @@ impl PacketSwitch {
     /// on their way still arrive.
     pub(crate) fn plug(&self, node: usize, plugged: bool) {
         let (done, is_done) = sync_channel(1);
-        self.ask(SwitchRequest::Plug { node, plugged, done });
+        self.send_request(SwitchRequest::Plug { node, plugged, done });
         let _ = is_done.recv();
     }
 
     pub(crate) fn impair(&self, node: usize, fault: u32, impairment: Impairment) {
-        self.ask(SwitchRequest::Impair { node, fault, impairment });
+        self.send_request(SwitchRequest::Impair { node, fault, impairment });
     }
 
     pub(crate) fn repair(&self, node: usize, fault: u32) {
-        self.ask(SwitchRequest::Repair { node, fault });
+        self.send_request(SwitchRequest::Repair { node, fault });
     }
 
     /// The traffic counters of each node. `None` if the switch has ended.
     pub(crate) fn counters_by_node(&self) -> Option<Vec<TrafficCounters>> {
         let (reply, answer) = sync_channel(1);
-        self.ask(SwitchRequest::TrafficCounters(reply));
+        self.send_request(SwitchRequest::TrafficCounters(reply));
         answer.recv().ok()
     }
 
     /// Sends a request. A switch that has ended does not answer, which [`is_running`](Self::is_running)
     /// reports.
-    fn ask(&self, request: SwitchRequest) {
+    fn send_request(&self, request: SwitchRequest) {
         if self.requests.as_ref().is_some_and(|requests| requests.send(request).is_ok()) {
             self.ring();
         }
@@ -229,7 +229,7 @@ impl Fabric {
                     }
                     WAKE_TOKEN => {
                         let _ = bell.read();
-                        if !self.answer(requests) {
+                        if !self.handle_requests(requests) {
                             return Ok(());
                         }
                     }
@@ -263,7 +263,7 @@ impl Fabric {
     }
 
     /// Handles all requests. Returns whether the switch must continue.
-    fn answer(&mut self, requests: &Receiver<SwitchRequest>) -> bool {
+    fn handle_requests(&mut self, requests: &Receiver<SwitchRequest>) -> bool {
         loop {
             match requests.try_recv() {
                 Ok(SwitchRequest::Plug { node, plugged, done }) => {

@@ -70,7 +70,7 @@ impl<P> Blocked<P> {
     }
 
     /// The next packet that the node has read by now. Packets are read one after the other.
-    pub(crate) fn read(&mut self, now: Time) -> Option<Incoming<P>> {
+    pub(crate) fn pop_due(&mut self, now: Time) -> Option<Incoming<P>> {
         self.next_read().filter(|at| *at <= now)?;
         self.read_at = now + self.reading;
         self.arrived.pop_front()

@@ -112,7 +112,7 @@ impl<M: Simulated> SimCluster<M> {
     }
 
     /// Runs a function on all shards in parallel, and returns the results in order.
-    fn ask<T: Send>(&mut self, question: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
+    fn map_shards<T: Send>(&mut self, question: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
         if self.shards.len() == 1 {
             return vec![question(&mut self.shards[0])];
         }
@@ -251,7 +251,8 @@ impl<M: Simulated> Cluster for SimCluster<M> {
             ..CounterSnapshot::default()
         };
         let now = self.now;
-        let nodes = self.ask(|shard| shard.nodes().iter().map(|node| node.snapshot(now)).collect::<Vec<_>>());
+        let nodes =
+            self.map_shards(|shard| shard.nodes().iter().map(|node| node.snapshot(now)).collect::<Vec<_>>());
         snapshot.nodes = by_number(nodes);
         if let Some(shortcut) = M::shortcut_counters(&self.template) {
             for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
@@ -264,12 +265,12 @@ impl<M: Simulated> Cluster for SimCluster<M> {
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         let now = self.now;
         let sent = |node: &SimNode<M>| node.snapshot(now).traffic_counters.wire_bytes(ip);
-        Ok(by_number(self.ask(|shard| shard.nodes().iter().map(sent).collect())))
+        Ok(by_number(self.map_shards(|shard| shard.nodes().iter().map(sent).collect())))
     }
 
     fn look(&mut self) -> Result<Look, ClusterError> {
         let now = self.now;
-        let by_shard = self.ask(|shard| {
+        let by_shard = self.map_shards(|shard| {
             let mut sent = TrafficCounters::default();
             for node in shard.nodes() {
                 node.add_traffic_to(now, &mut sent);
@@ -291,7 +292,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
-        let by_shard = self.ask(|shard| {
+        let by_shard = self.map_shards(|shard| {
             let nodes = shard.nodes().iter();
             nodes.filter_map(|node| node.lifecycle.inspect(members, writers)).collect::<Vec<_>>()
         });

@@ -299,7 +299,7 @@ impl<T: ConnectionModel> ConnectedNode<T> {
     pub(crate) fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
         let answer = match self.ends.get_mut(&connection_id).map(|end| *end.stage_mut()) {
             Some(Stage::Accepted(_)) => Control::Welcome,
-            // A duplicate.
+            // The connection is past its handshake, so this request is a duplicate.
             Some(_) => return,
             None if !self.started || self.ends.len() >= self.model.links.connections => Control::Refusal,
             None => {

@@ -7,16 +7,26 @@ const V6_FRAGMENT_BYTES: usize = 1_448;
 const V4_BYTES: usize = 1_480;
 const UDP_HEADER_BYTES: usize = 8;
 
-/// The number of IP packets that carry a datagram, and the total length of the UDP headers that they lack. Only the first fragment has
-/// a UDP header. With IPv6, each fragment has a header of the same length, so the UDP header itself does not count.
-pub(crate) fn fragments(ip: IpVersion, payload: usize) -> (usize, usize) {
+/// The IP packets that carry a datagram.
+pub(crate) struct Fragments {
+    pub(crate) packets: usize,
+    /// The total length of the UDP headers that the packets lack. Only the first fragment has a UDP header. With IPv6, each fragment has
+    /// a header of the same length, so the UDP header itself does not count.
+    pub(crate) missing_header_bytes: usize,
+}
+
+/// Splits a datagram with a payload of this length.
+pub(crate) fn fragments(ip: IpVersion, payload: usize) -> Fragments {
     match ip {
         IpVersion::V4 => {
             let packets = (payload + UDP_HEADER_BYTES).div_ceil(V4_BYTES);
-            (packets, (packets - 1) * UDP_HEADER_BYTES)
+            Fragments { packets, missing_header_bytes: (packets - 1) * UDP_HEADER_BYTES }
         }
-        IpVersion::V6 if payload <= V6_BYTES => (1, 0),
-        IpVersion::V6 => ((payload + UDP_HEADER_BYTES).div_ceil(V6_FRAGMENT_BYTES), 0),
+        IpVersion::V6 if payload <= V6_BYTES => Fragments { packets: 1, missing_header_bytes: 0 },
+        IpVersion::V6 => Fragments {
+            packets: (payload + UDP_HEADER_BYTES).div_ceil(V6_FRAGMENT_BYTES),
+            missing_header_bytes: 0,
+        },
     }
 }
 
@@ -28,13 +38,13 @@ mod tests {
     #[test]
     fn all_fragments_have_an_ip_header_and_the_first_one_a_udp_header() {
         let wire = |payload: usize| {
-            let (packets, missing) = fragments(IpVersion::V4, payload);
+            let Fragments { packets, missing_header_bytes: missing } = fragments(IpVersion::V4, payload);
             (packets, (payload - missing) as u64 + packets as u64 * IpVersion::V4.header_bytes())
         };
         assert_eq!([wire(0), wire(1_472)], [(1, 28), (1, 1_500)]);
         assert_eq!(wire(1_473), (2, 1_473 + 8 + 2 * 20));
         assert_eq!(wire(65_507), (45, 65_507 + 8 + 45 * 20));
-        let packets = |payload| fragments(IpVersion::V6, payload).0;
+        let packets = |payload| fragments(IpVersion::V6, payload).packets;
         assert_eq!([1_452, 1_453, 2_888, 2_889].map(packets), [1, 2, 2, 3]);
     }
 }

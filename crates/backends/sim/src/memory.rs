@@ -58,7 +58,7 @@ impl Sim {
                 too_many = middle;
             }
         }
-        // Two significant digits.
+        // Round to two significant digits.
         let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
         Err(Error::BadInput(format!(
             "{}, which needs about {} of memory, but {} are usable: about {} nodes fit",

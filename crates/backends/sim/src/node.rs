@@ -70,8 +70,8 @@ impl<M: Simulated> SimNode<M> {
         }
     }
 
-    /// The number of the next packet.
-    pub(crate) const fn next_sent(&mut self) -> u64 {
+    /// Counts a sent packet, and returns its number.
+    pub(crate) const fn take_sequence_number(&mut self) -> u64 {
         self.sent += 1;
         self.sent
     }
@@ -190,7 +190,7 @@ impl<M: Simulated> SimNode<M> {
         while let Some(packet) = self.cpu.as_mut().and_then(|cpu| cpu.poll_received(now)) {
             self.handle_packet(now, packet);
         }
-        while let Some(packet) = self.blocked.as_mut().and_then(|blocked| blocked.read(now)) {
+        while let Some(packet) = self.blocked.as_mut().and_then(|blocked| blocked.pop_due(now)) {
             self.read(now, packet);
         }
         // A CPU wakes its node for each packet.

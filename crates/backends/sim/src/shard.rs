@@ -224,7 +224,7 @@ impl<M: Simulated> Shard<M> {
         };
         for SentPacket { to, arrival, packets, bytes, packet } in self.buffers.sent.drain(..) {
             self.packet_fingerprint.packet(now, id, to, bytes);
-            let sequence = node.next_sent();
+            let sequence = node.take_sequence_number();
             // A duplicate has 0 packets.
             let load = M::load(&packet).unwrap_or(Load::new(packets.max(1), bytes));
             send(QueuedEvent {
@@ -238,7 +238,7 @@ impl<M: Simulated> Shard<M> {
             });
         }
         while let Some(Work { to, arrival, packets }) = node.poll_work(now) {
-            let sequence = node.next_sent();
+            let sequence = node.take_sequence_number();
             let load = Load { packets, bytes: 0 };
             send(QueuedEvent { at: arrival, to, from: id, sequence, sent: now, load, what: What::Work });
         }

@@ -74,7 +74,21 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>);
 }
 
-/// A number of network packets, and their size.
+/// The packets that a sender sends together.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FlightSize {
+    pub(crate) packets: usize,
+    /// The total for all packets.
+    pub(crate) bytes: usize,
+}
+
+impl FlightSize {
+    pub(crate) const fn one_packet(bytes: usize) -> Self {
+        Self { packets: 1, bytes }
+    }
+}
+
+/// A number of network packets, and their size. It is smaller than a [`FlightSize`], because each queued event has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Load {
     pub(crate) packets: u32,

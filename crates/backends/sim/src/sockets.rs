@@ -17,9 +17,9 @@ use rumormill_protocol::{
 use crate::{
     Template,
     connection_id::ConnectionId,
-    fragments::fragments,
+    fragments::{Fragments, fragments},
     shortcut::{Shortcut, ShortcutCounters},
-    simulated::{Load, Outbox, Simulated, Undelivered},
+    simulated::{FlightSize, Load, Outbox, Simulated, Undelivered},
     tcp::{self, TcpTimeouts},
 };
 
@@ -281,7 +281,7 @@ impl Simulated for SocketNode {
             FlightContent::Refusal(connection_id) | FlightContent::Answer(connection_id, None) => {
                 return self.fail(now, *connection_id);
             }
-            // A duplicate finds no connection.
+            // The first copy removes the connection, so a duplicate finds none.
             FlightContent::Request(connection_id, _) | FlightContent::Note(connection_id, _) => {
                 self.accepted.remove(connection_id).is_some()
             }
@@ -408,7 +408,7 @@ impl SocketNode {
                 self.traffic_counters.send_refused += 1;
                 return;
             }
-            let (packets, missing_header_bytes) = fragments(self.network.ip, sizes.compressed);
+            let Fragments { packets, missing_header_bytes } = fragments(self.network.ip, sizes.compressed);
             self.ready.push(Departure {
                 to,
                 moves: self.address_changes_of(to),
@@ -473,7 +473,7 @@ impl SocketNode {
         let peer = exchange.peer;
         let has_answer = exchange.has_answer;
         let sizes = message.sizes();
-        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CONFIRM);
+        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
         let content = match has_answer {
             true => FlightContent::Request(connection_id, message),
             false => FlightContent::Note(connection_id, message),
@@ -518,7 +518,7 @@ impl SocketNode {
         let payload = message.map_or(0, |(_, sizes)| sizes.compressed);
         let packets = payload.div_ceil(tcp::SEGMENT_BYTES).max(1);
         let at = now + self.timeouts(to).slow_start(packets);
-        self.push(at, to, content, message, (packets, payload));
+        self.push(at, to, content, message, FlightSize { packets, bytes: payload });
     }
 
     /// Sends segments without a message.
@@ -530,7 +530,7 @@ impl SocketNode {
         packets: usize,
         payload: usize,
     ) {
-        self.push(at, to, content, None, (packets, payload));
+        self.push(at, to, content, None, FlightSize { packets, bytes: payload });
     }
 
     fn push(
@@ -539,7 +539,7 @@ impl SocketNode {
         to: NodeId,
         content: FlightContent,
         message: Option<(Cause, Sizes)>,
-        (packets, payload): (usize, usize),
+        FlightSize { packets, bytes: payload }: FlightSize,
     ) {
         let departure = Departure {
             to,

@@ -11,7 +11,7 @@ use crate::{
     connections::{ConnectedNode, ConnectionModel, Control, OutgoingMessage, Stage},
     message::Template,
     shortcut::{Shortcut, ShortcutCounters},
-    simulated::{Load, Outbox, Simulated},
+    simulated::{FlightSize, Load, Outbox, Simulated},
     tcp::{self, TcpTimeouts},
 };
 
@@ -24,7 +24,7 @@ use end::{End, QueuedMessage, SentMessage};
 /// Round trips after TCP's handshake until both ends can send: they choose Noise, exchange keys, and choose Yamux.
 const SECURITY_ROUND_TRIPS: u32 = 3;
 /// Segments and bytes that each end sends in that time.
-const SECURITY: (usize, usize) = (5, 700);
+const SECURITY_HANDSHAKE: FlightSize = FlightSize { packets: 5, bytes: 700 };
 
 /// Sends messages over permanent TCP connections, which Noise encrypts and Yamux multiplexes. It models handshakes, congestion control,
 /// acknowledgements and retransmissions. A message leaves in bursts, each as long as the window allows.
@@ -108,16 +108,18 @@ impl ConnectionModel for TcpStreams {
     }
 
     fn control(node: &mut StreamNode, now: Time, to: NodeId, connection_id: ConnectionId, control: Control) {
-        let (at, content, load) = match control {
-            Control::Hello => (now, Content::Hello, (1, tcp::HELLO_BYTES)),
+        let (at, content, size) = match control {
+            Control::Hello => (now, Content::Hello, FlightSize::one_packet(tcp::HELLO_BYTES)),
             Control::Welcome => {
                 let round_trip = TcpTimeouts::for_path(node.model.network.path(node.me, to)).round_trip;
-                (now + round_trip * SECURITY_ROUND_TRIPS, Content::Welcome, SECURITY)
+                (now + round_trip * SECURITY_ROUND_TRIPS, Content::Welcome, SECURITY_HANDSHAKE)
             }
-            Control::Confirm => (now, Content::Confirm, SECURITY),
-            Control::Refusal | Control::Close | Control::Unknown => (now, Content::Close, (1, 0)),
+            Control::Confirm => (now, Content::Confirm, SECURITY_HANDSHAKE),
+            Control::Refusal | Control::Close | Control::Unknown => {
+                (now, Content::Close, FlightSize::one_packet(0))
+            }
         };
-        node.send_segments(at, to, connection_id, content, load);
+        node.send_segments(at, to, connection_id, content, size);
     }
 
     /// Ends connections whose peer does not answer.
@@ -150,14 +152,14 @@ impl Simulated for StreamNode {
 
     fn handle_packet(&mut self, now: Time, from: NodeId, segments: Self::Packet) {
         if let Content::Lost(segments) = segments.content {
-            let load = (segments.packets as usize, segments.bytes as usize);
-            return self.repeat(now, from, *segments, load, load.0, 0);
+            let lost = FlightSize { packets: segments.packets as usize, bytes: segments.bytes as usize };
+            return self.repeat(now, from, *segments, lost, lost.packets, 0);
         }
         // A duplicate is a single packet, even if its message has several.
         self.traffic_counters.packets_received += 1;
         let connection_id = segments.connection_id;
         match segments.content {
-            // A duplicate.
+            // The connection exists already, so this Hello is a duplicate.
             Content::Hello if self.ends.contains_key(&connection_id) => {}
             Content::Hello => self.accept(now, from, connection_id),
             Content::Welcome => {
@@ -174,7 +176,7 @@ impl Simulated for StreamNode {
             Content::Lost(_) => {}
             Content::Data { number, is_repeated, message } => {
                 if self.establish(now, from, connection_id) {
-                    self.take(now, connection_id, (number, segments.packets, is_repeated), message);
+                    self.receive_data(now, connection_id, (number, segments.packets, is_repeated), message);
                 }
             }
         }
@@ -211,10 +213,16 @@ impl StreamNode {
     fn acknowledge(&mut self, now: Time, to: NodeId, connection_id: ConnectionId, segments: u32, total: u64) {
         let others = segments.div_ceil(2) - 1;
         tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, to, others);
-        self.send_segments(now, to, connection_id, Content::Acknowledgement(total, others), (1, 0));
+        self.send_segments(
+            now,
+            to,
+            connection_id,
+            Content::Acknowledgement(total, others),
+            FlightSize::one_packet(0),
+        );
     }
 
-    fn take(
+    fn receive_data(
         &mut self,
         now: Time,
         connection_id: ConnectionId,
@@ -267,7 +275,7 @@ impl StreamNode {
         }
         for (peer, connection_id) in probed {
             // A peer that does not know the connection closes it.
-            self.send_segments(now, peer, connection_id, Content::Confirm, (1, 0));
+            self.send_segments(now, peer, connection_id, Content::Confirm, FlightSize::one_packet(0));
         }
         self.wake = next;
         for connection_id in expired {

@@ -20,7 +20,7 @@ pub(crate) const SEGMENT_BYTES: usize = 1_428;
 pub(crate) const FIRST_WINDOW: usize = 10;
 
 /// The client's acknowledgement at the end of the handshake.
-pub(crate) const CONFIRM: u32 = 1;
+pub(crate) const HANDSHAKE_ACK: u32 = 1;
 /// The server's segments to close the connection, and to acknowledge the client's close.
 pub(crate) const CLOSE_ACCEPTOR: u32 = 2;
 

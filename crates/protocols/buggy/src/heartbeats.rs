@@ -150,15 +150,15 @@ impl Protocol for Heartbeats {
                 self.ask(from);
             }
             HeartbeatMessage::Write(write) => {
-                if self.take(now, &write) {
+                if self.try_store(now, &write) {
                     self.pass_on(&write);
                 }
             }
             HeartbeatMessage::Have(versions) => self.answer(now, from, &versions),
             HeartbeatMessage::Missing(writes) => {
-                let taken = writes.iter().filter(|write| self.take(now, write)).count();
+                let taken = writes.iter().filter(|write| self.try_store(now, write)).count();
                 if taken > 0 {
-                    // There can be more.
+                    // An answer has a limited length, so the peer may have more writes.
                     self.ask(from);
                 }
             }
@@ -175,12 +175,12 @@ impl Protocol for Heartbeats {
         }
         self.next = Some(if stood_still { now } else { due } + period);
         if stood_still {
-            // This node cannot tell whether the others were silent.
+            // This node was paused and has missed heartbeats. Restart all timeouts, so that it suspects nobody wrongly.
             for member in self.members.values_mut() {
                 member.heard_at = now;
             }
         }
-        self.check(now);
+        self.detect_failures(now);
         self.number += 1;
         self.send_to_others(&self.heartbeat());
         if self.settings.bug != Bug::JoinsOnce {
@@ -240,7 +240,7 @@ impl Heartbeats {
     }
 
     /// Suspects members after 3 periods of silence, and declares them dead after 6.
-    fn check(&mut self, now: Time) {
+    fn detect_failures(&mut self, now: Time) {
         let period = self.settings.heartbeat_interval;
         for id in self.other_members() {
             let Some(member) = self.members.get_mut(&id) else { continue };
@@ -351,7 +351,7 @@ impl Heartbeats {
 /// Writes.
 impl Heartbeats {
     /// Stores a received write, if it is the next one of its writer. Returns whether it is.
-    fn take(&mut self, now: Time, write: &HeartbeatWrite) -> bool {
+    fn try_store(&mut self, now: Time, write: &HeartbeatWrite) -> bool {
         let dot = write.0;
         let last = self.version(dot.writer);
         // The counter has the generation of the writer in its upper half.
@@ -412,7 +412,7 @@ impl Heartbeats {
     fn answer(&mut self, now: Time, asking: NodeId, versions: &BTreeMap<NodeId, u64>) {
         let bug = self.settings.bug;
         let searched = if bug == Bug::SearchesFirstWrites { ANSWER_MAX } else { usize::MAX };
-        let most =
+        let writes_max =
             if self.settings.change == CodeChange::ShorterAnswers { ANSWER_MAX / 2 } else { ANSWER_MAX };
         let mut missing = Vec::new();
         for (dot, (since, write)) in self.writes.iter().take(searched) {
@@ -422,7 +422,7 @@ impl Heartbeats {
                 Bug::ExpiresWrites => now - *since > EXPIRY,
                 _ => false,
             };
-            if !has && !is_dropped && missing.len() < most {
+            if !has && !is_dropped && missing.len() < writes_max {
                 missing.push(write.clone());
             }
         }

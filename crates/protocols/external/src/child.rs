@@ -220,7 +220,7 @@ impl ChildProcess {
     /// Ends the process, and returns its last lines on stderr.
     pub(crate) fn last_lines(mut self) -> Vec<String> {
         self.input = None;
-        // It can still write them.
+        // Give the process time to write its last errors before it is killed.
         let _ = self.errors_end.recv_timeout(ERRORS_MAX);
         self.end();
         let errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);

@@ -84,6 +84,13 @@ impl ExternalDriver for LibraryConfig {
     }
 }
 
+/// What the library has reported about a member.
+#[derive(Clone, Copy, Debug)]
+struct MemberView {
+    status: Status,
+    generation: u32,
+}
+
 pub(crate) struct LibraryNode {
     start: Start,
     config: LibraryConfig,
@@ -92,7 +99,7 @@ pub(crate) struct LibraryNode {
     is_asked: bool,
     /// Requests without an answer.
     requests: Vec<(NodeId, u64)>,
-    members: Vec<(Status, u32)>,
+    members: Vec<MemberView>,
     applied: BTreeMap<NodeId, u64>,
     written: u64,
     events: VecDeque<Event>,
@@ -109,8 +116,8 @@ impl Protocol for LibraryNode {
     }
 
     fn new(config: &LibraryConfig, start: &Start, now: Time) -> Self {
-        let mut members = vec![(Status::Unknown, 0); config.nodes];
-        members[start.me.index()] = (Status::Alive, start.generation);
+        let mut members = vec![MemberView { status: Status::Unknown, generation: 0 }; config.nodes];
+        members[start.me.index()] = MemberView { status: Status::Alive, generation: start.generation };
         Self {
             start: *start,
             config: config.clone(),
@@ -130,7 +137,7 @@ impl Protocol for LibraryNode {
         let mut process = self.config.process();
         match command {
             Command::Warm(warm) => {
-                self.members[..warm.roster.len()].fill((Status::Alive, 0));
+                self.members[..warm.roster.len()].fill(MemberView { status: Status::Alive, generation: 0 });
                 process.outputs[me.index()].clear();
                 process.send_line(format_args!(
                     "start {} {generation} {seed} warm {}",
@@ -140,7 +147,7 @@ impl Protocol for LibraryNode {
             }
             Command::Join { seeds } => {
                 for seed in &seeds {
-                    self.members[seed.id.index()].0 = Status::Alive;
+                    self.members[seed.id.index()].status = Status::Alive;
                 }
                 let seeds: String = seeds.iter().map(|seed| format!(" {}", seed.id.0)).collect();
                 process.outputs[me.index()].clear();
@@ -221,7 +228,7 @@ impl Protocol for LibraryNode {
                     if carrier == LineTransport::Datagram { Channel::Datagram } else { Channel::Stream };
                 Output::Send { to, channel, cause, message: Parcel { carrier, bytes } }
             }
-            NodeOutput::Believes { member, opinion } => Output::Event(self.believe(member, opinion)),
+            NodeOutput::Believes { member, opinion } => Output::Event(self.apply_status(member, opinion)),
             NodeOutput::Lost { writer, count } => Output::Event(Event::Lost(Dot { writer, counter: count })),
             NodeOutput::Has { writer, count, is_ordered } => {
                 let dot = Dot { writer, counter: count };
@@ -243,25 +250,25 @@ impl Protocol for LibraryNode {
 }
 
 impl LibraryNode {
-    fn believe(&mut self, member: NodeId, opinion: ReportedStatus) -> Event {
+    fn apply_status(&mut self, member: NodeId, opinion: ReportedStatus) -> Event {
         let known = &mut self.members[member.index()];
         let (status, event) = match opinion {
-            ReportedStatus::Alive(life) => {
-                known.1 = life;
+            ReportedStatus::Alive(generation) => {
+                known.generation = generation;
                 (Status::Alive, Event::Alive(member))
             }
             ReportedStatus::Suspected => (Status::Suspect, Event::Suspected(member)),
             ReportedStatus::Dead => (Status::Dead, Event::DeclaredDead(member)),
             ReportedStatus::Left => (Status::Left, Event::Left(member)),
         };
-        known.0 = status;
+        known.status = status;
         event
     }
 }
 
 impl Drop for LibraryNode {
     fn drop(&mut self) {
-        // The process can have started only if the node did something.
+        // The process starts on first use. Do not start it only to stop a node.
         if let Some(process) = self.config.process.get() {
             let mut process = process.lock().unwrap_or_else(PoisonError::into_inner);
             process.send_line(format_args!("stop {}", self.start.me.0));
@@ -271,15 +278,15 @@ impl Drop for LibraryNode {
 
 impl View for LibraryNode {
     fn status(&self, member: NodeId) -> Status {
-        self.members[member.index()].0
+        self.members[member.index()].status
     }
 
     fn life(&self, member: NodeId) -> u32 {
-        self.members[member.index()].1
+        self.members[member.index()].generation
     }
 
     fn alive(&self) -> usize {
-        self.members.iter().filter(|(status, _)| matches!(status, Status::Alive | Status::Suspect)).count()
+        self.members.iter().filter(|member| matches!(member.status, Status::Alive | Status::Suspect)).count()
     }
 
     fn version(&self, writer: NodeId) -> u64 {

@@ -91,6 +91,10 @@ const REAL_NODES_MAX: usize = 250;
 /// The maximum number of simulated nodes in a full mesh.
 const SIMULATED_NODES_MAX: usize = 2_000;
 
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 0.0;
+const BYTES_PER_MEMBER: f64 = 2_800.0;
+
 impl ProtocolSpec for AllToAll {
     const NAME: &'static str = "all-to-all";
     type Settings = BaselineTiming;
@@ -100,10 +104,10 @@ impl ProtocolSpec for AllToAll {
     }
 
     fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        let most = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
-        if cluster.nodes_ever > most {
+        let nodes_max = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
+        if cluster.nodes_ever > nodes_max {
             return Err(Unsupported(format!(
-                "{}, but all-to-all connects all pairs of nodes, so at most {most} nodes fit in the backend {}",
+                "{}, but all-to-all connects all pairs of nodes, so at most {nodes_max} nodes fit in the backend {}",
                 cluster.how_many(),
                 cluster.backend
             )));
@@ -114,7 +118,7 @@ impl ProtocolSpec for AllToAll {
     fn footprint(_: &BaselineTiming, cluster: &ClusterShape) -> Footprint {
         let connections = cluster.nodes_ever;
         let quic_node_bytes = connections as f64 * Footprint::CONNECTION_BYTES;
-        Footprint { connections, quic_node_bytes, ..Footprint::new(0.0, 2_800.0) }
+        Footprint { connections, quic_node_bytes, ..Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER) }
     }
 }
 
@@ -133,12 +137,12 @@ impl Protocol for AllToAll {
     }
 
     fn handle_message(&mut self, _now: Time, from: NodeId, message: AllToAllMessage) {
-        let AllToAllMessage { life, body } = message;
-        if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, life) {
+        let AllToAllMessage { life: generation, body } = message;
+        if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, generation) {
             return;
         }
-        if let Some(known) = self.core.roster.member(from).filter(|known| known.life < life) {
-            self.learn(from, RosterEntry { life, status: Status::Alive, ..known });
+        if let Some(known) = self.core.roster.member(from).filter(|known| known.life < generation) {
+            self.learn(from, RosterEntry { life: generation, status: Status::Alive, ..known });
         }
         match body {
             AllToAllBody::Ping { known } => {
@@ -150,7 +154,7 @@ impl Protocol for AllToAll {
             }
             AllToAllBody::Ack => self.regard_alive(from),
             AllToAllBody::Hello { joining, has, address } => {
-                self.greet(from, RosterEntry { life, status: Status::Alive, address });
+                self.greet(from, RosterEntry { life: generation, status: Status::Alive, address });
                 if self.core.stage == Stage::Running {
                     self.send_writes(from, self.core.start.me, has);
                 }
@@ -169,7 +173,7 @@ impl Protocol for AllToAll {
             }
             AllToAllBody::Leave => {
                 if let Some(known) = self.core.roster.member(from) {
-                    self.learn(from, RosterEntry { life, status: Status::Left, ..known });
+                    self.learn(from, RosterEntry { life: generation, status: Status::Left, ..known });
                 }
                 self.greeted.remove(from);
                 self.core.out.disconnect(from);
@@ -198,7 +202,7 @@ impl Protocol for AllToAll {
 
     fn handle_timeout(&mut self, now: Time) {
         if self.core.is_started() {
-            self.core.judge(now);
+            self.core.expire_deadlines(now);
             if self.next_period <= now {
                 self.begin_period(now);
             }

@@ -92,6 +92,7 @@ pub enum CentralBody {
     Ack,
     /// The answer if there are changes.
     Changes {
+        /// The position before these changes, from the report that they answer.
         from: u64,
         changes: Vec<CentralUpdate>,
         /// The position after these changes.
@@ -147,6 +148,10 @@ impl MemberRecord {
     }
 }
 
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 16e3;
+const BYTES_PER_MEMBER: f64 = 0.0;
+
 impl ProtocolSpec for Central {
     const NAME: &'static str = "central";
     type Settings = BaselineTiming;
@@ -161,7 +166,7 @@ impl ProtocolSpec for Central {
 
     /// Each member has one connection, and the coordinator has its other end.
     fn footprint(_: &BaselineTiming, _: &ClusterShape) -> Footprint {
-        Footprint { connections: 2, ..Footprint::new(16e3, 0.0) }
+        Footprint { connections: 2, ..Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER) }
     }
 }
 
@@ -185,8 +190,8 @@ impl Protocol for Central {
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, message: CentralMessage) {
-        let CentralMessage { life, body } = message;
-        if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, life) {
+        let CentralMessage { life: generation, body } = message;
+        if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, generation) {
             return;
         }
         match body {
@@ -195,9 +200,9 @@ impl Protocol for Central {
                     self.core.send(from, Channel::Stream, Cause::Meet, CentralBody::Coordinator { address });
                 }
             }
-            body if self.coordinates() => self.hear_member(now, from, life, body),
-            CentralBody::Coordinator { address } => self.find(address),
-            body if from == self.coordinator => self.hear_coordinator(life, body),
+            body if self.is_coordinator() => self.handle_member_message(now, from, generation, body),
+            CentralBody::Coordinator { address } => self.connect_to_coordinator(address),
+            body if from == self.coordinator => self.handle_coordinator_message(generation, body),
             _ => {}
         }
     }
@@ -218,9 +223,9 @@ impl Protocol for Central {
         if !self.core.is_started() {
             return;
         }
-        for member in self.core.judge(now) {
-            if self.coordinates() {
-                self.note_member(member);
+        for member in self.core.expire_deadlines(now) {
+            if self.is_coordinator() {
+                self.record_member(member);
                 self.core.out.disconnect(member);
             }
         }
@@ -238,8 +243,9 @@ impl Protocol for Central {
             | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 let others = self.core.other_members().into_iter();
-                let members = others
-                    .filter(|(id, member)| *id == self.coordinator || self.coordinates() && member.is_in());
+                let members = others.filter(|(id, member)| {
+                    *id == self.coordinator || self.is_coordinator() && member.is_in()
+                });
                 for (id, _) in members.collect::<Vec<_>>() {
                     self.core.send(id, Channel::Stream, Cause::Leave, CentralBody::Leave);
                 }
@@ -247,7 +253,7 @@ impl Protocol for Central {
             }
             (Command::Put { number, key, value }, _) => {
                 let Some(entry) = self.core.put(number, key, value) else { return };
-                if self.coordinates() {
+                if self.is_coordinator() {
                     self.record_change(CentralUpdate::write(&entry));
                 } else if self.is_welcome {
                     let writes = CentralBody::Writes(vec![KeyWrite::from_entry(&entry)]);
@@ -275,14 +281,14 @@ impl Protocol for Central {
 }
 
 impl Central {
-    fn coordinates(&self) -> bool {
+    fn is_coordinator(&self) -> bool {
         self.core.start.me == self.coordinator
     }
 
     /// Starts with the common data of all nodes. They are the first changes of the record.
     fn begin_warm(&mut self, now: Time, warm: &Arc<WarmBoot>) {
         self.core.begin(Some(warm));
-        if !self.coordinates() {
+        if !self.is_coordinator() {
             self.next_report = Some(now + self.core.phase());
             if let Some(known) = self.core.roster.member(self.coordinator) {
                 self.position = (warm.roster.len() + warm.entries.len()) as u64;
@@ -292,7 +298,7 @@ impl Central {
             return;
         }
         for contact in &warm.roster {
-            self.note_member(contact.id);
+            self.record_member(contact.id);
             if contact.id != self.coordinator {
                 self.expect_report(now, contact.id);
             }
@@ -308,7 +314,7 @@ impl Central {
         for seed in seeds.iter().filter(|seed| seed.id != me) {
             self.core.out.introduce(seed.id, seed.address);
         }
-        if self.coordinates() {
+        if self.is_coordinator() {
             let address = self.core.start.address;
             for seed in seeds.iter().filter(|seed| seed.id != me) {
                 self.core.send(seed.id, Channel::Stream, Cause::Meet, CentralBody::Coordinator { address });
@@ -318,7 +324,7 @@ impl Central {
         self.next_report = Some(now + self.core.phase());
         self.seeds = seeds.iter().map(|seed| seed.id).filter(|seed| *seed != me).collect();
         match seeds.iter().find(|seed| seed.id == self.coordinator) {
-            Some(contact) => self.find(contact.address),
+            Some(contact) => self.connect_to_coordinator(contact.address),
             None => self.ask_seed(),
         }
     }
@@ -326,21 +332,21 @@ impl Central {
 
 /// The coordinator.
 impl Central {
-    fn hear_member(&mut self, now: Time, from: NodeId, life: u32, body: CentralBody) {
+    fn handle_member_message(&mut self, now: Time, from: NodeId, generation: u32, body: CentralBody) {
         let known = self.core.roster.member(from);
         match body {
             CentralBody::Report { position } => {
                 // An unknown node gets an answer, but does not become a member.
                 if let Some(known) = known {
-                    self.welcome(now, from, RosterEntry { life, status: Status::Alive, ..known });
+                    self.welcome(now, from, RosterEntry { life: generation, status: Status::Alive, ..known });
                 }
-                self.answer(from, life, position);
+                self.answer_report(from, generation, position);
             }
             CentralBody::Hello { address } => {
                 if known.is_none_or(|known| known.address != address) {
                     self.core.out.introduce(from, address);
                 }
-                self.welcome(now, from, RosterEntry { life, status: Status::Alive, address });
+                self.welcome(now, from, RosterEntry { life: generation, status: Status::Alive, address });
                 self.core.out.connect(from);
                 let has = self.core.writes.version(from);
                 self.core.send(from, Channel::Stream, Cause::Meet, CentralBody::Welcome { has });
@@ -355,8 +361,9 @@ impl Central {
             CentralBody::Leave => {
                 self.core.deadlines.clear(from);
                 if let Some(known) = known {
-                    self.core.set_member(from, RosterEntry { life, status: Status::Left, ..known });
-                    self.note_member(from);
+                    self.core
+                        .set_member(from, RosterEntry { life: generation, status: Status::Left, ..known });
+                    self.record_member(from);
                 }
                 self.core.out.disconnect(from);
             }
@@ -371,7 +378,7 @@ impl Central {
         self.core.set_member(id, member);
         // Other members do not learn of suspicions, so the end of one is no change for them.
         if known.is_none_or(|known| !known.is_in() || known.with(Status::Alive) != member) {
-            self.note_member(id);
+            self.record_member(id);
             self.core.out.connect(id);
         }
     }
@@ -382,7 +389,7 @@ impl Central {
     }
 
     /// Records the state of a member.
-    fn note_member(&mut self, id: NodeId) {
+    fn record_member(&mut self, id: NodeId) {
         if let Some(member) = self.core.roster.member(id) {
             self.record_change(CentralUpdate::Member(Identity(id), member));
         }
@@ -394,28 +401,28 @@ impl Central {
     }
 
     /// Answers a report with the changes after a position.
-    fn answer(&mut self, to: NodeId, life: u32, from: u64) {
+    fn answer_report(&mut self, to: NodeId, generation: u32, member_position: u64) {
         let end = self.position;
-        if from == end {
+        if member_position == end {
             self.core.send(to, Channel::Datagram, Cause::Ack, CentralBody::Ack);
             return;
         }
         let mut changes = Vec::new();
         let mut bytes = 0;
         let mut upto = end;
-        for (position, change) in self.record.changes.range(from.saturating_add(1)..) {
+        for (position, change) in self.record.changes.range(member_position.saturating_add(1)..) {
             if bytes >= CHUNK_BYTES {
                 upto = position - 1;
                 break;
             }
             // The member knows its own state, that of the coordinator, and its own writes of this generation.
-            let is_spare = match change {
+            let is_known = match change {
                 CentralUpdate::Member(Identity(id), _) => *id == to || *id == self.coordinator,
                 CentralUpdate::Write(Identity(writer), write) => {
-                    *writer == to && write.counter > written_before(life)
+                    *writer == to && write.counter > written_before(generation)
                 }
             };
-            if !is_spare {
+            if !is_known {
                 bytes += match change {
                     CentralUpdate::Member(..) => size_of::<RosterEntry>(),
                     CentralUpdate::Write(_, write) => write.bytes_max(),
@@ -423,22 +430,22 @@ impl Central {
                 changes.push(change.clone());
             }
         }
-        let changes = CentralBody::Changes { from, changes, upto, more: upto < end };
+        let changes = CentralBody::Changes { from: member_position, changes, upto, more: upto < end };
         self.core.send(to, Channel::Datagram, Cause::Delta, changes);
     }
 }
 
 /// A member.
 impl Central {
-    fn hear_coordinator(&mut self, life: u32, body: CentralBody) {
+    fn handle_coordinator_message(&mut self, generation: u32, body: CentralBody) {
         let Some(address) = self.address else { return };
-        if self.core.roster.member(self.coordinator).is_some_and(|known| known.life < life) {
+        if self.core.roster.member(self.coordinator).is_some_and(|known| known.life < generation) {
             self.position = 0;
         }
         // Any message shows that the coordinator is alive.
         let status = if matches!(body, CentralBody::Leave) { Status::Left } else { Status::Alive };
         self.core.deadlines.clear(self.coordinator);
-        self.core.set_member(self.coordinator, RosterEntry { life, status, address });
+        self.core.set_member(self.coordinator, RosterEntry { life: generation, status, address });
         match body {
             CentralBody::Leave => self.core.out.disconnect(self.coordinator),
             CentralBody::Welcome { has } => {
@@ -452,17 +459,19 @@ impl Central {
                     );
                 }
                 if self.position == 0 {
-                    self.report(Cause::Pull);
+                    self.send_report(Cause::Pull);
                 }
             }
-            // Other changes answer a repeated report.
-            CentralBody::Changes { from, changes, upto, more } if from == self.position => {
+            // Changes that start at another position answer an outdated report, and are ignored.
+            CentralBody::Changes { from: first_position, changes, upto, more }
+                if first_position == self.position =>
+            {
                 self.position = upto;
                 for change in changes {
                     self.apply(change);
                 }
                 if more {
-                    self.report(Cause::Pull);
+                    self.send_report(Cause::Pull);
                 } else {
                     self.core.stage = Stage::Running;
                 }
@@ -491,11 +500,11 @@ impl Central {
             self.core.deadlines.set(self.coordinator, now + self.core.timing.answer_timeout());
         }
         if known != Some(Status::Left) {
-            self.report(Cause::Probe);
+            self.send_report(Cause::Probe);
         }
     }
 
-    fn report(&mut self, cause: Cause) {
+    fn send_report(&mut self, cause: Cause) {
         self.core.send(
             self.coordinator,
             Channel::Datagram,
@@ -505,7 +514,7 @@ impl Central {
     }
 
     /// Stores the coordinator's address, and requests a permanent connection to it.
-    fn find(&mut self, address: SocketAddr) {
+    fn connect_to_coordinator(&mut self, address: SocketAddr) {
         if self.address != Some(address) {
             self.address = Some(address);
             self.core.out.introduce(self.coordinator, address);

@@ -78,6 +78,10 @@ const WRITE_BYTES_MAX: usize = 65_000;
 
 const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 0.0;
+const BYTES_PER_MEMBER: f64 = 135.0;
+
 impl ProtocolSpec for Chitchat {
     const NAME: &'static str = "chitchat";
     type Settings = ChitchatConfig;
@@ -89,17 +93,17 @@ impl ProtocolSpec for Chitchat {
     /// A digest of all members must fit into a datagram.
     fn limits(_: &ChitchatConfig, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         cluster.require_virtual_time(Self::NAME)?;
-        let most = Self::nodes_max(cluster.ip == IpVersion::V6);
-        if cluster.nodes_ever > most {
+        let nodes_max = Self::nodes_max(cluster.ip == IpVersion::V6);
+        if cluster.nodes_ever > nodes_max {
             let size = cluster.how_many();
             return Err(Unsupported(format!(
-                "{size}, but chitchat lists all members in one UDP datagram, so at most {most} nodes fit"
+                "{size}, but chitchat lists all members in one UDP datagram, so at most {nodes_max} nodes fit"
             )));
         }
         let restarts = cluster.restarts;
-        if cluster.nodes_ever + restarts > most {
+        if cluster.nodes_ever + restarts > nodes_max {
             return Err(Unsupported(format!(
-                "the scenario has {restarts} restarts, and chitchat lists each node once more after a restart. At most {most} fit into a \
+                "the scenario has {restarts} restarts, and chitchat lists each node once more after a restart. At most {nodes_max} fit into a \
                  UDP datagram: lower cluster.nodes"
             )));
         }
@@ -107,7 +111,7 @@ impl ProtocolSpec for Chitchat {
     }
 
     fn footprint(_: &ChitchatConfig, _: &ClusterShape) -> Footprint {
-        Footprint::new(0.0, 135.0)
+        Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER)
     }
 }
 
@@ -139,18 +143,18 @@ impl Protocol for Chitchat {
         self.increment_heartbeat();
         match packet.content {
             Content::Syn(digest) => {
-                self.hear(now, &digest);
+                self.handle_digest(now, &digest);
                 let own_digest = self.digest(now);
                 let room = ChitchatPacket::room_for_delta(own_digest.bytes);
                 if room >= DELTA_BYTES_MIN {
-                    let delta = self.delta_for(now, &digest, room);
+                    let delta = self.build_delta(now, &digest, room);
                     self.send(from, Content::SynAck(own_digest, delta));
                 }
             }
             Content::SynAck(digest, delta) => {
-                self.hear(now, &digest);
+                self.handle_digest(now, &digest);
                 self.apply(delta);
-                let delta = self.delta_for(now, &digest, ChitchatPacket::room_for_delta(0));
+                let delta = self.build_delta(now, &digest, ChitchatPacket::room_for_delta(0));
                 self.send(from, Content::Ack(delta));
             }
             Content::Ack(delta) => self.apply(delta),
@@ -247,8 +251,8 @@ impl Chitchat {
         }
     }
 
-    fn hear(&mut self, now: Time, digest: &ChitchatDigest) {
-        self.members.hear(now, self.identity(), digest, &self.config);
+    fn handle_digest(&mut self, now: Time, digest: &ChitchatDigest) {
+        self.members.record_heartbeats(now, self.identity(), digest, &self.config);
     }
 
     fn digest(&self, now: Time) -> ChitchatDigest {
@@ -313,7 +317,7 @@ impl Chitchat {
 
     fn check_members(&mut self, now: Time) {
         let me = self.identity();
-        let changed = self.members.check(now, me, &self.config);
+        let changed = self.members.update_liveness(now, me, &self.config);
         for &ChitchatId { node, generation } in &changed {
             if node == me.node {
                 continue;
@@ -322,7 +326,7 @@ impl Chitchat {
             match latest.map(|latest| latest.id.generation) {
                 None => self.out.emit(Event::DeclaredDead(node)),
                 Some(latest) if latest == generation => self.out.emit(Event::Alive(node)),
-                // The node has already restarted.
+                // Another generation of the node is alive, so this change needs no event.
                 Some(_) => {}
             }
         }
@@ -363,7 +367,7 @@ impl Chitchat {
     }
 
     /// The writes that the sender of a digest lacks, up to this length.
-    fn delta_for(&mut self, now: Time, digest: &ChitchatDigest, limit: usize) -> Delta {
+    fn build_delta(&mut self, now: Time, digest: &ChitchatDigest, limit: usize) -> Delta {
         let mut ahead = self.members.ahead_of(now, digest, &self.config);
         if ahead.len() > 1 {
             ahead.shuffle(&mut self.random);

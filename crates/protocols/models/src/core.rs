@@ -82,10 +82,10 @@ impl<M> Core<M> {
     }
 
     /// Whether a message is outdated, because its sender has restarted or left since.
-    pub(crate) fn is_over(&self, from: NodeId, life: u32) -> bool {
-        self.roster
-            .member(from)
-            .is_some_and(|known| life < known.life || (life == known.life && known.status == Status::Left))
+    pub(crate) fn is_over(&self, from: NodeId, generation: u32) -> bool {
+        self.roster.member(from).is_some_and(|known| {
+            generation < known.life || (generation == known.life && known.status == Status::Left)
+        })
     }
 
     /// Sets the state of another member, and reports a changed status.
@@ -95,8 +95,8 @@ impl<M> Core<M> {
             return;
         }
         self.roster.set(id, member);
-        let same_life = before.is_some_and(|before| before.life == member.life);
-        if same_life && before.is_some_and(|before| before.status == member.status) {
+        let same_generation = before.is_some_and(|before| before.life == member.life);
+        if same_generation && before.is_some_and(|before| before.status == member.status) {
             return;
         }
         let event = match member.status {
@@ -110,7 +110,7 @@ impl<M> Core<M> {
 
     /// Suspects each member whose answer is overdue, and declares it dead at the end of the suspicion. Returns the
     /// members that died.
-    pub(crate) fn judge(&mut self, now: Time) -> Vec<NodeId> {
+    pub(crate) fn expire_deadlines(&mut self, now: Time) -> Vec<NodeId> {
         let mut died = Vec::new();
         while let Some((due, id)) = self.deadlines.pop(now) {
             let Some(member) = self.roster.member(id) else { continue };

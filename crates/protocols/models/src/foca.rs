@@ -102,6 +102,10 @@ const KEY_BYTES: usize = 12;
 /// The maximum number of nodes. The time of their boot grows with the cube.
 const NODES_MAX: usize = 2_000;
 
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 0.0;
+const BYTES_PER_MEMBER: f64 = 85.0;
+
 impl ProtocolSpec for Foca {
     const NAME: &'static str = "foca";
     type Settings = FocaSettings;
@@ -123,7 +127,7 @@ impl ProtocolSpec for Foca {
     fn footprint(_: &FocaSettings, cluster: &ClusterShape) -> Footprint {
         let connections = connections_kept(cluster.nodes_ever).min(cluster.nodes_ever);
         let quic_node_bytes = connections as f64 * Footprint::CONNECTION_BYTES;
-        Footprint { connections, quic_node_bytes, ..Footprint::new(0.0, 85.0) }
+        Footprint { connections, quic_node_bytes, ..Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER) }
     }
 }
 
@@ -157,13 +161,13 @@ impl Protocol for Foca {
             return;
         }
         match message.0 {
-            Content::Broadcast(message) => self.hear_broadcast(now, from, message),
+            Content::Broadcast(message) => self.handle_broadcast(now, from, message),
             // The sender in a packet must be the peer of the connection.
             Content::Swim(bytes)
                 if Format.decode_header(&bytes[..]).is_ok_and(|header| header.src.id == from) =>
             {
                 self.begin(now);
-                self.ask(now, |swim, runtime| swim.handle_data(&bytes, runtime));
+                self.call_swim(now, |swim, runtime| swim.handle_data(&bytes, runtime));
             }
             Content::Swim(_) => {}
         }
@@ -181,7 +185,7 @@ impl Protocol for Foca {
         }
         while let Some(timer) = self.timers.first_entry().filter(|timer| timer.key().0 <= now) {
             let timer = timer.remove();
-            self.ask(now, |swim, runtime| swim.handle_timer(timer, runtime));
+            self.call_swim(now, |swim, runtime| swim.handle_timer(timer, runtime));
         }
         if let Some(spreader) = &mut self.spreader {
             spreader.handle_timeout(now);
@@ -206,7 +210,7 @@ impl Protocol for Foca {
             (_, Stage::Idle | Stage::Gone)
             | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
-                self.ask(now, |swim, runtime| swim.leave_cluster(runtime));
+                self.call_swim(now, |swim, runtime| swim.leave_cluster(runtime));
                 self.core.stage = Stage::Gone;
             }
             (Command::Put { number, key, value }, _) => self.put(now, number, &key, value),
@@ -254,7 +258,7 @@ impl Foca {
         let me = self.core.start.me;
         let others = warm.roster.iter().filter(|contact| contact.id != me);
         let known = others.map(|contact| Update::alive(Peer::from_parts(contact.id, contact.address, 0)));
-        self.ask(now, |swim, runtime| swim.apply_many(known, false, runtime));
+        self.call_swim(now, |swim, runtime| swim.apply_many(known, false, runtime));
     }
 
     /// This node considers all others dead. foca then ignores all its timers, so it stays alone until a message arrives.
@@ -275,7 +279,7 @@ impl Foca {
         self.seeds.rotate_left(usize::from(!self.seeds.is_empty()));
         let Some(&Contact { id, address }) = self.seeds.back() else { return };
         // The seed answers, even if the generation in the request is wrong.
-        self.ask(now, |swim, runtime| swim.announce(Peer::from_parts(id, address, 0), runtime));
+        self.call_swim(now, |swim, runtime| swim.announce(Peer::from_parts(id, address, 0), runtime));
     }
 
     fn put(&mut self, now: Time, number: u64, key: &Arc<str>, value: Value) {
@@ -292,11 +296,11 @@ impl Foca {
             spreader.spread(now, &entry);
             self.send_broadcasts();
         } else {
-            self.ask(now, |swim, _| swim.add_broadcast(&encode_write(&entry)).map(drop));
+            self.call_swim(now, |swim, _| swim.add_broadcast(&encode_write(&entry)).map(drop));
         }
     }
 
-    fn hear_broadcast(&mut self, now: Time, from: NodeId, message: SpreadMessage) {
+    fn handle_broadcast(&mut self, now: Time, from: NodeId, message: SpreadMessage) {
         self.begin(now);
         let Some(spreader) = &mut self.spreader else { return };
         if message.cause() == Cause::Delta {
@@ -320,7 +324,7 @@ impl Foca {
     }
 
     /// Calls foca and handles the results.
-    fn ask(
+    fn call_swim(
         &mut self,
         now: Time,
         what: impl FnOnce(&mut Swim, &mut FocaRuntime<'_>) -> Result<(), foca::Error>,
@@ -342,7 +346,7 @@ impl Foca {
                 match member.state() {
                     State::Suspect => member.id().set_status(core, Status::Suspect),
                     State::Alive => member.id().set_status(core, Status::Alive),
-                    // foca has reported this death.
+                    // A notification of foca has already reported this death.
                     State::Down => {}
                 }
             }
@@ -357,7 +361,7 @@ impl Foca {
         if was_running && self.core.stage == Stage::Joining {
             self.be_alone(now);
         }
-        // The first copy of an own write is the write itself.
+        // foca also reports this node's own writes. The first such report is no received copy.
         for (dot, is_news) in self.heard.iter().flat_map(Receiver::try_iter) {
             let is_own = dot.writer == me;
             if !is_own || !is_news {
@@ -458,7 +462,7 @@ mod tests {
         node.handle_command(Time::ZERO, Command::Join { seeds: Vec::new() });
         let deaths =
             (0..100).map(|generation| Update::down(Peer::from_parts(NodeId(1), address, generation)));
-        node.ask(Time::ZERO, |swim, runtime| swim.apply_many(deaths, true, runtime));
+        node.call_swim(Time::ZERO, |swim, runtime| swim.apply_many(deaths, true, runtime));
         assert_eq!(node.timers.len(), 1);
     }
 }

@@ -70,6 +70,10 @@ pub struct Gossipsub {
 /// A message is longer than its write by at most this many bytes, for the topic and some lengths.
 const OVERHEAD_BYTES_MAX: usize = 64;
 
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 78e3;
+const BYTES_PER_MEMBER: f64 = 0.0;
+
 impl ProtocolSpec for Gossipsub {
     const NAME: &'static str = "gossipsub";
     type Settings = GossipsubSettings;
@@ -87,20 +91,20 @@ impl ProtocolSpec for Gossipsub {
     fn limits(settings: &GossipsubSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         let connections = 8 * cluster.connections_max + LinkConfig::SPARE_CONNECTIONS;
         let longest = settings.traits().write_bytes_max.unwrap_or(MAX_MESSAGE_BYTES);
-        let usual = LinkConfig::default();
+        let defaults = LinkConfig::default();
         Ok(LinkConfig {
             connections,
             dials_at_once: connections,
             dial_timeout: Duration::from_secs(10),
-            back_off_max: usual.back_off_min,
+            back_off_max: defaults.back_off_min,
             unpinned: connections,
             message_bytes: longest + OVERHEAD_BYTES_MAX,
-            ..usual
+            ..defaults
         })
     }
 
     fn footprint(_: &GossipsubSettings, _: &ClusterShape) -> Footprint {
-        Footprint::new(78e3, 0.0)
+        Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER)
     }
 }
 
@@ -132,19 +136,19 @@ impl Protocol for Gossipsub {
             return;
         }
         match message {
-            Rpc::Subscribe(topic, true) => self.hear_subscription(now, from, topic),
+            Rpc::Subscribe(topic, true) => self.handle_subscription(now, from, topic),
             // A node keeps its topics until it leaves.
             Rpc::Subscribe(_, false) => self.forget(from),
             Rpc::Publish(post) => self.receive(now, from, post),
-            Rpc::IHave(_, ids) => self.hear_ihave(now, from, ids),
-            Rpc::IWant(ids) => self.hear_iwant(from, &ids),
+            Rpc::IHave(_, ids) => self.handle_ihave(now, from, ids),
+            Rpc::IWant(ids) => self.handle_iwant(from, &ids),
             Rpc::IDontWant(ids) => {
                 if let Some(peer) = self.peers.get_mut(&from) {
                     peer.refuse(now, ids);
                 }
             }
-            Rpc::Graft(topic) => self.hear_graft(now, from, topic),
-            Rpc::Prune(topic, seconds) => self.hear_prune(now, from, topic, seconds),
+            Rpc::Graft(topic) => self.handle_graft(now, from, topic),
+            Rpc::Prune(topic, seconds) => self.handle_prune(now, from, topic, seconds),
         }
     }
 
@@ -157,12 +161,12 @@ impl Protocol for Gossipsub {
             self.peers.insert(peer, Peer::new(is_outbound));
             // Both ends keep the connection.
             self.out.connect(peer);
-            self.tell_topics(peer, true);
+            self.send_subscriptions(peer, true);
             return;
         }
         self.peers.remove(&peer);
         if self.dials.includes(peer) {
-            // The backend dials it again.
+            // The connection stays requested, so the backend dials the peer again.
             self.dials.record_disconnected(now, peer);
         } else {
             self.out.disconnect(peer);
@@ -272,7 +276,7 @@ impl Gossipsub {
     fn leave(&mut self) {
         let peers: Vec<_> = self.peers.keys().copied().collect();
         for peer in peers {
-            self.tell_topics(peer, false);
+            self.send_subscriptions(peer, false);
             self.out.disconnect(peer);
         }
         for peer in std::mem::take(&mut self.dials).into_dialled() {
@@ -287,7 +291,7 @@ impl Gossipsub {
         self.config.topics.node_topics(self.start.me)
     }
 
-    fn tell_topics(&mut self, peer: NodeId, is_subscribed: bool) {
+    fn send_subscriptions(&mut self, peer: NodeId, is_subscribed: bool) {
         for topic in self.topics().iter() {
             self.send(peer, Rpc::Subscribe(topic, is_subscribed));
         }
@@ -343,13 +347,13 @@ impl Gossipsub {
         let topic = self.config.topics.write_topic(id);
         let post = Post { id, topic, bytes: bytes.max(DATA_BYTES_MIN) as u32 };
         self.cache.insert(now, post, None);
-        for peer in self.audience(topic) {
+        for peer in self.choose_receivers(topic) {
             self.send_post(peer, post);
         }
     }
 
-    /// The peers that get a message of this node.
-    fn audience(&mut self, topic: u8) -> Vec<NodeId> {
+    /// Chooses the peers that get a message of this node: its mesh, and others at random.
+    fn choose_receivers(&mut self, topic: u8) -> Vec<NodeId> {
         let mut to = self.mesh(topic);
         let others = self.outside(topic);
         let missing = match self.config.settings.flood_publish {

@@ -136,6 +136,10 @@ enum Stage {
     Gone,
 }
 
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 15e3;
+const BYTES_PER_MEMBER: f64 = 13.0;
+
 impl ProtocolSpec for Memberlist {
     const NAME: &'static str = "memberlist";
     type Settings = MemberlistSettings;
@@ -161,7 +165,7 @@ impl ProtocolSpec for Memberlist {
 
     /// A node uses UDP and TCP with each fidelity.
     fn footprint(_: &MemberlistSettings, _: &ClusterShape) -> Footprint {
-        let footprint = Footprint::new(15e3, 13.0);
+        let footprint = Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER);
         Footprint { quic_node_bytes: footprint.node_bytes, ..footprint }
     }
 }
@@ -222,26 +226,26 @@ impl Protocol for Memberlist {
                 MemberlistMessage::IndirectPing { sequence, target, from } => {
                     self.relay_ping(now, sequence, target, from);
                 }
-                MemberlistMessage::Ack { sequence, .. } => self.hear_ack(now, from, sequence, is_on_stream),
-                MemberlistMessage::Nack { sequence } => self.prober.hear_nack(sequence),
+                MemberlistMessage::Ack { sequence, .. } => self.handle_ack(now, from, sequence, is_on_stream),
+                MemberlistMessage::Nack { sequence } => self.prober.handle_nack(sequence),
                 MemberlistMessage::Suspect(verdict) => self.suspect(now, verdict),
-                MemberlistMessage::Alive { incarnation, node, life } => {
-                    self.hear_alive(now, incarnation, node, life);
+                MemberlistMessage::Alive { incarnation, node, generation } => {
+                    self.handle_alive(now, incarnation, node, generation);
                 }
                 MemberlistMessage::Dead(verdict) => self.declare_dead(now, verdict),
                 MemberlistMessage::Join { time, node } => {
-                    if self.hear_join(now, time, node) {
+                    if self.handle_join(now, time, node) {
                         self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
                     }
                 }
                 MemberlistMessage::Leave { time, node } => {
-                    if self.hear_leave(now, time, node) {
+                    if self.handle_leave(now, time, node) {
                         self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
                     }
                 }
-                MemberlistMessage::Event(event) => self.hear_event(event, true),
-                MemberlistMessage::User(content) => self.hear_user_message(content, true),
-                MemberlistMessage::PushPull(state) => self.hear_push_pull(now, from, &state),
+                MemberlistMessage::Event(event) => self.handle_event(event, true),
+                MemberlistMessage::User(content) => self.handle_user_message(content, true),
+                MemberlistMessage::PushPull(state) => self.handle_push_pull(now, from, &state),
             }
         }
         self.settle(now);
@@ -445,7 +449,7 @@ impl View for Memberlist {
     }
 
     fn life(&self, member: NodeId) -> u32 {
-        self.member(member).life()
+        self.member(member).generation()
     }
 
     fn alive(&self) -> usize {

@@ -126,6 +126,10 @@ const PRIMARIES_MIN: usize = 3;
 /// The maximum number of nodes. All know each other, and a run of twice as many nodes takes 8 times as long.
 const NODES_MAX: usize = 4_000;
 
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 0.0;
+const BYTES_PER_MEMBER: f64 = 100.0;
+
 impl ProtocolSpec for Valkey {
     const NAME: &'static str = "valkey";
     type Settings = ValkeySettings;
@@ -140,10 +144,10 @@ impl ProtocolSpec for Valkey {
 
     fn limits(settings: &ValkeySettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         let size = cluster.how_many();
-        let least = PRIMARIES_MIN * (settings.replicas + 1);
-        if cluster.nodes < least {
+        let nodes_min = PRIMARIES_MIN * (settings.replicas + 1);
+        if cluster.nodes < nodes_min {
             return Err(Unsupported(format!(
-                "{size}, but Valkey needs a majority after a crash, so at least {PRIMARIES_MIN} primaries: use {least} nodes or more"
+                "{size}, but Valkey needs a majority after a crash, so at least {PRIMARIES_MIN} primaries: use {nodes_min} nodes or more"
             )));
         }
         if cluster.nodes_ever > NODES_MAX {
@@ -158,7 +162,7 @@ impl ProtocolSpec for Valkey {
     }
 
     fn footprint(_: &ValkeySettings, _: &ClusterShape) -> Footprint {
-        Footprint::new(0.0, 100.0)
+        Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER)
     }
 }
 
@@ -217,7 +221,7 @@ impl Protocol for Valkey {
             match message.body {
                 BusBody::Meet(_) => self.meet(now, from),
                 BusBody::Ping(_) => {
-                    let gossip = self.gossip(from);
+                    let gossip = self.build_gossip(from);
                     return self.send(from, BusBody::Pong(gossip));
                 }
                 _ => return,
@@ -225,15 +229,15 @@ impl Protocol for Valkey {
         }
         let member = &mut self.members[from.index()];
         member.heard_at = now;
-        if message.sender.life > member.life {
-            member.life = message.sender.life;
+        if message.sender.generation > member.generation {
+            member.generation = message.sender.generation;
             self.out.emit(Event::Alive(from));
         }
         self.epoch = self.epoch.max(message.sender.epoch);
         self.read_role(from, &message);
         match message.body {
             BusBody::Ping(entries) | BusBody::Meet(entries) => {
-                let gossip = self.gossip(from);
+                let gossip = self.build_gossip(from);
                 self.send(from, BusBody::Pong(gossip));
                 self.read_gossip(now, from, &entries);
             }
@@ -274,7 +278,7 @@ impl Protocol for Valkey {
         let waits_since = member.ping_sent;
         let is_new = member.is_new;
         member.is_new = false;
-        let gossip = self.gossip(peer);
+        let gossip = self.build_gossip(peer);
         self.send(peer, if is_new { BusBody::Meet(gossip) } else { BusBody::Ping(gossip) });
         // An earlier ping without an answer still counts.
         self.members[peer.index()].ping_sent = if waits_since > 0 { waits_since } else { now };
@@ -391,9 +395,9 @@ impl Valkey {
         let answered = &mut self.answered_at[node.index()];
         *answered = Answered::new(answered.time(), member.is_well() && node != self.start.me);
         let is_out = member.link == Link::Down && !self.is_shard_primary(node);
-        let is_untold =
+        let is_excluded =
             !member.is_known || member.health == Health::Silent || is_out || node == self.start.me;
-        if is_untold {
+        if is_excluded {
             self.excluded_from_gossip.insert(node);
         } else {
             self.excluded_from_gossip.remove(node);
@@ -426,9 +430,10 @@ impl Valkey {
     fn send(&mut self, to: NodeId, body: BusBody) {
         let shard = self.shard.map(|shard| self.table[shard as usize]);
         let Shard { primary, epoch } = shard.unwrap_or(Shard { primary: self.start.me, epoch: 0 });
-        // Others can begin a later election before this node has asked.
+        // A request for votes names the epoch of this node's election, even if another election has raised the current epoch since.
         let current = if body == BusBody::AskVote { self.election.epoch } else { self.epoch };
-        let sender = Sender { life: self.start.generation, epoch: current, config_epoch: epoch, primary };
+        let sender =
+            Sender { generation: self.start.generation, epoch: current, config_epoch: epoch, primary };
         let message = BusMessage { sender, body };
         self.out.send(to, Channel::Stream, message.cause(), message);
     }
@@ -446,7 +451,7 @@ impl Valkey {
     }
 
     fn ping(&mut self, now: Millis, node: NodeId) {
-        let gossip = self.gossip(node);
+        let gossip = self.build_gossip(node);
         self.send(node, BusBody::Ping(gossip));
         self.members[node.index()].ping_sent = now;
         self.refresh_member(node);
@@ -520,7 +525,7 @@ impl Valkey {
             self.silent.push(node);
             self.out.emit(Event::Suspected(node));
             if self.is_primary() {
-                self.judge(now, node);
+                self.mark_failed_if_needed(now, node);
             }
         }
         self.refresh_member(node);
@@ -552,7 +557,7 @@ impl Valkey {
         let returns = match member.health {
             Health::Good => false,
             Health::Silent => true,
-            // Its replica should take its place.
+            // A failed primary stays failed for two timeouts, so that a replica has time to take its place.
             Health::Failed => !is_primary || now - member.failed > 2 * self.timeout,
         };
         if returns {
@@ -594,7 +599,7 @@ impl Valkey {
         }
         if std::mem::take(&mut self.has_news) {
             for node in self.linked_nodes() {
-                let gossip = self.gossip(node);
+                let gossip = self.build_gossip(node);
                 self.send(node, BusBody::Notice(gossip));
             }
         }
@@ -662,7 +667,7 @@ impl View for Valkey {
         if member == self.start.me {
             return self.start.generation;
         }
-        self.members.get(member.index()).map_or(0, |known| known.life)
+        self.members.get(member.index()).map_or(0, |known| known.generation)
     }
 
     fn alive(&self) -> usize {

@@ -19,7 +19,7 @@ impl WriterVersion {
     }
 
     /// Notes a write. Returns whether it is new.
-    pub(crate) fn is_news(&mut self, counter: u64) -> bool {
+    pub(crate) fn insert(&mut self, counter: u64) -> bool {
         let is_news = counter > self.version && self.scattered.insert(counter);
         while let Some(&first) = self.scattered.first()
             && (first - 1 == self.version || self.scattered.len() > SCATTERED_MAX)
@@ -40,7 +40,7 @@ mod tests {
         let mut heard = WriterVersion::new(5);
         let first_of_next_life = (1 << 32) + 1;
         let all = [7, 8, 5, 8, first_of_next_life, 6, 6, 9, first_of_next_life];
-        let news: Vec<u64> = all.into_iter().filter(|&counter| heard.is_news(counter)).collect();
+        let news: Vec<u64> = all.into_iter().filter(|&counter| heard.insert(counter)).collect();
         assert_eq!(news, [7, 8, first_of_next_life, 6, 9]);
         assert_eq!((heard.version, heard.scattered.len()), (9, 1));
     }
@@ -48,7 +48,7 @@ mod tests {
     #[test]
     fn the_number_of_stored_writes_is_bounded() {
         let mut heard = WriterVersion::new(0);
-        assert!((1..=2 * SCATTERED_MAX as u64).all(|half| heard.is_news(2 * half)));
-        assert!(heard.scattered.len() <= SCATTERED_MAX && !heard.is_news(2 * SCATTERED_MAX as u64));
+        assert!((1..=2 * SCATTERED_MAX as u64).all(|half| heard.insert(2 * half)));
+        assert!(heard.scattered.len() <= SCATTERED_MAX && !heard.insert(2 * SCATTERED_MAX as u64));
     }
 }

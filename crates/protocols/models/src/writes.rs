@@ -32,18 +32,18 @@ impl Writes {
         entry.dot.counter > self.version(entry.dot.writer) && self.insert(entry)
     }
 
-    /// Applies a write that this node made before its restart to generation `life`. The node may have made
+    /// Applies a write that this node made before its restart to generation `generation`. The node may have made
     /// new writes since. Returns whether the write was new and not replaced.
-    pub(crate) fn restore(&mut self, entry: &Entry, life: u32) -> bool {
+    pub(crate) fn restore(&mut self, entry: &Entry, generation: u32) -> bool {
         let Dot { writer, counter } = entry.dot;
         let mut log = self.boot_writes(writer).iter().chain(self.writes_since_boot(writer));
         let dominated = log.any(|known| known.key == entry.key && known.dot >= entry.dot);
-        counter <= written_before(life) && !dominated && self.insert(entry)
+        counter <= written_before(generation) && !dominated && self.insert(entry)
     }
 
-    /// Creates the next write of `writer` in its generation `life`.
-    pub(crate) fn write(&mut self, writer: NodeId, life: u32, key: Key, value: Value) -> Option<Entry> {
-        let counter = self.version(writer).max(written_before(life)).checked_add(1)?;
+    /// Creates the next write of `writer` in its generation `generation`.
+    pub(crate) fn write(&mut self, writer: NodeId, generation: u32, key: Key, value: Value) -> Option<Entry> {
+        let counter = self.version(writer).max(written_before(generation)).checked_add(1)?;
         let entry = Entry { dot: Dot { writer, counter }, key, value, tag: Tag::default() };
         self.insert(&entry).then_some(entry)
     }
@@ -91,8 +91,8 @@ impl Writes {
 }
 
 /// The highest counter that a writer can have used before this generation.
-pub(crate) fn written_before(life: u32) -> u64 {
-    u64::from(life) << COUNTER_BITS
+pub(crate) fn written_before(generation: u32) -> u64 {
+    u64::from(generation) << COUNTER_BITS
 }
 
 #[cfg(test)]

@@ -111,7 +111,7 @@ impl Membership {
         let mut passes_on = false;
         for update in updates {
             cx.learn_address(update);
-            // Most reported deaths are known already.
+            // Check for doubts only if the death is new. Most reported deaths are known already.
             let is_new_death = update.state.status() == Status::Dead
                 && update.member != cx.start.me
                 && cx.members.state(update.member).is_member();
@@ -138,10 +138,10 @@ impl Membership {
     fn apply_update(&mut self, cx: &mut Context, source: Source, update: Update) -> bool {
         let Update { member, state, accuser, .. } = update;
         if member == cx.start.me {
-            return self.hear_of_self(cx, source, state);
+            return self.handle_own_state(cx, source, state);
         }
         if let Some(accuser) = accuser.filter(|_| is_among_partners(cx, state)) {
-            self.hear_accusation(cx, member, state, accuser);
+            self.handle_accusation(cx, member, state, accuser);
             return false;
         }
         let Some(before) = cx.members.merge(member, state) else {
@@ -158,7 +158,7 @@ impl Membership {
         let restarted = before.generation() != state.generation();
         if state.status() == Status::Suspect && !is_own_verdict && cx.partners.contains(member) {
             // The accusers may be unable to reach the member, but this node can.
-            self.tell_if_connected(cx, member, state);
+            self.notify_if_connected(cx, member, state);
         }
         match state.status() {
             // Until now only partners knew the suspicion. The member needs time to refute it by way of others.
@@ -192,7 +192,7 @@ impl Membership {
     }
 
     /// Another node says something about this node. Returns whether this node spreads an answer.
-    fn hear_of_self(&mut self, cx: &mut Context, source: Source, state: MemberState) -> bool {
+    fn handle_own_state(&mut self, cx: &mut Context, source: Source, state: MemberState) -> bool {
         if let Some(from) = source.from.filter(|_| state.is_doubtful()) {
             // If each declares the other dead, a cut separated them. Uniform peers then exchange Hellos again. Partners have a new
             // connection and do so anyway.
@@ -235,7 +235,7 @@ impl Membership {
 
     fn enqueue(&mut self, cx: &Context, update: Update, source: Source) {
         if update.state.is_refutation() {
-            // It must arrive before the suspicion runs out anywhere.
+            // A refutation must not wait for the budget: it has to arrive before the suspicion runs out anywhere.
             self.budget.allow(cx.now, cx.config.protocol_period);
         }
         match cx.config.peers {
@@ -245,7 +245,7 @@ impl Membership {
     }
 
     /// Takes one member from the list of those that left or restarted.
-    pub(crate) fn next_ended(&mut self) -> Option<NodeId> {
+    pub(crate) fn pop_ended(&mut self) -> Option<NodeId> {
         self.ended.pop()
     }
 }

@@ -219,7 +219,7 @@ impl Protocol for Node {
 
     #[inline]
     fn poll_output(&mut self) -> Option<Output<Message>> {
-        self.cx.next_output()
+        self.cx.pop_output()
     }
 
     #[inline]
@@ -299,7 +299,7 @@ impl Node {
 
     /// The last step of an input: elections learn which members left or restarted, and urgent updates are sent.
     fn finish(&mut self) {
-        while let Some(member) = self.membership.next_ended() {
+        while let Some(member) = self.membership.pop_ended() {
             self.quorum.lose_leader(&mut self.cx, member);
         }
         self.membership.send_along_tree(&mut self.cx);
@@ -320,7 +320,8 @@ impl Node {
             return;
         }
         let random = &mut cx.random[NodePart::Membership];
-        let changes = cx.partners.read(cx.start.me, &cx.members, cx.config.pool.as_deref(), cx.now, random);
+        let changes =
+            cx.partners.recompute(cx.start.me, &cx.members, cx.config.pool.as_deref(), cx.now, random);
         for peer in &changes.disconnect {
             self.membership.accuse_openly(cx, *peer);
         }

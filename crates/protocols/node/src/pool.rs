@@ -64,7 +64,7 @@ impl Pool {
         let begin = rings.span_of(now);
         let mut places = lock(&self.places);
         match places.get(&begin) {
-            Some(known) if known.is_of(rings, roster) => return Arc::clone(known),
+            Some(known) if known.matches(rings, roster) => return Arc::clone(known),
             Some(_) => return Arc::new(RingIndex::new(rings.clone(), roster, begin)),
             None => {}
         }

@@ -87,9 +87,9 @@ impl Quorum {
     }
 
     /// Sends all agreed values to a peer that may not know them.
-    pub(crate) fn send_settled(&self, cx: &mut Context, peer: NodeId) {
+    pub(crate) fn send_chosen(&self, cx: &mut Context, peer: NodeId) {
         if let Some(consensus) = &self.consensus {
-            consensus.send_settled(cx, peer);
+            consensus.send_chosen(cx, peer);
         }
     }
 

@@ -79,7 +79,7 @@ impl<'a> AgentServer<'a> {
         }
     }
 
-    pub(super) fn answer(&mut self, request: AgentRequest) -> Vec<Reply> {
+    pub(super) fn handle_request(&mut self, request: AgentRequest) -> Vec<Reply> {
         let replies = match request {
             AgentRequest::Act(form) => self.take_actions(form),
             AgentRequest::BeginLoad => {

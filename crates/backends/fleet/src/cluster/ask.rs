@@ -22,7 +22,7 @@ impl FleetCluster {
             if link.lost {
                 continue;
             }
-            match link.connection.answer(&self.patience) {
+            match link.connection.read_answer(&self.wait_policy) {
                 Ok(parts) => replies.extend(parts.into_iter().map(|part| (number, part))),
                 Err(error) => self.lose(number, &error),
             }
@@ -55,7 +55,7 @@ impl FleetCluster {
             if link.lost {
                 continue;
             }
-            match link.connection.next_reply(Duration::ZERO, &self.patience) {
+            match link.connection.next_reply(Duration::ZERO, &self.wait_policy) {
                 Ok(None) => {}
                 Ok(Some(Reply::Failed(why))) => self.lose(number, &ConnectionError::AgentFailed(why)),
                 Err(error) => self.lose(number, &error),

@@ -12,7 +12,7 @@ use std::{
 use thiserror::Error;
 use tracing::debug;
 
-use super::{CHECK_INTERVAL, FleetSpec, Patience, lock};
+use super::{CHECK_INTERVAL, FleetSpec, WaitPolicy, lock};
 use crate::{
     AgentPipe,
     clock::OffsetEstimator,
@@ -90,7 +90,7 @@ impl Connection {
         let output = last_input.listen(output);
         thread::spawn(move || {
             if let Err(why) = reader.receive(output, &inbox) {
-                // A cluster that has ended needs no reason.
+                // Sending fails only if the cluster has ended, and then nobody needs the error.
                 let _ = inbox.send(Err(why));
             }
         });
@@ -103,11 +103,11 @@ impl Connection {
     }
 
     /// Reads all parts of one answer. Fails if the agent is lost, with the reason.
-    pub(super) fn answer(&self, patience: &Patience) -> Result<Vec<Reply>, ConnectionError> {
+    pub(super) fn read_answer(&self, wait_policy: &WaitPolicy) -> Result<Vec<Reply>, ConnectionError> {
         let begun = Instant::now();
         let mut parts = Vec::new();
         loop {
-            match self.next_reply(CHECK_INTERVAL, patience)? {
+            match self.next_reply(CHECK_INTERVAL, wait_policy)? {
                 Some(Reply::Failed(why)) => return Err(ConnectionError::AgentFailed(why)),
                 Some(part @ Reply::Events { more: true, .. }) => parts.push(part),
                 Some(last) => {
@@ -126,11 +126,11 @@ impl Connection {
     pub(super) fn next_reply(
         &self,
         wait: Duration,
-        patience: &Patience,
+        wait_policy: &WaitPolicy,
     ) -> Result<Option<Reply>, ConnectionError> {
         match self.replies.recv_timeout(wait) {
             Ok(reply) => reply.map(Some),
-            Err(RecvTimeoutError::Timeout) if self.is_silent(patience) => {
+            Err(RecvTimeoutError::Timeout) if self.is_silent(wait_policy) => {
                 Err(ConnectionError::Silent(self.last_input.silence()))
             }
             Err(RecvTimeoutError::Timeout) => Ok(None),
@@ -139,8 +139,8 @@ impl Connection {
     }
 
     /// Whether the agent has answered once, and then not for too long.
-    pub(super) fn is_silent(&self, patience: &Patience) -> bool {
-        self.is_open() && self.last_input.silence() > patience.silence_max()
+    pub(super) fn is_silent(&self, wait_policy: &WaitPolicy) -> bool {
+        self.is_open() && self.last_input.silence() > wait_policy.silence_max()
     }
 
     /// Tells the agent to end, and closes its standard input.
@@ -157,13 +157,13 @@ impl Connection {
         }
     }
 
-    /// Whether the agent still works on its end.
-    pub(super) fn is_running(&mut self, patience: &Patience) -> bool {
+    /// Returns whether the agent is still shutting down. Can consume one of its replies.
+    pub(super) fn poll_running(&mut self, wait_policy: &WaitPolicy) -> bool {
         let has_ended = match &mut self.process {
             Some(process) => process.poll_exit().is_some(),
-            None => self.next_reply(Duration::ZERO, patience).is_err(),
+            None => self.next_reply(Duration::ZERO, wait_policy).is_err(),
         };
-        !has_ended && !self.is_silent(patience)
+        !has_ended && !self.is_silent(wait_policy)
     }
 
     /// Whether the agent has answered.

@@ -12,7 +12,7 @@ use rumormill_protocol::Time;
 use tracing::info;
 
 use super::{
-    FleetCluster, FleetSpec, OnLoss, Patience,
+    FleetCluster, FleetSpec, OnLoss, WaitPolicy,
     connection::{ANSWER_WITHIN, Connection, FIRST_PING_EVERY, FIRST_PINGS},
     link::AgentLink,
     lock,
@@ -58,8 +58,8 @@ impl FleetCluster {
             let name = pipe.name.clone();
             agents.push(AgentLink::new(number, &name, Connection::open(pipe, spec, &epoch), nodes));
         }
-        let patience = Patience { interrupted: spec.interrupted.clone(), is_launched: false };
-        wait_for(&agents, spec, &patience, say)?;
+        let wait_policy = WaitPolicy { interrupted: spec.interrupted.clone(), is_launched: false };
+        wait_for(&agents, spec, &wait_policy, say)?;
         let epoch = *epoch.get_or_init(Instant::now);
         let began_ns = (wall_clock().as_nanos() as u64).cast_signed();
         let pulse = Arc::new(Mutex::new(Pulse::default()));
@@ -76,7 +76,7 @@ impl FleetCluster {
             pulse,
             failed: None,
             here: Location::here(),
-            patience,
+            wait_policy,
         };
         let book = fleet.prepare(spec)?;
         fleet.addresses.clone_from(&book);
@@ -89,7 +89,7 @@ impl FleetCluster {
         }
         fleet.synchronise()?;
         fleet.on_loss = spec.on_loss;
-        fleet.patience.is_launched = true;
+        fleet.wait_policy.is_launched = true;
         Ok(fleet)
     }
 
@@ -134,7 +134,7 @@ impl FleetCluster {
         let begun = Instant::now();
         while self.agents.iter().any(|link| link.connection.clock().len() < FIRST_PINGS) {
             self.check_agents()?;
-            if (self.patience.interrupted)() {
+            if (self.wait_policy.interrupted)() {
                 return Err(ClusterError::Interrupted);
             }
             if begun.elapsed() > ANSWER_WITHIN {
@@ -160,7 +160,7 @@ impl FleetCluster {
 fn wait_for(
     agents: &[AgentLink],
     spec: &FleetSpec,
-    patience: &Patience,
+    wait_policy: &WaitPolicy,
     say: &mut dyn FnMut(&str),
 ) -> Result<(), ClusterError> {
     let begun = Instant::now();
@@ -173,7 +173,7 @@ fn wait_for(
                 say(&format!("{} has connected, {connected} of {}", link.name, agents.len()));
             }
             link.connection
-                .next_reply(Duration::ZERO, patience)
+                .next_reply(Duration::ZERO, wait_policy)
                 .map_err(|why| ClusterError::Fleet(format!("cannot start {}: {why}", link.name)))?;
         }
         if (spec.interrupted)() {

@@ -63,16 +63,16 @@ impl AgentLink {
         self.connection.clock().estimate(now_ns)
     }
 
-    /// The agent's clock minus the clock of this host.
-    pub(super) fn offset_ns(&mut self, now_ns: u64) -> i64 {
+    /// Returns the agent's clock minus the clock of this host, and records the uncertainty of this estimate.
+    pub(super) fn estimate_offset_ns(&mut self, now_ns: u64) -> i64 {
         let known = self.estimate(now_ns).unwrap_or_default();
         self.uncertainty_ns_max = self.uncertainty_ns_max.max(known.uncertainty_ns);
         known.offset_ns
     }
 
     /// The stalls of the agent's node threads and of its machine, in the time of this run.
-    pub(super) fn stalls(&mut self, now_ns: u64) -> Vec<Stall> {
-        let offset_ns = self.offset_ns(now_ns);
+    pub(super) fn collect_stalls(&mut self, now_ns: u64) -> Vec<Stall> {
+        let offset_ns = self.estimate_offset_ns(now_ns);
         let thread_stalls = self.snapshot.last.stalls.iter().map(|stall| Stall {
             began: Time(stall.began.nanos().saturating_add_signed(offset_ns.saturating_neg())),
             ..*stall

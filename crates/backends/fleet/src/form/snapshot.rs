@@ -59,8 +59,8 @@ impl SnapshotReader {
         Self { last: CounterSnapshot { nodes, ..CounterSnapshot::default() } }
     }
 
-    /// Reads a form. Returns whether it is valid.
-    pub(crate) fn read(&mut self, form: SnapshotForm) -> bool {
+    /// Updates the last snapshot from a form. Returns whether the form is valid.
+    pub(crate) fn apply(&mut self, form: SnapshotForm) -> bool {
         if form.nodes.len() != self.last.nodes.len() {
             return false;
         }
@@ -123,7 +123,7 @@ mod tests {
             snapshot.interface = Some(Interface { wire_bytes: 5 * second, packets: second, others });
             let bytes = postcard::to_stdvec(&writer.write(snapshot.clone())).expect("plain data");
             assert!(bytes.len() < 100 * 30, "{}", bytes.len());
-            assert!(reader.read(postcard::from_bytes(&bytes).expect("written above")));
+            assert!(reader.apply(postcard::from_bytes(&bytes).expect("written above")));
             let there = &reader.last;
             let here = &snapshot;
             assert!(there.nodes.iter().zip(&here.nodes).all(|(there, here)| {
@@ -134,6 +134,6 @@ mod tests {
             assert_eq!((there.kernel_drops, &there.interface), (here.kernel_drops, &here.interface));
             assert_eq!(there.stalls, here.stalls);
         }
-        assert!(!SnapshotReader::new(99).read(writer.write(snapshot)));
+        assert!(!SnapshotReader::new(99).apply(writer.write(snapshot)));
     }
 }

@@ -26,7 +26,7 @@ pub struct Pods {
 
 impl Pods {
     pub(super) fn commands(&self, agent: &[&str]) -> Vec<AgentCommand> {
-        // Pods of an earlier run can still exist.
+        // The time makes the names unique, because pods of an earlier run can still exist.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let run = format!("{}-{}", self.name, now.as_secs());
         let image = format!("--image={}", self.image);

@@ -137,7 +137,7 @@ impl ProgramCluster {
     fn may_boot_next(&self) -> bool {
         let starting = self.running_nodes().filter(|node| !node.is_ready).count();
         // Other nodes can only join after the first one has started.
-        let most = if self.nodes.iter().any(|node| node.is_ready) { STARTING_MAX } else { 1 };
-        starting < most && Instant::now() >= self.next_start
+        let starting_max = if self.nodes.iter().any(|node| node.is_ready) { STARTING_MAX } else { 1 };
+        starting < starting_max && Instant::now() >= self.next_start
     }
 }

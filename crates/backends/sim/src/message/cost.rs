@@ -7,6 +7,8 @@ use std::time::Duration;
 use rumormill_net::{MAX_PACKET_BYTES, Path};
 use rumormill_protocol::varint_len;
 
+use crate::simulated::FlightSize;
+
 /// Size of a short header (flags, connection ID, packet number) and the AEAD tag.
 pub(super) const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;
 /// Additional packets per lost packet, besides its retransmission. The sender misses the acknowledgement and
@@ -19,25 +21,25 @@ pub(super) const PROBE_PACKET_BYTES: usize = PACKET_OVERHEAD_BYTES + 3;
 pub(super) const CLOSE_PACKET_BYTES: usize = PACKET_OVERHEAD_BYTES + 5;
 /// Size of a stateless reset.
 pub(super) const RESET_PACKET_BYTES: usize = 43;
-/// The client's first flight as number of packets and bytes. It is padded.
-pub(super) const HELLO: (usize, usize) = (1, 1_200);
+/// The client's first flight. It is padded.
+pub(super) const CLIENT_INITIAL: FlightSize = FlightSize { packets: 1, bytes: 1_200 };
 /// The server's flight: its hello and most of its handshake, and the rest.
-pub(super) const WELCOME: (usize, usize) = (2, 1_200 + 138);
+pub(super) const SERVER_HANDSHAKE: FlightSize = FlightSize { packets: 2, bytes: 1_200 + 138 };
 /// The client's second flight: acknowledgements and its certificate, and the rest.
-pub(super) const CONFIRM: (usize, usize) = (2, 1_200 + 168);
-/// The part of `CONFIRM` that counts as handshake, which is the first packet. The client completes the
+pub(super) const CLIENT_HANDSHAKE: FlightSize = FlightSize { packets: 2, bytes: 1_200 + 168 };
+/// The part of `CLIENT_HANDSHAKE` that counts as handshake, which is the first packet. The client completes the
 /// handshake with the second one.
-pub(super) const CONFIRM_HANDSHAKE_BYTES: usize = 1_200;
+pub(super) const CLIENT_HANDSHAKE_FIRST_PACKET_BYTES: usize = 1_200;
 /// The server's confirmation that the handshake is done.
-pub(super) const DONE: (usize, usize) = (1, 34);
+pub(super) const HANDSHAKE_DONE: FlightSize = FlightSize { packets: 1, bytes: 34 };
 /// The refusal of a connection.
-pub(super) const REFUSAL: (usize, usize) = (1, 49);
+pub(super) const CONNECTION_REFUSED: FlightSize = FlightSize { packets: 1, bytes: 49 };
 
 /// Maximum delay of an acknowledgement for a single packet (RFC 9000, default of max_ack_delay).
 pub(super) const ACK_DELAY: Duration = Duration::from_millis(25);
 /// Time until the client repeats its first flight: three times QUIC's initial round trip of 333 ms (RFC 9002,
 /// section 6.2.2).
-pub(super) const HELLO_TIMEOUT: Duration = Duration::from_millis(999);
+pub(super) const INITIAL_TIMEOUT: Duration = Duration::from_millis(999);
 
 /// Space for frames in a packet.
 pub(super) const FRAME_CAPACITY_BYTES: usize = MAX_PACKET_BYTES as usize - PACKET_OVERHEAD_BYTES;
@@ -75,10 +77,10 @@ pub(super) const fn stream_header(offset: u64, bytes: usize) -> usize {
 
 /// Number and total size of the packets for this many stream bytes. The first packet also has an ACK frame. A
 /// frame that fills its packet needs no length field.
-pub(super) const fn stream_packets(offset: u64, bytes: usize, ack_frame: usize) -> (usize, usize) {
+pub(super) const fn stream_packets(offset: u64, bytes: usize, ack_frame: usize) -> FlightSize {
     let header = stream_header(offset, 0) - 1;
     let packets = (bytes + ack_frame).div_ceil(FRAME_CAPACITY_BYTES - header);
-    (packets, bytes + ack_frame + packets * (PACKET_OVERHEAD_BYTES + header))
+    FlightSize { packets, bytes: bytes + ack_frame + packets * (PACKET_OVERHEAD_BYTES + header) }
 }
 
 /// QUIC's timeouts between two nodes.
@@ -87,7 +89,7 @@ pub(super) struct QuicTimeouts {
     /// Minimum round trip.
     pub(super) round_trip: Duration,
     /// Time after which an acknowledgement has arrived, if the peer sends nothing else.
-    pub(super) echo: Duration,
+    pub(super) ack_round_trip: Duration,
     /// Time after which an endpoint includes another ACK frame in its packets: a round trip, the peer's ACK
     /// delay and the timer granularity.
     pub(super) bundling: Duration,
@@ -104,7 +106,7 @@ impl QuicTimeouts {
         let variation = (4 * path.jitter / 3).max(GRANULARITY);
         Self {
             round_trip,
-            echo: mean + ACK_DELAY,
+            ack_round_trip: mean + ACK_DELAY,
             bundling: mean + ACK_DELAY + GRANULARITY,
             probe_timeout: mean + variation + ACK_DELAY,
         }

@@ -4,7 +4,10 @@ use rumormill_net::PACKETS_UNDER_WAY_MAX;
 use rumormill_protocol::{Channel, NodeId, Time};
 
 use super::cost::{self, ACK_DELAY, QuicTimeouts};
-use crate::connections::{ConnectionEnd, OutgoingMessage, Stage};
+use crate::{
+    connections::{ConnectionEnd, OutgoingMessage, Stage},
+    simulated::FlightSize,
+};
 
 /// Maximum number of stream flights that arrived too early on one connection. With more, the connection is
 /// closed. Real nodes have no more packets in flight.
@@ -35,8 +38,10 @@ pub(crate) struct End<M> {
     pub(super) stall: Option<Box<Retransmission<M>>>,
     /// Bytes that were lost at the peer's downlink, and wait to be sent again.
     pub(super) lost_bytes: usize,
-    /// The highest received flight number, and a bit set of the 64 numbers before it.
-    received: (u32, u64),
+    /// The highest received flight number.
+    highest_received: u32,
+    /// A bit set of the 64 flight numbers before the highest.
+    received_before: u64,
     /// The sequence number of the next stream flight.
     expected: u32,
     early: BTreeMap<u32, Vec<M>>,
@@ -69,7 +74,7 @@ pub(super) struct Retransmission<M> {
     /// Number of failed retransmissions.
     pub(super) failures: u32,
     /// Number and size of the packets to send again.
-    pub(super) lost: (usize, usize),
+    pub(super) lost: FlightSize,
     /// The messages of the lost flight.
     pub(super) messages: Vec<M>,
     pub(super) packets: u32,
@@ -94,7 +99,7 @@ impl<M> ConnectionEnd for End<M> {
         Self {
             peer,
             stage,
-            hello_at: now + cost::HELLO_TIMEOUT,
+            hello_at: now + cost::INITIAL_TIMEOUT,
             idle_since: now,
             sent_since: false,
             confirms_handshake: false,
@@ -104,7 +109,8 @@ impl<M> ConnectionEnd for End<M> {
             offset: 0,
             stall: None,
             lost_bytes: 0,
-            received: (0, 0),
+            highest_received: 0,
+            received_before: 0,
             expected: 1,
             early: BTreeMap::new(),
             acks: Acks { arrived: 0, owed: 0, owed_since: now, heard_at: now, sent_at: now, acked_at: now },
@@ -177,10 +183,11 @@ impl<M> End<M> {
         bytes
     }
 
-    /// The size of the ACK frame in a packet that is sent now. Like quinn, an endpoint acknowledges all
+    /// Returns the size of the ACK frame in a packet that is sent now, and clears the owed acknowledgements.
+    /// Like quinn, an endpoint acknowledges all
     /// received packets, including pure acknowledgements. It skips this if its last ACK frame is too recent
     /// to have been acknowledged itself.
-    pub(super) fn ack_frame(&mut self, now: Time, timeouts: &QuicTimeouts) -> usize {
+    pub(super) fn take_ack_frame(&mut self, now: Time, timeouts: &QuicTimeouts) -> usize {
         let is_due = self.acknowledges_now();
         let acks = &mut self.acks;
         if !is_due && now < acks.acked_at + timeouts.bundling {
@@ -188,9 +195,9 @@ impl<M> End<M> {
         }
         // A packet from the peer within one round trip cannot acknowledge our last packet. The peer
         // acknowledges it separately.
-        let echoed = acks.sent_at + timeouts.echo;
-        let is_echoed = acks.heard_at < acks.sent_at + timeouts.round_trip && echoed <= now;
-        let newest = if is_echoed { acks.heard_at.max(echoed) } else { acks.heard_at };
+        let peer_ack_at = acks.sent_at + timeouts.ack_round_trip;
+        let has_peer_ack = acks.heard_at < acks.sent_at + timeouts.round_trip && peer_ack_at <= now;
+        let newest = if has_peer_ack { acks.heard_at.max(peer_ack_at) } else { acks.heard_at };
         acks.owed = 0;
         acks.acked_at = now;
         cost::ack_frame(acks.arrived, now.since(newest))
@@ -204,7 +211,7 @@ impl<M> End<M> {
         sequence: u32,
         mut messages: Vec<M>,
     ) -> Arrived<M> {
-        let is_new = self.is_new(number);
+        let is_new = self.insert_flight_number(number);
         if messages.len() == datagrams {
             return if is_new { Arrived::Messages(messages) } else { Arrived::Again };
         }
@@ -234,21 +241,23 @@ impl<M> End<M> {
 
     /// Records a flight number. Returns whether it is new. Numbers far behind the highest count as
     /// duplicates, because QUIC remembers only the last packets.
-    fn is_new(&mut self, number: u32) -> bool {
-        let (highest, before) = self.received;
+    fn insert_flight_number(&mut self, number: u32) -> bool {
+        let highest = self.highest_received;
+        let before = self.received_before;
         if number > highest {
             let ahead = number - highest;
             let shifted = if ahead < 64 { (before << ahead) | (1 << (ahead - 1)) } else { 0 };
             // Sets the bit of the previous highest number. Before the first flight there is none.
             let mask = if highest == 0 && ahead < 64 { !(1 << (ahead - 1)) } else { u64::MAX };
-            self.received = (number, shifted & mask);
+            self.highest_received = number;
+            self.received_before = shifted & mask;
             return true;
         }
         let behind = highest - number;
         if behind == 0 || behind > 64 || (before >> (behind - 1)) & 1 == 1 {
             return false;
         }
-        self.received.1 |= 1 << (behind - 1);
+        self.received_before |= 1 << (behind - 1);
         true
     }
 }
@@ -340,14 +349,14 @@ mod tests {
         let mut now = NOW + ms(100);
         end.record_activity(now);
         assert_eq!(end.record_received(now, 1), None);
-        assert_eq!(end.ack_frame(now, &timeouts), 5, "at once");
+        assert_eq!(end.take_ack_frame(now, &timeouts), 5, "at once");
         end.record_sent(now);
         now += ms(27);
-        assert_eq!(end.ack_frame(now, &timeouts), 0, "the last ACK frame is 27 ms old");
+        assert_eq!(end.take_ack_frame(now, &timeouts), 0, "the last ACK frame is 27 ms old");
         now += ms(100);
-        assert_eq!(end.ack_frame(now, &timeouts), 6, "the peer's acknowledgement arrived 100 ms ago");
+        assert_eq!(end.take_ack_frame(now, &timeouts), 6, "the peer's acknowledgement arrived 100 ms ago");
         end.record_activity(now);
         assert_eq!(end.record_received(now, 2), None);
-        assert_eq!(end.ack_frame(now, &timeouts), 5, "two packets are acknowledged immediately");
+        assert_eq!(end.take_ack_frame(now, &timeouts), 5, "two packets are acknowledged immediately");
     }
 }

@@ -60,9 +60,9 @@ impl FlightContent {
     /// The number of QUIC packets.
     pub(super) const fn packets(&self) -> usize {
         match self {
-            Self::Hello { .. } => cost::HELLO.0,
-            Self::Welcome => cost::WELCOME.0,
-            Self::Data { packets: 0, .. } => cost::CONFIRM.0,
+            Self::Hello { .. } => cost::CLIENT_INITIAL.packets,
+            Self::Welcome => cost::SERVER_HANDSHAKE.packets,
+            Self::Data { packets: 0, .. } => cost::CLIENT_HANDSHAKE.packets,
             Self::Data { packets, .. } => *packets as usize,
             Self::Refusal | Self::Close | Self::Unknown => 1,
             Self::Lost(_) => 0,

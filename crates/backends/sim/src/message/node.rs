@@ -14,7 +14,7 @@ use crate::{
     connection_id::ConnectionId,
     connections::{ConnectedNode, ConnectionModel, Control, OutgoingMessage, Stage},
     shortcut::{Shortcut, ShortcutCounters},
-    simulated::{Load, Outbox, Simulated},
+    simulated::{FlightSize, Load, Outbox, Simulated},
 };
 
 /// The usual longest queue of a downlink.
@@ -142,7 +142,7 @@ impl ConnectionModel for QuicMessages {
         match control {
             // Packets to the previous generation go to its old address. If the node has moved, there is no answer.
             Control::Unknown if node.transport.has_moved => return,
-            Control::Hello => node.wake_by(now + cost::HELLO_TIMEOUT),
+            Control::Hello => node.wake_by(now + cost::INITIAL_TIMEOUT),
             _ => {}
         }
         node.transport.answers.push((to, connection_id, control));
@@ -152,7 +152,7 @@ impl ConnectionModel for QuicMessages {
         if let Some(end) = node.ends.get_mut(&connection_id) {
             end.confirms_handshake = true;
         }
-        let (packets, bytes) = cost::DONE;
+        let FlightSize { packets, bytes } = cost::HANDSHAKE_DONE;
         node.shortcut.send_ahead(&mut node.traffic_counters, from, packets as u64, bytes as u64);
         node.traffic_counters.handshake_bytes += bytes as u64;
         node.wake_by(now + node.model.idle_timeout);
@@ -251,7 +251,7 @@ impl Simulated for MessageNode {
             }
             FlightContent::Data { number, packets, datagrams, sequence, messages, .. } => {
                 if self.establish(now, from, connection_id) {
-                    self.take(now, connection_id, packets, |end| {
+                    self.receive_flight(now, connection_id, packets, |end| {
                         end.reorder(number, datagrams as usize, sequence, messages)
                     });
                 }
@@ -284,7 +284,7 @@ impl Simulated for MessageNode {
 }
 
 impl MessageNode {
-    fn take(
+    fn receive_flight(
         &mut self,
         now: Time,
         connection_id: ConnectionId,
@@ -318,7 +318,7 @@ impl MessageNode {
         match end.stage {
             Stage::Dialling => {
                 if end.hello_at <= now {
-                    end.hello_at = now + 2 * cost::HELLO_TIMEOUT;
+                    end.hello_at = now + 2 * cost::INITIAL_TIMEOUT;
                     // A client without an answer sends two packets (RFC 9002, section 6.2.4).
                     self.transport.answers.extend([(peer, connection_id, Control::Hello); 2]);
                 }

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     connection_id::ConnectionId,
     connections::{Control, OutgoingMessage, Stage},
-    simulated::{Load, Outbox, Undelivered},
+    simulated::{FlightSize, Load, Outbox, Undelivered},
 };
 
 /// Maximum number of times that the retransmission timeout is doubled.
@@ -31,7 +31,7 @@ impl MessageNode {
     pub(super) fn send_all(&mut self, now: Time, outbox: &mut Outbox<'_, MessageFlight>) {
         // Handshake packets are first, because the peer must know the connection before its messages arrive.
         for (to, connection_id, answer) in std::mem::take(&mut self.transport.answers) {
-            self.answer(to, connection_id, answer, outbox);
+            self.send_control(to, connection_id, answer, outbox);
         }
         while let Some((connection_id, flight)) = self.transport.lost.pop_due(now) {
             self.send_again(now, connection_id, flight, outbox);
@@ -102,7 +102,7 @@ impl MessageNode {
         }
     }
 
-    fn answer(
+    fn send_control(
         &mut self,
         to: NodeId,
         connection_id: ConnectionId,
@@ -110,20 +110,20 @@ impl MessageNode {
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
         let mut is_handshake = true;
-        let ((packets, bytes), content) = match answer {
+        let (FlightSize { packets, bytes }, content) = match answer {
             Control::Hello => {
                 let Some(address) = self.directory.address(to) else { return };
-                (cost::HELLO, FlightContent::Hello { port: address.port() })
+                (cost::CLIENT_INITIAL, FlightContent::Hello { port: address.port() })
             }
-            Control::Welcome => (cost::WELCOME, FlightContent::Welcome),
-            Control::Refusal => (cost::REFUSAL, FlightContent::Refusal),
+            Control::Welcome => (cost::SERVER_HANDSHAKE, FlightContent::Welcome),
+            Control::Refusal => (cost::CONNECTION_REFUSED, FlightContent::Refusal),
             Control::Confirm => {
                 let Some(end) = self.ends.get_mut(&connection_id) else { return };
                 end.number += 1;
                 let number = end.number;
                 let messages = Vec::new();
                 (
-                    cost::CONFIRM,
+                    cost::CLIENT_HANDSHAKE,
                     FlightContent::Data {
                         number,
                         packets: 0,
@@ -137,19 +137,22 @@ impl MessageNode {
             }
             Control::Close => {
                 is_handshake = false;
-                ((1, cost::CLOSE_PACKET_BYTES), FlightContent::Close)
+                (FlightSize::one_packet(cost::CLOSE_PACKET_BYTES), FlightContent::Close)
             }
             Control::Unknown => {
                 is_handshake = false;
-                ((1, cost::RESET_PACKET_BYTES), FlightContent::Unknown)
+                (FlightSize::one_packet(cost::RESET_PACKET_BYTES), FlightContent::Unknown)
             }
         };
         let sent = bytes as u64;
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += sent;
         if is_handshake {
-            self.traffic_counters.handshake_bytes +=
-                if answer == Control::Confirm { cost::CONFIRM_HANDSHAKE_BYTES as u64 } else { sent };
+            self.traffic_counters.handshake_bytes += if answer == Control::Confirm {
+                cost::CLIENT_HANDSHAKE_FIRST_PACKET_BYTES as u64
+            } else {
+                sent
+            };
         } else {
             self.traffic_counters.close_bytes += sent;
         }
@@ -191,11 +194,17 @@ impl MessageNode {
             }
             return;
         }
-        let mut ack_frame = end.ack_frame(now, self.model.timeouts(self.me, end.peer));
+        let mut ack_frame = end.take_ack_frame(now, self.model.timeouts(self.me, end.peer));
         end.record_sent(now);
         let frames = ack_frame + flush.frames(end.offset);
         if frames <= cost::FRAME_CAPACITY_BYTES {
-            self.send_flight(now, connection_id, flush, (1, frames + cost::PACKET_OVERHEAD_BYTES), outbox);
+            self.send_flight(
+                now,
+                connection_id,
+                flush,
+                FlightSize::one_packet(frames + cost::PACKET_OVERHEAD_BYTES),
+                outbox,
+            );
             return;
         }
         let mut datagrams = flush.messages;
@@ -204,7 +213,7 @@ impl MessageNode {
             let packet = Flush { datagrams: messages.len(), messages };
             let bytes =
                 cost::PACKET_OVERHEAD_BYTES + packet.datagram_frames() + std::mem::take(&mut ack_frame);
-            self.send_flight(now, connection_id, packet, (1, bytes), outbox);
+            self.send_flight(now, connection_id, packet, FlightSize::one_packet(bytes), outbox);
         }
         if stream.is_empty() {
             return;
@@ -219,7 +228,7 @@ impl MessageNode {
         now: Time,
         connection_id: ConnectionId,
         flush: Flush,
-        (packets, bytes): (usize, usize),
+        FlightSize { packets, bytes }: FlightSize,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
@@ -258,7 +267,7 @@ impl MessageNode {
             again_at,
             since: now,
             failures: 0,
-            lost: (lost, bytes / packets * lost),
+            lost: FlightSize { packets: lost, bytes: bytes / packets * lost },
             messages,
             packets: packets as u32,
             queued: VecDeque::new(),
@@ -287,7 +296,7 @@ impl MessageNode {
             end.stall = Some(stall);
             return true;
         }
-        let (packets, bytes) = stall.lost;
+        let FlightSize { packets, bytes } = stall.lost;
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
         end.number += 1;
@@ -309,7 +318,7 @@ impl MessageNode {
                 stall.failures = (stall.failures + 1).min(BACK_OFF_MAX);
                 stall.again_at =
                     now + self.model.timeouts(self.me, end.peer).probe_timeout * (1 << stall.failures);
-                stall.lost = (lost, bytes / packets * lost);
+                stall.lost = FlightSize { packets: lost, bytes: bytes / packets * lost };
                 stall.messages = messages;
                 let again_at = stall.again_at;
                 end.stall = Some(stall);

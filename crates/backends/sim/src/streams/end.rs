@@ -145,7 +145,7 @@ impl ConnectionEnd for End {
 
 impl End {
     /// Adds a message to the node's queue. Returns whether it has room.
-    pub(super) fn wait(&mut self, mut queued: QueuedMessage, queue_length: usize) -> bool {
+    pub(super) fn try_enqueue(&mut self, mut queued: QueuedMessage, queue_length: usize) -> bool {
         let queue = self.waiting.range(self.written..);
         if queue.len() >= queue_length && !queued.is_urgent {
             return false;

@@ -52,8 +52,8 @@ impl Flow {
         (self.sent - self.acknowledged) as usize
     }
 
-    /// The number of segments that may leave now. `timeout` is that of a retransmission.
-    pub(super) fn sendable_segments(&mut self, now: Time, timeout: Duration) -> usize {
+    /// Shrinks the window of an idle connection, and returns the number of segments that may leave now. `timeout` is that of a retransmission.
+    pub(super) fn update_sendable_segments(&mut self, now: Time, timeout: Duration) -> usize {
         if self.in_flight() == 0 {
             // An idle connection halves its window with each timeout.
             let halvings = now.since(self.left_at).as_nanos() / timeout.as_nanos().max(1);
@@ -131,7 +131,7 @@ mod tests {
     /// Sends this many segments, and returns the number of round trips until all have left.
     fn round_trips(flow: &mut Flow, mut now: Time, mut segments: usize) -> usize {
         for round in 0.. {
-            let leaves = flow.sendable_segments(now, TIMEOUT).min(segments);
+            let leaves = flow.update_sendable_segments(now, TIMEOUT).min(segments);
             flow.leave(now, leaves);
             segments -= leaves;
             now += ROUND_TRIP;
@@ -180,10 +180,10 @@ mod tests {
         flow.lose(true);
         flow.lose(true);
         flow.acknowledge(flow.sent);
-        assert_eq!(flow.sendable_segments(at(400), TIMEOUT), 40);
+        assert_eq!(flow.update_sendable_segments(at(400), TIMEOUT), 40);
         flow.leave(at(400), 40);
         flow.acknowledge(flow.sent);
-        assert_eq!(flow.sendable_segments(at(500), TIMEOUT), 41);
+        assert_eq!(flow.update_sendable_segments(at(500), TIMEOUT), 41);
     }
 
     /// RFC 5681: after a timeout, slow start leads back to half of the window.
@@ -196,7 +196,7 @@ mod tests {
         flow.acknowledge(flow.sent);
         let mut windows = Vec::new();
         for round in 0..7 {
-            let room = flow.sendable_segments(at(400 + 100 * round), TIMEOUT);
+            let room = flow.update_sendable_segments(at(400 + 100 * round), TIMEOUT);
             windows.push(room);
             flow.leave(at(400 + 100 * round), room);
             flow.acknowledge(flow.sent);

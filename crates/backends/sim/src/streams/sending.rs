@@ -12,7 +12,7 @@ use super::{
 use crate::{
     connection_id::ConnectionId,
     connections::Stage,
-    simulated::{Outbox, Undelivered},
+    simulated::{FlightSize, Outbox, Undelivered},
     tcp::{self, TcpTimeouts},
 };
 
@@ -33,7 +33,7 @@ impl StreamNode {
     pub(super) fn hand_over(&mut self, now: Time, connection_id: ConnectionId, queued: QueuedMessage) {
         let queue_length = self.protocol.stream_limits().queue_length;
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        let is_queued = end.wait(queued, queue_length);
+        let is_queued = end.try_enqueue(queued, queue_length);
         if !is_queued {
             self.dropped += 1;
         }
@@ -49,7 +49,7 @@ impl StreamNode {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         while let Some(queued) = end.queued() {
             if !self.protocol.still_sends(end.peer, &queued.message, now - queued.since) {
-                // A message that the peer does not want is no loss.
+                // Count the message as dropped only if its age is the reason, and not because the peer does not want it.
                 let has_expired = self.protocol.still_sends(end.peer, &queued.message, Duration::ZERO);
                 if has_expired {
                     self.dropped += 1;
@@ -119,7 +119,7 @@ impl StreamNode {
             end.partial = Some(Partial { queued, segments, bytes, uncounted });
         }
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
-        let packets = end.flow.sendable_segments(now, timeouts.retransmission()).min(segments_max);
+        let packets = end.flow.update_sendable_segments(now, timeouts.retransmission()).min(segments_max);
         let partial = end.partial.as_mut().filter(|_| packets > 0)?;
         let payload = partial.bytes.min(packets * tcp::SEGMENT_BYTES);
         let message_bytes = partial.uncounted.min(payload);
@@ -159,7 +159,7 @@ impl StreamNode {
         to: NodeId,
         connection_id: ConnectionId,
         content: Content,
-        (packets, payload): (usize, usize),
+        FlightSize { packets, bytes: payload }: FlightSize,
     ) {
         let bytes = payload + packets * tcp::SEGMENT_OVERHEAD_BYTES;
         let segments = StreamFlight { connection_id, packets: packets as u32, bytes: bytes as u32, content };
@@ -180,18 +180,25 @@ impl StreamNode {
         self.traffic_counters.tcp_overhead_bytes += (bytes - message_bytes) as u64;
         let sent = outbox.send_over(Carrier::Tcp, to, packets, bytes, segments);
         if let Err(Undelivered { lost, flight, .. }) = sent {
-            self.repeat(now, to, flight, (lost, lost * (bytes / packets)), packets, tries);
+            self.repeat(
+                now,
+                to,
+                flight,
+                FlightSize { packets: lost, bytes: lost * (bytes / packets) },
+                packets,
+                tries,
+            );
         }
     }
 
-    /// Sends lost segments again after TCP has noticed the loss. `load` has their number and size, and `packets` is the number of all segments
+    /// Sends lost segments again after TCP has noticed the loss. `lost` has their number and size, and `packets` is the number of all segments
     /// that were sent together.
     pub(super) fn repeat(
         &mut self,
         now: Time,
         to: NodeId,
         mut flight: StreamFlight,
-        load: (usize, usize),
+        lost: FlightSize,
         packets: usize,
         tries: u32,
     ) {
@@ -202,7 +209,7 @@ impl StreamNode {
         }
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
         let is_handshake = matches!(flight.content, Content::Hello | Content::Welcome | Content::Confirm);
-        // Later segments reveal a loss.
+        // TCP notices a loss sooner if enough segments follow it (fast retransmit), so count them.
         let mut followed_by = packets;
         let mut again = None;
         if let Content::Acknowledgement(_, others) = &mut flight.content
@@ -223,8 +230,8 @@ impl StreamNode {
         let rest = Departure {
             to,
             segments: flight,
-            packets: load.0,
-            bytes: load.1,
+            packets: lost.packets,
+            bytes: lost.bytes,
             message_bytes: 0,
             tries: tries + 1,
         };

@@ -71,7 +71,7 @@ impl Member {
     }
 
     /// Handles a heartbeat. The first one can be old, so it does not show that the member is alive.
-    fn hear(&mut self, now: Time, heartbeat: u64, config: &ChitchatConfig) {
+    fn record_heartbeat(&mut self, now: Time, heartbeat: u64, config: &ChitchatConfig) {
         let is_first = self.heartbeat == 0;
         if heartbeat > self.heartbeat {
             self.heartbeat = heartbeat;
@@ -81,7 +81,7 @@ impl Member {
         }
     }
 
-    fn check(&mut self, now: Time, config: &ChitchatConfig) {
+    fn update_liveness(&mut self, now: Time, config: &ChitchatConfig) {
         if self.heartbeats.phi(now, config).is_some_and(|phi| phi <= config.phi_threshold) {
             self.state = State::Live;
             return;
@@ -133,14 +133,14 @@ impl Members {
     }
 
     /// Handles the heartbeats in a digest.
-    pub(super) fn hear(
+    pub(super) fn record_heartbeats(
         &mut self,
         now: Time,
         me: ChitchatId,
         digest: &ChitchatDigest,
         config: &ChitchatConfig,
     ) {
-        // Both lists have the same order.
+        // The digest and the members are both sorted by ID, so one pass merges them.
         let mut index = 0;
         for &NodeDigest { id, heartbeat, .. } in &*digest.nodes {
             while self.all.get(index).is_some_and(|member| member.id < id) {
@@ -153,7 +153,7 @@ impl Members {
                 self.all.insert(index, Member::new(id));
             }
             if id != me {
-                self.all[index].hear(now, heartbeat, config);
+                self.all[index].record_heartbeat(now, heartbeat, config);
             }
         }
     }
@@ -189,11 +189,16 @@ impl Members {
     }
 
     /// Checks which members are alive. Returns those whose state has changed.
-    pub(super) fn check(&mut self, now: Time, me: ChitchatId, config: &ChitchatConfig) -> Vec<ChitchatId> {
+    pub(super) fn update_liveness(
+        &mut self,
+        now: Time,
+        me: ChitchatId,
+        config: &ChitchatConfig,
+    ) -> Vec<ChitchatId> {
         let mut changed = Vec::new();
         for member in self.all.iter_mut().filter(|member| member.id != me) {
             let was_live = member.is_live();
-            member.check(now, config);
+            member.update_liveness(now, config);
             if member.is_live() != was_live {
                 changed.push(member.id);
             }

@@ -148,7 +148,7 @@ impl Plumtree {
         self.announce_at.get_or_insert(now + ANNOUNCE_INTERVAL);
     }
 
-    fn hear_duplicate(&mut self, now: Time, from: NodeId, dot: Dot, members: &[NodeId], sends: &mut Sends) {
+    fn handle_duplicate(&mut self, now: Time, from: NodeId, dot: Dot, members: &[NodeId], sends: &mut Sends) {
         let is_spared = self.no_prune_until.get(&from).is_some_and(|until| now < *until);
         if !is_spared && !self.neighbours.contains(&Some(from)) {
             self.no_prune_until.insert(from, now + PRUNE_INTERVAL);
@@ -171,7 +171,7 @@ impl Plumtree {
     }
 
     /// Handles announced writes. The node asks the sender for those that do not arrive in time, and then an eager peer.
-    fn hear_digests(&mut self, now: Time, from: NodeId, digests: &[BatchDigest]) {
+    fn handle_digests(&mut self, now: Time, from: NodeId, digests: &[BatchDigest]) {
         let mut writes = Vec::new();
         for &(dot, round) in digests {
             let is_known = dot.writer == self.me || self.had.get(dot).is_some();
@@ -238,10 +238,10 @@ impl Broadcast for Plumtree {
                     return Some(payload);
                 }
                 if duplicates > self.prune_threshold {
-                    self.hear_duplicate(now, from, payload.dot, members, sends);
+                    self.handle_duplicate(now, from, payload.dot, members, sends);
                 }
             }
-            SpreadMessage::IHave(digests) => self.hear_digests(now, from, &digests),
+            SpreadMessage::IHave(digests) => self.handle_digests(now, from, &digests),
             SpreadMessage::Graft { wants, writes } => {
                 self.make_eager(from, members);
                 if wants {

@@ -56,7 +56,7 @@ impl BroadcastHandler<Peer> for ReceivedWrites {
             .heard
             .entry(writer)
             .or_insert_with(|| WriterVersion::new(self.warm.as_ref().map_or(0, |warm| warm.version(writer))));
-        let is_news = heard.is_news(counter);
+        let is_news = heard.insert(counter);
         // If the receiver does not exist, the node has ended.
         let _ = self.received.send((dot, is_news));
         Ok(is_news.then_some(Rumor(dot)))

@@ -68,8 +68,8 @@ impl Cache {
         Some((cached.post, cached.validating.take()?))
     }
 
-    /// The message for an IWANT of a peer, if it gets one.
-    pub(super) fn answer(&mut self, id: Dot, peer: NodeId) -> Option<Post> {
+    /// Counts an IWANT of a peer. Returns the message, unless it is not available or the peer has asked too often.
+    pub(super) fn serve_iwant(&mut self, id: Dot, peer: NodeId) -> Option<Post> {
         let cached = self.messages.get_mut(&id).filter(|cached| cached.validating.is_none())?;
         let answers = cached.answers.entry(peer).or_default();
         *answers += 1;

@@ -30,7 +30,7 @@ impl Gossipsub {
         }
     }
 
-    pub(super) fn hear_ihave(&mut self, now: Time, from: NodeId, mut ids: Vec<Dot>) {
+    pub(super) fn handle_ihave(&mut self, now: Time, from: NodeId, mut ids: Vec<Dot>) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
         peer.ihaves += 1;
         if peer.ihaves > IHAVES_MAX {
@@ -50,9 +50,9 @@ impl Gossipsub {
         self.send(from, Rpc::IWant(ids));
     }
 
-    pub(super) fn hear_iwant(&mut self, from: NodeId, ids: &[Dot]) {
+    pub(super) fn handle_iwant(&mut self, from: NodeId, ids: &[Dot]) {
         for id in ids {
-            if let Some(post) = self.cache.answer(*id, from) {
+            if let Some(post) = self.cache.serve_iwant(*id, from) {
                 self.send_post(from, post);
             }
         }

@@ -108,7 +108,7 @@ impl Gossipsub {
     }
 
     /// A peer has subscribed to a topic. With `graft_subscribers`, a node whose mesh is too small adds it immediately.
-    pub(super) fn hear_subscription(&mut self, now: Time, from: NodeId, topic: u8) {
+    pub(super) fn handle_subscription(&mut self, now: Time, from: NodeId, topic: u8) {
         // A node that has left still accepts connections, but does not subscribe.
         self.dials.record_connected(from);
         let settings = &self.config.settings;
@@ -122,7 +122,7 @@ impl Gossipsub {
     }
 
     /// A peer has added this node to its mesh of a topic. Both are in each other's mesh, unless this node refuses.
-    pub(super) fn hear_graft(&mut self, now: Time, from: NodeId, topic: u8) {
+    pub(super) fn handle_graft(&mut self, now: Time, from: NodeId, topic: u8) {
         if !self.topics().contains(topic) {
             return;
         }
@@ -136,7 +136,7 @@ impl Gossipsub {
         }
     }
 
-    pub(super) fn hear_prune(&mut self, now: Time, from: NodeId, topic: u8, seconds: u64) {
+    pub(super) fn handle_prune(&mut self, now: Time, from: NodeId, topic: u8, seconds: u64) {
         let requested = std::time::Duration::from_secs(seconds);
         // A peer cannot keep this node away for longer than this node would do it.
         self.backoffs.insert((from, topic), now + requested.min(self.config.settings.prune_backoff));

@@ -39,7 +39,7 @@ const VERSIONS_WITHOUT_SERF: [u8; 6] = [1, 5, 2, 0, 0, 0];
 const TAGS: u8 = 0xff;
 
 /// The name of the tag that only restarted members have. Its value is the generation.
-const LIFE: &[u8] = b"\xa4life";
+const GENERATION_TAG: &[u8] = b"\xa4life";
 
 /// The tags of a Consul 1.17 client agent, each as name and value. After the first, its value follows: a UUID.
 const CONSUL_TAGS: [&[u8]; 9] = [
@@ -74,7 +74,7 @@ const NOMAD_TAGS: [&[u8]; 11] = [
 const DSKIT_METADATA: &[u8] = b"\x01\x01\x0aus-east-1";
 
 /// The highest generation that fits into the tag.
-pub(super) const LIFE_MAX: u32 = 9;
+pub(super) const GENERATION_MAX: u32 = 9;
 
 pub(super) fn put_ip(out: &mut impl Sink, address: Address, encoding: Encoding) {
     match address.ip(encoding.ipv6) {
@@ -118,13 +118,13 @@ pub(super) fn read_versions(reader: &mut Reader<'_>, encoding: &mut Encoding) ->
     Ok(())
 }
 
-pub(super) fn put_tags(out: &mut impl Sink, id: NodeId, life: u32, encoding: Encoding) {
-    put_text_length(out, length(|out| put_tag_map(out, id, life, encoding)));
-    put_tag_map(out, id, life, encoding);
+pub(super) fn put_tags(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encoding) {
+    put_text_length(out, length(|out| put_tag_map(out, id, generation, encoding)));
+    put_tag_map(out, id, generation, encoding);
 }
 
-fn put_tag_map(out: &mut impl Sink, id: NodeId, life: u32, encoding: Encoding) {
-    let life = life.min(LIFE_MAX) as u8;
+fn put_tag_map(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encoding) {
+    let generation = generation.min(GENERATION_MAX) as u8;
     let own: &[&[u8]] = match encoding.tags {
         Tags::None | Tags::Dskit => &[],
         Tags::Consul => &CONSUL_TAGS,
@@ -139,15 +139,15 @@ fn put_tag_map(out: &mut impl Sink, id: NodeId, life: u32, encoding: Encoding) {
         Tags::None if !encoding.serf => {}
         _ => {
             out.put(&[TAGS]);
-            put_map(out, own.len() + usize::from(life > 0));
+            put_map(out, own.len() + usize::from(generation > 0));
         }
     }
     if !own.is_empty() {
         put_product_tags(out, id, own);
     }
-    if life > 0 {
-        out.put(LIFE);
-        out.put(&[0xa1, b'0' + life]);
+    if generation > 0 {
+        out.put(GENERATION_TAG);
+        out.put(&[0xa1, b'0' + generation]);
     }
 }
 
@@ -184,19 +184,19 @@ fn uuid(id: NodeId) -> [u8; 36] {
 
 /// Reads the generation from the tags of the member `id`, and stores their kind in `encoding`.
 pub(super) fn read_tags(text: &[u8], id: NodeId, encoding: &mut Encoding) -> Result<u32, DecodeError> {
-    let life = match text {
-        [rest @ .., 0xa1, digit @ b'1'..=b'9'] if rest.ends_with(LIFE) => u32::from(digit - b'0'),
+    let generation = match text {
+        [rest @ .., 0xa1, digit @ b'1'..=b'9'] if rest.ends_with(GENERATION_TAG) => u32::from(digit - b'0'),
         _ => 0,
     };
     let kinds = Tags::ALL.iter().map(|&tags| (tags, true)).chain([(Tags::None, false)]);
     for (tags, serf) in kinds {
         let mut expected = Vec::new();
-        put_tag_map(&mut expected, id, life, Encoding { tags, serf, ..*encoding });
+        put_tag_map(&mut expected, id, generation, Encoding { tags, serf, ..*encoding });
         if expected == text {
             if tags != Tags::None {
                 encoding.tags = tags;
             }
-            return Ok(life);
+            return Ok(generation);
         }
     }
     Err(DecodeError::Range)
@@ -220,7 +220,7 @@ mod tests {
     fn tags_are_as_long_as_those_of_consul_nomad_and_dskit() {
         for id in (0..100).map(NodeId) {
             // The tag `life` has 7 bytes. memberlist allows 512 bytes in all.
-            for (tags, life, bytes) in [
+            for (tags, generation, bytes) in [
                 (Tags::Consul, 0, 125),
                 (Tags::Consul, 3, 125 + 7),
                 (Tags::Nomad, 0, 195),
@@ -229,12 +229,12 @@ mod tests {
                 (Tags::Dskit, 3, 13 + 7),
             ] {
                 let mut out = Vec::new();
-                put_tags(&mut out, id, life, Encoding { tags, ..Encoding::PLAIN });
+                put_tags(&mut out, id, generation, Encoding { tags, ..Encoding::PLAIN });
                 let text = read_text(&mut Reader::new(&out)).expect("it was written as a text");
                 assert_eq!(text.len(), bytes);
                 let mut encoding = Encoding::PLAIN;
                 assert_eq!(read_tags(text, NodeId(id.0 + 1), &mut encoding), Err(DecodeError::Range));
-                assert_eq!(read_tags(text, id, &mut encoding), Ok(life));
+                assert_eq!(read_tags(text, id, &mut encoding), Ok(generation));
                 assert_eq!(encoding.tags, tags);
             }
         }

@@ -49,7 +49,7 @@ impl Memberlist {
     }
 
     /// Ends a suspicion if this ack answers its last ping. Returns whether it does.
-    pub(super) fn hear_last_ack(&mut self, now: Time, from: NodeId, sequence: u32) -> bool {
+    pub(super) fn handle_last_ack(&mut self, now: Time, from: NodeId, sequence: u32) -> bool {
         let is_last =
             self.suspicions.get(&from).is_some_and(|suspicion| suspicion.last_ping == Some(sequence));
         if is_last {

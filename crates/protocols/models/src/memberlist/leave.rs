@@ -33,17 +33,17 @@ enum LeaveStep {
 impl Memberlist {
     pub(super) fn leave(&mut self, now: Time) {
         if !self.config.serf {
-            self.say_goodbye(now);
+            self.announce_leave(now);
             return;
         }
         self.enter(LeaveStep::Intends, now + BROADCAST_TIMEOUT);
         let time = self.serf.clock;
         let node = self.start.me;
-        self.hear_leave(now, time, node);
+        self.handle_leave(now, time, node);
         self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
     }
 
-    fn say_goodbye(&mut self, now: Time) {
+    fn announce_leave(&mut self, now: Time) {
         self.enter(LeaveStep::SaysGoodbye, now + BROADCAST_TIMEOUT);
         let me = self.start.me;
         let incarnation = self.member(me).incarnation();
@@ -58,16 +58,16 @@ impl Memberlist {
     pub(super) fn continue_leaving(&mut self, now: Time) {
         let Stage::Leaving(Leaving { step, until }) = self.stage else { return };
         let me = self.start.me;
-        let is_told = match step {
+        let is_announced = match step {
             LeaveStep::Intends => !self.serf.intents.announces_leave(me),
             LeaveStep::SaysGoodbye => !self.news.announces_leave(me),
             LeaveStep::Lingers => false,
         };
-        if !is_told && until > now {
+        if !is_announced && until > now {
             return;
         }
         match step {
-            LeaveStep::Intends => self.say_goodbye(now),
+            LeaveStep::Intends => self.announce_leave(now),
             LeaveStep::SaysGoodbye if self.config.serf => {
                 self.enter(LeaveStep::Lingers, now + PROPAGATE_DELAY);
             }

@@ -1,6 +1,6 @@
 use rumormill_protocol::Status;
 
-use super::identity::LIFE_MAX;
+use super::identity::GENERATION_MAX;
 
 /// The highest incarnation that fits into [`Member`]. A member reaches it after 16 million refutations.
 pub(super) const INCARNATION_MAX: u32 = (1 << 24) - 1;
@@ -42,11 +42,11 @@ pub(super) struct Member {
 const LEAVES: u32 = 1 << 3;
 
 impl Member {
-    /// Higher values than [`INCARNATION_MAX`] and [`LIFE_MAX`] are replaced by these limits.
-    pub(super) const fn new(state: State, incarnation: u32, life: u32, time: u32) -> Self {
+    /// Higher values than [`INCARNATION_MAX`] and [`GENERATION_MAX`] are replaced by these limits.
+    pub(super) const fn new(state: State, incarnation: u32, generation: u32, time: u32) -> Self {
         let incarnation = if incarnation > INCARNATION_MAX { INCARNATION_MAX } else { incarnation };
-        let life = if life > LIFE_MAX { LIFE_MAX } else { life };
-        Self { bits: (incarnation << 8) | (life << 4) | state as u32, time }
+        let generation = if generation > GENERATION_MAX { GENERATION_MAX } else { generation };
+        Self { bits: (incarnation << 8) | (generation << 4) | state as u32, time }
     }
 
     pub(super) const fn state(self) -> State {
@@ -64,7 +64,7 @@ impl Member {
         self.bits >> 8
     }
 
-    pub(super) const fn life(self) -> u32 {
+    pub(super) const fn generation(self) -> u32 {
         (self.bits >> 4) & 0xf
     }
 
@@ -81,8 +81,8 @@ impl Member {
         Self { bits: Self::new(State::Unknown, incarnation, 0, 0).bits | self.bits & 0xff, ..self }
     }
 
-    pub(super) const fn with_life(self, life: u32) -> Self {
-        Self { bits: Self::new(State::Unknown, 0, life, 0).bits | self.bits & !0xf0, ..self }
+    pub(super) const fn with_generation(self, generation: u32) -> Self {
+        Self { bits: Self::new(State::Unknown, 0, generation, 0).bits | self.bits & !0xf0, ..self }
     }
 
     pub(super) const fn with_leaving(self, leaves: bool) -> Self {
@@ -125,9 +125,12 @@ mod tests {
         let all = [State::Unknown, State::Alive, State::Suspect, State::Dead, State::Left, State::Forgotten];
         for state in all {
             let member = Member::new(State::Alive, 77, 3, 5).with_leaving(true).with_state(state);
-            assert_eq!((member.state(), member.incarnation(), member.life()), (state, 77, 3));
-            let later = member.with_incarnation(INCARNATION_MAX).with_life(4);
-            assert_eq!((later.incarnation(), later.life(), later.is_leaving()), (INCARNATION_MAX, 4, true));
+            assert_eq!((member.state(), member.incarnation(), member.generation()), (state, 77, 3));
+            let later = member.with_incarnation(INCARNATION_MAX).with_generation(4);
+            assert_eq!(
+                (later.incarnation(), later.generation(), later.is_leaving()),
+                (INCARNATION_MAX, 4, true)
+            );
             assert_eq!(
                 (later.state(), later.time, later.with_leaving(false).is_leaving()),
                 (state, 5, false)

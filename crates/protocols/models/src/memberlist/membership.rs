@@ -14,13 +14,13 @@ impl Memberlist {
     /// Announces this node after its start.
     pub(super) fn introduce_myself(&mut self, now: Time) {
         let me = self.start.me;
-        let life = self.start.generation;
-        let member = self.member(me).with_state(State::Alive).with_incarnation(1).with_life(life);
+        let generation = self.start.generation;
+        let member = self.member(me).with_state(State::Alive).with_incarnation(1).with_generation(generation);
         self.set(now, me, member);
         self.queue_broadcast(MemberlistMessage::Alive {
             incarnation: 1,
             node: self.table.address(me),
-            life: member.life(),
+            generation: member.generation(),
         });
     }
 
@@ -35,7 +35,7 @@ impl Memberlist {
         self.news.push(Some(about), message, bytes);
     }
 
-    pub(super) fn hear_alive(&mut self, now: Time, incarnation: u32, address: Address, life: u32) {
+    pub(super) fn handle_alive(&mut self, now: Time, incarnation: u32, address: Address, generation: u32) {
         let node = address.id();
         let before = self.member(node);
         let moves = before.state().is_listed() && self.table.address(node) != address;
@@ -44,7 +44,7 @@ impl Memberlist {
             return;
         }
         if node == self.start.me {
-            let is_known = incarnation == before.incarnation() && life == before.life();
+            let is_known = incarnation == before.incarnation() && generation == before.generation();
             if self.stage == Stage::Running && incarnation >= before.incarnation() && !is_known {
                 self.refute(now, incarnation);
             }
@@ -54,19 +54,20 @@ impl Memberlist {
             return;
         }
         self.clear_suspicion(node);
-        self.queue_broadcast(MemberlistMessage::Alive { incarnation, node: address, life });
-        let mut member = before.with_state(State::Alive).with_incarnation(incarnation).with_life(life);
+        self.queue_broadcast(MemberlistMessage::Alive { incarnation, node: address, generation });
+        let mut member =
+            before.with_state(State::Alive).with_incarnation(incarnation).with_generation(generation);
         if before.state() == State::Unknown {
-            member = self.serf.recall_intent(node, member);
+            member = self.serf.apply_early_intent(node, member);
         } else if !before.state().is_up() {
             member = member.with_leaving(false);
         }
         self.set(now, node, member);
         self.table.set_address(address);
-        if member.life() > before.life() {
+        if member.generation() > before.generation() {
             self.record_published_services(node);
         }
-        let is_news = before.state() != State::Alive || member.life() > before.life();
+        let is_news = before.state() != State::Alive || member.generation() > before.generation();
         if is_news && !self.missing_services.are_missing(node) {
             self.out.emit(Event::Alive(node));
         }
@@ -160,7 +161,7 @@ impl Memberlist {
         self.change_health(1);
         let incarnation = member.incarnation();
         let node = self.table.address(me);
-        self.queue_broadcast(MemberlistMessage::Alive { incarnation, node, life: member.life() });
+        self.queue_broadcast(MemberlistMessage::Alive { incarnation, node, generation: member.generation() });
     }
 
     pub(super) fn clear_suspicion(&mut self, node: NodeId) {

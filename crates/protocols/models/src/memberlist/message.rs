@@ -42,7 +42,7 @@ pub(super) enum MemberlistMessage {
     Alive {
         incarnation: u32,
         node: Address,
-        life: u32,
+        generation: u32,
     },
     Dead(Accusation),
     /// Serf: the member has joined, or refutes that it leaves.
@@ -258,12 +258,12 @@ impl MemberlistMessage {
             }
             Self::Suspect(verdict) => verdict.put(out, kind::SUSPECT, encoding),
             Self::Dead(verdict) => verdict.put(out, kind::DEAD, encoding),
-            Self::Alive { incarnation, node, life } => {
+            Self::Alive { incarnation, node, generation } => {
                 out.put(&[kind::ALIVE]);
                 put_map(out, 6);
                 put_ip(put_field(out, "Addr"), *node, encoding);
                 put_number(put_field(out, "Incarnation"), (*incarnation).into());
-                put_tags(put_field(out, "Meta"), node.id(), *life, encoding);
+                put_tags(put_field(out, "Meta"), node.id(), *generation, encoding);
                 put_name(put_field(out, "Node"), node.id(), encoding.names);
                 put_port(put_field(out, "Port"), *node);
                 put_versions(put_field(out, "Vsn"), encoding);
@@ -332,10 +332,10 @@ impl MemberlistMessage {
                 let incarnation = read_u32(read_field(reader, "Incarnation")?)?;
                 let tags = read_text(read_field(reader, "Meta")?)?;
                 let node = read_name(read_field(reader, "Node")?, encoding.names)?;
-                let life = read_tags(tags, node, encoding)?;
+                let generation = read_tags(tags, node, encoding)?;
                 let node = read_port(read_field(reader, "Port")?, node)?;
                 read_versions(read_field(reader, "Vsn")?, encoding)?;
-                Self::Alive { incarnation, node, life }
+                Self::Alive { incarnation, node, generation }
             }
             kind::USER => Self::read_user(reader, encoding)?,
             kind::PUSH_PULL => Self::PushPull(Arc::new(PushPull::read(reader, encoding)?)),

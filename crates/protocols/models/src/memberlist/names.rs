@@ -143,9 +143,9 @@ fn number_in(text: &[u8], pattern: &str) -> Option<u64> {
 
 /// Parses a decimal number without leading zeros.
 pub(super) fn number(digits: &[u8]) -> Option<u64> {
-    let is_usual =
+    let is_canonical =
         digits.iter().all(u8::is_ascii_digit) && (digits.len() == 1 || digits.first() != Some(&b'0'));
-    std::str::from_utf8(digits).ok().filter(|_| is_usual)?.parse().ok()
+    std::str::from_utf8(digits).ok().filter(|_| is_canonical)?.parse().ok()
 }
 
 #[cfg(test)]

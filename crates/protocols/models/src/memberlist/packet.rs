@@ -112,10 +112,10 @@ impl MemberlistPacket {
     }
 
     /// The lengths before and after compression.
-    fn body_bytes(&self) -> (usize, usize) {
+    fn body_sizes(&self) -> Sizes {
         if !self.may_compress() {
             let plain_bytes = length(|out| self.put_plain(out));
-            return (plain_bytes, plain_bytes);
+            return Sizes { payload: plain_bytes, compressed: plain_bytes };
         }
         let encoding = self.form.encoding;
         let (plain_bytes, compressed_bytes) = match &*self.messages {
@@ -132,7 +132,8 @@ impl MemberlistPacket {
             }
         };
         let wrapped_bytes = compressed_bytes + length(|out| put_compressed_header(out, compressed_bytes));
-        (plain_bytes, if self.is_on_stream() { wrapped_bytes } else { wrapped_bytes.min(plain_bytes) })
+        let compressed = if self.is_on_stream() { wrapped_bytes } else { wrapped_bytes.min(plain_bytes) };
+        Sizes { payload: plain_bytes, compressed }
     }
 
     /// The bytes that the packet has besides its messages.
@@ -210,9 +211,9 @@ impl Wire for MemberlistPacket {
     /// Tables with at least 768 members, or 144 with the tags of Consul, have an estimated compressed size. The
     /// error is at most 3 %, and 6 % without Serf. It is up to 10 % if all members have restarted. All other sizes are exact.
     fn sizes(&self) -> Sizes {
-        let (plain_bytes, compressed_bytes) = self.body_bytes();
+        let body = self.body_sizes();
         let header_bytes = self.header_bytes();
-        Sizes { payload: plain_bytes + header_bytes, compressed: compressed_bytes + header_bytes }
+        Sizes { payload: body.payload + header_bytes, compressed: body.compressed + header_bytes }
     }
 
     /// Reads only messages with default names. Simulated nodes exchange their messages without encoding them, so only tests need this.

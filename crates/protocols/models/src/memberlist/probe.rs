@@ -82,7 +82,7 @@ impl Prober {
         self.relays.front().map(|relay| relay.until)
     }
 
-    pub(super) fn hear_nack(&mut self, sequence: u32) {
+    pub(super) fn handle_nack(&mut self, sequence: u32) {
         if let Some(probe) = self.probe.as_mut().filter(|probe| probe.sequence == sequence) {
             probe.nacks += 1;
         }
@@ -156,7 +156,7 @@ impl Memberlist {
                     probe.stage = Stage::AskedOthers;
                     probe.next = probe.deadline;
                     let is_over = probe.deadline <= now;
-                    self.ask_others(target, sequence, is_over);
+                    self.send_indirect_pings(target, sequence, is_over);
                 }
                 Stage::AskedOthers => self.end_probe(now),
             }
@@ -181,7 +181,7 @@ impl Memberlist {
         );
     }
 
-    fn ask_others(&mut self, target: NodeId, sequence: u32, is_over: bool) {
+    fn send_indirect_pings(&mut self, target: NodeId, sequence: u32, is_over: bool) {
         let me = self.start.me;
         let MemberlistSettings { member_choice, indirect_checks, .. } = self.config;
         let helpers = self.table.choose(member_choice, indirect_checks, &mut self.random, |id, state| {
@@ -217,9 +217,9 @@ impl Memberlist {
         self.suspect(now, Accusation { incarnation, node: target, from: self.start.me });
     }
 
-    pub(super) fn hear_ack(&mut self, now: Time, from: NodeId, sequence: u32, is_on_stream: bool) {
+    pub(super) fn handle_ack(&mut self, now: Time, from: NodeId, sequence: u32, is_on_stream: bool) {
         self.last_ack = now;
-        if self.hear_last_ack(now, from, sequence) {
+        if self.handle_last_ack(now, from, sequence) {
             return;
         }
         if let Some(probe) = self.prober.probe.as_mut().filter(|probe| probe.sequence == sequence) {

@@ -104,7 +104,7 @@ impl Memberlist {
     fn ask_next_seed(&mut self, now: Time) {
         while let Some(seed) = self.exchanges.unasked.pop_front() {
             if seed.id() != self.start.me && !self.exchanges.open.contains_key(&seed.id()) {
-                return self.ask(seed, PushPullPurpose::Join);
+                return self.start_push_pull(seed, PushPullPurpose::Join);
             }
         }
         if self.exchanges.has_joined {
@@ -128,7 +128,7 @@ impl Memberlist {
             self.exchanges.push_pull_at = now + self.config.push_pull_every(self.table.listed());
             if !std::mem::take(&mut self.exchanges.skips_next) {
                 for peer in self.choose_peers(self.push_pull_nodes(), |_, _, state| state == State::Alive) {
-                    self.ask(self.table.address(peer), PushPullPurpose::Regular);
+                    self.start_push_pull(self.table.address(peer), PushPullPurpose::Regular);
                 }
             }
         }
@@ -152,7 +152,7 @@ impl Memberlist {
         if !self.config.serf && !is_swarm {
             let gone: Vec<NodeId> = self.table.gone_members().collect();
             for member in gone {
-                self.ask(self.table.address(member), PushPullPurpose::Reconnect);
+                self.start_push_pull(self.table.address(member), PushPullPurpose::Reconnect);
             }
             return;
         }
@@ -163,11 +163,11 @@ impl Memberlist {
         let probability = failed.len() as f64 / self.table.up_count().max(1) as f64;
         if is_swarm || self.random.random_range(0.0..1.0) <= probability {
             let member = failed[self.random.random_range(0..failed.len())];
-            self.ask(self.table.address(member), PushPullPurpose::Reconnect);
+            self.start_push_pull(self.table.address(member), PushPullPurpose::Reconnect);
         }
     }
 
-    fn ask(&mut self, peer: Address, purpose: PushPullPurpose) {
+    fn start_push_pull(&mut self, peer: Address, purpose: PushPullPurpose) {
         if self.exchanges.open.contains_key(&peer.id()) {
             return;
         }
@@ -202,7 +202,7 @@ impl Memberlist {
         }
     }
 
-    pub(super) fn hear_push_pull(&mut self, now: Time, from: NodeId, state: &PushPull) {
+    pub(super) fn handle_push_pull(&mut self, now: Time, from: NodeId, state: &PushPull) {
         let purpose = self.exchanges.open.remove(&from);
         let interval = self.config.push_pull_every(self.table.listed());
         let answered_for = (interval / 2).clamp(ANSWERED_MIN, ANSWERED_MAX);
@@ -210,7 +210,7 @@ impl Memberlist {
         answered.retain(|_, (at, _)| now.since(*at) < answered_for);
         // A table from another generation of the peer is a new request, because the peer has restarted.
         let generation =
-            state.members.iter().find(|record| record.id() == from).map(|record| record.member.life());
+            state.members.iter().find(|record| record.id() == from).map(|record| record.member.generation());
         let is_answer = answered.get(&from).is_some_and(|(_, answered)| *answered == generation);
         if purpose.is_none() && !is_answer {
             answered.insert(from, (now, generation));
@@ -233,12 +233,12 @@ impl Memberlist {
                 }
                 self.serf.witness_event(serf.event_clock.saturating_sub(1));
                 for event in &serf.events {
-                    self.hear_event(Arc::clone(event), false);
+                    self.handle_event(Arc::clone(event), false);
                 }
             }
             UserState::Program(messages) => {
                 for message in messages {
-                    self.hear_user_message(Arc::clone(message), false);
+                    self.handle_user_message(Arc::clone(message), false);
                 }
             }
         }
@@ -257,7 +257,7 @@ impl Memberlist {
         }
         let incarnation = member.incarnation();
         match member.state() {
-            State::Alive => self.hear_alive(now, incarnation, address, member.life()),
+            State::Alive => self.handle_alive(now, incarnation, address, member.generation()),
             State::Left => self.declare_dead(now, Accusation { incarnation, node, from: node }),
             // The peer can be wrong. So the member is only suspected here, and can refute the suspicion.
             State::Dead | State::Suspect => {
@@ -270,9 +270,9 @@ impl Memberlist {
         }
         // Serf does not gossip intents that it gets by push/pull.
         if listed.has_left() {
-            self.hear_leave(now, u64::from(member.time) + 1, node);
+            self.handle_leave(now, u64::from(member.time) + 1, node);
         } else {
-            self.hear_join(now, member.time.into(), node);
+            self.handle_join(now, member.time.into(), node);
         }
     }
 }

@@ -82,10 +82,10 @@ impl Queue {
         let mut again = Vec::new();
         while let Some(free) = room.checked_sub(overhead).filter(|&free| free > 0) {
             let longest = Reverse(u32::try_from(free).unwrap_or(u32::MAX));
-            let from = Priority { sent, bytes: longest, serial: Reverse(u32::MAX) };
-            let Some((&priority, _)) = self.waiting.range(from..).next() else { break };
+            let range_start = Priority { sent, bytes: longest, serial: Reverse(u32::MAX) };
+            let Some((&priority, _)) = self.waiting.range(range_start..).next() else { break };
             if priority.sent > sent {
-                // The first message that was sent more often may be too long.
+                // The search has reached messages with more transmissions, longest first. If this one does not fit, search again among them.
                 sent = priority.sent;
                 if priority.bytes < longest {
                     continue;
@@ -127,7 +127,7 @@ mod tests {
     use crate::memberlist::address::Address;
 
     fn alive(node: u32, incarnation: u32) -> MemberlistMessage {
-        MemberlistMessage::Alive { incarnation, node: Address::first(NodeId(node)), life: 0 }
+        MemberlistMessage::Alive { incarnation, node: Address::first(NodeId(node)), generation: 0 }
     }
 
     #[test]

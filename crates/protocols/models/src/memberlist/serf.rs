@@ -83,7 +83,7 @@ impl Serf {
     }
 
     /// Applies an intent that arrived before the member was known.
-    pub(super) fn recall_intent(&mut self, node: NodeId, member: Member) -> Member {
+    pub(super) fn apply_early_intent(&mut self, node: NodeId, member: Member) -> Member {
         match self.early.remove(&node) {
             Some((time, leaves)) => member.with_time(time).with_leaving(leaves),
             None => member,
@@ -133,7 +133,7 @@ impl Memberlist {
         fits
     }
 
-    pub(super) fn hear_event(&mut self, event: Arc<UserEvent>, is_gossip: bool) {
+    pub(super) fn handle_event(&mut self, event: Arc<UserEvent>, is_gossip: bool) {
         self.writes_received += 1;
         if !self.serf.insert_event(&event) {
             if event.time < self.serf.ignored_before {
@@ -155,12 +155,12 @@ impl Memberlist {
     pub(super) fn announce_join(&mut self, now: Time) {
         let time = self.serf.clock;
         let node = self.start.me;
-        self.hear_join(now, time, node);
+        self.handle_join(now, time, node);
         self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
     }
 
     /// Handles a join intent. Returns whether it must be passed on.
-    pub(super) fn hear_join(&mut self, now: Time, time: u64, node: NodeId) -> bool {
+    pub(super) fn handle_join(&mut self, now: Time, time: u64, node: NodeId) -> bool {
         self.serf.witness(time);
         let member = self.member(node);
         if member.state() == State::Unknown {
@@ -175,7 +175,7 @@ impl Memberlist {
     }
 
     /// Handles a leave intent. Returns whether it must be passed on.
-    pub(super) fn hear_leave(&mut self, now: Time, time: u64, node: NodeId) -> bool {
+    pub(super) fn handle_leave(&mut self, now: Time, time: u64, node: NodeId) -> bool {
         self.serf.witness(time);
         let member = self.member(node);
         if member.state() == State::Unknown {

@@ -238,7 +238,7 @@ impl ListedMember {
         put_map(out, 7);
         put_ip(put_field(out, "Addr"), self.address, encoding);
         put_number(put_field(out, "Incarnation"), self.member.incarnation().into());
-        put_tags(put_field(out, "Meta"), self.id(), self.member.life(), encoding);
+        put_tags(put_field(out, "Meta"), self.id(), self.member.generation(), encoding);
         put_name(put_field(out, "Name"), self.id(), encoding.names);
         put_port(put_field(out, "Port"), self.address);
         put_number(put_field(out, "State"), self.member.state() as u64 - State::Alive as u64);
@@ -252,7 +252,7 @@ impl ListedMember {
         let incarnation = read_u32(read_field(reader, "Incarnation")?)?;
         let tags = read_text(read_field(reader, "Meta")?)?;
         let id = read_name(read_field(reader, "Name")?, encoding.names)?;
-        let life = read_tags(tags, id, encoding)?;
+        let generation = read_tags(tags, id, encoding)?;
         let address = read_port(read_field(reader, "Port")?, id)?;
         let state = match read_number(read_field(reader, "State")?)? {
             0 => Alive,
@@ -262,6 +262,6 @@ impl ListedMember {
             _ => return Err(DecodeError::Range),
         };
         read_versions(read_field(reader, "Vsn")?, encoding)?;
-        Ok(Self { address, member: Member::new(state, incarnation, life, 0) })
+        Ok(Self { address, member: Member::new(state, incarnation, generation, 0) })
     }
 }

@@ -100,9 +100,9 @@ mod tests {
         for listed in &mut members {
             if random.random_bool(restarted) {
                 let incarnation = random.random_range(1..6);
-                let life = random.random_range(0..3);
+                let generation = random.random_range(0..3);
                 let time = random.random_range(1..3 * nodes as u32);
-                listed.member = Member::new(State::Alive, incarnation, life, time);
+                listed.member = Member::new(State::Alive, incarnation, generation, time);
             }
         }
         let event = |time| {

@@ -114,7 +114,7 @@ impl UserMessages {
     fn insert(&mut self, message: &Arc<UserMessage>) -> bool {
         let Dot { writer, counter } = message.dot;
         let known = self.known.entry(writer).or_insert(WriterVersion::new(0));
-        let is_news = known.is_news(counter);
+        let is_news = known.insert(counter);
         if is_news {
             self.recent_bytes += message.data.len();
             self.recent.push_back(Arc::clone(message));
@@ -142,7 +142,7 @@ impl Memberlist {
 
     /// Handles a write from gossip or from a push/pull. Nodes pass on only those from gossip, as Alertmanager does if its state has more
     /// than 700 bytes.
-    pub(super) fn hear_user_message(&mut self, content: Arc<UserMessage>, is_gossip: bool) {
+    pub(super) fn handle_user_message(&mut self, content: Arc<UserMessage>, is_gossip: bool) {
         let dot = content.dot;
         self.writes_received += 1;
         if dot.writer.index() >= MAX_MEMBERS || !self.user_messages.insert(&content) {

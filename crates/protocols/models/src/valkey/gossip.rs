@@ -15,8 +15,8 @@ const ENTRIES_MIN: usize = 3;
 const AHEAD_MAX: Millis = 500;
 
 impl Valkey {
-    /// The gossip section of a message (`clusterSendPing`).
-    pub(super) fn gossip(&mut self, to: NodeId) -> Box<[GossipEntry]> {
+    /// Draws the gossip section of a message (`clusterSendPing`).
+    pub(super) fn build_gossip(&mut self, to: NodeId) -> Box<[GossipEntry]> {
         let wanted = (self.known / 10).max(ENTRIES_MIN).min(self.known.saturating_sub(2));
         let mut entries = Vec::with_capacity(wanted + self.silent.len());
         self.gossiped.clone_from(&self.excluded_from_gossip);
@@ -70,22 +70,22 @@ impl Valkey {
         if !entry.fails() {
             if let Some(reports) = &mut member.reports {
                 reports.remove(shard);
-                member.reports.take_if(|reports| reports.count(now, valid) == 0);
+                member.reports.take_if(|reports| reports.expire_and_count(now, valid) == 0);
             }
         } else if member.health != Health::Failed {
             let new = || Box::new(Reports::new(self.table.len(), now, valid));
             member.reports.get_or_insert_with(new).add(shard, now, valid);
             if member.health == Health::Silent {
-                self.judge(now, entry.node);
+                self.mark_failed_if_needed(now, entry.node);
             }
         }
         self.refresh_member(entry.node);
     }
 
     /// Declares a silent member failed if most primaries get no answer from it (`markNodeAsFailingIfNeeded`).
-    pub(super) fn judge(&mut self, now: Millis, node: NodeId) {
+    pub(super) fn mark_failed_if_needed(&mut self, now: Millis, node: NodeId) {
         let reports = self.members[node.index()].reports.as_mut();
-        let reported = reports.map_or(0, |reports| reports.count(now, 2 * self.timeout));
+        let reported = reports.map_or(0, |reports| reports.expire_and_count(now, 2 * self.timeout));
         if reported + usize::from(self.is_primary()) >= self.quorum() {
             self.fail(now, node);
             self.broadcast(&BusBody::Fail(node));

@@ -10,7 +10,7 @@ pub(super) struct Member {
     /// Whether the member does not know this node yet.
     pub(super) is_new: bool,
     /// Number of its earlier starts.
-    pub(super) life: u32,
+    pub(super) generation: u32,
     pub(super) health: Health,
     pub(super) link: Link,
     /// When this node began to open its connection, or last tried to.

@@ -26,7 +26,7 @@ pub struct BusMessage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Sender {
     /// Number of earlier starts. Real nodes do not send it, so it only serves the measurement.
-    pub(super) life: u32,
+    pub(super) generation: u32,
     /// The highest epoch that the sender has seen.
     pub(super) epoch: u32,
     /// The epoch of its shard, and the node that it considers the primary.
@@ -108,8 +108,8 @@ impl Wire for BusMessage {
         let before = out.len();
         let sizes = self.sizes();
         out.push(self.kind());
-        let Sender { life, epoch, config_epoch, primary } = self.sender;
-        for number in [life, epoch, config_epoch, primary.0] {
+        let Sender { generation, epoch, config_epoch, primary } = self.sender;
+        for number in [generation, epoch, config_epoch, primary.0] {
             put_varint(out, number.into());
         }
         match &self.body {
@@ -158,7 +158,7 @@ impl Wire for BusMessage {
         let mut reader = Reader::new(bytes);
         let kind = reader.u8()?;
         let sender = Sender {
-            life: reader.varint_u32()?,
+            generation: reader.varint_u32()?,
             epoch: reader.varint_u32()?,
             config_epoch: reader.varint_u32()?,
             primary: NodeId(reader.varint_u32()?),
@@ -199,7 +199,7 @@ mod tests {
     /// the other one understands it.
     #[test]
     fn the_length_is_that_of_a_real_message() {
-        let sender = Sender { life: 0, epoch: 3, config_epoch: 1, primary: NodeId(0) };
+        let sender = Sender { generation: 0, epoch: 3, config_epoch: 1, primary: NodeId(0) };
         let gossip = [1, 2, 3].map(|node| GossipEntry::new(NodeId(node), 7, false)).into();
         let message = BusMessage { sender, body: BusBody::Meet(gossip) };
         assert_eq!(message.sizes().payload, 2_568 + SHARD_ID_BYTES);

@@ -37,8 +37,8 @@ impl Reports {
         *code = 0;
     }
 
-    /// The number of valid reports.
-    pub(super) fn count(&mut self, now: Millis, valid: Millis) -> usize {
+    /// Removes expired reports, and returns the number of the others.
+    pub(super) fn expire_and_count(&mut self, now: Millis, valid: Millis) -> usize {
         let tick = tick(now, valid);
         if tick > self.checked_at {
             let mut oldest = 0;
@@ -72,11 +72,11 @@ mod tests {
         reports.add(0, 5_000, VALID);
         reports.add(1, 20_000, VALID);
         reports.add(1, 21_000, VALID);
-        assert_eq!([5_000, 34_000].map(|now| reports.count(now, VALID)), [2, 2]);
-        assert_eq!([36_000, 50_000, 53_000].map(|now| reports.count(now, VALID)), [1, 1, 0]);
+        assert_eq!([5_000, 34_000].map(|now| reports.expire_and_count(now, VALID)), [2, 2]);
+        assert_eq!([36_000, 50_000, 53_000].map(|now| reports.expire_and_count(now, VALID)), [1, 1, 0]);
         reports.add(2, 60_000, VALID);
         reports.remove(2);
         reports.remove(2);
-        assert_eq!(reports.count(60_000, VALID), 0);
+        assert_eq!(reports.expire_and_count(60_000, VALID), 0);
     }
 }

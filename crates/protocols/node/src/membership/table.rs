@@ -88,10 +88,10 @@ impl MemberTable {
         let mut exceptions = exceptions[index(exceptions, first).unwrap_or_else(|at| at)..].iter().peekable();
         (first.0..self.numbers()).map(NodeId).map(move |member| {
             let exception = exceptions.next_if(|(exception, _)| *exception == member);
-            let usual =
+            let default_state =
                 if member.0 < roster { MemberState::first_of_generation(0) } else { MemberState::UNKNOWN };
             let stored = dense.get(member.index()).copied().or(exception.map(|(_, state)| *state));
-            (member, stored.unwrap_or(usual))
+            (member, stored.unwrap_or(default_state))
         })
     }
 

@@ -42,7 +42,7 @@ impl Script {
     /// The messages since the last call.
     fn sent(&mut self) -> Vec<(NodeId, Body)> {
         let mut sent = Vec::new();
-        while let Some(output) = self.cx.next_output() {
+        while let Some(output) = self.cx.pop_output() {
             match output {
                 Output::Send { to, message, .. } => sent.push((to, message.body)),
                 Output::Event(event) => self.events.push(event),

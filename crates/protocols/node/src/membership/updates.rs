@@ -38,8 +38,8 @@ impl Membership {
         self.link_queue.forget(link);
     }
 
-    /// Updates that ride on a message to a uniform peer. Partners receive theirs in [`send_updates`](Self::send_updates).
-    pub(crate) fn piggyback(&mut self, cx: &mut Context, to: NodeId) -> Vec<Update> {
+    /// Takes the updates that ride on a message to a uniform peer. Partners receive theirs in [`send_updates`](Self::send_updates).
+    pub(crate) fn take_piggyback(&mut self, cx: &mut Context, to: NodeId) -> Vec<Update> {
         let mut updates = Vec::new();
         if !cx.config.is_sticky() {
             let limit = cx.config.retransmissions(cx.members.count());
@@ -68,9 +68,9 @@ impl Membership {
             return;
         }
         let link = cx.links.bit(to);
-        let most = updates_per_message(cx, to);
+        let updates_max = updates_per_message(cx, to);
         loop {
-            let mut updates = self.link_queue.take_for(link, most);
+            let mut updates = self.link_queue.take_for(link, updates_max);
             if updates.is_empty() {
                 return;
             }
@@ -86,9 +86,9 @@ impl Membership {
         }
     }
 
-    /// Whether the budget allows one more message that carries only updates, to one partner.
-    pub(crate) fn may_send_updates(&mut self, cx: &Context) -> bool {
-        self.budget.take(cx.now, cx.config.protocol_period, Cost::Partner)
+    /// Pays for one message to one partner that carries only updates. Returns false if the budget does not suffice.
+    pub(crate) fn try_spend_budget(&mut self, cx: &Context) -> bool {
+        self.budget.try_spend(cx.now, cx.config.protocol_period, Cost::Partner)
     }
 
     /// Sends updates along the eager links of the tree immediately, as far as the budget allows. All eager links together cost half a
@@ -100,7 +100,7 @@ impl Membership {
             return;
         }
         let lacking = eager & self.lagging_mask();
-        if lacking != 0 && self.budget.take(cx.now, period, Cost::Tree) {
+        if lacking != 0 && self.budget.try_spend(cx.now, period, Cost::Tree) {
             let peers: Vec<NodeId> = cx.links.peers_of(lacking).collect();
             for peer in peers {
                 self.send_updates(cx, peer);
@@ -111,23 +111,23 @@ impl Membership {
 
     /// Schedules a gossip round for updates alone. Among partners the budget limits these rounds.
     pub(crate) fn schedule_updates(&self, cx: &mut Context) {
-        let mut from = cx.now;
+        let mut not_before = cx.now;
         if cx.config.is_sticky() {
             let cost = if cx.links.eager_mask() == 0 { Cost::Partner } else { Cost::Tree };
-            from = from.max(self.budget.next(cx.config.protocol_period, cost));
+            not_before = not_before.max(self.budget.next(cx.config.protocol_period, cost));
         }
-        cx.schedule_gossip(from);
+        cx.schedule_gossip(not_before);
     }
 
     /// Sends a member the suspicion of it, if there is a connection.
-    pub(super) fn tell_if_connected(&self, cx: &mut Context, member: NodeId, state: MemberState) {
+    pub(super) fn notify_if_connected(&self, cx: &mut Context, member: NodeId, state: MemberState) {
         if cx.links.is_up(member) {
-            self.tell_accused(cx, member, state);
+            self.notify_accused(cx, member, state);
         }
     }
 
     /// Sends a member the suspicion of it. A member without a connection is dialled.
-    pub(super) fn tell_accused(&self, cx: &mut Context, member: NodeId, state: MemberState) {
+    pub(super) fn notify_accused(&self, cx: &mut Context, member: NodeId, state: MemberState) {
         let accusation = cx.update(cx.links.names(member), member, state);
         cx.send(member, Channel::Stream, Cause::News, Body::Updates(vec![accusation]));
     }

@@ -44,12 +44,12 @@ impl Node {
         if !(members_differ || state_differs) || !cx.links.has_greeted(from) {
             return;
         }
-        let members_differ = members_differ && self.members_need_repair();
-        // While a peer still receives writes, these explain the difference.
+        let members_differ = members_differ && self.record_members_mismatch();
+        // Ignore a different state while writes are still on their way to the peer.
         let state_differs =
-            state_differs && self.replication.is_even(&self.cx, from) && self.state_needs_repair();
+            state_differs && self.replication.is_even(&self.cx, from) && self.record_state_mismatch();
         if state_differs {
-            self.quorum.send_settled(&mut self.cx, from);
+            self.quorum.send_chosen(&mut self.cx, from);
         }
         // Exchanges lose no write: they cover the whole state, or continue at the cursor of a reliable stream.
         let writes_differ = state_differs && !self.cx.config.has_exchanges();
@@ -67,11 +67,11 @@ impl Node {
         }
     }
 
-    /// Whether this node sends its member table to a peer whose table differs. Neither node knows what a peer missed that was cut
-    /// off or has just joined. Otherwise updates under way explain most differences.
+    /// Decides whether to send the member table to a peer whose table differs, and records the decision. A joining or reconnecting peer
+    /// always gets it, because we cannot know what it missed. For other peers, updates under way explain most differences.
     pub(super) fn decide_table_transfer(&mut self, peer: NodeId, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
-        let sends = joins || was_apart || self.members_need_repair();
+        let sends = joins || was_apart || self.record_members_mismatch();
         if sends {
             self.cx.members_divergence.record_match(self.cx.now);
         }
@@ -79,22 +79,25 @@ impl Node {
     }
 
     /// Whether a peer with an unknown state receives recent writes only. Uniform peers meet new nodes all the time, and each write is
-    /// under way to all of them. If writes are announced, a new partner receives the announcements too.
+    /// under way to all of them. If writes are announced, a new partner receives the announcements too. Can record a mismatch of states.
     pub(super) fn decide_recent_only(&mut self, peer: NodeId, theirs: u64, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
-        let may = !self.cx.config.is_sticky() || self.cx.config.dissemination.announces();
-        may && !joins && !was_apart && (theirs == self.cx.summary.state || !self.state_needs_repair())
+        let allows_recent_only = !self.cx.config.is_sticky() || self.cx.config.dissemination.announces();
+        allows_recent_only
+            && !joins
+            && !was_apart
+            && (theirs == self.cx.summary.state || !self.record_state_mismatch())
     }
 
-    /// A peer's member table differs. Returns whether gossip will not repair that.
-    fn members_need_repair(&mut self) -> bool {
+    /// Records that a peer's member table differs. Returns whether gossip will not repair that.
+    fn record_members_mismatch(&mut self) -> bool {
         let quiet = if self.membership.has_updates() { Duration::MAX } else { quiet_period(&self.cx) };
         self.cx.members_divergence.record_mismatch(self.cx.now);
         self.cx.members_divergence.needs_repair(self.cx.now, quiet, TABLE_EVERY)
     }
 
-    /// A peer's state differs. Returns whether gossip will not repair that.
-    fn state_needs_repair(&mut self) -> bool {
+    /// Records that a peer's state differs. Returns whether gossip will not repair that.
+    fn record_state_mismatch(&mut self) -> bool {
         let quiet = quiet_period(&self.cx);
         let every = state_every(&self.cx);
         self.cx.state_divergence.record_mismatch(self.cx.now);

@@ -167,7 +167,7 @@ impl Context {
     }
 
     #[inline]
-    pub(crate) fn next_output(&mut self) -> Option<Output<Message>> {
+    pub(crate) fn pop_output(&mut self) -> Option<Output<Message>> {
         let next = self.outputs.pop_front();
         if next.is_none() {
             // The next outputs use the same memory, which is in the processor's cache.

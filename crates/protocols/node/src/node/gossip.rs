@@ -48,7 +48,7 @@ impl Node {
         waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
         let mut deferred = waiting.split_off(waiting.len().min(self.cx.config.fanout));
         for peer in waiting {
-            if self.replication.has_writes_for(&self.cx, peer) || self.membership.may_send_updates(&self.cx) {
+            if self.replication.has_writes_for(&self.cx, peer) || self.membership.try_spend_budget(&self.cx) {
                 self.membership.send_updates(&mut self.cx, peer);
                 self.replication.send_writes(&mut self.cx, peer);
             } else {
@@ -77,7 +77,7 @@ impl Node {
     }
 
     fn push_to(&mut self, peer: NodeId) {
-        let updates = self.membership.piggyback(&mut self.cx, peer);
+        let updates = self.membership.take_piggyback(&mut self.cx, peer);
         // Writes need a connection. An empty message opens one.
         if !updates.is_empty() || !self.cx.links.is_up(peer) {
             self.cx.send(peer, Channel::Datagram, Cause::News, Body::Updates(updates));
@@ -107,7 +107,7 @@ impl Node {
         if self.cx.config.is_sticky() {
             return self.send_pending(from);
         }
-        let updates = self.membership.piggyback(&mut self.cx, from);
+        let updates = self.membership.take_piggyback(&mut self.cx, from);
         if !updates.is_empty() {
             self.cx.send(from, Channel::Datagram, Cause::News, Body::Updates(updates));
         }

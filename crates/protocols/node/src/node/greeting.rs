@@ -29,7 +29,7 @@ impl Node {
             self.replication.greet(&mut self.cx, from, equal_at, recent_only);
         }
         if theirs.settled != self.cx.summary.settled {
-            self.quorum.send_settled(&mut self.cx, from);
+            self.quorum.send_chosen(&mut self.cx, from);
         }
         self.replication.end_recall_if_equal(&mut self.cx, theirs);
     }

@@ -35,7 +35,7 @@ impl Node {
         let mut cx = Context::new(&config, &start, Time::ZERO);
         cx.members.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
         cx.stage = Stage::Running;
-        cx.partners.read(cx.start.me, &cx.members, None, cx.now, &mut cx.random[NodePart::Membership]);
+        cx.partners.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[NodePart::Membership]);
         Self { cx, replication: Replication::default(), applied: Vec::new() }
     }
 
@@ -87,7 +87,7 @@ impl Node {
     }
 
     fn drain(&mut self, pipes: &mut Pipes) {
-        while let Some(output) = self.cx.next_output() {
+        while let Some(output) = self.cx.pop_output() {
             match output {
                 Output::Send { to, message, .. } => {
                     if let Some(pipe) = pipes.get_mut(&(self.cx.start.me, to)) {

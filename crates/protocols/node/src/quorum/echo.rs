@@ -61,11 +61,11 @@ impl<T: Tally> Echo<T> {
     }
 
     /// A peer answered. Ignores peers to which this node did not send the wave.
-    pub(crate) fn record_answer(&mut self, now: Time, peer: NodeId, tally: T, patience: Duration) {
+    pub(crate) fn record_answer(&mut self, now: Time, peer: NodeId, tally: T, report_delay: Duration) {
         let Some(answer) = self.answers.get_mut(peer) else { return };
         *answer = Answer::Given(tally);
-        // After the first report, further answers are collected for the time `patience`, and reported together.
-        self.report_at = self.report_at.or(Some(now + patience));
+        // After the first report, further answers are collected for the time `report_delay`, and reported together.
+        self.report_at = self.report_at.or(Some(now + report_delay));
     }
 
     /// Whether anybody has answered.
@@ -84,8 +84,8 @@ impl<T: Tally> Echo<T> {
         total
     }
 
-    /// The parent and the report for it, if all peers have answered or it is time.
-    pub(crate) fn report(&mut self, now: Time) -> Option<(NodeId, T)> {
+    /// Returns the parent and the report for it, if all peers have answered or it is time. The report then counts as sent.
+    pub(crate) fn poll_report(&mut self, now: Time) -> Option<(NodeId, T)> {
         let at = self.report_at?;
         let complete = !self.answers.iter().any(|(_, answer)| matches!(answer, Answer::Awaited));
         if !complete && now < at {
@@ -100,7 +100,7 @@ impl<T: Tally> Echo<T> {
         Some((self.parent?, total))
     }
 
-    /// The time of the next [`report`](Self::report).
+    /// The time of the next [`poll_report`](Self::poll_report).
     pub(crate) const fn deadline(&self) -> Option<Time> {
         self.report_at
     }
@@ -119,7 +119,7 @@ mod tests {
         }
     }
 
-    const PATIENCE: Duration = Duration::from_nanos(10);
+    const REPORT_DELAY: Duration = Duration::from_nanos(10);
 
     fn echo(expected: &[u32], others: &[u32]) -> Echo<Sum> {
         let peers: Vec<(NodeId, bool)> = expected
@@ -132,34 +132,34 @@ mod tests {
 
     #[test]
     fn a_node_reports_when_all_its_peers_have_answered() {
-        assert_eq!(echo(&[], &[7]).report(Time(0)), Some((NodeId(99), Sum(1))));
+        assert_eq!(echo(&[], &[7]).poll_report(Time(0)), Some((NodeId(99), Sum(1))));
         let mut echo = echo(&[1, 2, 3], &[7]);
-        echo.record_answer(Time(1), NodeId(1), Sum(10), PATIENCE);
+        echo.record_answer(Time(1), NodeId(1), Sum(10), REPORT_DELAY);
         assert!(echo.record_duplicate(NodeId(2)), "it counts elsewhere");
-        assert_eq!(echo.report(Time(1)), None);
-        echo.record_answer(Time(2), NodeId(3), Sum(20), PATIENCE);
-        assert_eq!(echo.report(Time(2)), Some((NodeId(99), Sum(31))));
-        assert_eq!((echo.report(Time(200)), echo.deadline()), (None, None), "there is one report");
+        assert_eq!(echo.poll_report(Time(1)), None);
+        echo.record_answer(Time(2), NodeId(3), Sum(20), REPORT_DELAY);
+        assert_eq!(echo.poll_report(Time(2)), Some((NodeId(99), Sum(31))));
+        assert_eq!((echo.poll_report(Time(200)), echo.deadline()), (None, None), "there is one report");
     }
 
     #[test]
     fn a_node_does_not_wait_forever_and_a_late_answer_leads_to_a_new_report() {
         let mut echo = echo(&[1, 2], &[7]);
-        echo.record_answer(Time(1), NodeId(1), Sum(10), PATIENCE);
-        assert_eq!(echo.report(Time(99)), None);
-        assert_eq!(echo.report(Time(100)), Some((NodeId(99), Sum(11))));
-        echo.record_answer(Time(120), NodeId(1), Sum(12), PATIENCE);
-        assert_eq!(echo.report(Time(121)), None, "more may come");
-        echo.record_answer(Time(121), NodeId(7), Sum(5), PATIENCE);
-        assert_eq!(echo.report(Time(130)), Some((NodeId(99), Sum(18))));
+        echo.record_answer(Time(1), NodeId(1), Sum(10), REPORT_DELAY);
+        assert_eq!(echo.poll_report(Time(99)), None);
+        assert_eq!(echo.poll_report(Time(100)), Some((NodeId(99), Sum(11))));
+        echo.record_answer(Time(120), NodeId(1), Sum(12), REPORT_DELAY);
+        assert_eq!(echo.poll_report(Time(121)), None, "more may come");
+        echo.record_answer(Time(121), NodeId(7), Sum(5), REPORT_DELAY);
+        assert_eq!(echo.poll_report(Time(130)), Some((NodeId(99), Sum(18))));
     }
 
     #[test]
     fn answers_of_other_nodes_do_not_count() {
         let mut echo = echo(&[1], &[]);
-        echo.record_answer(Time(1), NodeId(5), Sum(1000), PATIENCE);
+        echo.record_answer(Time(1), NodeId(5), Sum(1000), REPORT_DELAY);
         assert!(!echo.record_duplicate(NodeId(5)));
-        echo.record_answer(Time(2), NodeId(1), Sum(1), PATIENCE);
-        assert_eq!(echo.report(Time(2)), Some((NodeId(99), Sum(2))));
+        echo.record_answer(Time(2), NodeId(1), Sum(1), REPORT_DELAY);
+        assert_eq!(echo.poll_report(Time(2)), Some((NodeId(99), Sum(2))));
     }
 }

@@ -129,8 +129,8 @@ impl ElectionState {
     fn refusal(&self, candidacy: Candidacy) -> Votes {
         let is_candidate = candidacy.epoch == 0 || candidacy.is_poll();
         let is_outdated = (candidacy.term, candidacy.epoch) < self.reign;
-        let least = self.reign.0.saturating_add(u64::from(is_outdated));
-        Votes { count: 0, term: if is_candidate { self.heard.max(self.voted) } else { least } }
+        let term_min = self.reign.0.saturating_add(u64::from(is_outdated));
+        Votes { count: 0, term: if is_candidate { self.heard.max(self.voted) } else { term_min } }
     }
 
     /// Whether this node votes for a wave and passes it on. `electorate` is the number of voters that its sender knows, and `known` the
@@ -196,7 +196,7 @@ impl ElectionState {
         if self.stand_at.is_some_and(|at| at <= cx.now) {
             if self.failures > 0 { self.take_poll(cx) } else { self.stand(cx) }
         }
-        self.report(cx);
+        self.send_due_report(cx);
     }
 
     /// Ends this node's promise to a member that left or restarted.
@@ -240,7 +240,7 @@ impl ElectionState {
             let number = self.polls().saturating_add(1);
             self.poll = Some((number, cx.start.me));
             self.begin_wave(cx, None, Candidacy::poll(number, cx.start.me));
-            self.count(cx);
+            self.tally_votes(cx);
         }
     }
 
@@ -259,7 +259,7 @@ impl ElectionState {
         self.own_term =
             Some(OwnTerm { term, epoch: 0, sent: cx.now, until, next_wave: until, next_term: term });
         self.begin_wave(cx, None, Candidacy { term, epoch: 0, by: cx.start.me });
-        self.count(cx);
+        self.tally_votes(cx);
     }
 
     /// Renews the votes for this node as leader.
@@ -279,7 +279,7 @@ impl ElectionState {
             cx.emit(Event::LeaderChosen { leader: me, term: candidacy.term });
         }
         self.begin_wave(cx, None, candidacy);
-        self.count(cx);
+        self.tally_votes(cx);
     }
 
     /// Starts a wave, or passes it on.
@@ -318,7 +318,7 @@ impl ElectionState {
                     _ => None,
                 };
                 match has_it {
-                    Some(true) => self.report(cx),
+                    Some(true) => self.send_due_report(cx),
                     Some(false) => send_content(cx, from, candidacy, ElectionBody::Echo(Votes::default())),
                     None if self.grants(cx.now, candidacy, electorate as usize, cx.members.electorate()) => {
                         self.grant(cx, from, candidacy);
@@ -333,8 +333,8 @@ impl ElectionState {
                     && *present == candidacy
                 {
                     echo.record_answer(cx.now, from, votes, collecting);
-                    self.report(cx);
-                    self.count(cx);
+                    self.send_due_report(cx);
+                    self.tally_votes(cx);
                 }
             }
         }
@@ -364,20 +364,20 @@ impl ElectionState {
             }
         }
         self.begin_wave(cx, Some(from), candidacy);
-        self.report(cx);
+        self.send_due_report(cx);
     }
 
     /// Reports the votes to the node from which the wave came, if it is time.
-    fn report(&mut self, cx: &mut Context) {
+    fn send_due_report(&mut self, cx: &mut Context) {
         if let Some((candidacy, echo)) = &mut self.wave
-            && let Some((parent, votes)) = echo.report(cx.now)
+            && let Some((parent, votes)) = echo.poll_report(cx.now)
         {
             send_content(cx, parent, *candidacy, ElectionBody::Echo(votes));
         }
     }
 
     /// Counts the votes for this node's own wave.
-    fn count(&mut self, cx: &mut Context) {
+    fn tally_votes(&mut self, cx: &mut Context) {
         let me = cx.start.me;
         let electorate = cx.members.electorate();
         let Some((candidacy, echo)) = self.wave.as_ref().filter(|(candidacy, _)| candidacy.by == me) else {

@@ -34,31 +34,31 @@ use crate::{
     wire::Body,
 };
 
-/// Slots that a node remembers. If there are more, it forgets the first settled one, and ignores all slots as old as that. If none is
-/// settled, it ignores new ones.
+/// Slots that a node remembers. If there are more, it forgets the first one with a chosen value, and ignores all slots as old as that. If
+/// none has one, it ignores new ones.
 const MAX_SLOTS: usize = 512;
 
 /// The most by which the number of a ballot may exceed all known ones. A forged number could otherwise use up the numbers.
 const BALLOT_STEP_MAX: u64 = 1 << 32;
 
-/// Times in gossip intervals. After `WAVE_INTERVALS` without a further answer, an attempt has failed. The proposer then rests for at least
-/// `REST_INTERVALS`. A node that accepted a value waits at least `PATIENCE_INTERVALS` until the value is settled.
+/// Times in gossip intervals. After `WAVE_INTERVALS` without a further answer, an attempt has failed. The proposer then backs off for at least
+/// `BACKOFF_INTERVALS`. A node that accepted a value waits at least `TAKEOVER_INTERVALS` before it proposes the value itself.
 const WAVE_INTERVALS: u32 = 10;
-const REST_INTERVALS: u32 = 5;
-const PATIENCE_INTERVALS: u32 = 25;
+const BACKOFF_INTERVALS: u32 = 5;
+const TAKEOVER_INTERVALS: u32 = 25;
 
-/// How often the rest between two attempts doubles at most, and how often the wait for an answer does.
-const REST_DOUBLINGS_MAX: u32 = 4;
-const DOUBLINGS_MAX: u32 = 8;
+/// How often the backoff between two attempts doubles at most, and how often the wait for an answer does.
+const BACKOFF_DOUBLINGS_MAX: u32 = 4;
+const TIMEOUT_DOUBLINGS_MAX: u32 = 8;
 
-/// The latest settled slots, which nodes compare. All nodes still remember them.
+/// The latest slots with a chosen value, which nodes compare. All nodes still remember them.
 const SLOTS_COMPARED: usize = MAX_SLOTS / 2;
 
 /// All slots that this node knows.
 #[derive(Debug, Default)]
 pub(super) struct Consensus {
     slots: BTreeMap<u64, Slot>,
-    /// The slots that are not settled.
+    /// The slots without a chosen value.
     open: BTreeSet<u64>,
     /// This node ignores earlier slots.
     floor: u64,
@@ -76,14 +76,14 @@ struct Slot {
     /// The greatest number of a ballot that it heard of.
     highest_ballot_seen: u64,
     accepted: Option<(Ballot, Value)>,
-    settled: Option<Settled>,
+    chosen: Option<Chosen>,
     proposer: Option<Proposer>,
     wave: Option<(PaxosPhase, Echo<Promises>)>,
 }
 
 /// An agreed value, and the number that it adds to the hash of all agreed values.
 #[derive(Debug)]
-struct Settled {
+struct Chosen {
     value: Value,
     hash: u64,
 }
@@ -96,18 +96,29 @@ struct PaxosPhase {
     accept: bool,
 }
 
+/// What a wave from a peer means to this node.
+#[derive(Clone, Copy, Debug)]
+enum WaveArrival {
+    /// This node does not take part in the wave yet.
+    First,
+    /// A duplicate from a peer to which this node sent the wave too. This node no longer waits for that peer.
+    CountsAsAnswer,
+    /// Any other duplicate. Its sender waits for an answer.
+    NeedsAnswer,
+}
+
 /// A hash of the generations of all members at the start of a ballot. Nodes with another hash take no part in the ballot. So a vote from before
 /// a restart never counts beside the vote of a node that helped the restarted one to recall.
 type Generations = u32;
 
-/// This node's own attempts to settle a slot.
+/// This node's own attempts to get a value chosen in a slot.
 #[derive(Debug)]
 struct Proposer {
     value: Value,
-    /// The present wave. `None` during a rest.
+    /// The present wave. `None` during a backoff.
     wave: Option<PaxosPhase>,
     generations: Generations,
-    /// The end of the wave or of the rest.
+    /// The end of the wave or of the backoff.
     until: Time,
     attempts: u32,
     /// Waves in a row without any answer. The network may be slower than the node assumed.
@@ -121,7 +132,7 @@ impl Proposer {
 
     /// How long the proposer waits for a further answer.
     fn answer_timeout(&self, gossip_interval: Duration) -> Duration {
-        gossip_interval * (WAVE_INTERVALS << self.unanswered.min(DOUBLINGS_MAX))
+        gossip_interval * (WAVE_INTERVALS << self.unanswered.min(TIMEOUT_DOUBLINGS_MAX))
     }
 }
 
@@ -138,69 +149,74 @@ impl Consensus {
         Self { votes_from: (generation == 0).then_some(0), ..Self::default() }
     }
 
-    /// Whether this node votes in a slot.
-    fn votes(&self, number: u64) -> bool {
-        self.votes_from.is_some_and(|from| number >= from)
+    /// Whether this node has restarted, and does not know yet from which slot on it may vote.
+    const fn is_recovering(&self) -> bool {
+        self.votes_from.is_none()
     }
 
-    /// A slot, open or settled. `None` if this node ignores it.
-    fn slot(&mut self, number: u64) -> Option<&mut Slot> {
-        if number < self.floor {
+    /// Whether this node votes in a slot.
+    fn votes_in(&self, slot_id: u64) -> bool {
+        self.votes_from.is_some_and(|from| slot_id >= from)
+    }
+
+    /// Returns a slot, and creates it if it is new. That can evict the oldest slots. `None` if this node ignores the slot.
+    fn get_or_insert_slot(&mut self, slot_id: u64) -> Option<&mut Slot> {
+        if slot_id < self.floor {
             return None;
         }
-        if !is_recall(number) {
-            self.latest = self.latest.max(number);
+        if !is_recall(slot_id) {
+            self.latest = self.latest.max(slot_id);
         }
-        if !self.slots.contains_key(&number) && self.slots.len() >= MAX_SLOTS {
-            let (&settled, _) = self.slots.iter().find(|(_, slot)| slot.settled.is_some())?;
-            self.floor = settled + 1;
+        if !self.slots.contains_key(&slot_id) && self.slots.len() >= MAX_SLOTS {
+            let (&chosen, _) = self.slots.iter().find(|(_, slot)| slot.chosen.is_some())?;
+            self.floor = chosen + 1;
             self.slots = self.slots.split_off(&self.floor);
             self.open = self.open.split_off(&self.floor);
-            if number < self.floor {
+            if slot_id < self.floor {
                 return None;
             }
         }
         let open = &mut self.open;
-        Some(self.slots.entry(number).or_insert_with(|| {
-            open.insert(number);
+        Some(self.slots.entry(slot_id).or_insert_with(|| {
+            open.insert(slot_id);
             Slot::default()
         }))
     }
 
-    fn open_slot(&mut self, number: u64) -> Option<&mut Slot> {
-        self.slots.get_mut(&number).filter(|slot| slot.settled.is_none())
+    fn open_slot_mut(&mut self, slot_id: u64) -> Option<&mut Slot> {
+        self.slots.get_mut(&slot_id).filter(|slot| slot.chosen.is_none())
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.open.iter().filter_map(|number| self.slots.get(number)?.deadline()).min()
+        self.open.iter().filter_map(|slot_id| self.slots.get(slot_id)?.deadline()).min()
     }
 
     /// Does what is due.
     pub(super) fn run(&mut self, cx: &mut Context) {
-        let due = self.open.iter().copied().filter(|number| {
-            self.slots.get(number).and_then(Slot::deadline).is_some_and(|deadline| deadline <= cx.now)
+        let due = self.open.iter().copied().filter(|slot_id| {
+            self.slots.get(slot_id).and_then(Slot::deadline).is_some_and(|deadline| deadline <= cx.now)
         });
-        for number in due.collect::<Vec<_>>() {
-            self.report(cx, number);
-            self.advance(cx, number);
+        for slot_id in due.collect::<Vec<_>>() {
+            self.send_due_report(cx, slot_id);
+            self.advance(cx, slot_id);
         }
     }
 
     /// Proposes a value.
-    pub(super) fn propose(&mut self, cx: &mut Context, number: u64, value: Value) {
-        if !is_recall(number) {
+    pub(super) fn propose(&mut self, cx: &mut Context, slot_id: u64, value: Value) {
+        if !is_recall(slot_id) {
             self.recall(cx);
         }
-        let Some(slot) = self.slot(number) else { return };
-        if slot.settled.is_none() && slot.proposer.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
+        let Some(slot) = self.get_or_insert_slot(slot_id) else { return };
+        if slot.chosen.is_none() && slot.proposer.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
             slot.proposer = Some(Proposer::new(value, cx.now));
-            self.advance(cx, number);
+            self.advance(cx, slot_id);
         }
     }
 
     /// Asks for the greatest slot, if this node needs to know it and has not asked yet.
     fn recall(&mut self, cx: &mut Context) {
-        if !self.votes(u64::MAX) {
+        if self.is_recovering() {
             for slot in [RECALL, ROLL_CALL] {
                 self.propose(cx, slot, Arc::from([]));
             }
@@ -216,16 +232,16 @@ impl Consensus {
         }
     }
 
-    /// The proposer's time is over. After a failed ballot comes a rest, and after a rest the next ballot.
-    fn advance(&mut self, cx: &mut Context, number: u64) {
+    /// The proposer's time is over. After a failed ballot comes a backoff, and after a backoff the next ballot.
+    fn advance(&mut self, cx: &mut Context, slot_id: u64) {
         let interval = cx.config.gossip_interval;
-        let has_recalled = is_recall(number) && self.votes(number);
-        let Some(slot) = self.open_slot(number) else { return };
-        // A proposer with earlier attempts always draws a random number here, even if it is not used.
-        let draw = match slot.proposer.as_ref().map_or(0, |proposer| proposer.attempts) {
+        let has_recalled = is_recall(slot_id) && self.votes_in(slot_id);
+        let Some(slot) = self.open_slot_mut(slot_id) else { return };
+        // Only a backoff uses this factor. Drawing it later would shift all further random numbers, and change the results of a seed.
+        let backoff_factor = match slot.proposer.as_ref().map_or(0, |proposer| proposer.attempts) {
             0 => 0.0,
             attempts => cx.random[NodePart::Quorum]
-                .random_range(0.0..f64::from(1u32 << attempts.min(REST_DOUBLINGS_MAX))),
+                .random_range(0.0..f64::from(1u32 << attempts.min(BACKOFF_DOUBLINGS_MAX))),
         };
         if has_recalled {
             slot.proposer = None;
@@ -235,19 +251,19 @@ impl Consensus {
         };
         if let Some(wave) = proposer.wave {
             let answers = slot.wave.as_ref().filter(|(present, _)| *present == wave);
-            let any = answers.is_some_and(|(_, echo)| echo.any_answered());
-            proposer.unanswered = if any { 0 } else { proposer.unanswered + 1 };
+            let any_answered = answers.is_some_and(|(_, echo)| echo.any_answered());
+            proposer.unanswered = if any_answered { 0 } else { proposer.unanswered + 1 };
         }
         // A node that has not joined yet would be a majority of its own.
         if proposer.wave.take().is_some() || cx.stage != Stage::Running {
-            proposer.until = cx.now + (interval * REST_INTERVALS).mul_f64(1.0 + draw);
+            proposer.until = cx.now + (interval * BACKOFF_INTERVALS).mul_f64(1.0 + backoff_factor);
             return;
         }
-        let Some(next) = slot.highest_ballot_seen.max(slot.promised.number).checked_add(1) else {
+        let Some(ballot_number) = slot.highest_ballot_seen.max(slot.promised.number).checked_add(1) else {
             slot.proposer = None;
             return;
         };
-        let wave = PaxosPhase { ballot: Ballot { number: next, by: cx.start.me }, accept: false };
+        let wave = PaxosPhase { ballot: Ballot { number: ballot_number, by: cx.start.me }, accept: false };
         let electorate = electorate(cx);
         let generations = cx.members.generations();
         proposer.wave = Some(wave);
@@ -255,8 +271,8 @@ impl Consensus {
         proposer.attempts += 1;
         proposer.until = cx.now + proposer.answer_timeout(interval);
         slot.promised = wave.ballot;
-        self.begin_wave(cx, None, number, wave, &ProposalBody::Prepare { electorate, generations });
-        self.count(cx, number);
+        self.begin_wave(cx, None, slot_id, wave, &ProposalBody::Prepare { electorate, generations });
+        self.tally_promises(cx, slot_id);
     }
 
     /// Starts a wave, or passes it on.
@@ -264,14 +280,14 @@ impl Consensus {
         &mut self,
         cx: &mut Context,
         parent: Option<NodeId>,
-        number: u64,
+        slot_id: u64,
         wave: PaxosPhase,
         content: &ProposalBody,
     ) {
         let peers = receivers(cx, parent);
-        let votes = self.votes(number) || number == ROLL_CALL;
-        let recalled = is_recall(number).then(|| recollection(self.latest));
-        let Some(slot) = self.open_slot(number) else { return };
+        let votes = self.votes_in(slot_id) || slot_id == ROLL_CALL;
+        let recalled = is_recall(slot_id).then(|| recollection(self.latest));
+        let Some(slot) = self.open_slot_mut(slot_id) else { return };
         let own_promise = Promises {
             count: u32::from(votes),
             number: slot.promised.number,
@@ -280,41 +296,47 @@ impl Consensus {
         let report_at = cx.now + cx.config.gossip_interval;
         slot.wave = Some((wave, Echo::new(parent, own_promise, &peers, report_at)));
         for (peer, _) in peers {
-            send_content(cx, peer, number, wave.ballot, content.clone());
+            send_content(cx, peer, slot_id, wave.ballot, content.clone());
         }
     }
 
     pub(super) fn handle(&mut self, cx: &mut Context, from: NodeId, proposal: Proposal) {
-        let Proposal { slot: number, ballot, content } = proposal;
+        let Proposal { slot: slot_id, ballot, content } = proposal;
         if let ProposalBody::Echo { accept, tally } = content {
-            return self.hear_echo(cx, from, number, PaxosPhase { ballot, accept }, tally);
+            return self.handle_echo(cx, from, slot_id, PaxosPhase { ballot, accept }, tally);
         }
-        if !is_recall(number) {
+        if !is_recall(slot_id) {
             self.recall(cx);
         }
-        let Some(slot) = self.slot(number) else { return };
+        let Some(slot) = self.get_or_insert_slot(slot_id) else { return };
         if ballot.number > slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
             return;
         }
         if let ProposalBody::Settled(value) = content {
-            if !is_recall(number) {
-                self.settle(cx, number, Some(from), &value);
+            if !is_recall(slot_id) {
+                self.mark_chosen(cx, slot_id, Some(from), &value);
             }
             return;
         }
-        if let Some(Settled { value, .. }) = &slot.settled {
-            return send_content(cx, from, number, ballot, ProposalBody::Settled(value.clone()));
+        if let Some(Chosen { value, .. }) = &slot.chosen {
+            return send_content(cx, from, slot_id, ballot, ProposalBody::Settled(value.clone()));
         }
         let wave = PaxosPhase { ballot, accept: matches!(content, ProposalBody::Accept { .. }) };
         slot.highest_ballot_seen = slot.highest_ballot_seen.max(ballot.number);
-        let has_it = match &mut slot.wave {
-            Some((present, echo)) if *present == wave => Some(echo.record_duplicate(from)),
-            _ => None,
+        let arrival = match &mut slot.wave {
+            Some((present, echo)) if *present == wave => {
+                if echo.record_duplicate(from) {
+                    WaveArrival::CountsAsAnswer
+                } else {
+                    WaveArrival::NeedsAnswer
+                }
+            }
+            _ => WaveArrival::First,
         };
-        match (has_it, &content) {
-            (Some(true), _) => self.report(cx, number),
+        match (arrival, &content) {
+            (WaveArrival::CountsAsAnswer, _) => self.send_due_report(cx, slot_id),
             // A proposer that does not know all members would take too few for a majority.
-            (None, ProposalBody::Prepare { electorate, generations })
+            (WaveArrival::First, ProposalBody::Prepare { electorate, generations })
                 if ballot > slot.promised
                     && *electorate as usize >= cx.members.electorate()
                     && *generations == cx.members.generations() =>
@@ -322,25 +344,25 @@ impl Consensus {
                 slot.promised = ballot;
                 slot.promised_at = cx.now;
                 give_way(cx, slot, Duration::ZERO);
-                self.take_part(cx, from, number, wave, &content);
+                self.take_part(cx, from, slot_id, wave, &content);
             }
-            (None, ProposalBody::Accept { generations, value })
+            (WaveArrival::First, ProposalBody::Accept { generations, value })
                 if ballot >= slot.promised && *generations == cx.members.generations() =>
             {
                 // The time from one wave to the next. The answers and the agreed value will take as long.
                 let round = if ballot == slot.promised { cx.now - slot.promised_at } else { Duration::ZERO };
                 slot.promised = ballot;
-                if is_recall(number) {
+                if is_recall(slot_id) {
                     self.finish_recall(value);
                 } else {
                     slot.accepted = Some((ballot, value.clone()));
                     give_way(cx, slot, round);
                 }
-                self.take_part(cx, from, number, wave, &content);
+                self.take_part(cx, from, slot_id, wave, &content);
             }
             _ => {
                 let tally = Promises { count: 0, number: slot.promised.number, accepted: None };
-                send_content(cx, from, number, ballot, ProposalBody::Echo { accept: wave.accept, tally });
+                send_content(cx, from, slot_id, ballot, ProposalBody::Echo { accept: wave.accept, tally });
             }
         }
     }
@@ -349,17 +371,24 @@ impl Consensus {
         &mut self,
         cx: &mut Context,
         from: NodeId,
-        number: u64,
+        slot_id: u64,
         wave: PaxosPhase,
         content: &ProposalBody,
     ) {
-        self.begin_wave(cx, Some(from), number, wave, content);
-        self.report(cx, number);
+        self.begin_wave(cx, Some(from), slot_id, wave, content);
+        self.send_due_report(cx, slot_id);
     }
 
-    fn hear_echo(&mut self, cx: &mut Context, from: NodeId, number: u64, wave: PaxosPhase, tally: Promises) {
+    fn handle_echo(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        slot_id: u64,
+        wave: PaxosPhase,
+        tally: Promises,
+    ) {
         let interval = cx.config.gossip_interval;
-        let Some(slot) = self.open_slot(number) else { return };
+        let Some(slot) = self.open_slot_mut(slot_id) else { return };
         if tally.number <= slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
             slot.highest_ballot_seen = slot.highest_ballot_seen.max(tally.number);
         }
@@ -374,82 +403,82 @@ impl Consensus {
             {
                 proposer.until = proposer.until.max(cx.now + proposer.answer_timeout(interval));
             }
-            self.report(cx, number);
-            self.count(cx, number);
+            self.send_due_report(cx, slot_id);
+            self.tally_promises(cx, slot_id);
         }
     }
 
     /// Reports the promises to the node from which the wave came, if it is time.
-    fn report(&mut self, cx: &mut Context, number: u64) {
-        if let Some(slot) = self.open_slot(number)
+    fn send_due_report(&mut self, cx: &mut Context, slot_id: u64) {
+        if let Some(slot) = self.open_slot_mut(slot_id)
             && let Some((wave, echo)) = &mut slot.wave
-            && let Some((parent, tally)) = echo.report(cx.now)
+            && let Some((parent, tally)) = echo.poll_report(cx.now)
         {
-            send_content(cx, parent, number, wave.ballot, ProposalBody::Echo { accept: wave.accept, tally });
+            send_content(cx, parent, slot_id, wave.ballot, ProposalBody::Echo { accept: wave.accept, tally });
         }
     }
 
     /// Counts the promises for this node's own ballot. After the promises of a majority it asks to accept a value, and a value that a majority
-    /// accepted is settled.
-    fn count(&mut self, cx: &mut Context, number: u64) {
+    /// accepted is chosen.
+    fn tally_promises(&mut self, cx: &mut Context, slot_id: u64) {
         let electorate = cx.members.electorate();
         let generations = cx.members.generations();
-        let Some(slot) = self.open_slot(number) else { return };
+        let Some(slot) = self.open_slot_mut(slot_id) else { return };
         let Some(proposer) = &mut slot.proposer else { return };
         let Some((wave, echo)) = &slot.wave else { return };
         let wave = *wave;
         let promises = echo.total();
-        let enough = if number == ROLL_CALL { electorate } else { electorate / 2 + 1 };
+        let enough = if slot_id == ROLL_CALL { electorate } else { electorate / 2 + 1 };
         if proposer.wave != Some(wave) || (promises.count as usize) < enough {
             return;
         }
         if wave.accept {
             if let Some((_, value)) = slot.accepted.clone() {
-                self.settle(cx, number, None, &value);
+                self.mark_chosen(cx, slot_id, None, &value);
             }
             return;
         }
         if proposer.generations != generations {
-            // This node has heard of a restart since. Its own vote would not count.
+            // A member has restarted since the ballot began. Votes count only for the generations of that time, so the ballot must fail.
             return;
         }
-        // A value that any node accepted may be settled already.
+        // A value that any node accepted may be chosen already.
         let value = promises.accepted.map_or_else(|| proposer.value.clone(), |(_, value)| value);
         let wave = PaxosPhase { accept: true, ..wave };
         proposer.wave = Some(wave);
         proposer.until = cx.now + proposer.answer_timeout(cx.config.gossip_interval);
-        if is_recall(number) {
+        if is_recall(slot_id) {
             self.finish_recall(&value);
         } else {
             slot.accepted = Some((wave.ballot, value.clone()));
         }
-        self.begin_wave(cx, None, number, wave, &ProposalBody::Accept { generations, value });
-        self.count(cx, number);
+        self.begin_wave(cx, None, slot_id, wave, &ProposalBody::Accept { generations, value });
+        self.tally_promises(cx, slot_id);
     }
 
-    fn settle(&mut self, cx: &mut Context, number: u64, from: Option<NodeId>, value: &Value) {
-        let Some(slot) = self.open_slot(number) else { return };
+    fn mark_chosen(&mut self, cx: &mut Context, slot_id: u64, from: Option<NodeId>, value: &Value) {
+        let Some(slot) = self.open_slot_mut(slot_id) else { return };
         let ballot = slot.promised;
         slot.proposer = None;
         slot.wave = None;
         slot.accepted = None;
-        let name = mix_bytes(value);
-        slot.settled = Some(Settled { value: value.clone(), hash: mix2(number, name) });
-        self.open.remove(&number);
-        let latest = self.slots.values().rev().filter_map(|slot| slot.settled.as_ref()).take(SLOTS_COMPARED);
-        cx.summary.settled = latest.fold(0, |sum, settled| sum.wrapping_add(settled.hash));
-        cx.emit(Event::Settled { slot: number, value: name });
+        let value_hash = mix_bytes(value);
+        slot.chosen = Some(Chosen { value: value.clone(), hash: mix2(slot_id, value_hash) });
+        self.open.remove(&slot_id);
+        let latest = self.slots.values().rev().filter_map(|slot| slot.chosen.as_ref()).take(SLOTS_COMPARED);
+        cx.summary.settled = latest.fold(0, |sum, chosen| sum.wrapping_add(chosen.hash));
+        cx.emit(Event::Settled { slot: slot_id, value: value_hash });
         cx.state_divergence.record_change(cx.now);
         for (peer, _) in receivers(cx, from) {
-            send_content(cx, peer, number, ballot, ProposalBody::Settled(value.clone()));
+            send_content(cx, peer, slot_id, ballot, ProposalBody::Settled(value.clone()));
         }
     }
 
     /// Sends all agreed values to a peer.
-    pub(super) fn send_settled(&self, cx: &mut Context, peer: NodeId) {
-        for (number, slot) in &self.slots {
-            if let Some(Settled { value, .. }) = &slot.settled {
-                send_content(cx, peer, *number, Ballot::default(), ProposalBody::Settled(value.clone()));
+    pub(super) fn send_chosen(&self, cx: &mut Context, peer: NodeId) {
+        for (slot_id, slot) in &self.slots {
+            if let Some(Chosen { value, .. }) = &slot.chosen {
+                send_content(cx, peer, *slot_id, Ballot::default(), ProposalBody::Settled(value.clone()));
             }
         }
     }
@@ -458,8 +487,8 @@ impl Consensus {
 /// Another node's ballot is under way, so this node waits for its end. If the proposer dies, this node continues with the value that it
 /// accepted. `round` is the time of a wave and its echo, if it is known.
 fn give_way(cx: &mut Context, slot: &mut Slot, round: Duration) {
-    let patience = (cx.config.gossip_interval * PATIENCE_INTERVALS).max(2 * round);
-    let until = cx.now + patience + patience.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));
+    let timeout = (cx.config.gossip_interval * TAKEOVER_INTERVALS).max(2 * round);
+    let until = cx.now + timeout + timeout.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));
     if let Some(proposer) = &mut slot.proposer {
         proposer.wave = None;
         proposer.until = until;

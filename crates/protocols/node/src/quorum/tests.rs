@@ -59,7 +59,7 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
                 if quorum.next_election().is_some_and(|at| at <= now) {
                     quorum.run_election(cx);
                 }
-                while let Some(output) = cx.next_output() {
+                while let Some(output) = cx.pop_output() {
                     match output {
                         Output::Send { to, message, .. } if !random.random_bool(loss) => {
                             let Body::Election(election) = message.body else {

@@ -46,7 +46,7 @@ impl AppliedLog {
     }
 
     /// The write at a position, unless `reader` has it. From now on the reader has it.
-    pub(crate) fn read(&mut self, position: u64, reader: LinkSet) -> Option<Dot> {
+    pub(crate) fn deliver_to(&mut self, position: u64, reader: LinkSet) -> Option<Dot> {
         let index = usize::try_from(position.checked_sub(self.first)?).ok()?;
         let (dot, links) = self.writes.get_mut(index)?;
         let lacks = *links & reader == 0 || reader == 0;
@@ -82,7 +82,7 @@ mod tests {
         log.push(dot(3), 0);
         log.record_duplicate(dot(3), 0b01);
         let read = |log: &mut AppliedLog, reader| {
-            (0..log.end()).filter_map(|at| log.read(at, reader)).collect::<Vec<_>>()
+            (0..log.end()).filter_map(|at| log.deliver_to(at, reader)).collect::<Vec<_>>()
         };
         assert_eq!(read(&mut log, 0b01), [dot(2)]);
         assert_eq!(read(&mut log, 0b10), [dot(1), dot(2), dot(3)]);
@@ -99,6 +99,6 @@ mod tests {
         }
         assert_eq!(log.end(), CAPACITY as u64 + 10);
         assert!(!log.reaches(9) && log.reaches(10));
-        assert_eq!(log.read(10, 1), Some(dot(10)));
+        assert_eq!(log.deliver_to(10, 1), Some(dot(10)));
     }
 }

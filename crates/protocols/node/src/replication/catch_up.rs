@@ -117,14 +117,16 @@ impl Replication {
         if matches!(cx.config.state, StateTransfer::Digest { .. }) {
             request(cx, from, lacking_here);
             self.send_after(cx, from, &lacking_there);
-            // This node has all of its earlier writes that the peer knows.
+            // A restarted node stops recovering its earlier writes once it has all that the peer knows.
             let me = cx.start.me;
             if versions.iter().any(|(writer, mine, theirs)| *writer == me && (1..=*mine).contains(theirs)) {
                 self.end_recall(cx);
             }
             return;
         }
-        let Some(requests) = self.answers_digest(from, theirs.first == 0, theirs.is_last()) else { return };
+        let Some(requests) = self.record_digest_part(from, theirs.first == 0, theirs.is_last()) else {
+            return;
+        };
         let mut batches = writes_after(&lacking_there, &self.store);
         // The last part gets an answer even if nothing is missing. The peer then knows that it has everything.
         let last = batches.pop().or_else(|| theirs.is_last().then(Vec::new));

@@ -19,7 +19,7 @@ const MAX_OWED: usize = 64;
 
 /// With this number of writes or more, an announcement is a separate message. Outside the tree, smaller announcements wait for a probe or
 /// an ack.
-const ANNOUNCED_AT_ONCE: u64 = 64;
+const ANNOUNCE_BATCH: u64 = 64;
 
 /// The position of a peer in this node's log of applied writes.
 #[derive(Debug, Default)]
@@ -49,8 +49,8 @@ enum Form {
 }
 
 impl Cursor {
-    /// A message with the next writes, and its cause.
-    fn message(&mut self, form: Form, entries: Vec<Entry>) -> (Cause, Body) {
+    /// Builds a message with the next writes, and returns it with its cause. After an announcement, the peer no longer counts as complete.
+    fn build_message(&mut self, form: Form, entries: Vec<Entry>) -> (Cause, Body) {
         match form {
             Form::Delta if self.complete => (Cause::Delta, Body::Delta { complete: true, entries }),
             Form::Delta | Form::Rumors => (Cause::Delta, Body::Rumors(entries)),
@@ -132,7 +132,7 @@ impl Replication {
             return false;
         }
         let behind = self.lag(cx, peer);
-        behind >= ANNOUNCED_AT_ONCE || behind > 0 && !(cx.config.has_tree() && form(cx, peer) == Form::Have)
+        behind >= ANNOUNCE_BATCH || behind > 0 && !(cx.config.has_tree() && form(cx, peer) == Form::Have)
     }
 
     /// Moves a random peer's cursor past the old writes, because the peer has them from other nodes.
@@ -179,7 +179,7 @@ impl Replication {
             return cx.send_hello(to, false);
         }
         // Nodes that catch up at the same time would send each other the same old writes. So this node only announces them.
-        let many = end - position >= ANNOUNCED_AT_ONCE && self.catch_up.is_before_last(position);
+        let many = end - position >= ANNOUNCE_BATCH && self.catch_up.is_before_last(position);
         let form = if cx.config.has_tree() && many { Form::Have } else { form(cx, to) };
         self.send_up_to(cx, to, form, end);
     }
@@ -197,7 +197,8 @@ impl Replication {
             let mut bytes = 0;
             while position < end && bytes < CHUNK_BYTES {
                 // A later write of the same key may have replaced this one. It follows further on in the log.
-                if let Some(entry) = self.log.read(position, link).and_then(|dot| self.store.entry(dot)) {
+                if let Some(entry) = self.log.deliver_to(position, link).and_then(|dot| self.store.entry(dot))
+                {
                     bytes += weight(entry);
                     entries.push(entry.clone());
                 }
@@ -205,7 +206,7 @@ impl Replication {
             }
             cursor.position = Some(position);
             if !entries.is_empty() {
-                let (cause, body) = cursor.message(form, entries);
+                let (cause, body) = cursor.build_message(form, entries);
                 cx.send(to, Channel::Stream, cause, body);
             }
         }
@@ -213,7 +214,7 @@ impl Replication {
 
     /// A part of the peer's digest arrived. The last part moves the peer's cursor to the end that the log had at the first part. Returns
     /// whether this node requests the missing writes that the digest names, or `None` without a connection.
-    pub(super) fn answers_digest(&mut self, peer: NodeId, is_first: bool, is_last: bool) -> Option<bool> {
+    pub(super) fn record_digest_part(&mut self, peer: NodeId, is_first: bool, is_last: bool) -> Option<bool> {
         let cursor = self.cursors.get_mut(peer)?;
         if is_first {
             cursor.answered_from = self.log.end();

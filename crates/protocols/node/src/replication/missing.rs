@@ -36,7 +36,7 @@ impl Missing {
         }
         let missing = self.by_writer.entry(writer).or_default();
         if missing.counter <= version {
-            // There were none, or all of them have arrived.
+            // No earlier write of this writer is still missing, so start a new entry.
             *missing = Writes { counter, peers: Vec::new(), ask_at, version };
         } else if counter > missing.counter {
             missing.counter = counter;
@@ -57,11 +57,11 @@ impl Missing {
     }
 
     /// The requests to send now: peers and writers. Each peer has `timeout` to answer. Forgets writes that have arrived, and those that no
-    /// connected peer has. If some writes of a writer arrived, more are probably under way, and get `patience` once more.
+    /// connected peer has. If some writes of a writer arrived, more are probably under way, and get `grace_period` once more.
     pub(crate) fn take_due_requests(
         &mut self,
         now: Time,
-        patience: Duration,
+        grace_period: Duration,
         timeout: Duration,
         version: impl Fn(NodeId) -> u64,
         is_up: impl Fn(NodeId) -> bool,
@@ -78,8 +78,8 @@ impl Missing {
             if missing.ask_at > now {
                 return true;
             }
-            if version > missing.version && !patience.is_zero() {
-                missing.ask_at = now + patience;
+            if version > missing.version && !grace_period.is_zero() {
+                missing.ask_at = now + grace_period;
                 missing.version = version;
                 return true;
             }
@@ -144,22 +144,22 @@ mod tests {
     fn the_node_does_not_request_writes_that_are_under_way_from_a_busy_writer() {
         let mut missing = Missing::default();
         let up = |_| true;
-        let patience = Duration::from_millis(100);
+        let grace_period = Duration::from_millis(100);
         let at = |ms| Time(ms * 1_000_000);
         // Each write is announced 60 ms before it arrives.
         for counter in 1_u64..100 {
             let now = at(10 * counter);
             let version = counter.saturating_sub(6);
-            missing.add(WRITER, version, counter, NodeId(1), now + patience);
+            missing.add(WRITER, version, counter, NodeId(1), now + grace_period);
             assert!(
-                missing.take_due_requests(now, patience, TIMEOUT, |_| version, up).is_empty(),
+                missing.take_due_requests(now, grace_period, TIMEOUT, |_| version, up).is_empty(),
                 "at {counter}"
             );
         }
         let stands = |_| 93;
-        assert!(missing.take_due_requests(at(1_100), patience, TIMEOUT, stands, up).is_empty());
+        assert!(missing.take_due_requests(at(1_100), grace_period, TIMEOUT, stands, up).is_empty());
         assert_eq!(
-            missing.take_due_requests(at(1_200), patience, TIMEOUT, stands, up),
+            missing.take_due_requests(at(1_200), grace_period, TIMEOUT, stands, up),
             [(NodeId(1), vec![WRITER])],
             "no more came"
         );

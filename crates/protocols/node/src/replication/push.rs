@@ -42,9 +42,9 @@ impl Replication {
         let me = cx.start.me;
         let writes = self.log.end();
         let tree = self.tree.get_or_insert_default();
-        let is_due = tree.is_due(cx.now, writes, 0) && {
+        let is_due = tree.poll_wave_due(cx.now, writes, 0) && {
             let rank = cx.members.iter().take(ROOT_CANDIDATES).position(|member| member == me);
-            rank.is_some_and(|rank| tree.is_due(cx.now, writes, rank))
+            rank.is_some_and(|rank| tree.poll_wave_due(cx.now, writes, rank))
         };
         if is_due || tree.needs_wave(cx.now) {
             let wave = tree.begin(cx.now, settle_time(cx), writes, me);
@@ -75,7 +75,7 @@ impl Replication {
     /// The last wave has reached all nodes, and earlier writes have arrived. All links outside its tree become lazy.
     pub(crate) fn settle_tree(&mut self, cx: &mut Context) {
         let Some(tree) = &mut self.tree else { return };
-        if !tree.settles(cx.now) {
+        if !tree.poll_settled(cx.now) {
             return;
         }
         for peer in cx.links.peers().collect::<Vec<_>>() {
@@ -184,7 +184,7 @@ impl Replication {
             }
         }
         let settles = settle_time(cx);
-        if !any_new && self.tree.as_mut().is_some_and(|tree| tree.is_redundant(cx.now, settles, from)) {
+        if !any_new && self.tree.as_mut().is_some_and(|tree| tree.try_prune(cx.now, settles, from)) {
             self.leave_tree(cx, from);
             self.prune(cx, from);
         }

@@ -20,7 +20,7 @@ impl RumorWindow {
             self.marks.pop_front();
         }
         match self.marks.back_mut() {
-            // There was no write after the last mark.
+            // There was no write after the last mark, so move that mark instead of adding one.
             Some((at, marked)) if *marked == position => *at = now,
             Some((at, _)) if now.since(*at) < now.since(since) / PARTS => {}
             _ => self.marks.push_back((now, position)),

@@ -170,7 +170,7 @@ impl NodeStore {
         }
         let mut outcome = ApplyResult { applied: vec![dot], conflicts: Vec::new() };
         outcome.add(self.shared.handle_sweep(std::mem::take(&mut self.swept), state));
-        outcome.add(self.shared.look_again(state));
+        outcome.add(self.shared.retry_waiting(state));
         Some(outcome)
     }
 

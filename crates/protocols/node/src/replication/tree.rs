@@ -68,8 +68,8 @@ impl Tree {
         self.wave
     }
 
-    /// Whether the member with this rank must start a wave. `writes` is the present number of writes.
-    pub(crate) fn is_due(&mut self, now: Time, writes: u64, rank: usize) -> bool {
+    /// Whether the member with this rank must start a wave. `writes` is the present number of writes. The first call starts the timer.
+    pub(crate) fn poll_wave_due(&mut self, now: Time, writes: u64, rank: usize) -> bool {
         let since = *self.since.get_or_insert(now);
         if self.wave.is_none() {
             return now >= since + ROOT_STAGGER * rank as u32;
@@ -131,7 +131,7 @@ impl Tree {
     }
 
     /// Whether the links of the previous tree become lazy now. Returns true once.
-    pub(crate) fn settles(&mut self, now: Time) -> bool {
+    pub(crate) fn poll_settled(&mut self, now: Time) -> bool {
         self.settles_at.take_if(|at| *at <= now).is_some()
     }
 
@@ -159,9 +159,9 @@ impl Tree {
         }
     }
 
-    /// A peer sent only known writes. Returns whether its link is redundant. Two links are never redundant at the same time: one write may be
-    /// late over the first link, and another write over the second.
-    pub(crate) fn is_redundant(&mut self, now: Time, settles: Duration, peer: NodeId) -> bool {
+    /// A peer sent only known writes. Returns whether to prune its link. If so, no other link is pruned for the time `settles`: one write
+    /// may be late over the first link, and another write over the second.
+    pub(crate) fn try_prune(&mut self, now: Time, settles: Duration, peer: NodeId) -> bool {
         let is_link = self.parent == Some(peer) || self.children.contains(&peer);
         let is_settled = self.wave.is_some() && self.settles_at.is_none() && !self.is_adrift();
         if is_link || !is_settled || self.keeps_until.is_some_and(|until| now < until) {
@@ -251,16 +251,20 @@ mod tests {
     #[test]
     fn the_first_member_starts_a_wave_and_the_next_one_steps_in() {
         let mut tree = Tree::default();
-        assert!(tree.is_due(at(0), 1, 0) && !tree.is_due(at(0), 1, 1) && tree.is_due(at(1000), 1, 1));
-        assert_eq!(tree.begin(at(1000), SETTLES, 1, NodeId(7)), wave(0, 7, 0));
-        assert!(!tree.is_adrift() && !tree.settles(at(1249)) && tree.settles(at(1250)));
-        let next = at(1000) + WAVE_INTERVAL;
-        assert!(!tree.is_due(at(1250), 100, 0) && !tree.is_due(next, WRITES_PER_WAVE, 0));
         assert!(
-            tree.is_due(next, 1 + WRITES_PER_WAVE, 0)
-                && !tree.is_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1)
+            tree.poll_wave_due(at(0), 1, 0)
+                && !tree.poll_wave_due(at(0), 1, 1)
+                && tree.poll_wave_due(at(1000), 1, 1)
         );
-        assert!(tree.is_due(next + ROOT_STAGGER, 3 + WRITES_PER_WAVE, 1));
+        assert_eq!(tree.begin(at(1000), SETTLES, 1, NodeId(7)), wave(0, 7, 0));
+        assert!(!tree.is_adrift() && !tree.poll_settled(at(1249)) && tree.poll_settled(at(1250)));
+        let next = at(1000) + WAVE_INTERVAL;
+        assert!(!tree.poll_wave_due(at(1250), 100, 0) && !tree.poll_wave_due(next, WRITES_PER_WAVE, 0));
+        assert!(
+            tree.poll_wave_due(next, 1 + WRITES_PER_WAVE, 0)
+                && !tree.poll_wave_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1)
+        );
+        assert!(tree.poll_wave_due(next + ROOT_STAGGER, 3 + WRITES_PER_WAVE, 1));
         assert_eq!(tree.begin(next, SETTLES, 1 + WRITES_PER_WAVE, NodeId(7)).epoch, 1);
     }
 
@@ -286,13 +290,11 @@ mod tests {
         let mut tree = Tree::default();
         receive(&mut tree, 5, wave(0, 1, 0));
         tree.add_backup(NodeId(6));
-        assert!(!tree.is_redundant(at(100), SETTLES, NodeId(6)), "the previous tree is still in use");
-        assert!(tree.settles(at(250)));
-        assert!(!tree.is_redundant(at(250), SETTLES, NodeId(5)), "this is the parent");
-        assert!(tree.is_redundant(at(250), SETTLES, NodeId(6)));
-        assert!(
-            !tree.is_redundant(at(499), SETTLES, NodeId(7)) && tree.is_redundant(at(500), SETTLES, NodeId(7))
-        );
+        assert!(!tree.try_prune(at(100), SETTLES, NodeId(6)), "the previous tree is still in use");
+        assert!(tree.poll_settled(at(250)));
+        assert!(!tree.try_prune(at(250), SETTLES, NodeId(5)), "this is the parent");
+        assert!(tree.try_prune(at(250), SETTLES, NodeId(6)));
+        assert!(!tree.try_prune(at(499), SETTLES, NodeId(7)) && tree.try_prune(at(500), SETTLES, NodeId(7)));
     }
 
     #[test]

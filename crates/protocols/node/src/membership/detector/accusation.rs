@@ -26,7 +26,7 @@ impl Membership {
         if !cx.config.is_sticky() {
             return self.apply(cx, None, accusation);
         }
-        self.hear_accusation(cx, member, accusation.state, cx.start.me);
+        self.handle_accusation(cx, member, accusation.state, cx.start.me);
         if !self.is_isolated(cx) {
             // The member can refute the accusation, and its other partners can confirm it.
             let others = cx.partners_of(member).into_iter().map(|other| (other, Channel::Datagram));
@@ -46,7 +46,7 @@ impl Membership {
 
     /// A partner of a member suspects it, or this node does. A node that is no partner ignores that, because it never talks to the
     /// member.
-    pub(in crate::membership) fn hear_accusation(
+    pub(in crate::membership) fn handle_accusation(
         &mut self,
         cx: &mut Context,
         member: NodeId,

@@ -135,7 +135,7 @@ impl Membership {
         // The member may be on this side, and all its partners on the other. Then only a node of this side can tell it.
         let share = (DOUBTING_NODES / cx.members.count() as f64).min(1.0);
         if is_news && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(share) {
-            self.tell_accused(cx, member, suspect);
+            self.notify_accused(cx, member, suspect);
         }
     }
 }

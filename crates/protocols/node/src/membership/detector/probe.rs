@@ -170,7 +170,7 @@ impl Prober {
         }
     }
 
-    /// The next time for [`Self::poll_ping_retry`], [`Self::poll_indirect_probe`] or [`nack`](Self::nack).
+    /// The next time for [`Self::poll_ping_retry`], [`Self::poll_indirect_probe`] or [`Self::poll_nack`].
     pub(crate) fn next_deadline(&self) -> Option<Time> {
         let probe = self.current.as_ref();
         let (repeat_at, ask_helpers_at) =
@@ -182,8 +182,8 @@ impl Prober {
         self.next_nack = self.relays.iter().filter_map(|relay| relay.nack_at).min();
     }
 
-    /// A probe for another node that received no ack in time: the requester and its sequence number. The ack may still come.
-    pub(crate) fn nack(&mut self, now: Time) -> Option<(NodeId, u16)> {
+    /// Takes a due nack for a relayed probe without an ack: the requester and its sequence number. The ack may still come.
+    pub(crate) fn poll_nack(&mut self, now: Time) -> Option<(NodeId, u16)> {
         if self.next_nack? > now {
             return None;
         }
@@ -309,9 +309,9 @@ mod tests {
         let first = prober.relay(NodeId(7), 9, NodeId(2), Some(Time(4)));
         prober.relay(NodeId(8), 5, NodeId(3), Some(Time(6)));
         assert_eq!(prober.next_deadline(), Some(Time(4)));
-        assert_eq!(prober.nack(Time(3)), None);
-        assert_eq!(prober.nack(Time(5)), Some((NodeId(7), 9)));
-        assert_eq!((prober.nack(Time(5)), prober.next_deadline()), (None, Some(Time(6))));
+        assert_eq!(prober.poll_nack(Time(3)), None);
+        assert_eq!(prober.poll_nack(Time(5)), Some((NodeId(7), 9)));
+        assert_eq!((prober.poll_nack(Time(5)), prober.next_deadline()), (None, Some(Time(6))));
         assert_eq!(
             prober.handle_ack(Time(6), NodeId(2), first),
             Answered::For { requester: NodeId(7), seq: 9 }

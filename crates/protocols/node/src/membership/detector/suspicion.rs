@@ -59,7 +59,7 @@ impl Timeouts {
 
     /// Lifeguard: confirmations shorten the suspicion. A cluster with too few members to confirm it uses plain SWIM.
     pub(crate) fn until_confirmed(min: Duration, max_mult: f64, members: usize) -> Self {
-        // The suspect and this node do not confirm it.
+        // Subtract the suspect and this node, which cannot confirm the suspicion.
         if members.saturating_sub(2) < CONFIRMATIONS {
             return Self::fixed(min);
         }
@@ -177,8 +177,8 @@ impl Suspicions {
         self.open.members().collect()
     }
 
-    /// Whether others suspect a member that `me` has not probed since. Returns true once for each suspicion.
-    pub(crate) fn is_to_check(&mut self, me: NodeId, member: NodeId) -> bool {
+    /// Returns whether `me` must probe a member because others suspect it. Marks the suspicion as checked, so this is true only once.
+    pub(crate) fn claim_check(&mut self, me: NodeId, member: NodeId) -> bool {
         let Some(suspicion) = self.open.get_mut(member) else { return false };
         !std::mem::replace(&mut suspicion.checked, true) && !suspicion.accusers().contains(&me)
     }

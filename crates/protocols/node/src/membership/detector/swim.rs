@@ -40,7 +40,7 @@ impl Membership {
             }
             self.accuse(cx, failed.target);
         }
-        let target = self.next_to_probe(cx)?;
+        let target = self.choose_probe_target(cx)?;
         let period = self.health.scale_timeout(cx.config.protocol_period);
         let mut timeout = self.health.scale_timeout(cx.config.probe_timeout);
         let mut repeat_at = None;
@@ -71,7 +71,7 @@ impl Membership {
         }
     }
 
-    fn next_to_probe(&mut self, cx: &mut Context) -> Option<NodeId> {
+    fn choose_probe_target(&mut self, cx: &mut Context) -> Option<NodeId> {
         if !cx.config.is_sticky() {
             return self.probe_order.next_target(
                 cx.start.me,
@@ -80,11 +80,11 @@ impl Membership {
             );
         }
         // A partner that others suspect comes first. This node has a connection with it and can check.
-        let suspected = cx.partners.iter().find(|peer| self.suspicions.is_to_check(cx.start.me, *peer));
+        let suspected = cx.partners.iter().find(|peer| self.suspicions.claim_check(cx.start.me, *peer));
         if let Some(peer) = suspected {
             cx.partners.probe_next(peer);
         }
-        cx.partners.next_to_probe(cx.now)
+        cx.partners.choose_probe_target(cx.now)
     }
 
     /// Tells a dead member now and then that it counts as dead. If it was only cut off, it refutes that and returns.
@@ -94,7 +94,7 @@ impl Membership {
         if let Some(dead) =
             cx.reconnect.next_target(cx.now, period, members, &mut cx.random[NodePart::Membership])
         {
-            let updates = self.piggyback(cx, dead);
+            let updates = self.take_piggyback(cx, dead);
             cx.send(dead, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
             cx.stall.record_probe();
         }
@@ -108,7 +108,7 @@ impl Membership {
         seq: u16,
         cause: Cause,
     ) {
-        let updates = self.piggyback(cx, target);
+        let updates = self.take_piggyback(cx, target);
         let again = channel == Channel::Stream;
         let checksum = cx.checksum(seq);
         cx.send(target, channel, cause, Body::Ping { seq, again, checksum, updates });
@@ -123,7 +123,7 @@ impl Membership {
         cause: Cause,
         seq: u16,
     ) {
-        let updates = self.piggyback(cx, to);
+        let updates = self.take_piggyback(cx, to);
         cx.send(to, channel, cause, Body::Ack { seq, updates });
     }
 
@@ -154,8 +154,8 @@ impl Membership {
     /// Pings a member for another node.
     pub(crate) fn probe_for(&mut self, cx: &mut Context, requester: NodeId, seq: u16, target: NodeId) {
         if cx.members.state(target).is_member() {
-            let patience = nack_timeout(cx.config.protocol_period - cx.config.probe_timeout);
-            let nack_at = cx.config.lifeguard.probe.then(|| cx.now + patience);
+            let nack_delay = nack_timeout(cx.config.protocol_period - cx.config.probe_timeout);
+            let nack_at = cx.config.lifeguard.probe.then(|| cx.now + nack_delay);
             let relay_seq = self.prober.relay(requester, seq, target, nack_at);
             self.ping(cx, target, Channel::Datagram, relay_seq, Cause::Indirect);
         }
@@ -181,12 +181,12 @@ impl Membership {
             self.prober.set_helpers(helpers.len());
             cx.stall.record_probe();
             for helper in helpers {
-                let updates = self.piggyback(cx, helper);
+                let updates = self.take_piggyback(cx, helper);
                 let body = Body::PingRequest { seq: probe.seq, target: probe.target, updates };
                 cx.send(helper, Channel::Datagram, Cause::Indirect, body);
             }
         }
-        while let Some((requester, seq)) = self.prober.nack(cx.now) {
+        while let Some((requester, seq)) = self.prober.poll_nack(cx.now) {
             cx.send(requester, Channel::Datagram, Cause::Indirect, Body::Nack { seq });
         }
     }
@@ -205,7 +205,7 @@ impl Membership {
             }
             if Self::last_heard_at(cx, member).is_some_and(|heard| heard > since) {
                 // The member lives and does not know the suspicion. A new term gives it time to refute.
-                self.tell_accused(cx, member, suspected_as);
+                self.notify_accused(cx, member, suspected_as);
                 self.suspicions.raise(cx.now, member, suspected_as, suspicion_timeouts(cx, member), None);
             } else {
                 self.apply(cx, None, Update::new(member, suspected_as.with(Status::Dead)));
@@ -247,11 +247,11 @@ fn may_help(cx: &Context, suspect: NodeId, helper: NodeId) -> bool {
 
 /// The length of a new suspicion of a member.
 pub(in crate::membership) fn suspicion_timeouts(cx: &Context, member: NodeId) -> Timeouts {
-    let least = cx.suspicion_timeout();
+    let timeout_min = cx.suspicion_timeout();
     if !cx.config.lifeguard.suspicion {
-        return Timeouts::fixed(least);
+        return Timeouts::fixed(timeout_min);
     }
-    let term = Timeouts::until_confirmed(least, cx.config.suspicion_max_mult, cx.members.count());
+    let term = Timeouts::until_confirmed(timeout_min, cx.config.suspicion_max_mult, cx.members.count());
     // Among sticky peers, a member's partners confirm suspicions to each other. Other nodes receive no confirmations.
     if cx.partners.contains(member) {
         return term.with_at_most(cx.partners_of(member).len().saturating_sub(1));

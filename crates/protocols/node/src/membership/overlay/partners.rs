@@ -90,7 +90,7 @@ impl Partners {
     }
 
     /// Computes the partners from the rings.
-    pub(crate) fn read(
+    pub(crate) fn recompute(
         &mut self,
         me: NodeId,
         members: &Members,
@@ -228,8 +228,8 @@ impl Partners {
         self.wanted.peers()
     }
 
-    /// The next partner to probe. `None` while the first connections come up.
-    pub(crate) fn next_to_probe(&mut self, now: Time) -> Option<NodeId> {
+    /// Advances to the next partner to probe. `None` while the first connections come up.
+    pub(crate) fn choose_probe_target(&mut self, now: Time) -> Option<NodeId> {
         self.hold.take_if(|end| now >= *end || self.all_were_up);
         if self.hold.is_some() {
             return None;

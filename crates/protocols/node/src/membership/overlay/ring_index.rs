@@ -36,7 +36,7 @@ impl RingIndex {
         Self { rings, roster, by_ring }
     }
 
-    pub(crate) fn is_of(&self, rings: &Rings, roster: usize) -> bool {
+    pub(crate) fn matches(&self, rings: &Rings, roster: usize) -> bool {
         self.rings == *rings && self.roster == roster
     }
 

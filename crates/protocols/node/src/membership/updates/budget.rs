@@ -27,7 +27,7 @@ pub(crate) enum Cost {
 
 impl Budget {
     /// Pays for a message. Returns false if the budget does not suffice.
-    pub(crate) fn take(&mut self, now: Time, period: Duration, cost: Cost) -> bool {
+    pub(crate) fn try_spend(&mut self, now: Time, period: Duration, cost: Cost) -> bool {
         if self.next(period, cost) > now {
             return false;
         }
@@ -68,8 +68,9 @@ mod tests {
         for (cost, in_a_period) in [(Cost::Partner, 1), (Cost::Tree, 2)] {
             let mut budget = Budget::default();
             let mut now = Time::ZERO + Duration::from_secs(100);
-            let taken =
-                |budget: &mut Budget, now| (0..99).filter(|_| budget.take(now, PERIOD, cost)).count() as u32;
+            let taken = |budget: &mut Budget, now| {
+                (0..99).filter(|_| budget.try_spend(now, PERIOD, cost)).count() as u32
+            };
             assert_eq!(taken(&mut budget, now), BURST * in_a_period);
             assert_eq!(budget.next(PERIOD, cost), now + PERIOD / in_a_period);
             for _ in 0..3 {

@@ -143,7 +143,7 @@ impl SharedKeys {
     }
 
     /// Takes in the writes that waited for writes that a sweep dropped.
-    pub(crate) fn look_again(&mut self, state: StateAfter<'_>) -> ApplyResult {
+    pub(crate) fn retry_waiting(&mut self, state: StateAfter<'_>) -> ApplyResult {
         let mut all = ApplyResult::default();
         for (key, siblings) in self.keys.iter_mut().filter(|(_, siblings)| !siblings.waiting.is_empty()) {
             all.add(siblings.apply_waiting(key, state));

@@ -21,7 +21,7 @@ impl<S: Sink> Writer<'_, S> {
         self.put_name(by);
         self.put_number(term);
         self.put_number(epoch);
-        // The lowest bit distinguishes the two.
+        // The lowest bit of the next number is 0 for a wave and 1 for an echo.
         match election.content {
             ElectionBody::Wave { electorate } => self.put_number(u64::from(electorate) << 1),
             ElectionBody::Echo(votes) => {
