@@ -19,6 +19,9 @@ const BYTES_MAX: u64 = 16 << 20;
 /// The files of each result, besides the scenarios of its boots.
 const NAMES: [&str; 5] = [LoadResult::NAME, LoadResult::CHART, LoadResult::STEPS, PAGE, SCENARIO];
 
+/// More boots than any test has. The number comes from a file.
+const BOOTS_MAX: u32 = 1_000;
+
 /// The end of the name of a boot's scenario, before its number.
 const BOOT: &str = "-boot-";
 
@@ -106,7 +109,7 @@ fn file_names(result: &LoadResult) -> Vec<String> {
     let mut names = NAMES.map(str::to_owned).to_vec();
     for variant in &result.variants {
         // The last boot can have ended before its first step.
-        let boots = variant.steps.len() as u32 + 1;
+        let boots = variant.steps.last().map_or(0, |step| step.boot.min(BOOTS_MAX)) + 1;
         names.extend((1..=boots).map(|number| boot_name(&variant.name, number)));
     }
     names

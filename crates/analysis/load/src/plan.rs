@@ -21,7 +21,7 @@ const WRITES_MIN: f64 = 10.0;
 const LATENCIES_MIN: u32 = 3;
 
 /// The time that a cluster gets to recover from a step, unless its writes are slow or the scenario has faults.
-const RECOVERY: Duration = Duration::from_secs(10);
+const RECOVERY: Duration = Duration::from_secs(6);
 
 /// The scenarios of the steps of one variant.
 pub(crate) struct StepPlan {
@@ -51,7 +51,7 @@ impl StepPlan {
             let for_writes = Duration::from_secs_f64((WRITES_MIN / trial.rate).ceil().min(1e6));
             let long = step.phases.measure;
             let least =
-                if trial.length == StepLength::Medium { MEASURE_MIN.max(long / 2) } else { MEASURE_MIN };
+                if trial.length == StepLength::Medium { MEASURE_MIN.max(long / 3) } else { MEASURE_MIN };
             step.phases.measure = least.max(for_writes).max(latency * LATENCIES_MIN).min(long);
         }
         if !has_events(&step) {

@@ -17,6 +17,12 @@ use crate::{
 /// More steps than any search needs. The number only bounds the life of programs.
 const STEPS_MAX: u32 = 64;
 
+/// A step of real nodes is disturbed if other programs use more than this share of the cores.
+const FOREIGN_SHARE_MAX: f64 = 0.1;
+
+/// A test repeats at most this many steps that were broken and disturbed. On a busy machine, all steps are disturbed.
+const REPEATS_MAX: usize = 2;
+
 /// The state of the load test of one variant. It outlives the boots of the cluster.
 pub(crate) struct Stepper {
     name: &'static str,
@@ -37,6 +43,10 @@ pub(crate) struct Stepper {
     pub(crate) boots: Vec<BootScenario>,
     /// The rates after which the cluster did not recover.
     collapses: Vec<f64>,
+    /// The largest share of the cores that other programs used in a disturbed step.
+    foreign_share: f64,
+    /// The number of steps that were broken and disturbed.
+    disturbed_steps: usize,
 }
 
 struct RunningStep {
@@ -64,6 +74,8 @@ impl Stepper {
             is_too_slow: false,
             boots: Vec::new(),
             collapses: Vec::new(),
+            foreign_share: 0.0,
+            disturbed_steps: 0,
         }
     }
 
@@ -86,6 +98,28 @@ impl Stepper {
         })
     }
 
+    /// The warning that other programs have lowered the answer, if they may have.
+    pub(crate) fn disturbance_note(&self) -> Option<String> {
+        (self.disturbed_steps > REPEATS_MAX).then(|| {
+            format!(
+                "Other programs used up to {:.0} % of the cores during broken steps, so the answer can be too low. Stop them, and repeat the test.",
+                self.foreign_share * 100.0
+            )
+        })
+    }
+
+    /// Notes whether other programs disturbed a broken step. Returns whether the step gets another try.
+    fn grant_repeat(&mut self, result: &VariantResult) -> bool {
+        let is_real = result.backend.is_some_and(|backend| !backend.has_virtual_time());
+        let Some(share) = result.load.foreign_share.filter(|share| is_real && *share > FOREIGN_SHARE_MAX)
+        else {
+            return false;
+        };
+        self.foreign_share = self.foreign_share.max(share);
+        self.disturbed_steps += 1;
+        self.disturbed_steps <= REPEATS_MAX
+    }
+
     fn begin(&mut self, trial: Option<Trial>, scenario: Scenario, progress: &mut dyn Progress) -> Scenario {
         let label = match trial {
             None => format!("{}, first writes", self.name),
@@ -104,6 +138,11 @@ impl Stepper {
         let step = judge(trial, self.boots.len() as u32, result, &self.limits);
         tracing::info!(variant = self.name, problems = ?step.problems, "{}", step.summary());
         progress.say(&format!("{} at {}", self.name, step.summary()));
+        let has_recovered = step.kept || step.recovery_us.is_some();
+        if !step.kept && self.grant_repeat(result) {
+            progress.say("Other programs used the cores during this step, so it does not count.");
+            return has_recovered;
+        }
         if step.kept {
             self.note_latency(result);
         } else {
@@ -113,7 +152,6 @@ impl Stepper {
                 self.limits.iter().filter(|limit| limit.metric().family == Family::Convergence);
             self.is_too_slow = write_limits.any(|limit| limit.problem_with(result).is_some());
         }
-        let has_recovered = step.kept || step.recovery_us.is_some();
         self.steps.push(step);
         if !has_recovered && !self.is_finished() {
             self.collapses.push(trial.rate);

@@ -37,7 +37,9 @@ fn the_uplink_of_a_server_limits_the_delivered_writes() {
     // The server sends 125 kB/s, and each write to about 9 nodes.
     let capacity = 125_000.0 / (9.0 * 1_000.0);
     let limits = ["network.rate=1mbit", "workload.write_bytes=1000", "cluster.keys_per_node=1000"];
-    let found = measure(&[&limits[..], &["protocol=central", "workload.writes_per_second=20"]].concat());
+    // With a full queue, the nodes would lose the server. So the overload is small and short.
+    let load = ["protocol=central", "workload.writes_per_second=15", "phases.warm_up=0s"];
+    let found = measure(&[&limits[..], &load].concat());
     assert!(
         found.backlog_grows && (0.8..1.15).contains(&(found.delivered_per_second / capacity)),
         "{found:?}"

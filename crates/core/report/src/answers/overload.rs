@@ -3,6 +3,10 @@
 use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_protocol::units::{count, seconds, significant};
 
+/// A cluster has collapsed if less than this share of the deliveries arrived, while a link or a CPU had more than the other share in use.
+const COLLAPSED_SHARE: f64 = 0.9;
+const FULL_SHARE: f64 = 0.95;
+
 /// A sentence for each variant that did not keep up. `None` if all did.
 pub(super) fn overload(result: &RunResult) -> Option<String> {
     let mut sentences = Vec::new();
@@ -15,11 +19,21 @@ pub(super) fn overload(result: &RunResult) -> Option<String> {
 
 fn sentence(subject: &str, variant: &VariantResult) -> Option<String> {
     let measured_seconds = variant.measured_seconds;
-    let throughput = variant.throughput.filter(|throughput| !throughput.has_kept_up(measured_seconds))?;
+    let throughput = variant.throughput?;
+    // A cluster that has collapsed delivers too few writes to show a trend.
+    let utilization = &variant.utilization;
+    let mut resources = [utilization.uplink, utilization.downlink, utilization.cpu].into_iter().flatten();
+    let has_collapsed =
+        throughput.arrived_share < COLLAPSED_SHARE && resources.any(|busiest| busiest.share > FULL_SHARE);
+    if throughput.has_kept_up(measured_seconds) && !has_collapsed {
+        return None;
+    }
     let sign = if throughput.dropped_writes > 0 {
         format!("the generator gave up {} further writes", count(throughput.dropped_writes))
     } else if throughput.backlog_grows {
         format!("their latency grew by {} each second", seconds(throughput.backlog_growth))
+    } else if has_collapsed {
+        "a link or a CPU was full".to_owned()
     } else {
         format!("nodes took {} writes late", count(throughput.late_writes))
     };
