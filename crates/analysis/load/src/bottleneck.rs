@@ -7,7 +7,7 @@ use rumormill_report::load_test::Bottleneck;
 use crate::judge::ARRIVED_MIN;
 
 /// A link or a CPU is the bottleneck from this use on. Writes come at random times, so queues grow before the mean use is 100 %.
-const FULL_SHARE: f64 = 0.75;
+const FULL_SHARE: f64 = 0.7;
 
 /// From this use on, the answer says "full" instead of the number.
 const CALLED_FULL_SHARE: f64 = 0.95;
