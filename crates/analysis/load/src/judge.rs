@@ -4,7 +4,7 @@ use rumormill_metrics::{Limit, Summary, VariantResult};
 use rumormill_protocol::units;
 use rumormill_report::load_test::{LoadStep, StepTime};
 
-use crate::search::Trial;
+use crate::search::NextStep;
 
 /// The share of its deliveries that must arrive in a kept step.
 pub(crate) const ARRIVED_MIN: f64 = 0.99;
@@ -13,7 +13,7 @@ pub(crate) const ARRIVED_MIN: f64 = 0.99;
 const DROPPED_MAX: f64 = 0.01;
 
 /// The row of a finished step, in the boot with this number.
-pub(crate) fn judge(trial: Trial, boot: u32, result: &VariantResult, limits: &[Limit]) -> LoadStep {
+pub(crate) fn judge(trial: NextStep, boot: u32, result: &VariantResult, limits: &[Limit]) -> LoadStep {
     let throughput = result.throughput.unwrap_or_default();
     let utilization = &result.utilization;
     let convergence = &result.convergence.t100_us;
@@ -46,7 +46,7 @@ pub(crate) fn judge(trial: Trial, boot: u32, result: &VariantResult, limits: &[L
 }
 
 /// The reasons why a step is broken, each as a sentence.
-fn problems(trial: Trial, result: &VariantResult, limits: &[Limit]) -> Vec<String> {
+fn problems(trial: NextStep, result: &VariantResult, limits: &[Limit]) -> Vec<String> {
     let throughput = result.throughput.unwrap_or_default();
     let mut problems = Vec::new();
     for limit in limits {

@@ -16,5 +16,5 @@ mod search;
 mod stepper;
 
 pub use defaults::add_defaults;
-pub use limits::{LoadLimits, RateLimit};
+pub use limits::{LoadLimits, SustainedLimit};
 pub use load_test::{LoadOutcome, LoadTest};

@@ -18,7 +18,7 @@ pub struct LoadLimits {
     /// The limits that a step has to keep. Never empty.
     pub step: Vec<Limit>,
     /// The limits of the sustained rate.
-    pub sustained: Vec<RateLimit>,
+    pub sustained: Vec<SustainedLimit>,
 }
 
 impl LoadLimits {
@@ -30,7 +30,7 @@ impl LoadLimits {
         let mut limits = Self { step: Vec::new(), sustained: Vec::new() };
         for text in texts {
             if text.trim_start().starts_with(SUSTAINED) {
-                limits.sustained.push(RateLimit::parse(text, false)?);
+                limits.sustained.push(SustainedLimit::parse(text, false)?);
             } else {
                 let limit = Limit::parse(text, false);
                 limits
@@ -47,7 +47,7 @@ impl LoadLimits {
 
 /// A lower limit of the sustained rate, such as `sustained >= 200` or `sustained >= -10%`.
 #[derive(Clone, Debug)]
-pub struct RateLimit {
+pub struct SustainedLimit {
     bound: RateBound,
     /// Whether a rate that equals the bound breaks the limit.
     is_strict: bool,
@@ -61,7 +61,7 @@ enum RateBound {
     Change(f64),
 }
 
-impl RateLimit {
+impl SustainedLimit {
     /// Parses a limit. A change such as `-10%` is allowed only if `compares` is set.
     ///
     /// # Errors
@@ -98,7 +98,7 @@ impl RateLimit {
 }
 
 /// The limit as the user wrote it.
-impl fmt::Display for RateLimit {
+impl fmt::Display for SustainedLimit {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.text)
     }
@@ -117,9 +117,9 @@ mod tests {
 
     #[test]
     fn only_a_comparison_can_limit_a_change() {
-        let limit = RateLimit::parse("sustained >= -10%", true).expect("a valid limit");
+        let limit = SustainedLimit::parse("sustained >= -10%", true).expect("a valid limit");
         assert!(limit.is_kept(90.0, 100.0) && !limit.is_kept(89.0, 100.0));
-        assert!(RateLimit::parse("sustained >= -10%", false).is_err());
-        assert!(RateLimit::parse("sustained <= 200", false).is_err());
+        assert!(SustainedLimit::parse("sustained >= -10%", false).is_err());
+        assert!(SustainedLimit::parse("sustained <= 200", false).is_err());
     }
 }

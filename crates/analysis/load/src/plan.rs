@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use rumormill_scenario::{FaultPlan, Scenario, Stage};
+use rumormill_scenario::{FaultPlan, Scenario, WriteStage};
 
 use crate::{
     defaults::FIRST_RATE,
-    search::{StepLength, Trial},
+    search::{NextStep, StepLength},
 };
 
 /// The bounds for the warm-up of a step. Between them, it lasts as long as a write needs to reach all nodes.
@@ -40,7 +40,7 @@ impl StepPlan {
     }
 
     /// The step with this number, counted from 1. `latency` is the time that a write needs to reach all nodes if the cluster keeps up.
-    pub(crate) fn step(&self, number: usize, trial: Trial, latency: Duration) -> Scenario {
+    pub(crate) fn step(&self, number: usize, trial: NextStep, latency: Duration) -> Scenario {
         let latency = Duration::from_secs_f64(latency.as_secs_f64().ceil()).clamp(WARM_UP_MIN, WARM_UP_MAX);
         let mut step = if trial.is_long() { self.scenario.clone() } else { without_events(&self.scenario) };
         // Each step has other writes.
@@ -121,10 +121,10 @@ impl BootScenario {
             all.trace.push(change);
         }
         let duration = step.phases.warm_up + step.phases.measure;
-        all.stages.push(Stage::constant(duration, step.workload.writes_per_second));
+        all.stages.push(WriteStage::constant(duration, step.workload.writes_per_second));
         let pause = Duration::from_millis(pause.as_millis() as u64);
         if !pause.is_zero() {
-            all.stages.push(Stage::constant(pause, 0.0));
+            all.stages.push(WriteStage::constant(pause, 0.0));
         }
         all.phases.measure += duration + pause;
     }

@@ -29,7 +29,7 @@ pub(crate) const SKIPPED_MAX: f64 = 0.5;
 
 /// The next step.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Trial {
+pub(crate) struct NextStep {
     /// Writes per second.
     pub(crate) rate: f64,
     pub(crate) length: StepLength,
@@ -55,19 +55,19 @@ pub(crate) struct RateSearch {
 
 impl RateSearch {
     /// The step after these ones. `None` if the search has ended.
-    pub(crate) fn next(self, steps: &[LoadStep]) -> Option<Trial> {
+    pub(crate) fn next(self, steps: &[LoadStep]) -> Option<NextStep> {
         if mostly_skipped(steps).is_some() {
             return None;
         }
         let broken = lowest_broken(steps).map(|step| step.offered_per_second);
         if let Some(confirmed) = highest_kept(steps, true) {
-            return between(confirmed.offered_per_second, broken?).map(Trial::long);
+            return between(confirmed.offered_per_second, broken?).map(NextStep::long);
         }
         let failed_confirmations = steps.iter().filter(|step| step.long).count() as i32;
         if failed_confirmations > 0 {
             // The first two failures lower the rate by the precision, which needs no further step. Then the distance doubles.
             let factor = PRECISION.powi(1 << (failed_confirmations - 2).clamp(0, 8));
-            return below(broken?, factor).map(Trial::long);
+            return below(broken?, factor).map(NextStep::long);
         }
         match broken {
             Some(broken) => narrow(steps, broken),
@@ -76,22 +76,22 @@ impl RateSearch {
     }
 
     /// The step after the last one, while all are kept.
-    fn rise(self, last: Option<&LoadStep>) -> Trial {
+    fn rise(self, last: Option<&LoadStep>) -> NextStep {
         let rate = match last {
             None => self.first_rate,
-            Some(last) if last.offered_per_second >= self.max_rate => return Trial::long(self.max_rate),
+            Some(last) if last.offered_per_second >= self.max_rate => return NextStep::long(self.max_rate),
             Some(last) => {
                 let factor = busiest_use(last)
                     .map_or(RISE_USUAL, |share| (AIMED_USE / share).clamp(RISE_MIN, RISE_MAX));
                 rounded(last.offered_per_second * factor).min(self.max_rate)
             }
         };
-        Trial { rate, length: StepLength::Short }
+        NextStep { rate, length: StepLength::Short }
     }
 }
 
 /// The next step below the lowest broken rate, before any long step. `None` if no rate is kept.
-fn narrow(steps: &[LoadStep], broken: f64) -> Option<Trial> {
+fn narrow(steps: &[LoadStep], broken: f64) -> Option<NextStep> {
     let short_steps = steps.iter().take_while(|step| step.kept).count();
     let mut trusted = Vec::new();
     for (index, step) in steps.iter().enumerate() {
@@ -101,12 +101,12 @@ fn narrow(steps: &[LoadStep], broken: f64) -> Option<Trial> {
         }
     }
     match trusted.into_iter().reduce(f64::max) {
-        Some(kept) => Some(between(kept, broken).map_or(Trial::long(kept), Trial::medium)),
-        None => below(broken, RISE_MAX).map(Trial::medium),
+        Some(kept) => Some(between(kept, broken).map_or(NextStep::long(kept), NextStep::medium)),
+        None => below(broken, RISE_MAX).map(NextStep::medium),
     }
 }
 
-impl Trial {
+impl NextStep {
     const fn medium(rate: f64) -> Self {
         Self { rate, length: StepLength::Medium }
     }

@@ -11,7 +11,7 @@ use crate::{
     bottleneck::{Diagnosis, diagnose},
     judge::{judge, percentile},
     plan::{BootScenario, StepPlan, changes_cluster},
-    search::{RateSearch, Trial},
+    search::{NextStep, RateSearch},
 };
 
 /// More steps than any search needs. The number only bounds the life of programs.
@@ -51,7 +51,7 @@ pub(crate) struct Stepper {
 
 struct RunningStep {
     /// `None` for the priming after a boot.
-    trial: Option<Trial>,
+    trial: Option<NextStep>,
     scenario: Scenario,
 }
 
@@ -120,7 +120,12 @@ impl Stepper {
         self.disturbed_steps <= REPEATS_MAX
     }
 
-    fn begin(&mut self, trial: Option<Trial>, scenario: Scenario, progress: &mut dyn Progress) -> Scenario {
+    fn begin(
+        &mut self,
+        trial: Option<NextStep>,
+        scenario: Scenario,
+        progress: &mut dyn Progress,
+    ) -> Scenario {
         let label = match trial {
             None => format!("{}, first writes", self.name),
             Some(trial) if trial.is_long() => {
@@ -134,7 +139,7 @@ impl Stepper {
     }
 
     /// Records a finished step. Returns whether the cluster can take another one.
-    fn record(&mut self, trial: Trial, result: &VariantResult, progress: &mut dyn Progress) -> bool {
+    fn record(&mut self, trial: NextStep, result: &VariantResult, progress: &mut dyn Progress) -> bool {
         let step = judge(trial, self.boots.len() as u32, result, &self.limits);
         tracing::info!(variant = self.name, problems = ?step.problems, "{}", step.summary());
         progress.say(&format!("{} at {}", self.name, step.summary()));
@@ -196,7 +201,7 @@ impl Steps for Stepper {
     }
 
     fn duration_max(&self) -> Duration {
-        let phases = &self.plan.step(0, Trial::long(1.0), Duration::from_secs(3_600)).phases;
+        let phases = &self.plan.step(0, NextStep::long(1.0), Duration::from_secs(3_600)).phases;
         (phases.warm_up + phases.measure + phases.cool_down) * STEPS_MAX
     }
 }

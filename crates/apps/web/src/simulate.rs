@@ -111,7 +111,7 @@ mod tests {
         seen.changes
     }
 
-    fn of_kind(changes: &[PageUpdate], kind: UpdateKind) -> Vec<PageUpdate> {
+    fn updates_with_kind(changes: &[PageUpdate], kind: UpdateKind) -> Vec<PageUpdate> {
         changes.iter().copied().filter(|change| change.kind == kind).collect()
     }
 
@@ -121,13 +121,13 @@ mod tests {
         assert!(seen.is_sorted_by_key(|change| change.at));
         let began =
             seen.iter().find(|change| change.kind == UpdateKind::Measured).expect("it is measured").at;
-        assert_eq!(of_kind(&seen, UpdateKind::Started).len(), 20);
-        let writes = of_kind(&seen, UpdateKind::Wrote);
+        assert_eq!(updates_with_kind(&seen, UpdateKind::Started).len(), 20);
+        let writes = updates_with_kind(&seen, UpdateKind::Wrote);
         assert_eq!((writes.len(), writes[0].at - began), (1, 1_000));
-        assert_eq!(of_kind(&seen, UpdateKind::Received).len(), 19);
-        let crashes = of_kind(&seen, UpdateKind::Stopped);
+        assert_eq!(updates_with_kind(&seen, UpdateKind::Received).len(), 19);
+        let crashes = updates_with_kind(&seen, UpdateKind::Stopped);
         assert_eq!((crashes.len(), crashes[0].at - began, crashes[0].node), (1, 2_000, 7));
-        let dead = of_kind(&seen, UpdateKind::Dead);
+        let dead = updates_with_kind(&seen, UpdateKind::Dead);
         assert_eq!(dead.last().map(|change| (change.node, change.value)), Some((7, 19)));
     }
 
@@ -138,7 +138,7 @@ mod tests {
             let ended = simulate(SCENARIO, &crate::registry(), &mut seen);
             assert!(ended.is_err() && seen.parts_left == 0);
             assert_eq!(
-                of_kind(&seen.changes, UpdateKind::Started).len(),
+                updates_with_kind(&seen.changes, UpdateKind::Started).len(),
                 if parts_left == 0 { 0 } else { 20 }
             );
         }
@@ -173,7 +173,7 @@ mod tests {
             let without = with.lines().filter(|line| !line.contains("fault")).collect::<Vec<_>>().join("\n");
             let [with, without] = [with, without].map(|text| {
                 let mut seen = changes(&text);
-                let crash = of_kind(&seen, UpdateKind::Measured)[0].at + 2_000;
+                let crash = updates_with_kind(&seen, UpdateKind::Measured)[0].at + 2_000;
                 seen.retain(|change| change.at < crash);
                 seen
             });

@@ -253,7 +253,7 @@ impl<M: Simulated> SimNode<M> {
         Some((event, delivery))
     }
 
-    /// Where the time of a packet went.
+    /// The parts of the time that a packet needed.
     fn times(&self, &Arrived { from, travelled, lost }: &Arrived) -> TransitTimes {
         let path = self.uplink.network().path(from, self.lifecycle.node());
         let is_limited = self.downlink.is_some() || self.uplink.is_limited() || self.has_cpu();

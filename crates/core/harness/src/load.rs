@@ -8,7 +8,7 @@ mod slots;
 mod writers;
 
 use rumormill_protocol::{Purpose, Time};
-use rumormill_scenario::{Scenario, Stage};
+use rumormill_scenario::{Scenario, WriteStage};
 
 pub(crate) use self::{
     keys::{key, value},
@@ -34,10 +34,10 @@ pub(crate) fn from_scenario(
 ) -> Vec<Box<dyn LoadGenerator>> {
     let measured = start + scenario.phases.warm_up;
     let rate = scenario.workload.writes_per_second;
-    let warm_up = vec![Stage::constant(scenario.phases.warm_up, rate)];
+    let warm_up = vec![WriteStage::constant(scenario.phases.warm_up, rate)];
     let mut stages = scenario.stages.clone();
     if stages.is_empty() {
-        stages.push(Stage::constant(scenario.phases.measure, rate));
+        stages.push(WriteStage::constant(scenario.phases.measure, rate));
     }
     vec![
         Box::new(proposals::Proposals::new(scenario, measured)),

@@ -68,6 +68,13 @@ pub struct RunResult {
     pub differences: Vec<Difference>,
 }
 
+impl VariantResult {
+    /// The variant of a result that compares nothing. `None` if there are several.
+    pub const fn only(variants: &[Self]) -> Option<&Self> {
+        if variants.len() == 1 { variants.first() } else { None }
+    }
+}
+
 impl RunResult {
     /// Whether the run completed with all variants.
     pub const fn is_finished(&self) -> bool {

@@ -328,7 +328,7 @@ fn writes_answer(variants: &[VariantResult]) -> Option<Answer> {
     if variants.iter().all(|variant| variant.convergence.writes == 1) {
         "until the write has reached all nodes".clone_into(&mut answer.meaning);
     }
-    if let [only] = variants
+    if let Some(only) = VariantResult::only(variants)
         && has_slow_writes(only)
         && let Some(most) = measured_value(only, SLOW_WRITES).filter(|(_, most)| !most.is_bound)
     {
@@ -398,7 +398,7 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
         return Some(Answer { question, value, meaning: unfinished, sentence, shown: Shown::Nothing });
     };
     let mut meaning = question.meaning.to_owned();
-    if let [only] = variants {
+    if let Some(only) = VariantResult::only(variants) {
         bars.clear();
         for &(name, row) in question.steps {
             bars.extend(measured_value(only, row).map(|found| metric_bar(name, found)));
@@ -461,7 +461,7 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
     let named: Vec<_> = bars.iter().map(|bar| format!("{} with {}", bar.text, bar.name)).collect();
     let mut sent = list(&named);
     let mut shown = bars_if_informative(bars);
-    if let [only] = variants {
+    if let Some(only) = VariantResult::only(variants) {
         value += &plus_minus(only.seed_differences.get(&WIRE.path()).copied());
         sent.clone_from(&value);
         if let Some(rate) = only.bandwidth.undisturbed_wire_bytes_per_node_per_second {
@@ -486,7 +486,7 @@ fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
         shown = if changes { Shown::Traffic } else { bars_if_informative(purposes(only)) };
     }
     let mut sentence = format!("Each node sends {sent}");
-    if let [only] = variants
+    if let Some(only) = VariantResult::only(variants)
         && let Some(most) = busiest_node_rate(only)
     {
         let most = format!(", but the busiest one sends {}", units::bytes_per_second(most));

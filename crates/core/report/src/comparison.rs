@@ -109,7 +109,7 @@ fn rows(table: &mut Table, indent: &str, metrics: &[Metric], variants: &[Variant
     for metric in metrics {
         let mut cells: Vec<_> = variants.iter().map(|variant| format_metric(variant, metric)).collect();
         // Several variants have the same writes and faults, so another seed changes them in the same way.
-        if let [only] = variants {
+        if let Some(only) = VariantResult::only(variants) {
             cells[0] += &plus_minus(metric.seed_difference(only));
         }
         table.row(format!("{indent}{}", metric.label), cells);

@@ -10,7 +10,7 @@ pub struct KeptFileError {
     problem: FileProblem,
 }
 
-/// What is wrong with a file.
+/// The problem of a file.
 #[derive(Debug, Error)]
 pub(crate) enum FileProblem {
     #[error(transparent)]

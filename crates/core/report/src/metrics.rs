@@ -132,7 +132,7 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
             metric.level = Level::Main;
         }
     }
-    if let [only] = variants
+    if let Some(only) = VariantResult::only(variants)
         && let Some(slow) = metrics.iter_mut().find(|metric| metric.is(SLOW_WRITES))
         && has_slow_writes(only)
     {

@@ -7,7 +7,7 @@ use rumormill_protocol::{
 };
 use rumormill_scenario::FaultKind;
 
-/// What a status means for the metrics, as a sentence.
+/// The meaning of a status for the metrics, as a sentence.
 pub(crate) const fn consequence(status: VerdictStatus) -> &'static str {
     match status {
         VerdictStatus::Valid => "The metrics describe the protocol.",
@@ -63,7 +63,7 @@ fn sentences_by_variant(
     merge_equal(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), describe(variant)?))))
 }
 
-/// What limits the time until all nodes have a write. `None` if the backend does not know it.
+/// The limit of the time until all nodes have a write. `None` if the backend does not know it.
 fn last_delivery(variant: &VariantResult) -> Option<String> {
     let LastTimes { distance_us, links_us, windows_us, losses_us, nodes_us } =
         variant.convergence.last_times?;

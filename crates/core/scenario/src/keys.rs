@@ -5,8 +5,8 @@ use serde::Serialize;
 use toml::Value;
 
 use crate::{
-    ClusterSettings, EpidemicSettings, NetworkSettings, Phases, Protocols, ScenarioError, Stage,
-    WorkloadSettings, epidemic,
+    ClusterSettings, EpidemicSettings, NetworkSettings, Phases, Protocols, ScenarioError, WorkloadSettings,
+    WriteStage, epidemic,
     fault::{self, Takes},
     protocols::PRESET,
     regions, seeds,
@@ -220,7 +220,7 @@ pub(crate) fn unknown_key_error(key: String, nearest: String) -> ScenarioError {
 fn neighbours(nearest: &str) -> String {
     let (what, names): (_, Vec<&str>) = match table(nearest) {
         "fault" => ("a fault", fault::keys().iter().map(|key| key.name).collect()),
-        "stage" => ("a stage", Stage::SETTINGS.iter().map(|setting| setting.name).collect()),
+        "stage" => ("a stage", WriteStage::SETTINGS.iter().map(|setting| setting.name).collect()),
         "write" => ("a write", writes::KEYS.iter().map(|(name, ..)| *name).collect()),
         "network" => ("[network]", NetworkSettings::SETTINGS.iter().map(|setting| setting.name).collect()),
         _ => return String::new(),
@@ -329,7 +329,7 @@ fn zone_keys() -> [ScenarioKey; 2] {
 
 /// The keys of `[[stage]]`.
 fn stage_keys() -> impl Iterator<Item = ScenarioKey> {
-    Stage::SETTINGS.iter().map(|setting| {
+    WriteStage::SETTINGS.iter().map(|setting| {
         let key = describe_setting(stages::KEY, setting);
         ScenarioKey { default: key.default.filter(|_| !stages::REQUIRED.contains(&setting.name)), ..key }
     })

@@ -64,7 +64,7 @@ pub use settings::{
     RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
 };
 pub use shipped::{FOUND, LEAGUE, LIBRARIES, PAPERS, REAL_NODES, THROUGHPUT};
-pub use stages::Stage;
+pub use stages::WriteStage;
 pub use topology::topologies;
 pub use trace::Move;
 pub use victims::{ParseVictimsError, Victims};

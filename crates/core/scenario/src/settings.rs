@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use crate::{
     BackendKind, Between, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX,
-    ProtocolSettings, Protocols, Rate, ScenarioError, Stage, Zone, group,
+    ProtocolSettings, Protocols, Rate, ScenarioError, WriteStage, Zone, group,
     limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
     trace, values, writes,
@@ -47,7 +47,7 @@ pub struct Scenario {
     /// `[[write]]`, in the order of time.
     pub writes: Vec<FixedWrites>,
     /// `[[stage]]`, in the order of time. Without stages, the measured phase has the rate of `[workload]`.
-    pub stages: Vec<Stage>,
+    pub stages: Vec<WriteStage>,
     /// `[phases]`
     pub phases: Phases,
     /// `[[fault]]`
@@ -421,7 +421,7 @@ impl Scenario {
             text += &format!("trace = {}\n", trace::to_toml_value(&self.trace));
         }
         text += &format!("\n[phases]\n{}", lines(&self.phases));
-        text.extend(self.stages.iter().map(Stage::to_toml));
+        text.extend(self.stages.iter().map(WriteStage::to_toml));
         text.extend(self.writes.iter().map(FixedWrites::to_toml));
         for fault in &self.faults {
             text += &format!("\n[[fault]]\n{}", fault.to_table());

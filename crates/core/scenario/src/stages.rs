@@ -23,7 +23,7 @@ pub(crate) const REQUIRED: [&str; 2] = ["duration", "writes_per_second"];
 
 settings! {
     /// `[[stage]]`: a part of the measured phase with its own rate of writes.
-    pub struct Stage {
+    pub struct WriteStage {
         /// Duration of the stage. The stages follow each other, and together they are the measured phase. The warm-up has the rate
         /// `workload.writes_per_second`.
         duration: Duration = Duration::ZERO, Range::INTERVAL;
@@ -34,7 +34,7 @@ settings! {
     }
 }
 
-impl Stage {
+impl WriteStage {
     /// A stage with a constant rate.
     pub const fn constant(duration: Duration, writes_per_second: f64) -> Self {
         Self { duration, writes_per_second, ramp: false }
@@ -51,7 +51,7 @@ impl Stage {
 
 /// The declaration of a key of a stage.
 pub(crate) fn setting(name: &str) -> Option<&'static Setting> {
-    Stage::SETTINGS.iter().find(|setting| setting.name == name)
+    WriteStage::SETTINGS.iter().find(|setting| setting.name == name)
 }
 
 /// Checks that a table has the required keys. The single keys must be valid.

@@ -84,7 +84,7 @@ impl ExternalDriver for LibraryConfig {
     }
 }
 
-/// What the library has reported about a member.
+/// The status of a member, as the library has reported it.
 #[derive(Clone, Copy, Debug)]
 struct MemberView {
     status: Status,

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
-use rumormill_load::{LoadLimits, LoadOutcome, LoadTest, RateLimit, add_defaults, files::LoadDirectory};
+use rumormill_load::{LoadLimits, LoadOutcome, LoadTest, SustainedLimit, add_defaults, files::LoadDirectory};
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_report::{PAGE, load_test::LoadResult};
 use rumormill_sweep::SweepProgress;
@@ -120,7 +120,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
 
 fn measure_and_print(
     test: &LoadTest,
-    limits: &[RateLimit],
+    limits: &[SustainedLimit],
     options: &RunOptions,
     registry: &Registry,
 ) -> Result<u8, Error> {
@@ -149,7 +149,7 @@ fn measure_and_print(
 }
 
 /// Names each broken limit of the sustained rate, and returns the exit code.
-fn exit_code(result: &LoadResult, limits: &[RateLimit]) -> u8 {
+fn exit_code(result: &LoadResult, limits: &[SustainedLimit]) -> u8 {
     if !result.finished {
         return NOT_VALID;
     }

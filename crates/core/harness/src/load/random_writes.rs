@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 use rumormill_protocol::{Purpose, Random, Time, generator, stream};
-use rumormill_scenario::{Scenario, Stage};
+use rumormill_scenario::{Scenario, WriteStage};
 
 use super::{
     LoadGenerator, Writers,
@@ -30,7 +30,7 @@ impl RandomWrites {
     pub(super) fn new(
         scenario: &Scenario,
         start: Time,
-        stages: Vec<Stage>,
+        stages: Vec<WriteStage>,
         purpose: Purpose,
         writers: &Writers,
     ) -> Self {

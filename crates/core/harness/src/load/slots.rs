@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::Time;
-use rumormill_scenario::Stage;
+use rumormill_scenario::WriteStage;
 
 /// A time of about one second, with an exact number of writes. At constant rates below one per second, a slot is longer and has one write.
 pub(super) struct Slot {
@@ -11,7 +11,11 @@ pub(super) struct Slot {
 }
 
 /// The slots of stages that follow each other from `start`. A ramp in the first stage begins at `rate_before`, in writes per second.
-pub(super) fn slots(stages: Vec<Stage>, mut start: Time, mut rate_before: f64) -> impl Iterator<Item = Slot> {
+pub(super) fn slots(
+    stages: Vec<WriteStage>,
+    mut start: Time,
+    mut rate_before: f64,
+) -> impl Iterator<Item = Slot> {
     stages.into_iter().flat_map(move |stage| {
         let slots = stage_slots(&stage, start, rate_before);
         start += stage.duration;
@@ -21,8 +25,8 @@ pub(super) fn slots(stages: Vec<Stage>, mut start: Time, mut rate_before: f64) -
 }
 
 /// Divides a stage into equal slots. Their writes add up to the mean rate times the duration, rounded.
-fn stage_slots(stage: &Stage, start: Time, rate_before: f64) -> impl Iterator<Item = Slot> + use<> {
-    let &Stage { duration, writes_per_second, ramp } = stage;
+fn stage_slots(stage: &WriteStage, start: Time, rate_before: f64) -> impl Iterator<Item = Slot> + use<> {
+    let &WriteStage { duration, writes_per_second, ramp } = stage;
     let seconds = duration.as_secs_f64();
     let writes = (writes_per_second * seconds).round() as u64;
     let slots = if ramp { seconds.ceil() as u64 } else { writes.min(seconds.ceil() as u64) };
@@ -50,10 +54,10 @@ mod tests {
     fn a_ramp_rises_linearly_from_the_rate_before_it() {
         let seconds = Duration::from_secs;
         let stages = vec![
-            Stage { duration: seconds(4), writes_per_second: 90.0, ramp: true },
-            Stage::constant(seconds(2), 0.0),
-            Stage::constant(seconds(2), 500.0),
-            Stage { duration: seconds(2), writes_per_second: 100.0, ramp: true },
+            WriteStage { duration: seconds(4), writes_per_second: 90.0, ramp: true },
+            WriteStage::constant(seconds(2), 0.0),
+            WriteStage::constant(seconds(2), 500.0),
+            WriteStage { duration: seconds(2), writes_per_second: 100.0, ramp: true },
         ];
         let found: Vec<_> = slots(stages, Time::ZERO, 10.0)
             .map(|slot| ((slot.start - Time::ZERO).as_secs(), slot.writes))

@@ -10,7 +10,7 @@ use crate::{collector::End, traffic::Traffic};
 /// A node that was up for a smaller share of the phase is never the busiest one, because its rates say little.
 const SHORTEST_SHARE: f64 = 0.1;
 
-/// What one node took from a link or a CPU.
+/// The use of a link or a CPU by one node.
 struct Usage {
     /// Bytes or nanoseconds.
     amount: u64,

@@ -88,7 +88,7 @@ fn write_all(
         steps.push(Step {
             side: [Side::Client, Side::Server][from],
             bytes: flight.len(),
-            keys: keys.map(|keys| KeySizes::of(&keys)),
+            keys: keys.map(|keys| KeySizes::from_keys(&keys)),
             handshaking: end.is_handshaking(),
             peer_params: end.transport_parameters().expect("well-formed parameters"),
             knows_peer: end.peer_identity().is_some(),
@@ -105,7 +105,7 @@ impl Story {
 }
 
 impl KeySizes {
-    fn of(keys: &Keys) -> Self {
+    fn from_keys(keys: &Keys) -> Self {
         Self {
             tag: keys.packet.local.tag_len(),
             sample: keys.header.local.sample_size(),

@@ -96,7 +96,7 @@ struct PaxosPhase {
     accept: bool,
 }
 
-/// What a wave from a peer means to this node.
+/// The meaning of a wave from a peer for this node.
 #[derive(Clone, Copy, Debug)]
 enum WaveArrival {
     /// This node does not take part in the wave yet.

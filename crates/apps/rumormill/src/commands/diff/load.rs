@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use rumormill_harness::Error;
-use rumormill_load::{RateLimit, files};
+use rumormill_load::{SustainedLimit, files};
 use rumormill_report::load_test::{LoadDiff, LoadResult};
 use serde_json::json;
 
@@ -25,7 +25,7 @@ pub(super) fn compare(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
         return Err(Error::BadInput(problem.to_owned()));
     };
     let limits =
-        args.require.iter().map(|text| RateLimit::parse(text, true)).collect::<Result<Vec<_>, _>>()?;
+        args.require.iter().map(|text| SustainedLimit::parse(text, true)).collect::<Result<Vec<_>, _>>()?;
     let old = read(&args.old)?;
     let new = read(new_path)?;
     if !old.finished || !new.finished {
