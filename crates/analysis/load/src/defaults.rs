@@ -61,7 +61,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder) -> Result<Vec<String>, Scenar
     builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
     builder.set(&format!("cluster.cpu_per_packet={cpu_us}us"))?;
     Ok(vec![format!(
-        "The scenario limits neither links nor CPU, so the test uses network.rate={SIMULATED_UPLINK} and \
+        "This holds for the default limits of simulated nodes: network.rate={SIMULATED_UPLINK} and \
          cluster.cpu_per_packet={cpu_us}us ({} packets/s). Use --set for the values of your hosts.",
         units::count(1_000_000 / cpu_us)
     )])

@@ -185,13 +185,12 @@ impl LoadResult {
         self.variants.iter().map(|variant| self.sentence_about(variant, &variant.answer)).collect()
     }
 
-    /// The notes of all variants, and then those of the test.
-    fn all_notes(&self) -> Vec<String> {
+    /// The notes of all variants.
+    fn variant_notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         for variant in &self.variants {
             notes.extend(variant.notes.iter().map(|note| self.sentence_about(variant, note)));
         }
-        notes.extend(self.notes.iter().cloned());
         notes
     }
 

@@ -21,7 +21,7 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill load                                                 100 real nodes on this machine
-  rumormill load --nodes 200 --on sim --set network.rate=10mbit  simulated nodes with slow links
+  rumormill load --nodes 200 --on sim --set network.rate=20mbit  simulated nodes with these uplinks
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
   rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
 
@@ -31,7 +31,7 @@ report with charts. rumormill help load lists all options.";
 pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill load
-  rumormill load --nodes 200 --on sim --set network.rate=10mbit
+  rumormill load --nodes 200 --on sim --set network.rate=20mbit
   rumormill load --on sim --set cluster.cpu_per_packet=100us --set workload.write_bytes=256
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
   rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
@@ -42,6 +42,8 @@ Examples:
 The test raises the rate of writes in steps until one is broken, and narrows the limit to 10 %. A long step confirms the
 answer. A step is broken if it breaks a limit of --require, if its backlog grows, or if less than 99 % of its deliveries
 arrive. A delivery is one value that arrives at one receiver. Values have 1 kB, unless workload.write_bytes is set.
+Simulated nodes have network.rate=10mbit and cluster.cpu_per_packet=25us, unless you limit a link or the CPU yourself.
+The default protocol is rumormill, which is the gossip node of this program.
 
 The answer names the bottleneck: a link, the CPU of a node, the protocol, this machine, or the generator of the writes.
 The directory of the result has the charts in report.html and load.svg, and all steps in load.json and steps.csv.

@@ -64,7 +64,7 @@ fn bandwidth(result: &LoadResult) -> Option<Chart> {
     Some(Chart {
         kind: "load-bandwidth",
         title: "Bandwidth. Open marks are broken steps".to_owned(),
-        caption: "The lower line is cheaper at this rate.".to_owned(),
+        caption: "Bytes that a node sends per second, the mean of all nodes.".to_owned(),
         legend: legend(result),
         svg: frame.svg,
     })

@@ -27,7 +27,7 @@ impl LoadResult {
             header {
                 h1 { (title) }
                 @for answer in self.answers() { p.headline { (answer) } }
-                @for note in self.all_notes() { p { (note) } }
+                @for note in self.notes.iter().chain(&self.variant_notes()) { p { (note) } }
             }
             (section("Latency and bandwidth", "charts", charts))
             (section("Steps", "steps", steps))

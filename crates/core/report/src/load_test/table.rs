@@ -53,12 +53,14 @@ impl LoadResult {
     /// The answers, the table of steps and the notes, for the terminal.
     pub fn text(&self) -> String {
         let mut text: String = self.answers().iter().map(|answer| sentences(answer)).collect();
+        // The defaults of the test decide its answer, so they come first.
+        text.extend(self.notes.iter().map(|note| sentences(note)));
         let rows = self.rows();
         if rows.len() > 1 {
             text +=
                 &format!("\n{}\n\n{}", render(&rows, self.variants.len() > 1), paragraph("", &self.legend()));
         }
-        text.extend(self.all_notes().iter().map(|note| paragraph("Note: ", &printable(note))));
+        text.extend(self.variant_notes().iter().map(|note| paragraph("Note: ", &printable(note))));
         text
     }
 
@@ -68,7 +70,7 @@ impl LoadResult {
         let has_names = self.variants.len() > 1;
         let mut titles = Vec::from_iter(has_names.then(String::new));
         titles.extend(columns.iter().map(|column| column.title.to_owned()));
-        titles.push(String::new());
+        titles.push("result".to_owned());
         let mut rows = vec![titles];
         for variant in &self.variants {
             for step in variant.steps_by_rate() {
@@ -87,7 +89,8 @@ impl LoadResult {
     pub(super) fn legend(&self) -> String {
         let mut legend = format!(
             "A step is kept if {}, its backlog is steady, and 99 % of its deliveries arrive. Rates are writes per second. p50 and p99 are \
-             times until all nodes have a write. Bandwidth is sent per node. A write is skipped if a later one replaces it on its way.",
+             times until all nodes have a write. Bandwidth is sent per node. A write is skipped if a later one replaces it on its way. \
+             The backlog grows if each write takes longer than the one before, and the cluster has recovered when all writes have arrived.",
             printable(&self.limits.join(", "))
         );
         if self.any_step_has(|step| step.link_share) {
@@ -141,8 +144,10 @@ impl LoadStep {
         match (self.kept, self.recovery_us) {
             (true, _) if self.long => format!("kept, confirmed for {:.0} s", self.seconds),
             (true, _) => format!("kept for {:.0} s", self.seconds),
-            (false, Some(us)) => format!("broken, recovers after {:.1} s", us as f64 / 1e6),
-            (false, None) => "broken, does not recover".to_owned(),
+            (false, Some(us)) => {
+                format!("broken in {:.0} s, recovers after {:.1} s", self.seconds, us as f64 / 1e6)
+            }
+            (false, None) => format!("broken in {:.0} s, does not recover", self.seconds),
         }
     }
 }
