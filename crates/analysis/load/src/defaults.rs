@@ -9,6 +9,9 @@ const WRITE_BYTES: usize = 1_000;
 /// The number of keys in the whole cluster. With fewer keys, more writes replace each other on their way.
 const KEYS: usize = 4_096;
 
+/// The number of keys if nodes exchange their whole state. A larger state would fill the default uplink without any writes.
+const FULL_STATE_KEYS: usize = 800;
+
 /// The bounds for the keys of one node.
 const KEYS_PER_NODE_MIN: usize = 8;
 const KEYS_PER_NODE_MAX: usize = 1_024;
@@ -24,10 +27,14 @@ const REAL_LONG_STEP: &str = "15s";
 const SIMULATED_UPLINK: &str = "10mbit";
 
 /// Sets the keys that a load test needs and that no layer has set. Returns a sentence for each default that decides the answer.
+/// `has_full_state` tells that a variant exchanges its whole state, although the scenario does not say so.
 ///
 /// # Errors
 /// If the scenario is not valid.
-pub fn add_defaults(builder: &mut ScenarioBuilder) -> Result<Vec<String>, ScenarioError> {
+pub fn add_defaults(
+    builder: &mut ScenarioBuilder,
+    has_full_state: bool,
+) -> Result<Vec<String>, ScenarioError> {
     if builder.get("workload.write_bytes").is_none() {
         let value_bytes = builder.get("cluster.value_bytes").and_then(toml::value::Value::as_integer);
         builder.set_usual_write_bytes(value_bytes.map_or(WRITE_BYTES, |bytes| bytes as usize))?;
@@ -38,7 +45,10 @@ pub fn add_defaults(builder: &mut ScenarioBuilder) -> Result<Vec<String>, Scenar
         builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
     }
     if builder.get("cluster.keys_per_node").is_none() {
-        let keys = KEYS.div_ceil(scenario.cluster.nodes).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
+        let has_full_state =
+            has_full_state || builder.get("node.state").and_then(toml::Value::as_str) == Some("full");
+        let cluster_keys = if has_full_state { FULL_STATE_KEYS } else { KEYS };
+        let keys = cluster_keys.div_ceil(scenario.cluster.nodes).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
         builder.set(&format!("cluster.keys_per_node={keys}"))?;
     }
     if builder.get("phases.warm_up").is_none() {

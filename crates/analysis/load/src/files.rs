@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rumormill_harness::Error;
+use rumormill_harness::{Error, NEW_LOGS};
 use rumormill_report::{PAGE, load_test::LoadResult};
 use rumormill_sweep::files::{Existing, RunDirectory, inventory, result::SCENARIO};
 
@@ -18,6 +18,9 @@ const BYTES_MAX: u64 = 16 << 20;
 
 /// The files of each result, besides the scenarios of its boots.
 const NAMES: [&str; 5] = [LoadResult::NAME, LoadResult::CHART, LoadResult::STEPS, PAGE, SCENARIO];
+
+/// The directory with the logs of programs, from their last boot.
+const LOGS: &str = "logs";
 
 /// More boots than any test has. The number comes from a file.
 const BOOTS_MAX: u32 = 1_000;
@@ -95,6 +98,10 @@ impl LoadDirectory {
             }
         }
         new.write_all(result.exports())?;
+        let new_logs = self.home.path().join(NEW_LOGS);
+        if new_logs.is_dir() {
+            RunDirectory::existing(&new_logs).move_into(&new.within(LOGS)?)?;
+        }
         if !result.finished && !self.earlier.is_empty() {
             return Ok(new.path().to_owned());
         }

@@ -78,7 +78,7 @@ pub fn rank(
 fn load_test(registry: &Registry) -> Result<LoadTest, Error> {
     let mut builder = registry.builder();
     builder.overlay(THROUGHPUT)?;
-    add_defaults(&mut builder)?;
+    add_defaults(&mut builder, false)?;
     let text = builder.to_toml();
     let scenario = builder.finish()?;
     let mut variants = Vec::new();

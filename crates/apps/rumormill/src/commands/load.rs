@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_load::{LoadLimits, LoadOutcome, LoadTest, SustainedLimit, add_defaults, files::LoadDirectory};
+use rumormill_metrics::Strategy;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_report::{PAGE, load_test::LoadResult};
 use rumormill_sweep::SweepProgress;
@@ -93,7 +94,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         return Err(Error::BadInput(problem.to_owned()));
     }
     refuse_epidemic(&matrix.cells[0].scenario, "load")?;
-    let notes = add_defaults(&mut builder)?;
+    let notes = add_defaults(&mut builder, args.variants.variants.contains(&Strategy::Full))?;
     if args.options.preview.print {
         return output::print(&builder.into_matrix()?.to_toml()).map(|()| DONE);
     }

@@ -15,7 +15,8 @@ use crate::support::{command, output, share_machine};
 const SMALL: &str = "--on sim --nodes 20 --require convergence-p99<=5s";
 
 /// A cluster whose whole test takes a moment.
-const TINY: &str = "--on sim --nodes 5 --duration 5s --set network.rate=1mbit";
+const TINY: &str =
+    "--on sim --nodes 5 --duration 5s --set network.rate=1mbit --set cluster.keys_per_node=200";
 
 fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout)
