@@ -116,7 +116,7 @@ fn mistakes_in_a_file_are_found_before_the_run() {
     for (value, problem) in [
         ("value = 0.5, tolerance = 0.5", "needs a reason"),
         ("value = 0.5, here = 0.2", "needs a reason"),
-        ("value = \"soon\"", "is not a value"),
+        ("value = \"soon\"", "is not a number such as"),
         ("value = 1, at_most = 2", "give one of value, at_most and at_least"),
         ("value = 1, cell = { k = 3 }", "has no cell k 3"),
         ("valeu = 1", "line 13: unknown field `valeu`"),
