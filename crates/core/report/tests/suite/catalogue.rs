@@ -20,7 +20,8 @@ fn with_all(variant: &VariantResult, metrics: &[&Metric], seed: u64) -> VariantR
         let pointer = block.split('.').filter(|key| !key.is_empty()).map(|key| format!("/{key}"));
         let block = json.pointer_mut(&pointer.collect::<String>()).and_then(|block| block.as_object_mut());
         let block = block.unwrap_or_else(|| panic!("{} is not in result.json", metric.path));
-        block.insert(key.to_owned(), value.into());
+        let is_flag = block.get(key).is_some_and(serde_json::Value::is_boolean);
+        block.insert(key.to_owned(), if is_flag { true.into() } else { value.into() });
         // Times and rounds have values only if their count is above 0.
         for recorded in ["count", "reached"] {
             block.entry(recorded).and_modify(|count| *count = 100.into());
