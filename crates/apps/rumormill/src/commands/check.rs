@@ -100,7 +100,7 @@ fn is_recipe(subject: &str, registry: &Registry) -> bool {
             programs::built_in().any(|name| name == subject) || Path::new(&path_with_extension).exists();
         return path.extension().is_none() && (exists || !is_option_value);
     };
-    let top_level = text.lines().filter(|line| !line.starts_with(char::is_whitespace));
+    let top_level = text.lines().take_while(|line| !line.trim_start().starts_with('['));
     top_level.filter_map(|line| line.split_once('=')).any(|(key, _)| RECIPE_KEYS.contains(&key.trim()))
 }
 
