@@ -26,6 +26,7 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     let mut notes = Vec::from_iter(stepper.collapse_note());
     notes.extend(best.filter(|_| skipping.is_none()).and_then(skipped_note));
     notes.extend(stepper.disturbance_note());
+    notes.extend(stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {reason}")));
     notes.extend(variant.warnings.iter().map(|warning| warning.text.clone()));
     let mut result = VariantLoad {
         name: variant.name.to_owned(),

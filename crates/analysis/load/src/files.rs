@@ -25,9 +25,6 @@ const LOGS: &str = "logs";
 /// More boots than any test has. The number comes from a file.
 const BOOTS_MAX: u32 = 1_000;
 
-/// The end of the name of a boot's scenario, before its number.
-const BOOT: &str = "-boot-";
-
 /// The file of a load test's result, if a path names it or its directory.
 pub fn find(path: &Path) -> Option<PathBuf> {
     let file = if path.ends_with(LoadResult::NAME) { path.to_owned() } else { path.join(LoadResult::NAME) };
@@ -125,5 +122,5 @@ fn file_names(result: &LoadResult) -> Vec<String> {
 /// The name of a boot's scenario. The name of the variant can come from a file, so it must not lead out of the directory.
 fn boot_name(variant: &str, number: u32) -> String {
     let variant = variant.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-', "_");
-    format!("{variant}{BOOT}{number}.toml")
+    format!("{variant}-boot-{number}.toml")
 }

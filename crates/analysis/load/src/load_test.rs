@@ -4,13 +4,18 @@ use std::sync::{Arc, Mutex};
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant, environment};
 use rumormill_metrics::Limit;
-use rumormill_report::load_test::{LoadResult, VariantLoad, rate};
+use rumormill_report::load_test::{LoadResult, rate};
 use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed};
 
-use crate::{answer::answer, plan::StepPlan, search::RateSearch, stepper::Stepper};
+use crate::{
+    answer::answer,
+    plan::{BootScenario, StepPlan},
+    search::RateSearch,
+    stepper::Stepper,
+};
 
 /// Settings that do not change the answer of a test, so its result does not list them.
-const WITHOUT_EFFECT: [&str; 2] = ["workload.writes_per_second=", "phases."];
+const WITHOUT_EFFECT: [&str; 3] = ["workload.writes_per_second=", "phases.warm_up=", "phases.cool_down="];
 
 /// A load test. The rate of its scenario is the first rate, and the measured phase is the long step.
 pub struct LoadTest {
@@ -76,7 +81,7 @@ impl LoadTest {
                 Arc::new(Mutex::new(Stepper::new(variant.name, plan, self.search(), self.limits.clone())));
             let ended = step_through(variant, &stepper, progress);
             let stepper = stepper.lock().expect("no thread panics with this lock");
-            let mut tested: VariantLoad = answer(variant, &stepper, &self.command);
+            let mut tested = answer(variant, &stepper, &self.command);
             match ended {
                 Ok(()) | Err(Error::Interrupted) => {}
                 Err(error) => {
@@ -86,7 +91,7 @@ impl LoadTest {
             }
             outcome.result.finished &= stepper.is_finished();
             outcome.result.variants.push(tested);
-            outcome.boots.push(stepper.boots.iter().filter_map(super::plan::BootScenario::to_toml).collect());
+            outcome.boots.push(stepper.boots.iter().filter_map(BootScenario::to_toml).collect());
             if progress.interrupted() {
                 break;
             }
@@ -95,11 +100,13 @@ impl LoadTest {
         outcome
     }
 
-    /// The scenario file that repeats the test. With `--rate`, `run` measures one rate of it.
+    /// The scenario file that repeats the test. With several variants, it has only their common settings.
     pub fn scenario_toml(&self) -> String {
-        let scenario = &self.experiment.scenario;
-        let settings =
-            if self.experiment.has_one_protocol() { scenario.to_toml() } else { scenario.to_common_toml() };
+        let settings = match &self.experiment.variants[..] {
+            // A way to share state has settings that the common scenario lacks.
+            [only] => only.scenario.to_toml(),
+            _ => self.experiment.scenario.to_common_toml(),
+        };
         format!(
             "# The scenario of a load test, with its first rate. `rumormill run` measures another one with --rate.\n{settings}"
         )
@@ -139,7 +146,11 @@ fn step_through(
     let stepped = Variant { steps: Some(Arc::clone(stepper) as _), ..variant.clone() };
     while !progress.interrupted() && !stepper.lock().expect("no thread panics with this lock").is_finished() {
         progress.begin(variant.name, 1, 1);
-        stepped.measure(progress)?;
+        let last = stepped.measure(progress)?;
+        if !progress.interrupted() {
+            // A backend adds its own problems only at the end, such as a program that has crashed.
+            stepper.lock().expect("no thread panics with this lock").note_verdict(&last.variant);
+        }
     }
     Ok(())
 }

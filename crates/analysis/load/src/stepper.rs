@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_harness::{Progress, Steps};
-use rumormill_metrics::{Family, Limit, VariantResult};
+use rumormill_metrics::{Family, Limit, VariantResult, VerdictStatus};
 use rumormill_report::load_test::{LoadStep, rate, writes_per_second};
 use rumormill_scenario::Scenario;
 
@@ -41,6 +41,8 @@ pub(crate) struct Stepper {
     pub(crate) is_too_slow: bool,
     /// The steps of each boot.
     pub(crate) boots: Vec<BootScenario>,
+    /// The reasons why kept steps are invalid, such as an incomplete boot.
+    pub(crate) invalid_reasons: Vec<String>,
     /// The rates after which the cluster did not recover.
     collapses: Vec<f64>,
     /// The largest share of the cores that other programs used in a disturbed step.
@@ -73,6 +75,7 @@ impl Stepper {
             diagnosis: None,
             is_too_slow: false,
             boots: Vec::new(),
+            invalid_reasons: Vec::new(),
             collapses: Vec::new(),
             foreign_share: 0.0,
             disturbed_steps: 0,
@@ -106,6 +109,19 @@ impl Stepper {
                 self.foreign_share * 100.0
             )
         })
+    }
+
+    /// Keeps the reasons of an invalid result, if the last step is kept. Overload alone explains those of a broken step.
+    pub(crate) fn note_verdict(&mut self, result: &VariantResult) {
+        let is_kept = self.steps.last().is_some_and(|step| step.kept);
+        if !is_kept || result.verdict.status != VerdictStatus::Invalid {
+            return;
+        }
+        for reason in &result.verdict.reasons {
+            if !self.invalid_reasons.contains(reason) {
+                self.invalid_reasons.push(reason.clone());
+            }
+        }
     }
 
     /// Notes whether other programs disturbed a broken step. Returns whether the step gets another try.
@@ -158,6 +174,7 @@ impl Stepper {
             self.is_too_slow = write_limits.any(|limit| limit.problem_with(result).is_some());
         }
         self.steps.push(step);
+        self.note_verdict(result);
         if !has_recovered && !self.is_finished() {
             self.collapses.push(trial.rate);
         }

@@ -31,7 +31,7 @@ const LEFT_OUT: &str = "left-out.txt";
 const INTRODUCTION: &str = "\
 Each section answers one question. The best library comes first, by the clusters of 1,000 nodes. All libraries run in the same scenarios in
 virtual time. Values are means of three runs with 95 % confidence intervals. Clusters of 10,000 nodes ran once. A `>` marks a lower bound,
-because the run ended first. [PROTOCOLS.md](../reference/PROTOCOLS.md) says how the libraries are simulated, and the end of this page
+because the run ended first. The page [PROTOCOLS.md](../reference/PROTOCOLS.md) says how the libraries are simulated. The end of this page
 compares some of them with real nodes.
 
 **Rules.** rumormill compares its own node with the libraries of others, and all follow the same rules. A library has its default settings. A

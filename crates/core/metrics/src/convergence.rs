@@ -54,7 +54,7 @@ pub struct Convergence {
     /// Mean number of hops of the last delivery, over the writes that reached all nodes. Only simulations know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_hops: Option<f64>,
-    /// Where the time went until the last node had a write. Missing if the backend does not know it.
+    /// The parts of the time until the last node had a write. Missing if the backend does not know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_times: Option<LastTimes>,
     /// The mean share of live nodes that a write reached. Missing without writes.

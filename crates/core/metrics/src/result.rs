@@ -155,7 +155,7 @@ pub struct VariantResult {
     /// Faults of the scenario, in order of time.
     #[serde(default)]
     pub faults: Vec<FaultReport>,
-    /// What went wrong, the worst first, at most ten. The last one can be the slowest write.
+    /// The anomalies of the run, the worst first, at most ten. The last one can be the slowest write.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "concerns")]
     pub anomalies: Vec<Anomaly>,

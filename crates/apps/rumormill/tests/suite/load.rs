@@ -92,6 +92,8 @@ fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
         0,
     );
     assert_eq!(variant["sustained_writes_per_second"], 20.0);
+    let scenario = fs::read_to_string(home.path().join("out/scenario.toml")).expect("it is saved");
+    assert!(scenario.contains("state = \"digest\""), "{scenario}");
     assert_eq!(variant["limited_by"], "none");
 }
 
@@ -137,6 +139,10 @@ fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     load(home.path(), &format!("{TINY} --require sustained>={}", rate + 1.0), 1);
     let diff = |options: &str| output(home.path(), &format!("diff old out {options}")).status.code();
     assert_eq!(diff(""), Some(0));
+    load(home.path(), &format!("{TINY} --max-rate 10"), 0);
+    assert_eq!(diff(""), Some(0), "a lower last rate is no regression");
+    load(home.path(), &TINY.replace("5s", "4s"), 0);
+    assert_eq!(diff(""), Some(4), "a shorter long step looks better");
     // Each exchange of the whole state needs much of the uplink.
     load(home.path(), &format!("{TINY} --set node.state=full"), 1);
     assert_eq!(diff(""), Some(1));

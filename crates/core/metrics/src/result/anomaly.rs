@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Anomaly {
-    /// What went wrong.
+    /// The kind of the anomaly.
     pub kind: AnomalyKind,
     /// When it began, in microseconds since the start of the measured phase.
     pub at_us: i64,

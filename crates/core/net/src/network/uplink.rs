@@ -433,7 +433,7 @@ impl Uplink {
     }
 }
 
-/// What an impairment decides for a packet, whatever chance would do.
+/// The outcome that an impairment forces on a packet, instead of a random one.
 enum ForcedOutcome {
     Arrives,
     Lost,

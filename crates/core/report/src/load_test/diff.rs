@@ -3,7 +3,7 @@
 use rumormill_protocol::{printable, text::paragraph, units};
 use serde::Serialize;
 
-use super::{LoadResult, LoadStep, VariantLoad, writes_per_second};
+use super::{Bottleneck, LoadResult, LoadStep, VariantLoad, writes_per_second};
 
 /// The smallest change of a simulated rate that counts. The search narrows a rate only to 10 %.
 const SIMULATED_EFFECT: f64 = 0.15;
@@ -96,8 +96,12 @@ impl RateChange {
         let new = after.sustained_writes_per_second;
         let usual_effect = if after.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT };
         let min_effect = min_effect.unwrap_or(usual_effect);
-        let is_regression = new < old * (1.0 - min_effect);
-        let judgement = if is_regression {
+        let is_lower = new < old * (1.0 - min_effect);
+        // A test that ended at its last rate says nothing about higher ones.
+        let is_regression = is_lower && after.limited_by != Bottleneck::None;
+        let judgement = if is_lower && !is_regression {
+            "The new test found no limit, so it shows no regression.".to_owned()
+        } else if is_regression {
             "This is a regression.".to_owned()
         } else if new > old * (1.0 + min_effect) {
             "This is an improvement.".to_owned()

@@ -48,7 +48,7 @@ impl NewDirectory {
 
 impl Drop for NewDirectory {
     fn drop(&mut self) {
-        // Ignore the error, because the staging directory no longer exists after `finish`.
+        // Ignore the error, because `finish` has removed the staging directory.
         let _ = fs::remove_dir_all(self.staging.path());
     }
 }

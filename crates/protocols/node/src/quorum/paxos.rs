@@ -101,7 +101,7 @@ struct PaxosPhase {
 enum WaveArrival {
     /// This node does not take part in the wave yet.
     First,
-    /// A duplicate from a peer to which this node sent the wave too. This node no longer waits for that peer.
+    /// A duplicate from a peer to which this node sent the wave too. This node stops waiting for that peer.
     CountsAsAnswer,
     /// Any other duplicate. Its sender waits for an answer.
     NeedsAnswer,

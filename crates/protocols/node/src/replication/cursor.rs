@@ -49,7 +49,7 @@ enum Form {
 }
 
 impl Cursor {
-    /// Builds a message with the next writes, and returns it with its cause. After an announcement, the peer no longer counts as complete.
+    /// Builds a message with the next writes, and returns it with its cause. After an announcement, the peer counts as incomplete.
     fn build_message(&mut self, form: Form, entries: Vec<Entry>) -> (Cause, Body) {
         match form {
             Form::Delta if self.complete => (Cause::Delta, Body::Delta { complete: true, entries }),
