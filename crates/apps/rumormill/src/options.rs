@@ -2,6 +2,7 @@
 //!
 //! A command flattens the groups that it can use. [`RunOptions`] joins all of them for the commands that keep results of runs.
 
+mod config;
 mod scenario;
 pub(crate) mod values;
 

@@ -8,7 +8,9 @@ use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, NodeKind, Product};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, keys, lists, location,
+    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault,
+    import::UserConfig,
+    keys, lists, location,
     matrix::{self, Axis},
     preset,
     protocols::PRESET,
@@ -31,6 +33,8 @@ pub struct ScenarioBuilder {
     pub(crate) explicit: Table,
     /// The keys of the matrix.
     pub(crate) axes: Vec<Axis>,
+    /// The keys of the product that the user's files have.
+    pub(crate) user_config: UserConfig,
     /// Whether `workload.write_bytes` comes from a preset, and not from the user.
     has_usual_writes: bool,
     /// The directory of files that keys name, and the function that reads them.
@@ -59,6 +63,7 @@ impl ScenarioBuilder {
             compared_protocols: Vec::new(),
             explicit: Table::new(),
             axes: Vec::new(),
+            user_config: UserConfig::default(),
             has_usual_writes: false,
             files: None,
         }
@@ -144,6 +149,16 @@ impl ScenarioBuilder {
             }
         }
         shortest
+    }
+
+    /// Warnings about settings that the protocols accept, but that users rarely want.
+    pub fn warnings(&self) -> Vec<String> {
+        let Some(node) = self.explicit.get("node").and_then(Value::as_table) else { return Vec::new() };
+        let names = self.protocol_names();
+        let settings = names.iter().filter_map(|name| self.protocols.find(name).ok()?.settings(node).ok());
+        let mut warnings: Vec<_> = settings.filter_map(|settings| settings.warning()).collect();
+        warnings.dedup();
+        warnings
     }
 
     /// Refuses writes that are too long for a protocol of the builder.
@@ -450,6 +465,7 @@ impl ScenarioBuilder {
             Self::refuse_real_downlinks(&scenario)?;
         }
         rules::check(&mut scenario)?;
+        scenario.node.user_config = self.user_config;
         Ok(scenario)
     }
 

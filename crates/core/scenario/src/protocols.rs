@@ -8,7 +8,7 @@ use rumormill_protocol::{
 };
 use toml::{Table, Value};
 
-use crate::{ScenarioError, limits::WRITE_BYTES_MAX, values};
+use crate::{ScenarioError, import::UserConfig, limits::WRITE_BYTES_MAX, values};
 
 /// A name that differs from a known one in at most this many letters is a typing error.
 const TYPO_LETTERS_MAX: usize = 2;
@@ -213,7 +213,7 @@ pub(crate) enum Taken {
 
 impl Taken {
     /// Checks a value. A text such as `"1kB"` becomes a number, because a library gets the values without their types.
-    fn accept(&self, value: &Value) -> Option<Value> {
+    pub(crate) fn accept(&self, value: &Value) -> Option<Value> {
         match self {
             Self::Setting(setting) => match values::read(&setting.range, value)? {
                 number @ (SettingValue::Whole(_) | SettingValue::Number(_)) if value.is_str() => {
@@ -314,6 +314,7 @@ impl DeclaredProtocol {
             preset: preset.map(|preset| preset.name),
             values: names.zip(values).collect(),
             explicit,
+            user_config: UserConfig::default(),
             kind: self.kind,
             traits,
         })
@@ -330,6 +331,8 @@ pub struct ProtocolSettings {
     values: Vec<(&'static str, SettingValue)>,
     /// The values in `[node]` of the scenario, for all protocols, and those of the product.
     pub(crate) explicit: Table,
+    /// The keys of the product that the user's files have. They do not change the nodes.
+    pub(crate) user_config: UserConfig,
     /// The code that the nodes run.
     pub kind: NodeKind,
     /// Properties that the measurement needs.
@@ -337,6 +340,22 @@ pub struct ProtocolSettings {
 }
 
 impl ProtocolSettings {
+    /// A warning if a probe has no time left for indirect probes.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let duration = |name: &str| match self.values.iter().find(|(own, _)| *own == name) {
+            Some((_, SettingValue::Duration(duration))) => Some(*duration),
+            _ => None,
+        };
+        let timeout = duration("probe_timeout")?;
+        let interval = duration("probe_interval")?;
+        (timeout > interval).then(|| {
+            format!(
+                "probe_timeout is {timeout:?}, longer than probe_interval of {interval:?}. No time is left for indirect probes, so one lost \
+                 packet can cause a suspicion."
+            )
+        })
+    }
+
     /// All keys of `[node]`, as text without quotation marks.
     pub fn texts(&self) -> Vec<(String, String)> {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

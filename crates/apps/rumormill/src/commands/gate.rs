@@ -87,7 +87,7 @@ pub(crate) struct GateArgs {
 pub(crate) fn run(mut args: GateArgs) -> Result<u8, Error> {
     refuse_option("--seed", args.changes.seed.as_ref(), "gate chooses the seed of each run: leave it out")?;
     let advice = "both versions have their own settings: change single ones with --set";
-    refuse_option("--config", args.changes.config.as_ref(), advice)?;
+    refuse_option("--config", args.changes.config.first(), advice)?;
     let OutputOptions { out, json, quiet } = args.output;
     let gate = Gate {
         limits: limits(&args.require, true)?,

@@ -157,7 +157,7 @@ fn builder(args: &TuneArgs, registry: &Registry) -> Result<ScenarioBuilder, Erro
     let advice = "tune chooses the length of each run: limit the time of a detection with --detect-within";
     refuse_option("--duration", args.scenario.duration, advice)?;
     let mut builder = new_builder(registry);
-    if args.source.file.is_none() {
+    if args.source.file.is_none() && args.scenario.config.is_empty() {
         builder.set("protocol=consul")?;
     }
     args.source.apply(&mut builder)?;

@@ -9,10 +9,10 @@ use clap::Args;
 use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
 use rumormill_protocol::{LIBRARY, parse_bytes_per_second};
-use rumormill_scenario::{ScenarioBuilder, import, presets};
+use rumormill_scenario::{ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
-use super::values::time;
+use super::{config, values::time};
 use crate::terminal::output;
 
 /// The source of a scenario. Options then change single keys.
@@ -73,16 +73,16 @@ pub(crate) struct ScenarioOptions {
     /// Seed of the random numbers (seed)
     #[arg(long, value_name = "S", allow_negative_numbers = true)]
     pub(crate) seed: Option<String>,
-    /// Gossip settings of a product: its configuration file, its command line or its environment variables. --set replaces them
+    /// Gossip settings of a product: its configuration file or directory, Helm values, a manifest or a Compose file; may be repeated. --set replaces them
     #[arg(long, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
+    pub(crate) config: Vec<PathBuf>,
     /// Sets any key of the scenario, such as network.loss=1%; may be repeated. rumormill keys lists them
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) set: Vec<String>,
 }
 
 impl ScenarioOptions {
-    /// Applies first the named options, then the configuration file, then `--set` in the given order.
+    /// Applies first the named options, then the configuration files, then `--set` in the given order.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::BadInput(format!(
@@ -92,15 +92,18 @@ impl ScenarioOptions {
         for NamedOption { option, key, value } in self.named_options() {
             set_if_given(builder, option, key, value.as_deref())?;
         }
-        if let Some(path) = &self.config {
+        if !self.config.is_empty() {
             // Consul has different settings for each preset.
             for setting in self.set.iter().filter(|setting| setting.trim_start().starts_with("node.preset")) {
                 set(builder, &format!("--set {setting}"), setting)?;
             }
-            apply_config(builder, path)?;
+            config::apply(builder, &self.config)?;
         }
         for setting in &self.set {
             set(builder, &format!("--set {setting}"), setting)?;
+        }
+        for warning in builder.warnings() {
+            output::print_notes(&format!("Warning: {warning}\n"));
         }
         Ok(())
     }
@@ -202,27 +205,6 @@ fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String 
         return "give a scenario file, or one of rumormill run --list with --preset".to_owned();
     };
     format!("did you mean {option} {word}?")
-}
-
-/// Applies the gossip settings of the file of --config.
-fn apply_config(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
-    let name = path.display();
-    let text = read_text(path).map_err(|error| Error::BadInput(format!("--config {name}: {error}")))?;
-    if !text.trim().is_empty()
-        && path.extension().is_some_and(|extension| extension == "toml")
-        && builder.clone().overlay(&text).is_ok()
-    {
-        return Err(Error::BadInput(format!(
-            "--config {name} is a scenario, and no configuration of a product: give it without --config"
-        )));
-    }
-    let imported = import::apply(builder, &text)
-        .map_err(|error| Error::BadInput(format!("--config {name}: {error}")))?;
-    if !imported.has_settings {
-        let title = imported.product.title;
-        output::print_error(&format!("{name} has no gossip settings, so {title}'s defaults apply"));
-    }
-    Ok(())
 }
 
 /// Applies a setting such as `seed=3`. An error begins with `option`, the words that the user typed.

@@ -23,6 +23,12 @@ pub(crate) fn print_json(value: &serde_json::Value) -> Result<(), Error> {
     print(&format!("{value:#}\n"))
 }
 
+/// Prints lines that are no part of the result to standard error.
+pub(crate) fn print_notes(lines: &str) {
+    // The result does not depend on standard error.
+    let _ = write!(io::stderr(), "{}", printable_lines(lines));
+}
+
 /// Prints one sentence to standard error, on one line.
 pub(crate) fn print_error(sentence: &str) {
     let line = printable(&sentence.replace('\n', " "));

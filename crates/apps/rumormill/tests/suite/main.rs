@@ -7,6 +7,7 @@ mod bytes;
 mod churn;
 mod command_line;
 mod compare;
+mod config;
 mod epidemic;
 mod fleet;
 mod full_disk;

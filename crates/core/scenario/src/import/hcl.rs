@@ -1,32 +1,11 @@
 //! Reads HCL 1, the language of Consul's configuration files, and JSON, which has the same structure. The Rust crates for HCL read
 //! version 2. They refuse files that Consul accepts, such as `acl = { tokens { agent = "..." } }`.
 
-use super::ImportError;
+use super::tree::{DEPTH_MAX, Entry, Lines, SyntaxError, Text, Tree};
 
-/// Limit for tables inside tables. Without it, a file could overflow the stack.
-const DEPTH_MAX: usize = 64;
-
-/// A key with its value.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct HclEntry {
-    /// Line number, from 1.
-    pub(super) line: usize,
-    pub(super) name: String,
-    pub(super) value: HclValue,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum HclValue {
-    /// A text, number or flag.
-    Text(String),
-    /// A table. A list counts as one table with the entries of all its tables, as in Consul.
-    Table(Vec<HclEntry>),
-}
-
-/// Returns the entries at the top level. An error names the line.
-pub(super) fn parse(text: &str) -> Result<Vec<HclEntry>, ImportError> {
-    let mut reader =
-        HclParser { rest: text.trim_start_matches('\u{feff}'), line: 1, depth: 0, is_json: false };
+/// Returns the table at the top level. An error names the line.
+pub(super) fn parse(text: &str) -> Result<Tree, SyntaxError> {
+    let mut reader = HclParser { rest: text, line: 1, depth: 0, is_json: false };
     reader.skip();
     reader.is_json = reader.peek() == Some('{');
     if reader.is_json {
@@ -34,11 +13,11 @@ pub(super) fn parse(text: &str) -> Result<Vec<HclEntry>, ImportError> {
         let entries = reader.entries(Some('}'))?;
         reader.skip();
         return match reader.peek() {
-            None => Ok(entries),
+            None => Ok(Tree::Table(entries)),
             Some(_) => Err(reader.error("there is text after the last }: remove it")),
         };
     }
-    reader.entries(None)
+    reader.entries(None).map(Tree::Table)
 }
 
 struct HclParser<'a> {
@@ -50,8 +29,8 @@ struct HclParser<'a> {
 }
 
 impl HclParser<'_> {
-    fn error(&self, problem: &str) -> ImportError {
-        ImportError::at_line(self.line, problem)
+    fn error(&self, problem: &str) -> SyntaxError {
+        SyntaxError::new(self.line, problem)
     }
 
     fn peek(&self) -> Option<char> {
@@ -92,7 +71,7 @@ impl HclParser<'_> {
     }
 
     /// Reads entries up to a bracket, or to the end of the text.
-    fn entries(&mut self, end: Option<char>) -> Result<Vec<HclEntry>, ImportError> {
+    fn entries(&mut self, end: Option<char>) -> Result<Vec<Entry>, SyntaxError> {
         let mut entries = Vec::new();
         loop {
             self.skip();
@@ -108,7 +87,7 @@ impl HclParser<'_> {
         }
     }
 
-    fn entry(&mut self) -> Result<HclEntry, ImportError> {
+    fn entry(&mut self) -> Result<Entry, SyntaxError> {
         let line = self.line;
         let name = self.word()?;
         let mut has_label = false;
@@ -126,49 +105,50 @@ impl HclParser<'_> {
                     has_label = true;
                 }
                 _ => {
-                    return Err(ImportError::at_line(
+                    return Err(SyntaxError::new(
                         line,
                         format!("no value follows {name}: add = and the value"),
                     ));
                 }
             }
         }
-        Ok(HclEntry { line, name, value: self.value()? })
+        Ok(Entry { line, name, value: self.value()? })
     }
 
-    fn value(&mut self) -> Result<HclValue, ImportError> {
+    fn value(&mut self) -> Result<Tree, SyntaxError> {
         self.skip();
+        let line = self.line;
         let bracket = match self.peek() {
             Some(bracket @ ('{' | '[')) => bracket,
-            _ if self.rest.starts_with("<<") => return Ok(HclValue::Text(self.lines())),
-            _ => return self.word().map(HclValue::Text),
+            _ if self.rest.starts_with("<<") => return Ok(Tree::Text(Text::block(line + 1, self.lines()))),
+            first => {
+                let word = self.word()?;
+                let content = if word == "null" && first != Some('"') { String::new() } else { word };
+                return Ok(Tree::Text(Text::within(Lines { first: line, last: self.line }, content)));
+            }
         };
         self.next();
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(self.error(&format!("more than {DEPTH_MAX} brackets are open: close some")));
         }
-        let entries = if bracket == '{' { self.entries(Some('}'))? } else { self.list()? };
+        let tree =
+            if bracket == '{' { Tree::Table(self.entries(Some('}'))?) } else { Tree::List(self.list()?) };
         self.depth -= 1;
-        Ok(HclValue::Table(entries))
+        Ok(tree)
     }
 
-    /// Reads a list, and returns the entries of all its tables.
-    fn list(&mut self) -> Result<Vec<HclEntry>, ImportError> {
-        let mut entries = Vec::new();
+    fn list(&mut self) -> Result<Vec<Tree>, SyntaxError> {
+        let mut items = Vec::new();
         loop {
             self.skip();
             match self.peek() {
                 Some(']') => {
                     self.next();
-                    return Ok(entries);
+                    return Ok(items);
                 }
                 None => return Err(self.error("the file ends inside a list: add the missing ]")),
-                Some(_) => {
-                    if let HclValue::Table(own) = self.value()? {
-                        entries.extend(own);
-                    }
-                }
+                Some(_) => items.push(self.value()?),
             }
         }
     }
@@ -192,7 +172,7 @@ impl HclParser<'_> {
     }
 
     /// Reads a text in quotes, or a word, number or flag without them.
-    fn word(&mut self) -> Result<String, ImportError> {
+    fn word(&mut self) -> Result<String, SyntaxError> {
         if self.peek() == Some('"') {
             return self.quoted();
         }
@@ -207,8 +187,8 @@ impl HclParser<'_> {
         Ok(word.to_owned())
     }
 
-    /// Reads a text in quotes. Escaped characters stay as they are, because no gossip setting has any.
-    fn quoted(&mut self) -> Result<String, ImportError> {
+    /// Reads a text in quotes. Of the escapes, only `\n` has a meaning, because the text can be a whole file.
+    fn quoted(&mut self) -> Result<String, SyntaxError> {
         let line = self.line;
         self.next();
         let mut text = String::new();
@@ -219,7 +199,7 @@ impl HclParser<'_> {
                 '"' if braces == 0 => return Ok(text),
                 '\n' if braces == 0 => break,
                 '\\' => {
-                    text.extend(self.next());
+                    text.extend(self.next().map(|escaped| if escaped == 'n' { '\n' } else { escaped }));
                     continue;
                 }
                 '{' if braces > 0 || !self.is_json && text.ends_with('$') => braces += 1,
@@ -228,7 +208,7 @@ impl HclParser<'_> {
             }
             text.push(next);
         }
-        Err(ImportError::at_line(line, "a text has no end: add the missing quote"))
+        Err(SyntaxError::new(line, "a text has no end: add the missing quote"))
     }
 }
 
@@ -236,47 +216,32 @@ impl HclParser<'_> {
 mod tests {
     use super::*;
 
-    /// The tables and texts as one line, without line numbers.
-    fn shown(entries: &[HclEntry]) -> String {
-        let mut text = String::new();
-        for entry in entries {
-            text += &match &entry.value {
-                HclValue::Text(value) => format!("{}={value} ", entry.name),
-                HclValue::Table(inner) => format!("{}({}) ", entry.name, shown(inner).trim_end()),
-            };
-        }
-        text
-    }
-
     /// Each line is from `agent/config/testdata/full-config.hcl` of Consul, or from its documentation.
     #[test]
     fn the_syntax_of_consuls_files_is_accepted() {
         for (text, expected) in [
-            ("gossip_lan {\n  gossip_nodes    = 6\n}", "gossip_lan(gossip_nodes=6)"),
+            ("gossip_lan {\n  gossip_nodes    = 6\n}", "gossip_lan=(gossip_nodes=6)"),
             (
                 "acl = {\n enabled = true\n tokens {\n agent = \"x\"\n }\n}",
-                "acl(enabled=true tokens(agent=x))",
+                "acl=(enabled=true tokens=(agent=x))",
             ),
             (
                 "cache = {\n rate = 0.334\n},\nuse_streaming_backend = true",
-                "cache(rate=0.334) use_streaming_backend=true",
+                "cache=(rate=0.334) use_streaming_backend=true",
             ),
-            ("check\n{\n id = \"a\",\n}", "check(id=a)"),
+            ("check\n{\n id = \"a\",\n}", "check=(id=a)"),
             (
                 "services = [ { name = \"a\" connect {} }, { name = \"b\" } ]",
-                "services(name=a connect() name=b)",
+                "services=[(name=a connect=()) (name=b)]",
             ),
             ("bind_addr = \"{{ GetInterfaceIP \\\"eth0\\\" }}\"", "bind_addr={{ GetInterfaceIP \"eth0\" }}"),
             ("a = \"${b(\"c\")}\" # comment\n// another\n/* and\nanother */ d = 1", "a=${b(\"c\")} d=1"),
             ("a = <<-EOF\n  b = {\n  EOF\nc = 1", "a=  b = {\n c=1"),
-            ("service \"web\" { port = 1 }", "service(port=1)"),
-            ("{ \"a\": [1, 2], \"b\": [{ \"c\": \"${\" }] }", "a() b(c=${)"),
+            ("service \"web\" { port = 1 }", "service=(port=1)"),
+            ("{ \"a\": [1, 2], \"b\": [{ \"c\": \"${\" }] }", "a=[1 2] b=[(c=${)]"),
             ("", ""),
         ] {
-            assert_eq!(
-                parse(text).map(|entries| shown(&entries)).as_deref().map(str::trim_end),
-                Ok(expected)
-            );
+            assert_eq!(parse(text).map(|tree| tree.outline()), Ok(format!("({expected})")));
         }
     }
 
@@ -289,7 +254,8 @@ mod tests {
             ("{\"a\": 1}\nb", "line 2: there is text after the last }: remove it"),
             ("a = ]", "line 1: ] is in the place of a key or value: correct this line"),
         ] {
-            assert_eq!(parse(text).map_err(|error| error.to_string()), Err(expected.to_owned()));
+            let SyntaxError { line, problem } = parse(text).expect_err(text);
+            assert_eq!(format!("line {line}: {problem}"), expected);
         }
         for bracket in ["{", "[", "a = {"] {
             let deep = format!("a = {}", bracket.repeat(100_000));

@@ -1,18 +1,17 @@
 //! Reads a key and its value on each line, as in redis.conf and valkey.conf.
 
-use super::hcl::{HclEntry, HclValue};
+use super::tree::{Entry, Lines, Text, Tree};
 
-/// The entries of a file. Empty lines and those that begin with `#` are left out.
-pub(super) fn parse(text: &str) -> Vec<HclEntry> {
+/// The entries of a file. Comments and lines without a value are left out.
+pub(super) fn parse(text: &str) -> Tree {
     let mut entries = Vec::new();
-    for (line, text) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
-        let text = text.trim();
-        if text.is_empty() || text.starts_with('#') {
+    for (line, text) in (1..).zip(text.lines()) {
+        let Some((name, value)) = text.trim().split_once(char::is_whitespace) else { continue };
+        if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
             continue;
         }
-        let (name, value) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-        let value = value.trim().trim_matches(['"', '\'']);
-        entries.push(HclEntry { line, name: name.to_lowercase(), value: HclValue::Text(value.to_owned()) });
+        let value = Text::within(Lines::one(line), value.trim().trim_matches(['"', '\'']));
+        entries.push(Entry { line, name: name.to_owned(), value: Tree::Text(value) });
     }
-    entries
+    Tree::Table(entries)
 }

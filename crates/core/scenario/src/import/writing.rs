@@ -1,5 +1,7 @@
 //! Writes the lines with which users of a product make a change.
 
+use std::collections::BTreeMap;
+
 use rumormill_protocol::{
     FileFormat, Notation, Product, ProductKey, SettingValue,
     text::{list, paragraph},
@@ -7,6 +9,46 @@ use rumormill_protocol::{
 use serde_json::{Map, Value as Json};
 
 use crate::{ProtocolSettings, Protocols, Scenario, ScenarioError};
+
+/// The keys that the user's files have. Lines for pasting keep their values.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct UserConfig {
+    /// The names of the settings that the files give a value of their own.
+    settings: Vec<&'static str>,
+    /// Whether one of them is an option. Options win over files, so new values must be options too.
+    has_options: bool,
+    /// The user's values of the keys in [`Product::required`].
+    pub(super) required: BTreeMap<&'static str, Json>,
+    /// Whether a section for gossip has further keys, which the lines lack.
+    pub(super) has_other_keys: bool,
+}
+
+impl UserConfig {
+    pub(super) fn add(&mut self, key: &ProductKey, is_option: bool) {
+        if !matches!(key.notation, Notation::Secret | Notation::Name { .. } | Notation::Selects(..)) {
+            self.settings.push(key.setting);
+            self.has_options |= is_option;
+        }
+    }
+
+    /// The changed settings, and the others of the user's files with their values in `node`.
+    fn complete<'a>(
+        &self,
+        changed: &[(&'a str, SettingValue)],
+        node: &ProtocolSettings,
+    ) -> Vec<(&'a str, SettingValue)> {
+        let preset = node.preset.map(|preset| ("preset", SettingValue::Name(preset)));
+        let all = preset.into_iter().chain(node.values().iter().copied());
+        let kept = all.filter(|(name, _)| {
+            self.settings.contains(name) && changed.iter().all(|(other, _)| other != name)
+        });
+        let mut settings = changed.to_vec();
+        for (name, value) in kept {
+            settings.push((name, value));
+        }
+        settings
+    }
+}
 
 /// The difference between two settings of the nodes.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +103,7 @@ impl SettingsChange {
 pub fn changes(scenario: &Scenario, protocols: &Protocols) -> Result<String, ScenarioError> {
     let Some(product) = scenario.node.product else { return Ok(String::new()) };
     let changes = protocols.find(product.name)?.changes(&scenario.node)?;
-    let (lines, rest) = lines(product, &scenario.node, &changes);
+    let (lines, rest) = lines(product, &scenario.node, &changes, &scenario.node.user_config);
     let mut text = String::new();
     if !lines.is_empty() {
         text += &format!("\nLines for {}:\n{lines}", place(product, &lines));
@@ -103,7 +145,7 @@ pub fn change(
         let place = "a scenario. Programs set the same values in memberlist's Config".to_owned();
         return SettingsChange { values, lines, place, ..SettingsChange::default() };
     };
-    let (lines, rest) = lines(product, after, &new_values);
+    let (lines, rest) = lines(product, after, &new_values, &before.user_config);
     let place = place(product, &lines);
     let applied = format!("Restart each {} to apply them.", product.node);
     let lines = if rest.is_empty() { lines } else { lines + &paragraph("", &rest) };
@@ -128,22 +170,35 @@ fn place(product: &Product, lines: &str) -> String {
 
 /// A value as text, without quotation marks.
 pub fn shown(value: SettingValue) -> String {
-    to_json_value(value).to_string().replace('"', "")
+    unquoted(&to_json_value(value))
+}
+
+fn unquoted(value: &Json) -> String {
+    value.to_string().replace('"', "")
 }
 
 /// The lines of the product's configuration file, command line or environment with these settings of `node`, and sentences about those that the
 /// lines cannot set.
-fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingValue)]) -> (String, String) {
+fn lines(
+    product: &Product,
+    node: &ProtocolSettings,
+    changed: &[(&str, SettingValue)],
+    user_config: &UserConfig,
+) -> (String, String) {
     let mut tables = Map::new();
     let mut missing = Vec::new();
     let mut rest = String::new();
     let mut options = String::new();
-    for (name, value) in settings {
+    for (name, value) in &user_config.complete(changed, node) {
         let selects = |key: &&ProductKey| match key.notation {
             Notation::Selects(selected, _) => key.setting == *name && selected == shown(*value),
             _ => false,
         };
-        match product.keys.iter().find(selects).or_else(|| product.key(name, node.preset)) {
+        let option = product
+            .keys
+            .iter()
+            .find(|key| user_config.has_options && key.is_option() && key.setting == *name);
+        match product.keys.iter().find(selects).or(option).or_else(|| product.key(name, node.preset)) {
             Some(key) if key.notation == Notation::Secret => {
                 rest = format!("Encryption also needs your key in {}. ", key.path);
             }
@@ -151,10 +206,16 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
             Some(key) if matches!(key.notation, Notation::Name { .. }) => {}
             Some(key) => match key.notation {
                 Notation::Selects(selected, example) if selected == shown(*value) => {
-                    options += &format!("{}={example}\n", key.path);
+                    let line = format!("{}={example}\n", key.path);
+                    // One key can select several settings.
+                    if !options.contains(&line) {
+                        options += &line;
+                    }
                 }
                 Notation::Selects(..) => missing.push(*name),
-                _ if key.is_option() => options += &format!("{}={}\n", key.path, shown(*value)),
+                _ if key.is_option() => {
+                    options += &format!("{}={}\n", key.path, unquoted(&product_value(key, *value)));
+                }
                 _ => put(&mut tables, key, *value),
             },
             // The preset needs no key, because the name of the table selects it, as `gossip_wan` does.
@@ -173,23 +234,31 @@ fn lines(product: &Product, node: &ProtocolSettings, settings: &[(&str, SettingV
             }
         }
         for (path, value) in product.required {
-            put(&mut tables, &ProductKey::same("", path), *value);
+            let own = user_config.required.get(path).cloned();
+            put_json(&mut tables, path, own.unwrap_or_else(|| to_json_value(*value)));
         }
+    }
+    if user_config.has_other_keys && product.format != FileFormat::Lines && !tables.is_empty() {
+        rest = format!("Keep the other keys of your table. {rest}");
     }
     let lines = match product.format {
         FileFormat::Hcl => hcl(&tables),
         FileFormat::Yaml => yaml(&tables),
         FileFormat::Json => json(&tables),
-        FileFormat::Lines => plain_lines(&tables),
+        FileFormat::Lines => plain_lines(&tables, if user_config.has_options { "--" } else { "" }),
     };
     (options + &lines, rest.trim_end().to_owned())
 }
 
 /// Adds a value to the table of its key.
 fn put(tables: &mut Map<String, Json>, key: &ProductKey, value: SettingValue) {
-    let (table, name) = key.path.split_once('.').unwrap_or(("", key.path));
+    put_json(tables, key.path, product_value(key, value));
+}
+
+fn put_json(tables: &mut Map<String, Json>, path: &str, value: Json) {
+    let (table, name) = path.split_once('.').unwrap_or(("", path));
     let table = tables.entry(table).or_insert_with(|| Json::Object(Map::new()));
-    table[name] = product_value(key, value);
+    table[name] = value;
 }
 
 fn yaml(tables: &Map<String, Json>) -> String {
@@ -199,7 +268,7 @@ fn yaml(tables: &Map<String, Json>) -> String {
         for (key, value) in table.as_object().into_iter().flatten() {
             // A dotted key becomes a nested YAML table.
             let key = key.replace('.', ":\n    ");
-            text += &format!("  {key}: {}\n", value.to_string().replace('"', ""));
+            text += &format!("  {key}: {}\n", unquoted(value));
         }
     }
     text
@@ -222,9 +291,9 @@ fn hcl(tables: &Map<String, Json>) -> String {
     text
 }
 
-fn plain_lines(tables: &Map<String, Json>) -> String {
+fn plain_lines(tables: &Map<String, Json>, prefix: &str) -> String {
     let settings = tables.values().filter_map(Json::as_object).flatten();
-    settings.map(|(key, value)| format!("{key} {}\n", value.to_string().replace('"', ""))).collect()
+    settings.map(|(key, value)| format!("{prefix}{key} {}\n", unquoted(value))).collect()
 }
 
 /// The value in the notation of the product.

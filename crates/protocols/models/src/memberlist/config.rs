@@ -27,7 +27,7 @@ settings! {
         dead_node_reclaim_time: Duration = Duration::ZERO, PAUSE;
         /// Time between two probes by one node.
         probe_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long a node waits for an ack before it asks others to probe. At most `probe_interval`.
+        /// How long a node waits for an ack before it asks others to probe. From `probe_interval` on, no time is left for indirect probes.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of members that are asked to probe a member that does not answer.
         indirect_checks: usize = 3, Range::whole(0, 64);
@@ -227,15 +227,7 @@ impl Settings for MemberlistSettings {
     }
 
     fn check(&self) -> Result<(), Contradiction> {
-        names::check(self.name)?;
-        if self.probe_timeout <= self.probe_interval {
-            return Ok(());
-        }
-        let problem = format!(
-            "is {:?}, longer than node.probe_interval of {:?}",
-            self.probe_timeout, self.probe_interval
-        );
-        Err(Contradiction { setting: "probe_timeout", problem, fix: "lower it, or lengthen the interval" })
+        names::check(self.name)
     }
 
     fn traits(&self) -> ProtocolTraits {

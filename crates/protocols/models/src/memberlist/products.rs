@@ -9,6 +9,12 @@ use super::config::{CONSUL_WAN, MemberChoice, Packets, Services, Tags};
 /// The setting of products whose agents run Serf.
 const SERF: (&str, SettingValue) = ("serf", SettingValue::Flag(true));
 
+/// The key with which Consul and Serf switch network coordinates off.
+const COORDINATES: ProductKey = ProductKey {
+    notation: Notation::Flag("off", "on"),
+    ..ProductKey::same("coordinates", "disable_coordinates")
+};
+
 const fn seconds(name: &'static str, seconds: u64) -> (&'static str, SettingValue) {
     (name, SettingValue::Duration(Duration::from_secs(seconds)))
 }
@@ -101,10 +107,7 @@ pub(super) const PRODUCTS: &[Product] = &[
             ProductKey::for_preset(CONSUL_WAN, "probe_timeout", "gossip_wan.probe_timeout"),
             ProductKey::for_preset(CONSUL_WAN, "retransmit_mult", "gossip_wan.retransmit_mult"),
             ProductKey::for_preset(CONSUL_WAN, "suspicion_mult", "gossip_wan.suspicion_mult"),
-            ProductKey {
-                notation: Notation::Flag("off", "on"),
-                ..ProductKey::same("coordinates", "disable_coordinates")
-            },
+            COORDINATES,
             ProductKey::secret("encrypt", "encrypt"),
             ProductKey::name("node_name"),
         ],
@@ -120,6 +123,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         keys: &[
             ProductKey::same("preset", "profile"),
             ProductKey::same("reconnect_interval", "reconnect_interval"),
+            COORDINATES,
             ProductKey::secret("encrypt", "encrypt_key"),
             ProductKey::name("node_name"),
         ],

@@ -1,0 +1,168 @@
+//! The ways in which products read their configuration. A [`Product`] declares its keys, and a [`Reader`] adds all that only reading needs.
+//!
+//! A new reader is one module in `readers/`, and one line in [`READERS`].
+
+mod alertmanager;
+mod consul;
+mod dskit;
+mod metallb;
+mod nomad;
+mod serf;
+mod valkey;
+mod weaviate;
+
+use rumormill_protocol::{FileFormat, Product, ProductKey};
+
+use super::{
+    candidate::Candidate,
+    mentions::letters,
+    scan::{Assignment, Origin},
+    value,
+};
+
+const READERS: &[Reader] = &[
+    alertmanager::READER,
+    consul::READER,
+    dskit::READER,
+    metallb::READER,
+    nomad::READER,
+    serf::READER,
+    valkey::READER,
+    weaviate::READER,
+];
+
+/// The rules by which a product reads its configuration. In all names, one dash stands for one or two.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reader {
+    /// The names of the products.
+    pub(super) products: &'static [&'static str],
+    /// The extensions of the files that count in a directory.
+    pub(super) extensions: &'static [&'static str],
+    /// Other names of keys and tables. If Helm values have a setting twice, the later alias wins.
+    pub(super) aliases: &'static [Alias],
+    /// The beginnings of all names that belong to gossip. An unknown name with such a beginning is reported.
+    pub(super) sections: &'static [&'static str],
+    /// Whether the product has a file only for gossip. All its keys then count as a section.
+    pub(super) is_all_gossip: bool,
+    /// The settings in the sections that the model lacks. They are without the beginning of their section, and separated by spaces.
+    pub(super) unsimulated: &'static str,
+    /// The whole names of further settings for gossip that the model lacks, separated by spaces.
+    pub(super) unsimulated_elsewhere: &'static str,
+    /// Whether the product reads keys in any case.
+    pub(super) ignores_case: bool,
+    /// Whether an unknown key in a section is an error. This fits only if all versions of the product have the same keys.
+    pub(super) refuses_unknown: bool,
+    /// Reads a switch. `None` if the product refuses the word.
+    pub(super) switch: fn(&str, Origin) -> Option<bool>,
+    /// Applies the product's rules about several settings, and returns warnings.
+    pub(super) combine: fn(&Product, &mut [Candidate]) -> Vec<String>,
+}
+
+/// Another name of a key, such as an old name, an option, or a key in the values of a Helm chart.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Alias {
+    /// The other name. The name of a table ends with a dot.
+    pub(super) name: &'static str,
+    /// The name in the product's own file.
+    pub(super) path: &'static str,
+    /// Whether it is a key of Helm values or of a custom resource. It then counts at any depth, because charts contain each other.
+    pub(super) is_in_values: bool,
+}
+
+impl Alias {
+    const fn new(name: &'static str, path: &'static str) -> Self {
+        Self { name, path, is_in_values: false }
+    }
+
+    const fn in_values(name: &'static str, path: &'static str) -> Self {
+        Self { name, path, is_in_values: true }
+    }
+
+    /// The product's own name for a dotted path in Helm values. `None` if this alias does not apply.
+    fn translate(&self, path: &str) -> Option<String> {
+        let path = format!(".{path}");
+        let (_, rest) = path.split_once(&format!(".{}", self.name))?;
+        (rest.is_empty() || self.name.ends_with('.')).then(|| format!("{}{rest}", self.path))
+    }
+}
+
+/// The product's own name for an assignment.
+pub(super) struct OwnName {
+    pub(super) path: String,
+    /// Of two values for one path, the one with the higher rank wins.
+    pub(super) rank: usize,
+}
+
+impl Reader {
+    /// The reader of a product that has only the keys that it declares.
+    const PLAIN: Self = Self {
+        products: &[],
+        extensions: &["yaml", "yml", "json", "conf", "env"],
+        aliases: &[],
+        sections: &[],
+        is_all_gossip: false,
+        unsimulated: "",
+        unsimulated_elsewhere: "",
+        ignores_case: false,
+        refuses_unknown: false,
+        switch: value::go_switch,
+        combine: |_, _| Vec::new(),
+    };
+
+    pub(super) fn of(product: &Product) -> &'static Self {
+        READERS.iter().find(|reader| reader.products.contains(&product.name)).unwrap_or(&Self::PLAIN)
+    }
+
+    /// Translates aliases. `None` if the product does not read such assignments, such as keys in another format.
+    pub(super) fn own_name(&self, product: &Product, assignment: &Assignment) -> Option<OwnName> {
+        let name = &assignment.name;
+        let mut rank = 0;
+        match assignment.origin {
+            Origin::Option => rank = usize::MAX,
+            Origin::Variable if product.keys.iter().any(ProductKey::is_variable) => {}
+            Origin::Variable => return None,
+            Origin::Key(format) => {
+                for (index, alias) in self.aliases.iter().enumerate().filter(|(_, alias)| alias.is_in_values)
+                {
+                    if let Some(path) = alias.translate(name) {
+                        return Some(OwnName { path, rank: index + 1 });
+                    }
+                }
+                // JSON is valid HCL and valid YAML.
+                let is_json = format == FileFormat::Json && product.format != FileFormat::Lines;
+                if format != product.format && !is_json || name.starts_with('-') {
+                    return None;
+                }
+            }
+        }
+        let alias = self.aliases.iter().find(|alias| !alias.is_in_values && self.is_same(alias.name, name));
+        Some(OwnName { path: alias.map_or(name.as_str(), |alias| alias.path).to_owned(), rank })
+    }
+
+    /// Whether the product takes two names as the same.
+    pub(super) fn is_same(&self, one: &str, other: &str) -> bool {
+        let one = one_dash(one);
+        let other = one_dash(other);
+        if self.ignores_case { one.eq_ignore_ascii_case(other) } else { one == other }
+    }
+
+    /// The part of a path after the beginning of its section. `None` outside the sections.
+    pub(super) fn in_section<'a>(&self, path: &'a str) -> Option<&'a str> {
+        self.sections.iter().find_map(|section| {
+            let (beginning, rest) = one_dash(path).split_at_checked(one_dash(section).len())?;
+            self.is_same(beginning, section).then_some(rest)
+        })
+    }
+
+    /// Whether a path is a setting of the product that the model lacks.
+    pub(super) fn is_unsimulated(&self, path: &str) -> bool {
+        match self.in_section(path).map(letters) {
+            Some(own) => self.unsimulated.split_whitespace().any(|name| letters(name) == own),
+            None => self.unsimulated_elsewhere.split_whitespace().any(|name| self.is_same(name, path)),
+        }
+    }
+}
+
+fn one_dash(name: &str) -> &str {
+    if name.starts_with("--") { &name[1..] } else { name }
+}

@@ -1,0 +1,34 @@
+//! Consul merges its files in the order of their names, and options win (`agent/config/builder.go`). Its Helm chart has JSON in `extraConfig`.
+
+use rumormill_protocol::Product;
+
+use super::{Alias, Candidate, Reader};
+use crate::import::candidate::Status;
+
+pub(super) const READER: Reader = Reader {
+    products: &["consul"],
+    extensions: &["hcl", "json"],
+    aliases: &[
+        Alias::new("-encrypt", "encrypt"),
+        Alias::new("-node", "node_name"),
+        Alias::in_values("gossipEncryption.autoGenerate", "encrypt"),
+        Alias::in_values("gossipEncryption.secretName", "encrypt"),
+    ],
+    sections: &["gossip_lan.", "gossip_wan."],
+    unsimulated_elsewhere: "-dev advertise_reconnect_timeout encrypt_verify_incoming encrypt_verify_outgoing reconnect_timeout \
+                  reconnect_timeout_wan segment",
+    ignores_case: true,
+    refuses_unknown: true,
+    combine,
+    ..Reader::PLAIN
+};
+
+/// The chart passes a key if one of its two ways is on. The other one does not switch encryption off.
+fn combine(_: &Product, candidates: &mut [Candidate]) -> Vec<String> {
+    for candidate in candidates.iter_mut().filter(|candidate| candidate.name.contains("gossipEncryption.")) {
+        if matches!(candidate.text(), Some("" | "false")) {
+            candidate.status = Status::Inactive;
+        }
+    }
+    Vec::new()
+}

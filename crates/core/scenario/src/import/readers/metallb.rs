@@ -1,0 +1,30 @@
+//! MetalLB reads one JSON file with all keys. This file replaces the settings of `--ml-wan-config` (`internal/speakerlist/speakerlist.go`).
+
+use rumormill_protocol::Product;
+
+use super::{Candidate, Origin, Reader};
+
+pub(super) const READER: Reader =
+    Reader { products: &["metallb"], is_all_gossip: true, ignores_case: true, combine, ..Reader::PLAIN };
+
+fn combine(product: &Product, candidates: &mut [Candidate]) -> Vec<String> {
+    if candidates.iter().all(|candidate| candidate.origin == Origin::Option) {
+        return Vec::new();
+    }
+    for candidate in candidates.iter_mut().filter(|candidate| candidate.origin == Origin::Option) {
+        candidate.reject("has no effect, because MetalLB's file replaces all settings");
+    }
+    let simulated = product.keys.iter().filter(|key| !key.is_option()).map(|key| key.path);
+    let missing: Vec<_> = simulated
+        .chain(product.required.iter().map(|(path, _)| *path))
+        .filter(|path| candidates.iter().all(|candidate| candidate.path != *path))
+        .collect();
+    if missing.is_empty() {
+        return Vec::new();
+    }
+    vec![format!(
+        "MetalLB does not start without a duration, and takes other missing keys as 0 or false. The simulation uses memberlist's defaults for \
+         {}.",
+        missing.join(", ")
+    )]
+}
