@@ -79,7 +79,7 @@ impl ImportError {
 /// Applies the gossip settings of configuration files. Later files win. If the builder has no protocol, it gets the product of the files.
 ///
 /// # Errors
-/// If the protocol of the builder has no such files, if a file is damaged or a template, or if the value of a gossip setting is not usable.
+/// If the protocol has no such files, a file is damaged or a template, or a gossip setting has no usable value.
 pub fn apply(builder: &mut ScenarioBuilder, files: &[ConfigFile]) -> Result<Imported, ImportError> {
     let is_guessed = builder.product()?.is_none();
     if is_guessed {

@@ -77,7 +77,7 @@ impl Candidate {
 
 /// The files as one product sees them.
 pub(super) struct Findings {
-    /// Of two candidates for one key, the later one wins.
+    /// A later candidate wins over an earlier one with the same key.
     pub(super) candidates: Vec<Candidate>,
     pub(super) variables: Variables,
     /// One for each file.

@@ -89,7 +89,7 @@ impl Alias {
 /// The product's own name for an assignment.
 pub(super) struct OwnName {
     pub(super) path: String,
-    /// Of two values for one path, the one with the higher rank wins.
+    /// The value with the highest rank wins.
     pub(super) rank: usize,
 }
 

@@ -19,7 +19,7 @@ pub struct Imported {
     pub(super) warnings: Vec<String>,
 }
 
-/// What has happened to a name in a file.
+/// The use that rumormill makes of a name in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Taken,
