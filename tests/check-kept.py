@@ -3,6 +3,7 @@
 
     tests/check-kept.py                  checks all
     tests/check-kept.py --renew [NAME...]  measures these results again, or all, and makes both documents from them
+    tests/check-kept.py --renew league --protocols NAME,...   measures only the libraries with these protocols again
 
 Measuring again takes an hour. The check takes seconds, because the same simulated run always has the same packets, events and metrics. A small
 run of each scenario and of each library has a fingerprint in bench-results/fingerprints.json. If it differs, the code has changed since then.
@@ -31,6 +32,9 @@ PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 KEPT = ROOT / "bench-results"
 FINGERPRINTS = KEPT / "fingerprints.json"
 LEAGUE = "league"
+# The program runs in the directory of the documents, because the page links to the chart with this path.
+DOCUMENTS = ROOT / "docs/results"
+CHART = "../images/pause-and-crash.svg"
 # The size of the small runs, and the repetitions of an epidemic.
 NODES, REPETITIONS = 50, 20
 # The tables of a file that are not about a single run.
@@ -42,6 +46,7 @@ MACHINE_METRICS = {"cpu_seconds", "peak_rss_bytes"}
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--renew", action="store_true", help="measure again")
+    parser.add_argument("--protocols", help="with --renew league: the protocols to measure, with commas between them")
     parser.add_argument("names", nargs="*", metavar="NAME", help="a result of rumormill reproduce, or league")
     options = parser.parse_args()
     runs = small_runs()
@@ -49,9 +54,13 @@ def main():
     chosen = {key: run for key, run in runs.items() if key.split("/")[0] in names}
     if unknown := set(names) - {key.split("/")[0] for key in runs}:
         parser.error(f"unknown results: {', '.join(sorted(unknown))}")
+    if options.protocols:
+        if not options.renew or names != [LEAGUE]:
+            parser.error("--protocols works only with --renew league")
+        chosen = {key: run for key, run in chosen.items() if run["protocol"] in options.protocols.split(",")}
     known = json.loads(FINGERPRINTS.read_text()) if FINGERPRINTS.exists() else {}
     if options.renew:
-        measure(names)
+        measure(names, options.protocols)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = dict(zip(chosen, pool.map(fingerprint, chosen, chosen.values())))
     if options.renew:
@@ -121,18 +130,18 @@ def fingerprint(name, scenario):
     return hashlib.sha256(json.dumps(measured).encode()).hexdigest()[:16]
 
 
-def measure(names):
+def measure(names, protocols):
     """Measures results again, and writes the documents that show them."""
     papers = [name for name in names if name != LEAGUE]
     for chosen, out in ((papers, KEPT / "papers"), ([LEAGUE] if LEAGUE in names else [], KEPT)):
         if chosen:
-            reproduce(*chosen, "--out", out, "--overwrite")
-    (ROOT / "docs/results/PAPERS.md").write_text(reproduce("--all", "--markdown", "--kept", KEPT / "papers"))
-    (ROOT / "docs/results/COMPARISON.md").write_text(reproduce(LEAGUE, "--markdown", "--kept", KEPT))
+            reproduce(*chosen, "--out", out, "--overwrite", *(["--protocols", protocols] if protocols else []))
+    (DOCUMENTS / "PAPERS.md").write_text(reproduce("--all", "--markdown", "--kept", KEPT / "papers"))
+    (DOCUMENTS / "COMPARISON.md").write_text(reproduce(LEAGUE, "--markdown", "--kept", KEPT, "--picture", CHART))
 
 
 def reproduce(*arguments):
-    done = subprocess.run([PROGRAM, "reproduce", *arguments], stdout=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run([PROGRAM, "reproduce", *arguments], cwd=DOCUMENTS, stdout=subprocess.PIPE, text=True, check=False)
     # Exit code 1: a value differs from the published one. The document shows it.
     if done.returncode not in (0, 1):
         sys.exit(f"rumormill reproduce ended with exit code {done.returncode}")

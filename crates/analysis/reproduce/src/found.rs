@@ -5,26 +5,25 @@ use std::{path::Path, time::Duration};
 use rumormill_harness::{Error, Registry};
 use rumormill_hunt::{Hunt, Invariant, kinds};
 use rumormill_protocol::{LIBRARY, text::list, units};
-use rumormill_scenario::FOUND;
 use rumormill_sweep::SweepProgress;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use toml::Table;
 use tracing::info;
 
-use crate::Store;
+use crate::{Store, shipped::FOUND};
 
 /// The name of this table among the published results.
 pub const NAME: &str = "found";
 
-const TITLE: &str = "Which one survives short faults?";
+pub(crate) const TITLE: &str = "Which one survives short faults?";
 
 /// The file with the kept answer for a library, and the scenario of its smallest fault.
 const ANSWER: &str = "found.json";
 const SMALLEST_FILE: &str = "smallest.toml";
 
 /// The size of the clusters.
-const NODES: usize = 10;
+pub(crate) const NODES: usize = 10;
 
 /// The longest search with a simulated protocol, and with the own code of a library.
 const BUDGET: Duration = Duration::from_secs(40);
@@ -151,12 +150,11 @@ pub(crate) fn load_findings(store: &Store) -> Result<Vec<LibraryFinding>, Error>
     Ok(findings)
 }
 
-/// A row of a Markdown table with the libraries that nothing breaks. If there are none, it names the first one.
-pub(crate) fn summary_row(findings: &[LibraryFinding]) -> String {
+/// The names of the libraries that nothing breaks. If there are none, it names the first one.
+pub(crate) fn best(findings: &[LibraryFinding]) -> String {
     let robust: Vec<_> = findings.iter().filter(|finding| finding.answer.own.fault.is_none()).collect();
     let best = if robust.is_empty() { findings.iter().take(1).collect() } else { robust };
-    let best: Vec<_> = best.iter().map(|finding| finding.library.name.as_str()).collect();
-    format!("| {TITLE} | {} |\n", best.join(", "))
+    list(&best.iter().map(|finding| finding.library.name.clone()).collect::<Vec<_>>())
 }
 
 fn libraries() -> Result<Vec<HuntedLibrary>, Error> {

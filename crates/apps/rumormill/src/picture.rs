@@ -12,14 +12,20 @@ use rumormill_sweep::files::{unusable, write};
 /// The program of librsvg that converts an SVG chart.
 const CONVERTER: &str = "rsvg-convert";
 
-/// Writes an SVG chart to a file whose name ends in `.svg`, `.pdf` or `.png`.
-pub(crate) fn save_chart(file: &Path, svg: &str) -> Result<(), Error> {
+/// Checks that the name of a file ends in `.svg`, `.pdf` or `.png`, and returns this extension.
+pub(crate) fn check_chart_name(file: &Path) -> Result<String, Error> {
     let extension =
         file.extension().and_then(|extension| extension.to_str()).unwrap_or_default().to_lowercase();
     if !["svg", "pdf", "png"].contains(&extension.as_str()) {
         let problem = format!("--picture {}: the name must end in .svg, .pdf or .png", file.display());
         return Err(Error::BadInput(problem));
     }
+    Ok(extension)
+}
+
+/// Writes an SVG chart to a file whose name ends in `.svg`, `.pdf` or `.png`.
+pub(crate) fn save_chart(file: &Path, svg: &str) -> Result<(), Error> {
+    let extension = check_chart_name(file)?;
     let content = if extension == "svg" { svg.as_bytes().to_vec() } else { convert_svg(svg, &extension)? };
     write(file, &content).map_err(|error| unusable(&format!("cannot write {}", file.display()), &error))
 }

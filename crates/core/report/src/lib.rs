@@ -49,7 +49,9 @@ mod zones;
 
 pub use answers::{better, has_two_libraries, worst};
 pub use before_after::before_after;
-pub use chart::{answers_chart, before_after_chart, distribution_chart, matrix_chart};
+pub use chart::{
+    PauseGroup, PauseRow, answers_chart, before_after_chart, distribution_chart, matrix_chart, pause_chart,
+};
 pub use comparison::comparison;
 pub use diff::{diff, diff_markdown, settings_diff};
 pub use distribution::Distribution;

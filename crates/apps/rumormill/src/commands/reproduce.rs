@@ -5,12 +5,17 @@ use std::path::PathBuf;
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_protocol::text::paragraph;
-use rumormill_reproduce::{Agreement, Store, agreeing, found, league, papers, throughput};
+use rumormill_reproduce::{
+    Agreement, Store, agreeing, found,
+    league::{self, Ranking, Selection, throughput},
+    papers,
+};
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},
     monitor::Monitor,
     options::JobsOption,
+    picture::{check_chart_name, save_chart},
     terminal::output,
 };
 
@@ -21,6 +26,8 @@ Examples:
   rumormill reproduce --all
   rumormill reproduce league --quick   compares gossip libraries in 5 minutes
   rumormill reproduce league my.toml   asks them your own question: a scenario file with a table [question]
+  rumormill reproduce league pause --picture pause.svg
+  rumormill reproduce league --protocols foca --out kept --overwrite
   rumormill reproduce found foca       finds the smallest fault that breaks a library, with its own code
   rumormill reproduce my-paper.toml    a scenario file with a table [paper]
 
@@ -52,6 +59,12 @@ pub(crate) struct ReproduceArgs {
     /// With league: only clusters of up to 1,000 nodes
     #[arg(long)]
     quick: bool,
+    /// With league: measures only the libraries with these protocols. The others keep the metrics that --out has
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with = "kept")]
+    protocols: Vec<String>,
+    /// With league: writes the chart of the question pause to this file (.svg, .pdf or .png). A Markdown page links to it
+    #[arg(long, value_name = "FILE")]
+    picture: Option<PathBuf>,
     /// Shows no progress
     #[arg(short, long)]
     quiet: bool,
@@ -62,6 +75,9 @@ pub(crate) struct ReproduceArgs {
 /// Repeats the results that are asked for, and returns the exit code.
 pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error> {
     args.parallel.apply();
+    if args.names.first().is_none_or(|first| first != league::NAME) {
+        refuse_league_options(args)?;
+    }
     let store = Store { out: args.out.clone(), overwrite: args.overwrite, kept: args.kept.clone() };
     match &args.names[..] {
         [] if args.list || !args.all => output::print(&list()?)?,
@@ -72,14 +88,23 @@ pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error
     Ok(DONE)
 }
 
+fn refuse_league_options(args: &ReproduceArgs) -> Result<(), Error> {
+    let options = [
+        ("--quick", args.quick),
+        ("--protocols", !args.protocols.is_empty()),
+        ("--picture", args.picture.is_some()),
+    ];
+    match options.iter().find(|(_, is_given)| *is_given) {
+        Some((option, _)) => Err(Error::BadInput(format!("{option} works only with league: leave it out"))),
+        None => Ok(()),
+    }
+}
+
 /// Repeats published results, and returns the exit code.
 fn show_papers(args: &ReproduceArgs, store: &Store, registry: &Registry) -> Result<u8, Error> {
     if let Some(name) = args.names.iter().find(|name| [league::NAME, found::NAME].contains(&name.as_str())) {
         let problem = "runs in a command of its own: rumormill reproduce";
         return Err(Error::BadInput(format!("{name} {problem} {name}")));
-    }
-    if args.quick {
-        return Err(Error::BadInput("--quick works only with league: leave it out".to_owned()));
     }
     let mut monitor = Monitor::open(args.quiet)?;
     let results = papers::reproduce(&args.names, store, registry, &mut monitor, |result| {
@@ -100,22 +125,30 @@ fn show_league(
     store: &Store,
     registry: &Registry,
 ) -> Result<(), Error> {
+    args.picture.as_deref().map(check_chart_name).transpose()?;
+    let selection = Selection { quick: args.quick, protocols: args.protocols.clone() };
     let mut monitor = Monitor::open(args.quiet)?;
     let others: Vec<_> = questions.iter().filter(|question| *question != throughput::NAME).cloned().collect();
     let mut rankings = Vec::new();
     if questions.is_empty() || !others.is_empty() {
-        rankings = league::rank(&others, args.quick, store, registry, &mut monitor, |ranking| {
+        rankings = league::rank(&others, &selection, store, registry, &mut monitor, |ranking| {
             print_early(args, &format!("{}\n", ranking.text()))
         })?;
     }
     let has_load_test = others.len() < questions.len() || (questions.is_empty() && !args.quick);
-    let sustained = has_load_test.then(|| throughput::rank(store, registry, &mut monitor)).transpose()?;
+    let sustained =
+        has_load_test.then(|| throughput::rank(&selection, store, registry, &mut monitor)).transpose()?;
     if args.markdown {
-        output::print(&league::page(&rankings, sustained.as_ref(), store, registry)?)?;
+        let link = args.picture.as_ref().map(|file| file.to_string_lossy());
+        output::print(&league::page(&rankings, sustained.as_ref(), link.as_deref(), store, registry)?)?;
     } else if let Some(sustained) = sustained {
         output::print(&sustained.text())?;
     }
-    Ok(())
+    let Some(file) = &args.picture else { return Ok(()) };
+    let Some(chart) = rankings.iter().find_map(Ranking::chart) else {
+        return Err(Error::BadInput("--picture: no answer has a chart: add the question pause".to_owned()));
+    };
+    save_chart(file, chart)
 }
 
 fn show_found(

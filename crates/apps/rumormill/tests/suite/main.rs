@@ -14,6 +14,7 @@ mod full_disk;
 mod interruption;
 mod ipv6;
 mod layers;
+mod league;
 mod limits;
 mod load;
 mod main_table;

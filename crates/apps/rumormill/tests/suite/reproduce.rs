@@ -55,42 +55,6 @@ fn every_file_is_listed_and_names_existing_metrics_and_cells() {
 }
 
 #[test]
-fn the_league_page_shows_the_kept_metrics() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results");
-    let page = reproduce(home.path(), &format!("league --markdown --kept {kept}"));
-    assert_eq!(String::from_utf8_lossy(&page.stderr), "");
-    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/results/COMPARISON.md");
-    let printed = String::from_utf8_lossy(&page.stdout).into_owned();
-    assert_eq!(
-        fs::read_to_string(document).expect("it is there"),
-        printed,
-        "docs/results/COMPARISON.md is out of date"
-    );
-}
-
-#[test]
-fn a_question_of_the_user_compares_the_libraries() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let question = r#"
-phases = { warm_up = "1s", measure = "5s" }
-[question]
-title = "Which one sends least?"
-sizes = [10]
-figures = ["bandwidth"]
-meaning = "Bytes of a node per second."
-"#;
-    fs::write(home.path().join("least.toml"), question).expect("writable");
-    let [measured, kept] = ["--quiet --out metrics", "--kept metrics"].map(|how| {
-        let output = reproduce(home.path(), &format!("league least.toml {how}"));
-        assert_eq!(String::from_utf8_lossy(&output.stderr), "");
-        String::from_utf8(output.stdout).expect("text")
-    });
-    assert!(measured.starts_with("Which one sends least?") && measured.contains("memberlist"), "{measured}");
-    assert_eq!(measured, kept);
-}
-
-#[test]
 fn a_value_outside_its_tolerance_needs_a_reason() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for (value, code, verdict) in [
