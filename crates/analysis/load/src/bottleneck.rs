@@ -1,8 +1,11 @@
 //! Names the resource that ran out in a broken step.
 
-use rumormill_metrics::{BUSY_WARNING_SHARE, Busiest, LAG_WARNING_US, VariantResult, VerdictStatus};
+use rumormill_metrics::{
+    AgentResult, BUSY_WARNING_SHARE, Busiest, LAG_SATURATED_US, LAG_WARNING_US, VariantResult, VerdictStatus,
+};
 use rumormill_protocol::units;
 use rumormill_report::load_test::Bottleneck;
+use rumormill_scenario::BackendKind;
 
 use crate::judge::ARRIVED_MIN;
 
@@ -11,6 +14,9 @@ const FULL_SHARE: f64 = 0.7;
 
 /// From this use on, the answer says "full" instead of the number.
 const CALLED_FULL_SHARE: f64 = 0.95;
+
+/// The real network of a host is the bottleneck if it loses more than this share of the packets.
+const LOSSY_SHARE: f64 = 0.02;
 
 /// The answer compares the busiest node with the mean if it differs by this factor.
 const UNEVEN: f64 = 1.5;
@@ -26,6 +32,7 @@ pub(crate) struct Diagnosis {
 /// Finds the bottleneck. A full link or CPU of a node comes first, because its queue also makes the machine work harder.
 pub(crate) fn diagnose(result: &VariantResult) -> Diagnosis {
     node_resource(result)
+        .or_else(|| real_network(result))
         .or_else(|| machine(result))
         .or_else(|| generator(result))
         .unwrap_or_else(|| protocol(result))
@@ -76,16 +83,48 @@ fn machine(result: &VariantResult) -> Option<Diagnosis> {
     if result.backend?.has_virtual_time() {
         return None;
     }
-    let busy = result.load.machine_busy_share.unwrap_or(0.0);
-    let lag_us = result.scheduler_lag_us.p99;
-    let is_saturated = result.verdict.status == VerdictStatus::Saturated;
+    let host = hosts(result).iter().max_by(|left, right| strain(left).total_cmp(&strain(right)));
+    let (name, load, lag_us) = match host {
+        Some(agent) => (format!("the host {}", agent.name), &agent.load, agent.scheduler_lag_us.p99),
+        None => ("this machine".to_owned(), &result.load, result.scheduler_lag_us.p99),
+    };
+    let busy = load.machine_busy_share.unwrap_or(0.0);
+    let is_strained = busy > BUSY_WARNING_SHARE || lag_us > LAG_WARNING_US;
+    // Late writes also make a fleet saturated. On idle hosts, the coordinator or its connection is the reason.
+    let is_fed_late = hosts(result).iter().any(|agent| agent.actions_late_us.p99 > LAG_SATURATED_US);
+    let is_saturated = result.verdict.status == VerdictStatus::Saturated && !is_fed_late;
     let reason = format!(
-        "this machine is the limit: its cores are busy {:.0} % of the time, and nodes wake up {} late (p99)",
+        "{name} is the limit: its cores are busy {:.0} % of the time, and nodes wake up {} late (p99)",
         busy * 100.0,
         units::duration_us(lag_us)
     );
-    (is_saturated || busy > BUSY_WARNING_SHARE || lag_us > LAG_WARNING_US)
-        .then_some(Diagnosis { bottleneck: Bottleneck::Machine, reason })
+    (is_saturated || is_strained).then_some(Diagnosis { bottleneck: Bottleneck::Machine, reason })
+}
+
+/// The agents, if they have their own hosts.
+fn hosts(result: &VariantResult) -> &[AgentResult] {
+    let fleet = result.fleet.as_ref().filter(|_| result.backend.is_some_and(BackendKind::has_hosts));
+    fleet.map_or(&[], |fleet| &fleet.agents)
+}
+
+/// The CPU use and the lag of a host, each relative to its limit for a warning.
+fn strain(agent: &AgentResult) -> f64 {
+    let busy = agent.load.machine_busy_share.unwrap_or(0.0) / BUSY_WARNING_SHARE;
+    busy + agent.scheduler_lag_us.p99 as f64 / LAG_WARNING_US as f64
+}
+
+fn real_network(result: &VariantResult) -> Option<Diagnosis> {
+    let losses = hosts(result).iter().filter_map(|agent| {
+        let loss = agent.loss?;
+        Some((agent, loss.incoming.share.max(loss.outgoing.share)))
+    });
+    let (agent, share) = losses.max_by(|(_, left), (_, right)| left.total_cmp(right))?;
+    let reason = format!(
+        "the network of {} is the limit: it loses {} of the packets",
+        agent.name,
+        units::percent(share)
+    );
+    (share > LOSSY_SHARE).then_some(Diagnosis { bottleneck: Bottleneck::Link, reason })
 }
 
 fn generator(result: &VariantResult) -> Option<Diagnosis> {

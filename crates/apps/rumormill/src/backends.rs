@@ -35,8 +35,7 @@ pub(crate) fn capacity(options: &BackendOptions) -> Capacity {
 #[derive(Clone, Copy)]
 pub(crate) struct Backends<'a> {
     pub(crate) options: &'a BackendOptions,
-    /// `None` if the command cannot use a fleet.
-    pub(crate) fleet: Option<&'a FleetOptions>,
+    pub(crate) fleet: &'a FleetOptions,
 }
 
 impl Backends<'_> {
@@ -60,14 +59,7 @@ impl Backends<'_> {
                     Arc::new(Processes::new(capacity, VERSION, output::print_error, log::active_filter()))
                 }
             },
-            BackendKind::Fleet => match self.fleet {
-                Some(options) => Arc::new(options.fleet(&scenario.name)?),
-                None => {
-                    let problem =
-                        "compare runs on local, with --processes if need be, or on sim: use run for a fleet";
-                    return Err(Error::BadInput(problem.into()));
-                }
-            },
+            BackendKind::Fleet => Arc::new(self.fleet.fleet(&scenario.name, force)?),
         })
     }
 
@@ -91,11 +83,11 @@ impl Backends<'_> {
 }
 
 /// Returns an error if an option of fleets is given for another backend.
-pub(crate) fn refuse_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
+fn refuse_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
     match fleet.first_given().filter(|_| backend != BackendKind::Fleet) {
-        Some(option) => {
-            Err(Error::BadInput(format!("{option} is an option of the backend fleet: add --on fleet")))
-        }
+        Some(option) => Err(Error::BadInput(format!(
+            "{option} is an option of the backend fleet, but the backend is {backend}: use --hosts or --engine, and no other backend"
+        ))),
         None => Ok(()),
     }
 }

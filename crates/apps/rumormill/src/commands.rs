@@ -51,7 +51,7 @@ Examples:
   rumormill run --preset crash --nodes 200
   rumormill run --preset writes --print > writes.toml
   rumormill run writes.toml --set node.partners=12
-  rumormill run --preset crash --nodes 200 --on fleet --hosts a,b,c
+  rumormill run --preset crash --nodes 200 --hosts a,b,c
   rumormill hunt --protocol consul --nodes 50
   rumormill diff runs/before runs/after
   rumormill check --nodes 10000

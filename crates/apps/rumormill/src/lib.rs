@@ -5,11 +5,15 @@
 //! create experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome. `backends` lists where nodes
 //! can run. All input is checked before anything starts or is written.
 
-use std::process::ExitCode;
+use std::{
+    panic,
+    process::{self, ExitCode},
+};
 
 mod backends;
 mod commands;
 mod exit_code;
+mod junit;
 mod monitor;
 mod options;
 mod picture;
@@ -47,9 +51,28 @@ pub fn run_command_line(registry: &Registry) -> ExitCode {
     if backends::programs::serve_as_init() {
         return ExitCode::SUCCESS;
     }
+    report_refused_threads();
     let line: Vec<_> = std::env::args_os().collect();
     ExitCode::from(commands::dispatch(&line, registry).unwrap_or_else(|error| {
         output::print_error(&error.to_string());
         exit_code::for_error(&error)
     }))
+}
+
+/// Ends the process with a sentence if the operating system refuses a thread. The standard library panics then, also in other libraries.
+fn report_refused_threads() {
+    let usual = panic::take_hook();
+    panic::set_hook(Box::new(move |info| {
+        if info
+            .payload()
+            .downcast_ref::<String>()
+            .is_some_and(|text| text.starts_with("failed to spawn thread"))
+        {
+            output::print_error(
+                "cannot start a thread. Raise the limit of processes, with ulimit -u or that of the container",
+            );
+            process::exit(exit_code::FAILED.into());
+        }
+        usual(info);
+    }));
 }

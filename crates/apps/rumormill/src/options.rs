@@ -15,7 +15,7 @@ use rumormill_report::Detail;
 use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
 use rumormill_sweep::files::Existing;
 
-use crate::watch::WatchOption;
+use crate::{junit::JunitOption, watch::WatchOption};
 pub(crate) use scenario::{ScenarioOptions, Source, apply_file, new_builder, set, set_if_given};
 use values::count_up_to;
 
@@ -30,7 +30,7 @@ const THREADS_MAX: usize = 1024;
 /// The place where the nodes run.
 #[derive(Debug, Default, Args)]
 pub(crate) struct BackendOptions {
-    /// Backend of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts) [default: local]
+    /// Backend of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts) [default: local, or fleet with --hosts or --engine]
     #[arg(long, alias = "backend", value_name = "BACKEND")]
     pub(crate) on: Option<String>,
     /// With --on local, number of processes among which the nodes are divided [default: 1]
@@ -122,6 +122,8 @@ pub(crate) struct RunOptions {
     /// Ends with exit code 1 unless the result keeps this limit, such as 'detection-p99 <= 15s'; may be repeated
     #[arg(long, value_name = "LIMIT")]
     pub(crate) require: Vec<String>,
+    #[command(flatten)]
+    pub(crate) junit: JunitOption,
     #[command(flatten)]
     pub(crate) output: OutputOptions,
     /// Shows all metrics instead of the main ones

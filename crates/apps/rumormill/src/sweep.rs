@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rumormill_harness::{Error, Progress, Registry, Variant};
 use rumormill_metrics::VerdictStatus;
-use rumormill_report::{Index, PAGE, comparison, matrix, worst};
+use rumormill_report::{Index, PAGE, comparison, junit::Suite, matrix, worst};
 use rumormill_sweep::{
     Destination, OneRun, Outcome, Plan, SweepSummary,
     files::result::{self, RESULT},
@@ -30,6 +30,7 @@ pub(crate) fn measure_and_print(
 ) -> Result<u8, Error> {
     plan.commit = COMMIT;
     plan.limits = limits(&options.require, false)?;
+    options.junit.check()?;
     // The page of --watch shows one run.
     plan.jobs = if options.watch.watch.is_some() { Some(1) } else { options.backend.parallel.jobs };
     if plan.has_programs()
@@ -87,6 +88,7 @@ fn show_one(run: OneRun, home: &Path, options: &RunOptions, monitor: &mut Monito
     for sentence in &broken_limits {
         output::print_error(sentence);
     }
+    options.junit.write(&Suite::from_result(&result, ""))?;
     saved?.files?;
     Ok(exit_code(result.verdict.status, broken_limits.is_empty()))
 }
@@ -105,6 +107,13 @@ fn show_several(
     } else {
         output::print(&format!("{}\n{place}\n", matrix(&summary.index)))?;
     }
+    let mut suites = summary.suites;
+    // The tests of runs that did not finish are missing, so the file must not look complete.
+    if summary.status == VerdictStatus::Invalid && suites.iter().all(|suite| suite.error.is_none()) {
+        let error = Some("Some runs did not finish.".to_owned());
+        suites.push(Suite { name: summary.index.scenario.clone(), limits: Vec::new(), error });
+    }
+    options.junit.write(&suites)?;
     match summary.failure {
         Some(failure) => Err(failure),
         None => Ok(exit_code(summary.status, summary.keeps_limits)),

@@ -225,7 +225,7 @@ fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
     for phase in [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown] {
         let labels = [labels[0], labels[1], ("phase", phase.name())];
         let is_current = f64::from(u8::from(snapshot.phase == phase));
-        exposition.gauge("rumormill_phase", "1 for the current phase, 0 for others.", &labels, is_current);
+        exposition.add("rumormill_phase", "1 for the current phase, 0 for others.", &labels, is_current);
     }
     for (name, help, value) in [
         (
@@ -257,7 +257,7 @@ fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
         ),
     ] {
         if let Some(value) = value {
-            exposition.gauge(name, help, &labels, value);
+            exposition.add(name, help, &labels, value);
         }
     }
     exposition.text()

@@ -1,12 +1,12 @@
 use std::{
     io::{BufReader, Read, Write},
-    net::{IpAddr, SocketAddr},
+    net::SocketAddr,
     sync::mpsc::{self, Receiver, RecvTimeoutError, Sender},
-    thread,
     time::{Duration, Instant, SystemTime},
 };
 
-use rumormill_harness::Cluster;
+use rumormill_harness::{Cluster, ClusterError};
+use rumormill_local::BoundSockets;
 use rumormill_scenario::{Protocols, Scenario};
 use thiserror::Error;
 use tracing::{debug, info};
@@ -15,12 +15,16 @@ use crate::{
     SILENCE_MAX, frame,
     last_input::LastInput,
     message::{AgentRequest, Reply, Setup},
+    spawn,
 };
 
 mod address;
 mod hosting;
+mod probes;
+mod running;
 mod share;
 
+pub use address::Interface;
 pub use hosting::LocalHosting;
 
 use rumormill_net::tls::real::Authority;
@@ -43,15 +47,21 @@ pub trait Hosting {
     /// The protocols that the agent can run.
     fn protocols(&self) -> &Protocols;
 
-    /// Binds sockets for the nodes to an address of this host, and returns their addresses.
+    /// Checks that this machine can run the agent's share of the nodes.
     ///
     /// # Errors
-    /// If the protocol is unknown, or the sockets cannot be bound.
+    /// If it lacks a resource, with a fix.
+    fn check(&self, setup: &Setup, scenario: &Scenario) -> anyhow::Result<()>;
+
+    /// Takes the sockets of the nodes, and returns the addresses of the nodes.
+    ///
+    /// # Errors
+    /// If the protocol is unknown.
     fn prepare(
         &mut self,
         setup: &Setup,
         scenario: &Scenario,
-        address: IpAddr,
+        sockets: BoundSockets,
     ) -> anyhow::Result<Vec<SocketAddr>>;
 
     /// Starts the nodes as a cluster. Node numbers are those of the whole fleet.
@@ -69,10 +79,16 @@ pub struct Launch {
     pub authority: Authority,
 }
 
-/// The agent lost its coordinator during the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the connection to the coordinator was lost")]
-pub struct AgentError;
+/// The reason why an agent ends early.
+#[derive(Debug, Error)]
+pub enum AgentError {
+    /// The connection has ended, or the coordinator is silent.
+    #[error("the connection to the coordinator was lost")]
+    Lost,
+    /// The operating system refused a thread.
+    #[error(transparent)]
+    Start(#[from] ClusterError),
+}
 
 /// Runs a share of the nodes for one run, and returns when the run has ended. `input` and `output` are connected with the
 /// coordinator.
@@ -93,27 +109,24 @@ pub fn serve(
     let input = last_input.listen(input);
     let pongs = replies.clone();
     let version = options.version.clone();
-    thread::spawn(move || receive(input, clock, &requests, &pongs));
-    thread::spawn(move || send(output, &version, &outbox));
+    spawn(move || receive(input, clock, &requests, &pongs))?;
+    spawn(move || send(output, &version, &outbox))?;
     info!(version = options.version, "the agent waits for its coordinator");
-    let mut agent = AgentServer::new(clock, hosting);
+    let mut agent = AgentServer::new(clock, hosting, replies);
     loop {
         match inbox.recv_timeout(agent.next_due().map_or(CHECK_EVERY, |due| due.min(CHECK_EVERY))) {
             Ok(AgentRequest::End) => {
                 info!("the coordinator has ended the run");
                 return Ok(());
             }
-            Ok(request) => {
-                for reply in agent.handle_request(request) {
-                    replies.send(reply).map_err(|_| AgentError)?;
-                }
-            }
-            Err(RecvTimeoutError::Timeout) if last_input.silence() < SILENCE_MAX => agent.act_when_due(),
+            Ok(request) => agent.handle_request(request),
+            Err(RecvTimeoutError::Timeout) if last_input.silence() < SILENCE_MAX => {}
             Err(error) => {
                 debug!(%error, silence = ?last_input.silence(), "no request arrives");
-                return Err(AgentError);
+                return Err(AgentError::Lost);
             }
         }
+        agent.handle_timeout();
     }
 }
 

@@ -1,29 +1,54 @@
 //! The backends with agents: [`Fleet`] on many hosts, and [`Processes`] on this machine.
 
-use std::{env, fmt, time::Duration};
+use std::{env, fmt, rc::Rc, time::Duration};
 
-use rumormill_harness::{Backend, Error, MeasuredVariant, Progress, Variant, cores, raise_descriptor_limit};
-use rumormill_local::{Capacity, check_processes, threads};
+use rumormill_harness::{
+    Backend, Error, MeasuredVariant, Progress, Resources, Variant, cores, raise_descriptor_limit,
+};
+use rumormill_local::{Capacity, PortRange, SpareSockets, check_processes, threads};
 use rumormill_metrics::Reduction;
 use rumormill_scenario::BackendKind;
+use serde::{Deserialize, Serialize};
 
-use crate::{FleetCluster, FleetSpec, Launcher, OnLoss};
+use crate::{
+    FleetCluster, FleetSpec, Interface, Launcher, OnLoss,
+    delivery::OwnProgram,
+    launcher::{AgentCommand, PodRun},
+    random_number,
+};
 
 /// The longest wait for agents on this machine.
 const LOCAL_WAIT: Duration = Duration::from_secs(60);
+
+/// The file descriptors of the coordinator: for the pipes of each agent, and for everything else.
+const DESCRIPTORS_PER_AGENT: u64 = 3;
+const OWN_DESCRIPTORS: u64 = 24;
+
+/// The options that each agent applies to its host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostOptions {
+    /// The UDP ports of the nodes and the test packets. `None` lets the kernel choose.
+    pub ports: Option<PortRange>,
+    /// The network of the nodes. `None` means that of the route to the coordinator.
+    pub interface: Option<Interface>,
+    /// Whether to ignore estimates of the host's limits.
+    pub force: bool,
+}
 
 /// The backend `fleet`: agents run the nodes.
 #[derive(Clone, Debug)]
 pub struct Fleet {
     /// Starts the agents.
     pub launcher: Launcher,
-    /// The path of rumormill on the agents' hosts.
-    pub program: String,
+    /// The path of rumormill on the agents' hosts. `None` means the one in their `PATH`. Over ssh, a host that lacks this version then gets a copy.
+    pub program: Option<String>,
+    /// The options of the hosts.
+    pub host: HostOptions,
     /// The reaction to a lost agent.
     pub on_loss: OnLoss,
     /// The longest wait for the agents.
     pub wait: Duration,
-    /// Name, version and commit of this program. Agents must have the same.
+    /// Name, version and commit of this program, as `--version` prints them. Agents must have the same.
     pub version: &'static str,
     /// Receives the messages of the agents, line by line.
     pub log: fn(&str),
@@ -47,12 +72,78 @@ impl Fleet {
     }
 
     /// The commands that start the agents, one per line.
-    pub fn dry_run(&self) -> String {
-        self.launcher
-            .commands(&self.program, self.log_filter.as_deref())
-            .iter()
-            .map(|command| format!("{command}\n"))
-            .collect()
+    ///
+    /// # Errors
+    /// If hosts can ask for this program, and its file cannot be read.
+    pub fn dry_run(&self) -> Result<String, Error> {
+        let commands = self.commands(self.own_program()?.as_ref(), random_number() as u32);
+        Ok(commands.iter().map(|command| format!("{command}\n")).collect())
+    }
+
+    /// Checks that this process can open the pipes of all agents.
+    fn check_descriptors(&self) -> Result<(), Error> {
+        let agents = self.launcher.agents() as u64;
+        let needed = agents * DESCRIPTORS_PER_AGENT + OWN_DESCRIPTORS;
+        let Some(limit) = Resources::here().descriptors.filter(|&limit| limit < needed) else {
+            return Ok(());
+        };
+        Err(Error::BadInput(format!(
+            "the pipes to {agents} processes take {needed} file descriptors, but this process may open {limit}: raise the hard limit \
+             of ulimit -n, or use fewer processes"
+        )))
+    }
+
+    /// This program, if hosts can ask for it.
+    fn own_program(&self) -> Result<Option<OwnProgram>, Error> {
+        let is_offered = self.program.is_none() && matches!(self.launcher, Launcher::Ssh { .. });
+        let program = is_offered.then(OwnProgram::read).transpose();
+        program.map_err(|error| {
+            Error::Failed(format!("cannot read this program for the hosts: {error}. Use --agent-program"))
+        })
+    }
+
+    fn commands(&self, own_program: Option<&OwnProgram>, run: u32) -> Vec<AgentCommand> {
+        let program = match own_program {
+            Some(own_program) => own_program.command(self.version),
+            None => vec![self.program.as_deref().unwrap_or("rumormill").to_owned()],
+        };
+        self.launcher.commands(&program, self.log_filter.as_deref(), run)
+    }
+
+    /// Starts the agents, waits until they answer, and measures their cluster.
+    fn measure(
+        &self,
+        variant: &Variant,
+        run: u32,
+        pods: Option<Rc<PodRun>>,
+        progress: &mut dyn Progress,
+    ) -> Result<MeasuredVariant, Error> {
+        let nodes = variant.scenario.nodes_ever();
+        let spec = FleetSpec {
+            version: self.version.to_owned(),
+            protocol: variant.protocol.to_owned(),
+            scenario: variant.scenario.to_toml(),
+            shards: self.shards(nodes, cores()),
+            nodes,
+            host: (!self.is_local()).then(|| self.host.clone()),
+            on_loss: self.on_loss,
+            wait: self.wait,
+            is_hopeless: Box::new(move || pods.as_deref().is_some_and(PodRun::is_hopeless)),
+            interrupted: progress.interruption(),
+            log: self.log,
+        };
+        let own_program = self.own_program()?;
+        let mut agents = Vec::new();
+        for command in self.commands(own_program.as_ref(), run) {
+            agents.push(
+                command
+                    .start(own_program.clone(), spec.log)
+                    .map_err(|error| Error::Failed(error.to_string()))?,
+            );
+        }
+        let say = &mut |sentence: &str| progress.say(&format!("{}: {sentence}", variant.name));
+        let cluster = FleetCluster::launch(agents, &spec, say)?;
+        variant.drive(Box::new(cluster), progress)
     }
 }
 
@@ -77,34 +168,35 @@ impl Backend for Fleet {
         true
     }
 
-    /// Each agent checks its own machine.
+    /// Each agent checks its own machine when it has started.
     fn check(&self, variant: &Variant) -> Result<(), Error> {
-        check_processes(self.launcher.agents(), variant.scenario.cluster.nodes)
+        let agents = self.launcher.agents();
+        check_processes(agents, variant.scenario.cluster.nodes)?;
+        self.check_descriptors()?;
+        let needed = variant.scenario.nodes_ever().div_ceil(agents.max(1)) + SpareSockets::COUNT;
+        match self.host.ports.filter(|ports| ports.count() < needed) {
+            Some(ports) => Err(Error::BadInput(format!(
+                "--ports {ports} has {} ports, but each agent needs {needed} (one per node and {} more): give a wider range",
+                ports.count(),
+                SpareSockets::COUNT
+            ))),
+            None => Ok(()),
+        }
     }
 
-    /// Starts the agents, waits until they answer, and measures their cluster.
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
-        let nodes = variant.scenario.nodes_ever();
-        let spec = FleetSpec {
-            version: self.version.to_owned(),
-            protocol: variant.protocol.to_owned(),
-            scenario: variant.scenario.to_toml(),
-            shards: self.shards(nodes, cores()),
-            nodes,
-            loopback: self.is_local(),
-            on_loss: self.on_loss,
-            wait: self.wait,
-            interrupted: progress.interruption(),
-            log: self.log,
+        let run = random_number() as u32;
+        let Launcher::Kubernetes(pods) = &self.launcher else {
+            return self.measure(variant, run, None, progress);
         };
-        let mut agents = Vec::new();
-        for command in self.launcher.commands(&self.program, self.log_filter.as_deref()) {
-            agents.push(command.start(spec.log).map_err(Error::failed)?);
-        }
-        let say = &mut |sentence: &str| progress.say(&format!("{}: {sentence}", variant.name));
-        let cluster = FleetCluster::launch(agents, &spec, say)?;
-        variant.drive(Box::new(cluster), progress)
+        let pods = Rc::new(PodRun::begin(pods, run, self.log).map_err(Error::failed)?);
+        self.measure(variant, run, Some(pods.clone()), progress).map_err(|error| match error {
+            Error::Failed(why) => {
+                Error::Failed(pods.explanation().map_or_else(|| why.clone(), |more| format!("{why}. {more}")))
+            }
+            other => other,
+        })
     }
 }
 
@@ -119,14 +211,14 @@ impl Processes {
     /// Creates a backend with `capacity.processes` agents. Each is a copy of the running program. `version`, `log` and `log_filter`
     /// are those of [`Fleet`].
     pub fn new(capacity: Capacity, version: &'static str, log: fn(&str), log_filter: Option<String>) -> Self {
-        let program =
-            env::current_exe().map_or_else(|_| "rumormill".to_owned(), |path| path.display().to_string());
+        let program = env::current_exe().ok().map(|path| path.display().to_string());
         let launcher = Launcher::Local(capacity.processes);
         Self {
             capacity,
             fleet: Fleet {
                 launcher,
                 program,
+                host: HostOptions::default(),
                 on_loss: OnLoss::End,
                 wait: LOCAL_WAIT,
                 version,
@@ -153,7 +245,8 @@ impl Backend for Processes {
     }
 
     fn check(&self, variant: &Variant) -> Result<(), Error> {
-        self.capacity.check(variant)
+        self.capacity.check(variant)?;
+        self.fleet.check_descriptors()
     }
 
     fn reduction(&self, variant: &Variant) -> Option<Reduction> {

@@ -2,6 +2,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_harness::{Pulse, Stall};
 use rumormill_protocol::Time;
+use serde::{Deserialize, Serialize};
 
 /// Maximum drift between two clocks, in parts per million. Crystals have up to 50 each.
 const DRIFT_PPM: u64 = 100;
@@ -33,7 +34,7 @@ struct PingSample {
 }
 
 /// The estimate at one moment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OffsetEstimate {
     /// The other clock minus ours.
     pub(crate) offset_ns: i64,

@@ -1,35 +1,37 @@
 use std::{
+    collections::{BTreeMap, VecDeque},
     net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard, PoisonError},
     thread,
     time::{Duration, Instant},
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, Pulse, TimedEvent,
+    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, Look,
+    RemoteCluster, TimedEvent,
 };
 use rumormill_metrics::{ClockOffset, FleetResult, LoadReport};
 use rumormill_protocol::{IpVersion, NodeId, Time};
 use tracing::{debug, info};
 
 use crate::{
-    SILENCE_MAX,
-    form::EventsForm,
+    HostOptions, SILENCE_MAX,
     location::Location,
-    message::{AgentRequest, Reply},
+    message::{Answer, OrderId, Question},
 };
 
-mod ask;
 mod connection;
 mod launch;
 mod link;
+mod loss;
 mod merge;
+mod orders;
+mod reachability;
+mod round;
 
 use link::AgentLink;
-use merge::{merge, time_uncertainty_us};
-
-/// Interval at which a waiting cluster checks its agents.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+use merge::merge;
+use orders::{LookTimes, Purpose};
 
 /// The longest silence of an agent after the user has interrupted the run. A busy agent still answers pings.
 const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
@@ -56,12 +58,14 @@ pub struct FleetSpec {
     pub shards: u32,
     /// Number of nodes in the whole fleet.
     pub nodes: usize,
-    /// Whether all agents run on this machine. Their nodes then use the loopback interface.
-    pub loopback: bool,
+    /// The options of the agents' hosts. `None` if all agents run on this machine. Their nodes then use the loopback interface.
+    pub host: Option<HostOptions>,
     /// The reaction to a lost agent.
     pub on_loss: OnLoss,
     /// The longest wait for the agents before the run.
     pub wait: Duration,
+    /// Whether an agent will never start. The coordinator asks every few seconds while it waits for them.
+    pub is_hopeless: Box<dyn Fn() -> bool>,
     /// Whether the user has interrupted the run.
     pub interrupted: Interrupted,
     /// Receives each line that a host prints, with its name.
@@ -93,19 +97,32 @@ pub(crate) fn lock<T>(guarded: &Mutex<T>) -> MutexGuard<'_, T> {
 /// A cluster whose nodes run in agents. Each agent has a contiguous range of nodes, and all ranges have about
 /// the same size.
 ///
-/// All times are on the coordinator's clock. Agents stamp events with their own clocks, and the coordinator
-/// corrects them by the measured offset. Actions are sent in advance, and agents execute them on time.
+/// Agents stamp events with their own clocks, and the coordinator corrects them by the measured offset. The clock of the run is that of the
+/// first agent if the agents send test packets to each other, and otherwise that of the coordinator.
 pub struct FleetCluster {
     epoch: Instant,
     /// Time of the epoch on this host's wall clock.
     began_ns: i64,
+    /// The first agent's clock minus that of the run. `None` if the run has the coordinator's clock.
+    reference_offset_ns: Option<i64>,
     addresses: Vec<SocketAddr>,
     agents: Vec<AgentLink>,
     on_loss: OnLoss,
     capabilities: Capabilities,
-    lead: Duration,
-    /// Detects periods in which this process did not run.
-    pulse: Arc<Mutex<Pulse>>,
+    /// How long a message needs to reach any agent, with a reserve.
+    latency: Duration,
+    /// The time to which the cluster has advanced. All reports until then have arrived.
+    now: Time,
+    /// The start of the present warm-up.
+    started_at: Time,
+    /// The questions of the timetable that were not sent yet.
+    planned: VecDeque<(Time, Question)>,
+    /// The questions that were sent, and whose answers were not used yet.
+    orders: BTreeMap<OrderId, Purpose>,
+    orders_sent: u64,
+    look_times: LookTimes,
+    /// The last look, with its time.
+    look: Option<(Time, Look)>,
     /// The reason why the run cannot continue. The next call that can fail returns it.
     failed: Option<String>,
     here: Location,
@@ -114,7 +131,7 @@ pub struct FleetCluster {
 
 impl FleetCluster {
     fn note_clocks(&mut self) {
-        let now = self.now_ns();
+        let now = self.own_clock_ns();
         for link in self.agents.iter_mut().filter(|link| !link.lost) {
             if let Some(estimate) = link.estimate(now) {
                 let offset = ClockOffset {
@@ -128,13 +145,13 @@ impl FleetCluster {
                     offset.offset_us,
                     offset.uncertainty_us, offset.round_trip_us, "the clock of {}", link.name
                 );
-                link.offsets.push(offset);
-                link.uncertainty_ns_max = link.uncertainty_ns_max.max(estimate.uncertainty_ns);
+                link.result.clock.push(offset);
             }
         }
     }
 
-    fn now_ns(&self) -> u64 {
+    /// The time since the epoch on the coordinator's clock.
+    fn own_clock_ns(&self) -> u64 {
         self.epoch.elapsed().as_nanos() as u64
     }
 
@@ -145,17 +162,11 @@ impl FleetCluster {
 
     fn give(&mut self, at: Option<Time>, node: NodeId, action: Action) -> Result<(), ClusterError> {
         self.failure()?;
-        let now = self.now_ns();
         let Some(number) = self.owner(node) else {
             return Err(ClusterError::Fleet(format!("{node} does not belong to this cluster")));
         };
-        let link = &mut self.agents[number];
-        let offset_ns = link.estimate_offset_ns(now);
-        // 0 means immediately. Real due times are above 0, because the agent's clock started before this run.
-        let due_ns =
-            at.map_or(0, |at| link.schedule_in_order(at, at.nanos().saturating_add_signed(offset_ns).max(1)));
-        link.actions.push(due_ns, node, action);
-        if link.actions.is_full() { self.flush() } else { Ok(()) }
+        self.agents[number].give(at, node, action);
+        Ok(())
     }
 }
 
@@ -169,145 +180,122 @@ impl Cluster for FleetCluster {
     }
 
     fn now(&self) -> Time {
-        Time::ZERO + self.epoch.elapsed()
+        self.now
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
-        self.flush()?;
-        loop {
-            self.check_agents()?;
-            let left = until - self.now();
-            if left.is_zero() {
-                return Ok(());
-            }
-            thread::sleep(left.min(CHECK_INTERVAL));
-        }
+        while !self.poll_reports(until)? {}
+        self.now = self.now.max(until);
+        self.pass_orders();
+        Ok(())
     }
 
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
         self.give(None, node, action)
     }
 
-    fn lead(&self) -> Duration {
-        self.lead
+    fn remote(&mut self) -> Option<&mut dyn RemoteCluster> {
+        Some(self)
     }
 
     fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
         self.give(Some(at), node, action)
     }
 
+    fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
+        let answers = self.ask(Question::BootStamps, |link, answer| match answer {
+            Answer::BootStamps(all) if all.is_empty() || all.len() == link.nodes.len() => {
+                let in_run_time = |stamps: BootStamps| BootStamps {
+                    knew_all_at: stamps.knew_all_at.map(|at| link.run_time(at)),
+                    up_at: stamps.up_at.map(|at| link.run_time(at)),
+                };
+                Some(all.into_iter().map(in_run_time).collect::<Vec<_>>())
+            }
+            _ => None,
+        })?;
+        // Without the stamps of one agent, the others would be at wrong positions.
+        Ok(answers.into_iter().collect::<Option<Vec<_>>>().unwrap_or_default().concat())
+    }
+
     fn begin_load(&mut self) {
         self.note_clocks();
-        self.broadcast(|| AgentRequest::BeginLoad);
+        // The next call reports agents that cannot answer.
+        let _ = self.ask(Question::BeginLoad, |link, answer| {
+            link.lag_at_start = link.lag.clone();
+            matches!(answer, Answer::BeginLoad).then_some(())
+        });
     }
 
     fn load(&mut self, own: LoadReport) -> LoadReport {
         self.note_clocks();
+        let read = |link: &mut AgentLink, answer| {
+            let Answer::Load(form) = answer else { return None };
+            link.result.scheduler_lag_us = link.lag.since(&link.lag_at_start).summary();
+            link.result.load = form.read()?;
+            Some((link.location.machine.clone(), link.result.load))
+        };
         // The next call reports agents that cannot answer.
-        let Ok(replies) = self.ask(|_| AgentRequest::Load) else { return own };
-        let mut reports = vec![(self.here.machine.clone(), own)];
-        for (number, reply) in replies {
-            match reply {
-                Reply::Load(report) => reports.push((self.agents[number].location.machine.clone(), report)),
-                _ => drop(self.reject_answer(number)),
-            }
+        let Ok(answers) = self.ask(Question::Load, read) else { return own };
+        let mut reports: Vec<_> = answers.into_iter().flatten().collect();
+        // The coordinator only matters to nodes on its own machine.
+        if reports.iter().any(|(machine, _)| *machine == self.here.machine) {
+            reports.push((self.here.machine.clone(), own));
         }
+        self.exclude_own_load(&reports);
         merge(&reports)
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
-        // This function cannot fail. The next call that can fail reports lost agents.
-        let Ok(replies) = self.ask(|_| AgentRequest::Events) else { return };
-        let now = self.now_ns();
-        for (number, reply) in replies {
-            let link = &mut self.agents[number];
-            let offset_ns = link.estimate_offset_ns(now);
-            let events = match reply {
-                Reply::Events { events, .. } => {
-                    postcard::from_bytes::<EventsForm>(&events).ok().and_then(|form| form.read())
-                }
-                _ => None,
-            };
-            let events =
-                events.filter(|events| events.iter().all(|event| link.nodes.contains(&event.node.index())));
-            let Some(events) = events else {
-                drop(self.reject_answer(number));
-                continue;
-            };
-            for event in events {
-                let at = Time(event.at.nanos().saturating_add_signed(offset_ns.saturating_neg()));
-                into(TimedEvent { at, ..event });
-            }
+        for link in &mut self.agents {
+            link.events.extract_if(.., |event| event.at < self.now).for_each(&mut *into);
         }
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
-        for (number, reply) in self.ask(|_| AgentRequest::CounterSnapshot)? {
-            let Reply::CounterSnapshot { snapshot, late_us_max } = reply else {
-                return Err(self.reject_answer(number));
-            };
-            let link = &mut self.agents[number];
-            link.late_us_max = late_us_max;
-            if !link.snapshot.apply(snapshot) {
-                return Err(self.reject_answer(number));
-            }
+        let id = self.await_answers(Question::Snapshot)?;
+        let parts = self.take_snapshots(id);
+        self.failure()?;
+        for (link, part) in self.agents.iter_mut().zip(&parts) {
+            link.note_snapshot(part, self.started_at);
         }
-        let now = self.now_ns();
-        let mut snapshot = CounterSnapshot::default();
-        // Beat first, so that a stall of this process that has just ended is in the snapshot.
-        let mut pulse = lock(&self.pulse);
-        pulse.beat(Time(now));
-        snapshot.stalls.extend(pulse.stalls());
-        drop(pulse);
-        for link in &mut self.agents {
-            snapshot.stalls.extend(link.collect_stalls(now));
-            snapshot.nodes.extend(link.snapshot.last.nodes.iter().cloned());
-            snapshot.lag.add(&link.snapshot.last.lag);
+        Ok(self.sum_up(parts))
+    }
+
+    fn look(&mut self) -> Result<Look, ClusterError> {
+        match &self.look {
+            Some((_, look)) => Ok(look.clone()),
+            None => self.snapshot().map(Look::from),
         }
-        self.sum_up(&mut snapshot);
-        Ok(snapshot)
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+        let answers = self.ask(Question::SentBytes(ip), |link, answer| match answer {
+            Answer::SentBytes(sent) if sent.len() == link.nodes.len() => Some(sent),
+            _ => None,
+        })?;
         // A lost agent keeps the bytes of its last snapshot.
-        let mut sent_by_agent: Vec<_> =
-            self.agents.iter().map(|link| link.snapshot.last.sent_wire_bytes(ip)).collect();
-        for (number, reply) in self.ask(|_| AgentRequest::SentBytes(ip))? {
-            match reply {
-                Reply::SentBytes(sent) if sent.len() == sent_by_agent[number].len() => {
-                    sent_by_agent[number] = sent;
-                }
-                _ => return Err(self.reject_answer(number)),
-            }
-        }
-        Ok(sent_by_agent.concat())
+        let by_agent = self.agents.iter().zip(answers);
+        Ok(by_agent
+            .flat_map(|(link, sent)| sent.unwrap_or_else(|| link.snapshot.last.sent_wire_bytes(ip)))
+            .collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
-        let replies =
-            self.ask(|_| AgentRequest::Inspect { members: members.to_vec(), writers: writers.to_vec() })?;
-        let mut all = Vec::new();
-        for (number, reply) in replies {
-            let nodes = &self.agents[number].nodes;
-            let inspections = match reply {
-                Reply::Inspections(form) => form.read(nodes.len(), members.len(), writers.len()),
-                _ => None,
-            };
-            let inspections = inspections
-                .filter(|all| all.iter().all(|inspection| nodes.contains(&inspection.node.index())));
-            all.extend(inspections.ok_or_else(|| self.reject_answer(number))?);
-        }
-        Ok(all)
+        let question = Question::Inspect { members: members.to_vec(), writers: writers.to_vec() };
+        let answers = self.ask(question, |link, answer| {
+            let Answer::Inspect(form) = answer else { return None };
+            let inspections = form.read(link.nodes.len(), members.len(), writers.len())?;
+            inspections
+                .iter()
+                .all(|inspection| link.nodes.contains(&inspection.node.index()))
+                .then_some(inspections)
+        })?;
+        Ok(answers.into_iter().flatten().flatten().collect())
     }
 
     fn fleet(&mut self) -> Option<FleetResult> {
         self.note_clocks();
-        Some(FleetResult {
-            agents: self.agents.iter().map(AgentLink::report).collect(),
-            time_uncertainty_us: time_uncertainty_us(self.agents.iter().map(|link| link.uncertainty_ns_max)),
-            negative_latencies: 0,
-            actions_late_us_max: self.agents.iter().map(|link| link.late_us_max).max().unwrap_or(0),
-        })
+        Some(self.end_round())
     }
 
     /// Waits until all agents have ended. Processes that are left, such as that of a silent agent, end with their link.

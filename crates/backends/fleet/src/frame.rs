@@ -55,6 +55,15 @@ pub(crate) fn open(stream: &mut impl Write, version: &str) -> io::Result<()> {
 /// Reads the line that precedes an agent's messages, and returns the agent's version. A host can print other text before,
 /// such as the greeting of a shell. `log` receives its lines.
 pub(crate) fn read_opening(stream: &mut impl BufRead, log: impl Fn(&str)) -> io::Result<String> {
+    read_marked_line(stream, OPENING, log)
+}
+
+/// Reads lines until one has the mark, and returns the text after the mark. `log` receives all text before it.
+pub(crate) fn read_marked_line(
+    stream: &mut impl BufRead,
+    mark: &str,
+    log: impl Fn(&str),
+) -> io::Result<String> {
     loop {
         let mut line = Vec::new();
         stream.by_ref().take(LINE_BYTES_MAX).read_until(LINE_END, &mut line)?;
@@ -62,13 +71,12 @@ pub(crate) fn read_opening(stream: &mut impl BufRead, log: impl Fn(&str)) -> io:
             return Err(eof_error());
         }
         let line = String::from_utf8_lossy(&line);
-        let (text, version) =
-            line.split_once(OPENING).map_or((&*line, None), |(text, rest)| (text, Some(rest)));
+        let (text, marked) = line.split_once(mark).map_or((&*line, None), |(text, rest)| (text, Some(rest)));
         if !text.trim().is_empty() {
             log(text.trim_end());
         }
-        if let Some(version) = version {
-            return Ok(version.trim_end().to_owned());
+        if let Some(marked) = marked {
+            return Ok(marked.trim_end().to_owned());
         }
     }
 }

@@ -1,19 +1,28 @@
 use std::{
     env,
     fmt::{self, Display, Formatter},
+    io,
     os::unix::process::CommandExt,
     path::PathBuf,
     process::{Command, Stdio},
 };
 
-use anyhow::Context;
+use anyhow::anyhow;
+use rustix::io::Errno;
 use tracing::info;
 
-use crate::pipe::{AgentPipe, AgentProcess};
+use crate::{
+    delivery::OwnProgram,
+    pipe::{AgentPipe, AgentProcess},
+};
 
 mod kubernetes;
+mod pod_run;
+mod pod_template;
 
 pub use kubernetes::Pods;
+pub(crate) use pod_run::PodRun;
+pub use pod_template::PodTemplate;
 
 /// A way to start agents. Each of its commands starts one agent, and connects standard input and output with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,12 +57,17 @@ impl Launcher {
         }
     }
 
-    /// The commands that start the agents. `program` is the path of rumormill on their hosts. `log_filter` selects what they log. It is an
-    /// option, because `ssh` and `kubectl` do not pass on the environment.
-    pub fn commands(&self, program: &str, log_filter: Option<&str>) -> Vec<AgentCommand> {
+    /// The commands that start the agents. `program` is the command that starts rumormill on their hosts. `log_filter` selects what they log.
+    /// It is an option, because `ssh` and `kubectl` do not pass on the environment. `run` tells the pods of this run from others.
+    pub(crate) fn commands(
+        &self,
+        program: &[String],
+        log_filter: Option<&str>,
+        run: u32,
+    ) -> Vec<AgentCommand> {
         let log = log_filter.map(|filter| format!("--log={filter}"));
-        let mut agent = vec![program, "agent"];
-        agent.extend(log.as_deref());
+        let agent: Vec<_> =
+            program.iter().map(String::as_str).chain(["agent"]).chain(log.as_deref()).collect();
         match self {
             Self::Local(agents) => {
                 (1..=*agents).map(|number| command(format!("process {number}"), agent.clone())).collect()
@@ -67,7 +81,7 @@ impl Launcher {
                 let has_job = env::var_os("SLURM_JOB_ID").is_some();
                 (0..*agents).map(|number| srun(&agent, number, has_job, options)).collect()
             }
-            Self::Kubernetes(pods) => pods.commands(&agent),
+            Self::Kubernetes(pods) => pods.commands(&agent, run),
         }
     }
 }
@@ -90,7 +104,7 @@ fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> Age
 
 /// A command that starts one agent. `Display` shows it as a line for a shell.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AgentCommand {
+pub(crate) struct AgentCommand {
     /// Name of the agent's host for messages.
     name: String,
     words: Vec<String>,
@@ -101,22 +115,33 @@ fn command<'a>(name: String, words: impl IntoIterator<Item = &'a str>) -> AgentC
 }
 
 impl AgentCommand {
-    /// Starts the agent. `log` receives the lines that it prints to standard error, with the name of its host.
+    /// Starts the agent. `log` receives the lines that it prints to standard error, with the name of its host. The host can ask for `program`.
     ///
     /// # Errors
     /// If the command cannot be started.
-    pub fn start(&self, log: fn(&str)) -> anyhow::Result<AgentPipe> {
+    pub(crate) fn start(&self, program: Option<OwnProgram>, log: fn(&str)) -> anyhow::Result<AgentPipe> {
         let mut command = Command::new(&self.words[0]);
         command.args(&self.words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // Ctrl-C must only reach the coordinator, so the command gets its own process group.
         let mut child =
-            command.process_group(0).spawn().with_context(|| format!("cannot start {}", self.words[0]))?;
+            command.process_group(0).spawn().map_err(|error| cannot_start(&self.words[0], &error))?;
         info!(host = self.name, pid = child.id(), "started {self}");
         let input = child.stdin.take().expect("it is piped");
         let output = child.stdout.take().expect("it is piped");
-        let process = Some(AgentProcess::new(child, self.name.clone(), log));
+        let process = Some(AgentProcess::new(child, self.name.clone(), program, log)?);
         Ok(AgentPipe { name: self.name.clone(), input: Box::new(input), output: Box::new(output), process })
     }
+}
+
+/// The error of a process that did not start, with a fix.
+fn cannot_start(program: &str, error: &io::Error) -> anyhow::Error {
+    let fix = match Errno::from_io_error(error) {
+        Some(Errno::MFILE) => ". Raise ulimit -n, or use fewer agents",
+        Some(Errno::AGAIN) => ". Raise the limit of processes with ulimit -u, or use fewer agents",
+        Some(Errno::NOENT) => ". Install it, or add it to the PATH",
+        _ => "",
+    };
+    anyhow!("cannot start {program}: {error}{fix}")
 }
 
 impl Display for AgentCommand {
@@ -158,7 +183,7 @@ mod tests {
         let ssh = Launcher::Ssh { hosts: vec!["a".to_owned()], config: None };
         let slurm = Launcher::Slurm { agents: 1, options: Vec::new() };
         for launcher in [Launcher::Local(1), ssh, slurm] {
-            let line = launcher.commands("rumormill", Some("rumormill=debug"))[0].to_string();
+            let line = launcher.commands(&["rumormill".into()], Some("rumormill=debug"), 0)[0].to_string();
             assert!(line.contains("rumormill agent --log=rumormill=debug"), "{line}");
         }
     }
@@ -167,7 +192,7 @@ mod tests {
     fn each_command_starts_one_agent() {
         let hosts = vec!["a".to_owned(), "user@b".to_owned()];
         let ssh = Launcher::Ssh { hosts, config: Some("my config".into()) };
-        let [first, second] = &ssh.commands("/opt/my tools/rumormill", None)[..] else {
+        let [first, second] = &ssh.commands(&["/opt/my tools/rumormill".into()], None, 0)[..] else {
             panic!("one for each host")
         };
         assert_eq!(first.words[1], "-Fmy config");
@@ -178,7 +203,7 @@ mod tests {
         );
 
         let slurm = Launcher::Slurm { agents: 4, options: vec!["--partition=test".into()] };
-        assert_eq!(slurm.commands("rumormill", None).len(), slurm.agents());
+        assert_eq!(slurm.commands(&["rumormill".into()], None, 0).len(), slurm.agents());
         let line =
             |has_job| srun(&["rumormill", "agent"], 3, has_job, &["--partition=test".into()]).to_string();
         let rest = "--partition=test -- rumormill agent";

@@ -3,18 +3,26 @@
 //! [`Fleet`] and [`Processes`] are the backends.
 //!
 //! A coordinator starts agents with a [`Launcher`], and talks to them over their standard input and output. Each agent
-//! runs a share of the nodes, see [`serve`]. The [`FleetCluster`] behaves like any other cluster. Its agents send
-//! counters and events in batches to the coordinator, which records them.
+//! runs a share of the nodes, see [`serve`]. The [`FleetCluster`] behaves like any other cluster. Its agents get actions and questions
+//! ahead, and carry them out on time. They send events and answers to the coordinator, which records them. So the distance between
+//! both changes no metric. Between each other, the agents send test packets, which find firewalls and loss, and compare their clocks.
 //!
 //! Each end has a thread that reads and one that writes, so a broken connection blocks nobody. The coordinator's pings
 //! compare the clocks, and show both ends that the connection works.
 
-use std::time::Duration;
+use std::{
+    hash::{BuildHasher, RandomState},
+    thread,
+    time::Duration,
+};
+
+use rumormill_harness::ClusterError;
 
 mod agent;
 mod backend;
 mod clock;
 mod cluster;
+mod delivery;
 mod form;
 mod frame;
 mod last_input;
@@ -23,12 +31,22 @@ mod location;
 mod message;
 mod pipe;
 
-pub use agent::{AgentError, AgentOptions, Hosting, Launch, LocalHosting, serve};
-pub use backend::{Fleet, Processes};
+pub use agent::{AgentError, AgentOptions, Hosting, Interface, Launch, LocalHosting, serve};
+pub use backend::{Fleet, HostOptions, Processes};
 pub use cluster::{FleetCluster, FleetSpec, OnLoss};
-pub use launcher::{AgentCommand, Launcher, Pods};
+pub use launcher::{Launcher, PodTemplate, Pods};
 pub use message::Setup;
 pub use pipe::AgentPipe;
 
 /// A connection without incoming data is lost after this time. The agent then ends, and the coordinator gives it up.
 const SILENCE_MAX: Duration = Duration::from_secs(7);
+
+/// Starts a thread. Fails if the operating system refuses it.
+fn spawn(work: impl FnOnce() + Send + 'static) -> Result<thread::JoinHandle<()>, ClusterError> {
+    thread::Builder::new().spawn(work).map_err(ClusterError::NoThread)
+}
+
+/// A number that differs between runs.
+fn random_number() -> u64 {
+    RandomState::new().hash_one(())
+}

@@ -2,13 +2,15 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::Capabilities;
+use rumormill_harness::{BootStamps, Capabilities};
 use rumormill_metrics::LoadReport;
 use rumormill_net::tls::real::Seal;
-use rumormill_protocol::{IpVersion, NodeId};
+use rumormill_protocol::{IpVersion, NodeId, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    HostOptions,
+    clock::OffsetEstimate,
     form::{ActionsForm, InspectionsForm, SnapshotForm},
     location::Location,
 };
@@ -26,40 +28,111 @@ pub struct Setup {
     pub first: u32,
     /// Number of nodes.
     pub nodes: u32,
-    /// Whether all agents run on one machine. Nodes then use the loopback interface.
-    pub loopback: bool,
+    /// Number of agents in the fleet.
+    pub agents: u32,
+    /// The options of the agent's host. `None` if all agents run on the coordinator's machine, which has checked it. Nodes then use the
+    /// loopback interface.
+    pub host: Option<HostOptions>,
 }
 
-/// The coordinator's requests. A request has an answer only if its comment mentions one.
+/// The coordinator's requests. A request has a reply only if its comment mentions one.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum AgentRequest {
-    /// The answer has the same time, and the time on the agent's clock. The time is missing before the run begins. This is the
+    /// The reply has the same time, and the time on the agent's clock. The time is missing before the run begins. This is the
     /// first request, so it must be the first variant in all versions.
     Ping(Option<u64>),
-    /// The answer has the addresses of the nodes.
+    /// The reply has the addresses of the nodes.
     Prepare(Setup),
-    /// The answer describes the sockets and the cryptography.
+    /// The agent begins to send test packets. The reply says which ones of the others are missing.
+    Probe(ProbePlan),
+    /// The reply describes the sockets and the cryptography. Reports follow it.
     Launch {
         book: Vec<SocketAddr>,
         seal: Seal,
     },
     Act(ActionsForm),
+    /// The agent answers at this time of its clock. 0 means immediately.
+    Ask {
+        id: OrderId,
+        due_ns: u64,
+        question: Question,
+    },
+    /// The agent stops its nodes and ends.
+    End,
+}
+
+/// The agents that send test packets to each other. The first one has the reference clock.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ProbePlan {
+    /// Tells the packets of this run from others.
+    pub(crate) token: u64,
+    /// The position of the receiving agent in `listeners`.
+    pub(crate) own_index: usize,
+    pub(crate) listeners: Vec<Listeners>,
+}
+
+/// The addresses at which an agent receives test packets: its lowest and its highest port.
+pub(crate) type Listeners = [SocketAddr; 2];
+
+/// Names one question to all agents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct OrderId {
+    /// The due time on the clock of the run.
+    pub(crate) at: Time,
+    pub(crate) number: u64,
+}
+
+/// Each question has the [`Answer`] of the same name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Question {
+    Snapshot,
+    SentBytes(IpVersion),
     BeginLoad,
-    /// Has an answer.
     Load,
-    /// Has an answer, which can have several parts.
-    Events,
-    /// Has an answer.
-    CounterSnapshot,
-    /// Has an answer.
+    BootStamps,
     Inspect {
         members: Vec<NodeId>,
         writers: Vec<NodeId>,
     },
-    /// Has an answer.
-    SentBytes(IpVersion),
-    /// The agent stops its nodes and ends.
-    End,
+    /// A measurement has ended. Later test packets and delays belong to the next one.
+    EndRound,
+    /// Asks for the test packets that arrived from the round which has ended.
+    ProbesReceived,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Answer {
+    Snapshot(SnapshotForm),
+    /// The bytes that each node has sent, with headers.
+    SentBytes(Vec<u64>),
+    BeginLoad,
+    Load(LoadForm),
+    BootStamps(Vec<BootStamps>),
+    Inspect(InspectionsForm),
+    EndRound {
+        /// The entries of the histogram of the delays of commands.
+        commands_late_us: Vec<(u64, u64)>,
+        faults_late_us_max: u64,
+        /// The test packets to each agent. Empty if there are none.
+        probes_sent: Vec<u64>,
+    },
+    /// The test packets from each agent.
+    ProbesReceived(Vec<u64>),
+}
+
+/// A [`LoadReport`] as JSON. It leaves out missing fields, which the encoding of the messages cannot do.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct LoadForm(String);
+
+impl LoadForm {
+    pub(crate) fn new(report: &LoadReport) -> serde_json::Result<Self> {
+        serde_json::to_string(report).map(Self)
+    }
+
+    /// `None` if the form is not valid.
+    pub(crate) fn read(&self) -> Option<LoadReport> {
+        serde_json::from_str(&self.0).ok()
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -71,21 +144,25 @@ pub(crate) enum Reply {
     Prepared {
         location: Location,
         addresses: Vec<SocketAddr>,
+        listeners: Option<Listeners>,
+    },
+    Probed {
+        /// The agents whose packets did not arrive, each with the port to which it sent them.
+        unheard: Vec<(usize, u16)>,
+        reference: Option<OffsetEstimate>,
     },
     Launched(Capabilities),
-    Load(LoadReport),
-    Events {
+    Report {
         /// An encoded [`EventsForm`](crate::form::EventsForm). The decoded form takes much more memory.
         events: Vec<u8>,
-        more: bool,
+        /// All events until this time of the agent's clock have been sent. `None` if more parts follow.
+        until_ns: Option<u64>,
+        /// The reference clock minus that of the agent. `None` without test packets.
+        reference: Option<OffsetEstimate>,
     },
-    CounterSnapshot {
-        snapshot: SnapshotForm,
-        late_us_max: u64,
-    },
-    Inspections(InspectionsForm),
+    Answer(OrderId, Answer),
     /// A sentence with the reason why the agent failed.
     Failed(String),
-    /// The bytes that each node has sent, with headers.
-    SentBytes(Vec<u64>),
+    /// A sentence that names the resource which the host lacks.
+    Refused(String),
 }

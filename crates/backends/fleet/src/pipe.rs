@@ -5,8 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rumormill_harness::ClusterError;
 use rustix::process::{Pid, Signal, kill_process};
 use tracing::debug;
+
+use crate::{delivery::OwnProgram, spawn};
 
 /// The time in which a process must end after SIGTERM.
 const END_WITHIN: Duration = Duration::from_secs(5);
@@ -29,21 +32,28 @@ pub struct AgentProcess {
     /// Name of the agent's host.
     host: String,
     /// Passes on the lines of its standard error.
-    log: JoinHandle<()>,
+    log: Option<JoinHandle<()>>,
+    /// The program that the host can ask for before the agent starts.
+    pub(crate) program: Option<OwnProgram>,
 }
 
 impl AgentProcess {
     /// `log` receives each line that the process or its agent prints to standard error, with the name of the host.
-    pub(crate) fn new(mut child: Child, name: String, log: fn(&str)) -> Self {
-        let host = name.clone();
+    pub(crate) fn new(
+        mut child: Child,
+        name: String,
+        program: Option<OwnProgram>,
+        log: fn(&str),
+    ) -> Result<Self, ClusterError> {
         let lines = child.stderr.take().map(BufReader::new);
-        let log = thread::spawn(move || {
+        let mut process = Self { child, host: name.clone(), log: None, program };
+        process.log = Some(spawn(move || {
             for line in lines.into_iter().flat_map(|lines| lines.split(b'\n')).map_while(Result::ok) {
                 // ssh ends its lines with a carriage return, which must not get into the log.
                 log(&format!("{name}: {}", String::from_utf8_lossy(&line).trim_end()));
             }
-        });
-        Self { child, host, log }
+        })?);
+        Ok(process)
     }
 
     /// The exit status, if the process has ended.
@@ -65,7 +75,7 @@ impl Drop for AgentProcess {
         self.terminate();
         let begun = Instant::now();
         // The last lines can say why the agent has failed.
-        while self.poll_exit().is_none() || !self.log.is_finished() {
+        while self.poll_exit().is_none() || self.log.as_ref().is_some_and(|log| !log.is_finished()) {
             if begun.elapsed() > END_WITHIN {
                 debug!(host = self.host, "killing a process that does not end");
                 let _ = self.child.kill();

@@ -101,7 +101,7 @@ impl Capacity {
         }
         let scenario = &variant.scenario;
         let footprint = variant.factory.as_ref()?.footprint(scenario);
-        full_state::reduction(scenario, &footprint, harness::cores(), self.packet_cost().rounded())
+        full_state::reduction(scenario, &footprint, harness::usable_cores(), self.packet_cost().rounded())
     }
 
     /// Announces the estimated resources and duration of a variant.
@@ -112,12 +112,16 @@ impl Capacity {
         let scenario = &variant.scenario;
         let footprint = variant.require_factory()?.footprint(scenario);
         let needs = Needs::new(scenario, &footprint, self.processes, self.packet_cost());
-        progress.say(&format!("{}: estimated to take {}", variant.name, needs.estimate(harness::cores())));
+        progress.say(&format!(
+            "{}: estimated to take {}",
+            variant.name,
+            needs.estimate(harness::usable_cores())
+        ));
         Ok(())
     }
 
     /// The CPU time of a packet on this machine. With `force`, the estimate decides nothing, so it is not measured.
-    fn packet_cost(&self) -> PacketCost {
+    pub(crate) fn packet_cost(&self) -> PacketCost {
         if self.force { PacketCost::REFERENCE } else { PacketCost::here() }
     }
 
@@ -294,14 +298,14 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
         let row = row("cores", "not estimated".into(), Some(machine.cores.to_string()));
         return ResourceCheck { verdict: Grade::Unknown, ..row };
     };
-    let share = needed / machine.cores as f64;
+    let share = needed / machine.cores;
     let row = row("cores", units::significant(needed), Some(machine.cores.to_string()));
     if share <= BUSY_WARNING_SHARE {
         return row;
     }
     let nodes = scenario.cluster.nodes;
     let fitting_nodes = scale_down(nodes, BUSY_WARNING_SHARE / share);
-    let fix = match fitting_rate(scenario, needs, machine.cores as f64 * BUSY_WARNING_SHARE) {
+    let fix = match fitting_rate(scenario, needs, machine.cores * BUSY_WARNING_SHARE) {
         Some(rate) => format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes, or --on sim"),
         None => format!("--nodes {fitting_nodes}, a longer node.protocol_period, or --on sim"),
     };
@@ -387,7 +391,7 @@ fn clock(machine: &Resources) -> ResourceCheck {
 }
 
 /// `count` × `share`, rounded down to two significant digits.
-fn scale_down(count: usize, share: f64) -> usize {
+pub(crate) fn scale_down(count: usize, share: f64) -> usize {
     let fits = (count as f64 * share) as usize;
     let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
     fits / step * step
@@ -413,7 +417,7 @@ mod tests {
             send_buffer_max_bytes: Some(4 << 20),
             memory_available_bytes: Some(24 << 30),
             swapped_out_bytes: Some(0),
-            cores: 2,
+            cores: 2.0,
             clock_source: Some("tsc".into()),
             clock_sources: vec!["tsc".into()],
         }
@@ -456,7 +460,7 @@ mod tests {
         let sentence = tight(|machine| machine.memory_available_bytes = Some(1 << 30));
         assert!(sentence.contains("about 4600 nodes fit"), "{sentence}");
         assert_eq!(refusal(&["cluster.nodes=10000"], false, &machine()), None);
-        let unknown = Resources { cores: 2, ..Resources::default() };
+        let unknown = Resources { cores: 2.0, ..Resources::default() };
         assert_eq!(refusal(&["cluster.nodes=10000"], false, &unknown), None);
     }
 

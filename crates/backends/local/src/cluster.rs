@@ -11,7 +11,8 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, TimedEvent,
+    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot,
+    TimedEvent,
 };
 use rumormill_net::{
     Credentials, QuicTemplate,
@@ -83,7 +84,7 @@ impl LocalCluster {
     pub fn launch(spec: LocalSpec) -> Result<Self, ClusterError> {
         let authority = Authority::new()
             .map_err(|error| ClusterError::system("make the certificate authority", error))?;
-        let sockets = BoundSockets::bind(spec.nodes, spec.network.ip.loopback())?;
+        let sockets = BoundSockets::bind(spec.nodes, spec.network.ip.loopback(), None)?;
         let book = sockets.addresses.clone();
         Self::launch_share(spec, Share { first: NodeId(0), sockets, authority, book })
     }
@@ -101,6 +102,7 @@ impl LocalCluster {
         let watch = KernelWatch::begin(host, book.iter().copied().collect());
         let epoch = Instant::now();
         let context = Arc::new(ClusterContext {
+            boot_goal: spec.boot_goal,
             network: Arc::new(spec.network),
             numbers: Arc::new(book.iter().copied().zip((0..).map(NodeId)).collect()),
             template: QuicTemplate {
@@ -243,6 +245,12 @@ impl Cluster for LocalCluster {
         Ok((0..self.addresses.len()).map(|index| answers[index % shards][index / shards]).collect())
     }
 
+    fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
+        let answers = self.ask(Question::BootStamps)?;
+        let shards = answers.len();
+        Ok((0..self.addresses.len()).map(|index| answers[index % shards][index / shards]).collect())
+    }
+
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
         let members: Arc<[NodeId]> = members.into();
         let writers: Arc<[NodeId]> = writers.into();
@@ -279,7 +287,7 @@ impl ShardThread {
         let thread = thread::Builder::new()
             .name(name.clone())
             .spawn(move || shard::run(context, sockets, inbox, &ready))
-            .map_err(|error| ClusterError::system(format!("start the thread of {name}"), error))?;
+            .map_err(ClusterError::NoThread)?;
         Ok((Self { name, requests: Some(requests), thread: Some(thread) }, start_result))
     }
 
@@ -301,13 +309,17 @@ fn credentials(
     threads: usize,
 ) -> Result<Vec<Credentials>, ClusterError> {
     let ids: Vec<NodeId> = (first.0..first.0 + nodes as u32).map(NodeId).collect();
-    let made: Result<Vec<Vec<_>>, _> = thread::scope(|scope| {
+    thread::scope(|scope| {
         let mut workers = Vec::new();
         for ids in ids.chunks(nodes.div_ceil(threads).max(1)) {
-            workers.push(scope.spawn(|| ids.iter().map(|&id| authority.credentials(id)).collect()));
+            let make = || ids.iter().map(|&id| authority.credentials(id)).collect::<Result<Vec<_>, _>>();
+            workers.push(thread::Builder::new().spawn_scoped(scope, make).map_err(ClusterError::NoThread)?);
         }
-        workers.into_iter().map(|worker| worker.join().expect("making certificates does not panic")).collect()
-    });
-    let made = made.map_err(|error| ClusterError::system("make the nodes' certificates", error))?;
-    Ok(made.into_iter().flatten().collect())
+        let mut all = Vec::new();
+        for worker in workers {
+            let made = worker.join().expect("making certificates does not panic");
+            all.extend(made.map_err(|error| ClusterError::system("make the nodes' certificates", error))?);
+        }
+        Ok(all)
+    })
 }

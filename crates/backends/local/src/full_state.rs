@@ -22,7 +22,7 @@ const LEFT_SHARE_LEAST: f64 = 0.05;
 pub(crate) fn reduction(
     scenario: &Scenario,
     footprint: &Footprint,
-    cores: usize,
+    cores: f64,
     cost: PacketCost,
 ) -> Option<Reduction> {
     let exchange = footprint.state_exchange.as_ref()?;
@@ -50,10 +50,9 @@ pub(crate) fn bytes_per_second(exchange: &StateExchange) -> f64 {
 pub(crate) fn carried_bytes_per_second(
     scenario: &Scenario,
     footprint: &Footprint,
-    cores: usize,
+    cores: f64,
     cost: PacketCost,
 ) -> f64 {
-    let cores = cores as f64;
     let left = cores - needs::cores(scenario, footprint, cost).unwrap_or(0.0) / BUSY_SHARE;
     left.max(LEFT_SHARE_LEAST * cores) * BYTES_PER_SECOND_PER_CORE / cost.slowdown()
 }
@@ -87,8 +86,8 @@ mod tests {
     use super::*;
     use crate::testing::{FAST_MACHINE, builder, footprint};
 
-    fn reduced(scenario: &Scenario, cores: usize) -> Option<Reduction> {
-        reduction(scenario, &footprint(scenario), cores, FAST_MACHINE)
+    fn reduced(scenario: &Scenario, cores: u32) -> Option<Reduction> {
+        reduction(scenario, &footprint(scenario), cores.into(), FAST_MACHINE)
     }
 
     fn exchange(scenario: &Scenario) -> StateExchange {

@@ -17,16 +17,18 @@ mod packet_cost;
 mod port;
 mod shard;
 mod shard_state;
+mod share_check;
 mod socket;
 mod spec;
 #[cfg(test)]
 mod testing;
 
 pub use backend::Local;
-pub use bound_sockets::BoundSockets;
+pub use bound_sockets::{BoundSockets, SpareSockets};
 pub use capacity::{Capacity, Grade, ResourceCheck, check_processes};
 pub use cluster::{LocalCluster, Share};
 pub use needs::Needs;
 pub use packet_cost::PacketCost;
-pub use socket::{BUFFER_BYTES, addresses};
-pub use spec::{LocalSpec, threads};
+pub use share_check::ShareCheck;
+pub use socket::{BUFFER_BYTES, PortRange, addresses};
+pub use spec::{BootGoal, LocalSpec, threads};

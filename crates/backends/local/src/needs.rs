@@ -80,17 +80,17 @@ impl Needs {
     }
 
     /// The estimated duration of boot and settling on this many cores.
-    pub fn until_warm_up(&self, cores: usize) -> Duration {
-        Duration::from_secs_f64(1.0 + self.boot_cpu_seconds * BOOT_FACTOR / cores as f64) + self.settle
+    pub fn until_warm_up(&self, cores: f64) -> Duration {
+        Duration::from_secs_f64(1.0 + self.boot_cpu_seconds * BOOT_FACTOR / cores) + self.settle
     }
 
     /// The longest duration of a run on this many cores.
-    pub fn duration(&self, cores: usize) -> Duration {
+    pub fn duration(&self, cores: f64) -> Duration {
         self.until_warm_up(cores) + self.phases
     }
 
     /// The resources and the time of a run on this many cores, as text.
-    pub fn estimate(&self, cores: usize) -> String {
+    pub fn estimate(&self, cores: f64) -> String {
         let mut text = format!("{} of memory, ", units::bytes(self.memory_bytes));
         if let Some(busy) = self.cores {
             text += &format!("{} of {cores} cores, ", units::significant(busy));

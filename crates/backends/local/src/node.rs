@@ -1,7 +1,8 @@
 use std::rc::Rc;
 
 use bytes::BytesMut;
-use rumormill_harness::{Action, NodeSnapshot, TimedEvent};
+use rumormill_harness::{Action, BootStamps, NodeSnapshot, TimedEvent};
+use rumormill_metrics::is_member;
 use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
 use tokio::net::UdpSocket;
@@ -28,13 +29,22 @@ pub(crate) struct LocalNode {
     dials: usize,
     /// Whether the node is in the shard's queue of dialers.
     waits_to_dial: bool,
+    pub(crate) boot_stamps: BootStamps,
 }
 
 impl LocalNode {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(index: usize, port: Port, template: &QuicTemplate, id: NodeId) -> Self {
         let lifecycle = Lifecycle::new(template, id);
-        Self { index, port, lifecycle, awake_since: Time::ZERO, dials: 0, waits_to_dial: false }
+        Self {
+            index,
+            port,
+            lifecycle,
+            awake_since: Time::ZERO,
+            dials: 0,
+            waits_to_dial: false,
+            boot_stamps: BootStamps::default(),
+        }
     }
 
     pub(crate) const fn socket(&self) -> &Rc<UdpSocket> {
@@ -195,6 +205,13 @@ impl LocalNode {
         while let Some(event) = current.poll_event() {
             assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
             shard.events.push(TimedEvent { at: now, node, event, delivery: None });
+        }
+        if self.boot_stamps.up_at.is_none()
+            && let Some(goal) = &shard.boot_goal
+            && is_member(&goal.traits, current.view().alive(), goal.members)
+        {
+            self.boot_stamps.knew_all_at.get_or_insert(now);
+            self.boot_stamps.up_at = (current.links_pending() == 0).then_some(now);
         }
     }
 

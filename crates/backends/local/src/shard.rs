@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Inspection, NodeSnapshot, Pulse, Stall, TimedEvent};
+use rumormill_harness::{Action, BootStamps, Inspection, NodeSnapshot, Pulse, Stall, TimedEvent};
 use rumormill_metrics::{Histogram, INITIAL_WRITE};
 use rumormill_net::{NetworkConfig, QuicTemplate};
 use rumormill_protocol::{Command, IpVersion, NodeId, Purpose, Time, stream};
@@ -20,6 +20,7 @@ use tokio::{
 };
 
 use crate::{
+    BootGoal,
     node::LocalNode,
     port::{Numbers, Port},
     shard_state::{CONCURRENT_DIALERS, ShardState},
@@ -44,6 +45,7 @@ pub(crate) enum ShardRequest {
 pub(crate) enum Question {
     Events(SyncSender<Vec<TimedEvent>>),
     CounterSnapshot(SyncSender<ShardSnapshot>),
+    BootStamps(SyncSender<Vec<BootStamps>>),
     SentBytes { ip: IpVersion, reply: SyncSender<Vec<u64>> },
     Inspect { members: Arc<[NodeId]>, writers: Arc<[NodeId]>, reply: SyncSender<Vec<Inspection>> },
 }
@@ -59,6 +61,7 @@ pub(crate) struct ShardSnapshot {
 /// The data that all nodes share.
 pub(crate) struct ClusterContext {
     pub(crate) template: QuicTemplate,
+    pub(crate) boot_goal: Option<BootGoal>,
     pub(crate) network: Arc<NetworkConfig>,
     /// All nodes by their addresses.
     pub(crate) numbers: Arc<Numbers>,
@@ -127,7 +130,7 @@ impl Shard {
         sockets: Vec<(NodeId, std::net::UdpSocket)>,
         requests: mpsc::UnboundedReceiver<ShardRequest>,
     ) -> io::Result<Self> {
-        let ClusterContext { template, network, numbers } = &*context;
+        let ClusterContext { template, boot_goal, network, numbers } = &*context;
         let mut nodes = Vec::new();
         for (index, (id, socket)) in sockets.into_iter().enumerate() {
             let seed = stream(template.seed, Purpose::Network, Some(id));
@@ -136,7 +139,7 @@ impl Shard {
             let node = RefCell::new(LocalNode::new(index, port, template, id));
             nodes.push(NodeTask { node, deadline_changed: Notify::new() });
         }
-        let state = RefCell::new(ShardState::new());
+        let state = RefCell::new(ShardState::new(*boot_goal));
         Ok(Self {
             context,
             nodes,
@@ -283,6 +286,9 @@ impl Shard {
                 let lag = state.lag.clone();
                 let stalls = state.pulse.stalls().to_vec();
                 let _ = reply.send(ShardSnapshot { nodes, lag, stalls });
+            }
+            Question::BootStamps(reply) => {
+                let _ = reply.send(self.nodes.iter().map(|task| task.node.borrow().boot_stamps).collect());
             }
             Question::SentBytes { ip, reply } => {
                 let now = self.now();

@@ -4,6 +4,8 @@ use rumormill_harness::{Pulse, TimedEvent};
 use rumormill_metrics::Histogram;
 use tokio::sync::Notify;
 
+use crate::BootGoal;
+
 /// Maximum number of events that a shard stores until they are drained. Each takes 24 B.
 pub(crate) const EVENTS_MAX: usize = 1 << 25;
 
@@ -25,6 +27,8 @@ pub(crate) const CONCURRENT_DIALERS: usize = 8;
 
 /// State that the nodes of a shard share. The node that currently acts can change it.
 pub(crate) struct ShardState {
+    /// Nodes note when they reach it.
+    pub(crate) boot_goal: Option<BootGoal>,
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,
     /// How late nodes were for their timeouts.
@@ -46,8 +50,9 @@ pub(crate) struct ShardState {
 }
 
 impl ShardState {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(boot_goal: Option<BootGoal>) -> Self {
         Self {
+            boot_goal,
             events: Vec::new(),
             lag: Histogram::default(),
             pulse: Pulse::default(),
@@ -99,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_late_shard_dials_less_but_does_not_stop() {
-        let mut shard = ShardState::new();
+        let mut shard = ShardState::new(None);
         shard.count_dials(0, DIALS_LATE_MAX);
         assert!(shard.may_dial());
         shard.record_lateness(LATENESS_THRESHOLD + Duration::from_millis(1));

@@ -1,9 +1,11 @@
 use std::{
-    io,
+    fmt, io,
     net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
+    ops::RangeInclusive,
 };
 
 use rumormill_protocol::IpVersion;
+use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
 /// Requested kernel buffer per direction, in bytes. The usual 200 KiB would be too small for a burst of full
@@ -31,26 +33,55 @@ pub(crate) struct Buffers {
     pub(crate) send: usize,
 }
 
-/// Binds sockets to free ports. It uses the next address when all ports of one address are taken.
+/// UDP ports from `first` to `last`, both included. `Display` shows them as in `40000-50000`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PortRange {
+    /// The lowest port, at least 1.
+    pub first: u16,
+    /// The highest port.
+    pub last: u16,
+}
+
+impl PortRange {
+    /// The number of ports.
+    pub fn count(self) -> usize {
+        (self.first..=self.last).len()
+    }
+}
+
+impl fmt::Display for PortRange {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}-{}", self.first, self.last)
+    }
+}
+
+/// Binds sockets to free ports. Without a range, it uses the next address when all ports of one address are taken.
 pub(crate) struct Binder {
     address: IpAddr,
+    /// The ports that are left to try. `None` lets the kernel choose.
+    ports: Option<RangeInclusive<u16>>,
 }
 
 impl Binder {
-    pub(crate) const fn new(address: IpAddr) -> Self {
-        Self { address }
+    pub(crate) fn new(address: IpAddr, ports: Option<PortRange>) -> Self {
+        Self { address, ports: ports.map(|ports| ports.first..=ports.last) }
     }
 
     /// Creates a UDP socket. Returns the socket, its address and the granted buffers. Each read returns one
     /// packet, because the kernel coalesces packets only on request.
     pub(crate) fn bind(&mut self) -> io::Result<(UdpSocket, SocketAddr, Buffers)> {
-        let socket = Socket::new(Domain::for_address(self.any_port()), Type::DGRAM, Some(Protocol::UDP))?;
+        let socket =
+            Socket::new(Domain::for_address((self.address, 0).into()), Type::DGRAM, Some(Protocol::UDP))?;
         socket.set_nonblocking(true)?;
         socket.set_recv_buffer_size(BUFFER_BYTES)?;
         socket.set_send_buffer_size(BUFFER_BYTES)?;
-        while let Err(error) = socket.bind(&SockAddr::from(self.any_port())) {
-            let next = next_loopback(self.address).filter(|_| error.kind() == io::ErrorKind::AddrInUse);
-            self.address = next.ok_or(error)?;
+        while let Err(error) = socket.bind(&SockAddr::from(self.next_candidate()?)) {
+            if error.kind() != io::ErrorKind::AddrInUse {
+                return Err(error);
+            }
+            if self.ports.is_none() {
+                self.address = next_loopback(self.address).ok_or(error)?;
+            }
         }
         let buffers = Buffers { receive: socket.recv_buffer_size()?, send: socket.send_buffer_size()? };
         let socket = UdpSocket::from(socket);
@@ -58,8 +89,11 @@ impl Binder {
         Ok((socket, address, buffers))
     }
 
-    fn any_port(&self) -> SocketAddr {
-        SocketAddr::from((self.address, 0))
+    fn next_candidate(&mut self) -> io::Result<SocketAddr> {
+        let port = self.ports.as_mut().map_or(Some(0), Iterator::next);
+        let port =
+            port.ok_or_else(|| io::Error::other("all ports of --ports are in use, so give a wider range"))?;
+        Ok(SocketAddr::from((self.address, port)))
     }
 }
 

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use rumormill_harness::{Error, NodeFactory, cores, idle_timeout, network};
 use rumormill_net::NetworkConfig;
-use rumormill_protocol::{LinkConfig, MakeNode};
+use rumormill_protocol::{LinkConfig, MakeNode, ProtocolTraits};
 use rumormill_scenario::{BackendKind, Scenario};
 
 /// Up to this number of nodes per core, there are two threads per core.
@@ -15,6 +15,15 @@ const FEW_NODES: usize = 500;
 /// many nodes no core is idle, and more threads only add overhead.
 pub fn threads(nodes: usize, cores: usize) -> usize {
     if nodes <= FEW_NODES * cores { 2 * cores } else { cores }
+}
+
+/// The cluster that the nodes form in the boot.
+#[derive(Clone, Copy, Debug)]
+pub struct BootGoal {
+    /// The number of its members.
+    pub members: usize,
+    /// The properties of its protocol.
+    pub traits: ProtocolTraits,
 }
 
 /// The settings of a cluster.
@@ -34,6 +43,8 @@ pub struct LocalSpec {
     pub links: LinkConfig,
     /// Time without incoming packets after which a connection is closed.
     pub idle_timeout: Duration,
+    /// Nodes note when they reach it. `None` means that they note nothing.
+    pub boot_goal: Option<BootGoal>,
 }
 
 impl LocalSpec {
@@ -48,6 +59,7 @@ impl LocalSpec {
             network: NetworkConfig::default(),
             links: LinkConfig::default(),
             idle_timeout: Duration::from_secs(30),
+            boot_goal: None,
         }
     }
 
@@ -58,6 +70,13 @@ impl LocalSpec {
     pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Error> {
         let links = factory.limits(scenario, BackendKind::Local)?;
         let defaults = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, BackendKind::Local));
-        Ok(Self { network: network(scenario), idle_timeout: idle_timeout(&links), links, ..defaults })
+        let boot_goal = Some(BootGoal { members: scenario.cluster.nodes, traits: scenario.node.traits });
+        Ok(Self {
+            network: network(scenario),
+            idle_timeout: idle_timeout(&links),
+            links,
+            boot_goal,
+            ..defaults
+        })
     }
 }

@@ -61,7 +61,7 @@ pub fn rooms(footprint: &ProgramFootprint, there: &Resources) -> Vec<Room> {
         resource: "cores",
         each: units::significant(footprint.large.cores / footprint.large.nodes as f64),
         there: there.cores.to_string(),
-        nodes: rounded(footprint.nodes_on(there.cores as f64 * BUSY_WARNING_SHARE)),
+        nodes: rounded(footprint.nodes_on(there.cores * BUSY_WARNING_SHARE)),
     });
     if let Some(limit) = there.descriptors {
         rooms.push(Room {
@@ -90,7 +90,7 @@ mod tests {
         Resources {
             descriptors: Some(20_000),
             memory_available_bytes: Some(20_000_000_000),
-            cores: 2,
+            cores: 2.0,
             ..Resources::default()
         }
     }

@@ -8,7 +8,7 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    Action, Look, TimedEvent,
+    Action, BootStamps, Look, TimedEvent,
     load::{key, value},
     observer::ObservedCluster,
     progress::Ticker,
@@ -61,9 +61,12 @@ pub(crate) fn boot(
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
     let common = Arc::new(warm_boot(scenario, &contacts));
     let mut looks = Looks::new(cluster.now(), contacts.len(), scenario, report);
+    // Remote nodes get their commands ahead, so that near and distant ones start together.
+    let first_at = cluster.earliest_action();
+    let delay = first_at - cluster.now();
     for seed in seeds {
         ticker.check_interruption()?;
-        cluster.act(seed.id, Action::Command(Command::Warm(common.clone())))?;
+        cluster.act_at(cluster.now() + delay, seed.id, Action::Command(Command::Warm(common.clone())))?;
     }
     let began = cluster.now();
     for (number, other) in (0..).zip(others) {
@@ -73,11 +76,14 @@ pub(crate) fn boot(
             ticker.advance_cluster(&mut **cluster, starts_at)?;
         }
         let chosen = random_members(scenario, &contacts, other.id, Duration::ZERO);
-        join(scenario, cluster, other.id, chosen.as_deref().unwrap_or(seeds))?;
+        join(scenario, cluster, cluster.now() + delay, other.id, chosen.as_deref().unwrap_or(seeds))?;
     }
     // Times count from the start of the last node.
-    looks.began_at = cluster.now();
-    looks.wait(cluster, ticker, record)
+    looks.began_at = cluster.now() + delay;
+    looks.wait(cluster, ticker, record)?;
+    let stamps = cluster.boot_stamps()?;
+    looks.record_stamps(if has_discovery { looks.began_at } else { first_at }, &stamps);
+    Ok(())
 }
 
 /// The members and keys that the first nodes know from the start. These are all nodes in a warm boot,
@@ -135,12 +141,13 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
 fn join(
     scenario: &Scenario,
     cluster: &mut ObservedCluster<'_>,
+    at: Time,
     node: NodeId,
     seeds: &[Contact],
 ) -> Result<(), Abort> {
-    cluster.act(node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
+    cluster.act_at(at, node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
     for Entry { key, value, .. } in entries(scenario, node) {
-        cluster.act(node, Action::Command(Command::Put { number: INITIAL_WRITE, key, value }))?;
+        cluster.act_at(at, node, Action::Command(Command::Put { number: INITIAL_WRITE, key, value }))?;
     }
     Ok(())
 }
@@ -206,13 +213,18 @@ impl<'a> Looks<'a> {
         let nodes = self.knew_all.len();
         let deadline = self.began_at + cluster.boot_max(nodes);
         let mut in_a_row = 0;
+        let mut looked_at = self.began_at;
         while in_a_row < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
             let until = cluster.now() + ticker.pause(POLL_INTERVAL_MIN);
             ticker.advance_cluster(&mut **cluster, until)?;
             // Events of the boot count in no metric. Drain them so that they do not use memory.
             cluster.drain_events(record);
-            let now = cluster.now();
+            let now = cluster.look_time();
+            if now <= looked_at {
+                continue;
+            }
+            looked_at = now;
             let look = ticker.take_timed_look(&mut **cluster)?;
             if ticker.is_due(now) {
                 ticker.tick(now, &look, None);
@@ -245,6 +257,21 @@ impl<'a> Looks<'a> {
         report.wire_bytes = wire_bytes;
         report.by_cause_bytes = bytes_by_cause(&look.sent, self.ip);
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
+    }
+
+    /// Replaces the times of the looks by the exact ones of the nodes, if they have noted any.
+    fn record_stamps(&mut self, began: Time, stamps: &[BootStamps]) {
+        let Some(stamps) = stamps.get(..self.knew_all.len()) else { return };
+        let mut know_all = Histogram::default();
+        for at in stamps.iter().filter_map(|stamps| stamps.knew_all_at) {
+            know_all.record(at - began);
+        }
+        self.report.know_all_us = know_all.summary();
+        let up_at: Option<Vec<Time>> = stamps.iter().map(|stamps| stamps.up_at).collect();
+        let is_complete = self.report.nodes_up == stamps.len() as u64;
+        if let Some(last) = up_at.into_iter().flatten().max().filter(|_| is_complete) {
+            self.report.seconds = (last - began).as_secs_f64();
+        }
     }
 
     /// Marks the nodes that have all their links now, and returns the number of nodes that are up.

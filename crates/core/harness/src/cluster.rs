@@ -1,10 +1,12 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_metrics::{Capabilities, CounterSnapshot, FleetResult, LoadReport, Look, TimedEvent};
+use rumormill_metrics::{
+    BootStamps, Capabilities, CounterSnapshot, FleetResult, LoadReport, Look, TimedEvent,
+};
 use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
 
-use crate::{Action, Inspection};
+use crate::{Action, Inspection, RemoteCluster};
 
 /// A cluster of nodes in one of the backends. The runner drives every backend through this trait alone.
 ///
@@ -41,20 +43,27 @@ pub trait Cluster {
     /// If the cluster cannot continue.
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError>;
 
-    /// How far ahead of its time an action must be passed to [`act_at`](Self::act_at). Zero if actions take
-    /// effect immediately.
-    fn lead(&self) -> Duration {
-        Duration::ZERO
+    /// The additions of a cluster whose nodes run in other processes. `None` if actions take effect immediately.
+    fn remote(&mut self) -> Option<&mut dyn RemoteCluster> {
+        None
     }
 
-    /// Applies an action to a node at a time that is at most [`lead`](Self::lead) in the future. Actions on
+    /// Applies an action to a node at a time. Only a [remote](Self::remote) cluster takes times in the future. Actions on
     /// one node take effect in the order of their times, then in the order of the calls.
     ///
     /// # Errors
     /// If the cluster cannot continue.
     fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        debug_assert!(at <= self.now() || !self.lead().is_zero(), "only a cluster with a lead can wait");
+        debug_assert!(at <= self.now(), "only a remote cluster can wait");
         self.act(node, action)
+    }
+
+    /// The times that each node has noted during the boot, by node number. Empty if the nodes note none.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue.
+    fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
+        Ok(Vec::new())
     }
 
     /// The time limit for the boot of a cluster of `nodes` nodes. If the boot takes longer, the run continues
@@ -158,12 +167,20 @@ pub enum ClusterError {
         /// The error from the operating system.
         source: io::Error,
     },
+    /// The operating system refused a thread.
+    #[error(
+        "cannot start a thread: {0}. Raise the limit of processes, with ulimit -u or that of the container"
+    )]
+    NoThread(io::Error),
     /// A thread or process that runs nodes ended unexpectedly.
     #[error("{0} ended unexpectedly")]
     Lost(String),
     /// The agents could not start or stop the cluster. Holds a full sentence.
     #[error("{0}")]
     Fleet(String),
+    /// A host has too few resources for its nodes. Holds a full sentence.
+    #[error("{0}")]
+    Refused(String),
     /// Programs cannot run as nodes, or one ended during the boot. Holds a full sentence.
     #[error("{0}")]
     Programs(String),

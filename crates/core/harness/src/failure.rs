@@ -42,6 +42,7 @@ impl From<ClusterError> for Error {
     fn from(error: ClusterError) -> Self {
         match error {
             ClusterError::Interrupted => Self::Interrupted,
+            ClusterError::Refused(sentence) => Self::BadInput(sentence),
             error => Self::Failed(error.to_string()),
         }
     }

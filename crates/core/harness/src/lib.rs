@@ -8,6 +8,7 @@ mod backend;
 mod boot;
 mod change;
 mod cluster;
+mod dispatch;
 mod experiment;
 mod factory;
 mod failure;
@@ -20,6 +21,7 @@ mod observer;
 mod pool;
 mod progress;
 mod registry;
+mod remote;
 mod runner;
 mod schedule;
 mod steady;
@@ -38,7 +40,7 @@ pub use factory::{NodeFactory, how_many};
 pub use failure::Error;
 pub use machine::{
     LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
-    interface_counters, room_for, set_jobs,
+    interface_counters, room_for, set_jobs, usable_cores,
 };
 #[cfg(unix)]
 pub use machine::{Lock, raise_descriptor_limit};
@@ -47,11 +49,13 @@ pub use observer::Observer;
 pub use pool::{parallel_map, pool, repeat};
 pub use progress::{Light, LiveStatus, LiveWrites, NEW_LOGS, Progress, Silent, Strain};
 pub use registry::{Registry, SpecialNodes};
+pub use remote::{RemoteCluster, Timetable};
 pub use runner::BootedCluster;
 pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
-    Capabilities, CounterSnapshot, Delivery, Interface, Look, Phase, Stall, TimedEvent, TransitTimes,
+    BootStamps, Capabilities, CounterSnapshot, Delivery, Interface, Look, Phase, Stall, TimedEvent,
+    TransitTimes,
 };
 pub use rumormill_net::{Action, Impairment, Inspection, NodeLook, NodeSnapshot, Pace, moved};

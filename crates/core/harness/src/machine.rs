@@ -9,6 +9,7 @@ mod load;
 mod lock;
 mod proc;
 mod pulse;
+mod quota;
 mod resources;
 mod room;
 
@@ -22,5 +23,6 @@ pub use load::{LoadMeter, busy_share};
 pub use lock::Lock;
 pub use proc::interface_counters;
 pub use pulse::Pulse;
+pub use quota::usable_cores;
 pub use resources::Resources;
 pub use room::{MEMORY_SHARE, SPARE_DESCRIPTORS, cores, room_for, set_jobs};

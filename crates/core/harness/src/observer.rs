@@ -41,13 +41,16 @@ impl<'a> ObservedCluster<'a> {
         Self { cluster, observers }
     }
 
-    /// See [`Cluster::act`].
-    pub(crate) fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    /// The earliest time at which a new action can take effect on all nodes.
+    pub(crate) fn earliest_action(&mut self) -> Time {
         let now = self.cluster.now();
-        for observer in self.observers {
-            observer.acted(now, node, &action);
-        }
-        self.cluster.act(node, action)
+        self.cluster.remote().map_or(now, |remote| remote.clock() + remote.latency())
+    }
+
+    /// The time of the state that the next look returns.
+    pub(crate) fn look_time(&mut self) -> Time {
+        let now = self.cluster.now();
+        self.cluster.remote().map_or(now, |remote| remote.looked_at())
     }
 
     /// See [`Cluster::act_at`].

@@ -207,6 +207,8 @@ pub(crate) struct Ticker<'a> {
     step: Duration,
     /// Measures the load of the machine. `None` in virtual time.
     gauge: Option<Gauge>,
+    /// Whether the cluster is remote. Its looks have fixed times, and one of them is at each whole second.
+    pub(crate) is_remote: bool,
 }
 
 impl<'a> Ticker<'a> {
@@ -236,6 +238,7 @@ impl<'a> Ticker<'a> {
             wall: Instant::now(),
             step: STEP_MIN,
             gauge: real_time.then(Gauge::start),
+            is_remote: false,
         }
     }
 
@@ -292,6 +295,9 @@ impl<'a> Ticker<'a> {
 
     /// Whether a status is due.
     pub(crate) fn is_due(&self, now: Time) -> bool {
+        if self.is_remote {
+            return (now - Time::ZERO).as_secs() > (self.last - Time::ZERO).as_secs();
+        }
         now - self.last >= self.pause(TICK)
     }
 

@@ -1,19 +1,18 @@
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
     Ending, InitialState, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult, statistics::BATCHES,
 };
-use rumormill_protocol::{Command, NodeId, Time};
-use rumormill_scenario::{FaultKind, Scenario};
+use rumormill_protocol::{NodeId, Time};
+use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, LoadMeter, Observer, Phase, Progress, TimedEvent,
+    Action, Cluster, ClusterError, LoadMeter, Observer, Phase, Progress, Timetable,
     boot::{initial_writes, replaced_writes},
-    faults::FaultInjector,
+    dispatch::{Dispatch, Dispatcher, Note, Request, Transition},
     formed::Formed,
     observer::ObservedCluster,
     progress::Ticker,
-    schedule::{Schedule, ScheduledStep},
     stop::Abort,
 };
 
@@ -27,8 +26,11 @@ const INSPECTED_AT_ONCE: usize = 256;
 /// members that failed or were ever suspected.
 const ALL_PAIRS_NODES: usize = 2_000;
 
-/// The generator gives up a write if it is later than this. Otherwise an overloaded run would not end on time.
-const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
+/// A remote cluster gets its actions this long before they have to leave. So a hiccup of this process or of a connection delays none.
+const LEAD: Duration = Duration::from_secs(3);
+
+/// Actions are sent at most this far ahead of the reports. That limits the queues of a connection that is too slow.
+const UNREPORTED_MAX: Duration = Duration::from_secs(12);
 
 /// A cluster that has booted. It can be measured several times.
 pub struct BootedCluster<'a> {
@@ -53,6 +55,7 @@ impl<'a> BootedCluster<'a> {
     ) -> Result<Self, ClusterError> {
         let mut cluster = ObservedCluster::new(scenario, cluster, observers);
         let mut ticker = Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().real_time);
+        ticker.is_remote = cluster.remote().is_some();
         let mut formed = Formed::default();
         let is_interrupted = was_interrupted(formed.form(scenario, &mut cluster, &mut ticker))?;
         let residents = (0..scenario.cluster.nodes as u32).map(NodeId);
@@ -80,7 +83,7 @@ impl<'a> BootedCluster<'a> {
         name: &str,
         protocol: &str,
     ) -> Result<(VariantResult, Recording), ClusterError> {
-        self.state.at = self.cluster.now();
+        self.state.at = self.cluster.earliest_action();
         self.ticker.plan(&scenario.phases);
         let mut recorder = Recorder::new(scenario, &self.state);
         // The recorder must know which leader each node follows when it starts, the shard that it serves, and its last initial write.
@@ -89,14 +92,15 @@ impl<'a> BootedCluster<'a> {
         }
         let mut run = Run {
             scenario,
-            faults: FaultInjector::new(scenario, self.cluster.contacts()),
-            schedule: Schedule::new(scenario, &scenario.plan, self.state.at),
+            dispatcher: Dispatcher::new(scenario, self.cluster.contacts(), self.state.at, &recorder),
+            timetable: timetable(scenario, self.state.at),
             cluster: &mut self.cluster,
             ticker: &mut self.ticker,
             recorder,
             load: None,
             load_report: LoadReport::default(),
-            future_events: Vec::new(),
+            sent_requests: VecDeque::new(),
+            sent_transitions: VecDeque::new(),
         };
         if !self.is_interrupted {
             self.is_interrupted = was_interrupted(run.pass_phases())?;
@@ -125,6 +129,14 @@ impl<'a> BootedCluster<'a> {
     }
 }
 
+/// The times of a measurement whose warm-up begins at `start`.
+fn timetable(scenario: &Scenario, start: Time) -> Timetable {
+    let phases = &scenario.phases;
+    let begin = start + phases.warm_up;
+    let part_ends = (1..=BATCHES as u32).map(|part| begin + phases.measure * part / BATCHES as u32).collect();
+    Timetable { start, measured: begin..begin + phases.measure, part_ends, ip: scenario.network.ip }
+}
+
 /// Tells an interruption from a failure.
 fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, ClusterError> {
     match ended {
@@ -139,27 +151,30 @@ struct Run<'run, 'a> {
     scenario: &'run Scenario,
     cluster: &'run mut ObservedCluster<'a>,
     ticker: &'run mut Ticker<'a>,
-    faults: FaultInjector<'run>,
-    schedule: Schedule,
+    dispatcher: Dispatcher<'run>,
+    timetable: Timetable,
     recorder: Recorder<'run>,
     /// Measures the load of the machine during the measured phase.
     load: Option<LoadMeter>,
     load_report: LoadReport,
-    /// Events with a time in the future, because the clocks of several hosts differ.
-    future_events: Vec<TimedEvent>,
+    /// The steps that a remote cluster has got ahead and that the recorder lacks, with their times.
+    sent_requests: VecDeque<(Time, Request)>,
+    sent_transitions: VecDeque<(Time, Transition)>,
 }
 
 impl Run<'_, '_> {
     /// Runs the warm-up, the measured phase, the cool-down and the final inspection.
     fn pass_phases(&mut self) -> Result<(), Abort> {
         let phases = &self.scenario.phases;
-        let start = self.cluster.now();
-        let time = start + phases.warm_up..start + phases.warm_up + phases.measure;
-        self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
+        if let Some(remote) = self.cluster.remote() {
+            remote.order(&self.timetable);
+        }
+        let time = self.timetable.measured.clone();
+        self.ticker.begin(Phase::WarmUp, self.timetable.start, Some(phases.warm_up));
         self.advance(time.start)?;
 
         self.ticker.begin(Phase::Measure, time.start, Some(phases.measure));
-        self.measure(&time)?;
+        self.measure()?;
 
         self.ticker.begin(Phase::CoolDown, time.end, Some(phases.cool_down));
         self.cool_down(time.end + phases.cool_down)?;
@@ -167,16 +182,14 @@ impl Run<'_, '_> {
     }
 
     /// Runs the measured phase, with a snapshot after each part.
-    fn measure(&mut self, time: &Range<Time>) -> Result<(), Abort> {
+    fn measure(&mut self) -> Result<(), Abort> {
         let snapshot = self.take_snapshot()?;
         self.recorder.begin_measured(snapshot);
         self.cluster.begin_load();
         let is_alone = self.cluster.capabilities().uses_one_thread;
         self.load = Some(if is_alone { LoadMeter::for_thread() } else { LoadMeter::start() });
-        let length = time.end - time.start;
-        for part in 1..=BATCHES {
+        for part_end in self.timetable.part_ends.clone() {
             let began = self.cluster.now();
-            let part_end = time.start + length * part as u32 / BATCHES as u32;
             while let Some(second_end) = self.recorder.end_of_second().filter(|&end| end <= part_end) {
                 self.advance(second_end)?;
                 self.recorder.end_second(&self.cluster.sent_wire_bytes(self.scenario.network.ip)?);
@@ -191,128 +204,67 @@ impl Run<'_, '_> {
 
     /// Runs the cluster until `end` and carries out the scheduled actions before it.
     fn advance(&mut self, end: Time) -> Result<(), Abort> {
-        let mut slice = self.cluster.now() + SLICE;
         loop {
-            let stop = slice.min(end);
-            let due = self.schedule.next_at().filter(|&at| at < stop);
-            let until = due.map_or(stop, |due| before(due, self.cluster.lead()));
-            self.ticker.advance_cluster(&mut **self.cluster, until)?;
-            if let Some(due) = due {
-                self.act(due)?;
-                continue;
+            let stop = (self.cluster.now() + SLICE).min(end);
+            if self.cluster.remote().is_some() {
+                self.send_ahead_until_reported(stop)?;
+            } else {
+                self.act_until(stop)?;
             }
+            self.ticker.advance_cluster(&mut **self.cluster, stop)?;
             self.collect()?;
             if stop == end {
                 return Ok(());
             }
             self.ticker.check_interruption()?;
-            slice = self.cluster.now() + SLICE;
         }
     }
 
-    /// Carries out all actions that are scheduled for `due` or earlier.
-    fn act(&mut self, due: Time) -> Result<(), Abort> {
-        while let Some((intended, step)) = self.schedule.pop(due) {
-            match step {
-                ScheduledStep::Write { .. } if self.cluster.now() > intended + WRITE_DELAY_MAX => {
-                    self.recorder.drop_write();
-                }
-                ScheduledStep::Write { writer, key, value } => {
-                    let number = self.recorder.intend(writer, intended, &key);
-                    let command = match value {
-                        Some(value) => Command::Put { number, key, value },
-                        None => Command::Delete { number, key },
-                    };
-                    self.cluster.act_at(intended, writer, Action::Command(command))?;
-                }
-                ScheduledStep::Propose { slot, values } => {
-                    let proposers: Vec<_> = values.iter().map(|(proposer, _)| *proposer).collect();
-                    self.recorder.intend_to_settle(slot, intended, &proposers);
-                    for (proposer, value) in values {
-                        let propose = Action::Command(Command::Propose { slot, value });
-                        self.cluster.act_at(intended, proposer, propose)?;
+    /// Carries out each step before `stop` at its time.
+    fn act_until(&mut self, stop: Time) -> Result<(), Abort> {
+        while let Some(due) = self.dispatcher.next_at().filter(|&at| at < stop) {
+            self.ticker.advance_cluster(&mut **self.cluster, due)?;
+            while let Some(Dispatch { at, actions, note }) = self.dispatcher.pop(due, self.cluster.now()) {
+                match note {
+                    Note::Request(request) => {
+                        request.record(at, &mut self.recorder);
+                        for (node, action) in actions {
+                            self.cluster.act_at(at, node, action)?;
+                        }
                     }
-                }
-                ScheduledStep::Begin(number) => {
-                    let fault = &self.scenario.plan.faults[number];
-                    match fault.kind {
-                        FaultKind::JoinStorm => self.ticker.set_presence(fault.nodes.iter().copied(), true),
-                        FaultKind::Leave => self.ticker.set_presence(fault.nodes.iter().copied(), false),
-                        _ => {}
+                    Note::Transition(transition) => {
+                        self.drain();
+                        let now = self.cluster.now();
+                        transition.record(now, self.scenario, &mut self.recorder, self.ticker);
+                        self.act_on_all(now, actions)?;
                     }
-                    let actions = self.faults.begin(number);
-                    self.change_fault(intended, actions, |recorder, now| recorder.begin(number, now))?;
-                }
-                ScheduledStep::End(fault) => {
-                    let planned = &self.scenario.plan.faults[fault];
-                    if planned.kind == FaultKind::Leave {
-                        self.ticker.set_presence(planned.nodes.iter().copied(), true);
-                    }
-                    let actions = self.faults.end(fault);
-                    self.change_fault(intended, actions, |recorder, now| recorder.end(fault, now))?;
-                }
-                ScheduledStep::Join(node, at) => {
-                    self.ticker.set_presence([node], true);
-                    let actions = self.faults.join(node, at);
-                    self.change_fault(intended, actions, |recorder, now| recorder.joined(node, now))?;
-                }
-                ScheduledStep::Leave(node) => {
-                    self.ticker.set_presence([node], false);
-                    let actions = vec![(node, Action::Command(Command::Leave))];
-                    self.change_fault(intended, actions, |recorder, now| recorder.left(node, now))?;
-                }
-                ScheduledStep::Discover(at) => {
-                    let actions = self.faults.discover(at);
-                    self.act_on_all(intended, actions)?;
-                }
-                ScheduledStep::BeginPeriod(fault, index) => {
-                    let actions = vec![self.faults.begin_period(fault, index)];
-                    self.change_fault(intended, actions, |_, _| {})?;
-                }
-                ScheduledStep::EndPeriod(fault, index, at) => {
-                    let actions = self.faults.end_period(fault, index, at).into_iter().collect();
-                    self.change_fault(intended, actions, |_, _| {})?;
+                    Note::Nothing => self.act_on_all(at, actions)?,
                 }
             }
         }
         Ok(())
     }
 
-    fn change_fault(
-        &mut self,
-        intended: Time,
-        mut actions: Vec<(NodeId, Action)>,
-        record: impl FnOnce(&mut Recorder<'_>, Time),
-    ) -> Result<(), Abort> {
-        // A node that is down cannot be paused or blocked. A node that is about to leave still needs its
-        // faults to end, because it has to say goodbye first.
-        let recorder = &self.recorder;
-        actions.retain(|(node, action)| {
-            recorder.is_up(*node) || !matches!(action, Action::Pause | Action::Block { .. })
-        });
-        let mut paused = Vec::new();
-        for (node, action) in &actions {
-            match action {
-                Action::Pause => paused.push((*node, true)),
-                Action::Resume if recorder.is_up(*node) => paused.push((*node, false)),
-                _ => {}
+    /// Waits for the reports of a remote cluster until `stop`. Meanwhile the actions keep leaving, so a slow agent delays no other one.
+    fn send_ahead_until_reported(&mut self, stop: Time) -> Result<(), Abort> {
+        let run_end = self.timetable.measured.end + self.scenario.phases.cool_down;
+        loop {
+            let horizon = (self.cluster.earliest_action() + LEAD).min(stop + UNREPORTED_MAX).min(run_end);
+            while let Some(due) = self.dispatcher.next_at().filter(|&at| at < horizon) {
+                let clock = self.cluster.remote().map_or(due, |remote| remote.clock());
+                let Some(Dispatch { at, actions, note }) = self.dispatcher.pop(due, clock) else { continue };
+                match note {
+                    Note::Request(request) => self.sent_requests.push_back((at, request)),
+                    Note::Transition(transition) => self.sent_transitions.push_back((at, transition)),
+                    Note::Nothing => {}
+                }
+                self.act_on_all(at, actions)?;
             }
+            if self.cluster.remote().map_or(Ok(true), |remote| remote.poll_reports(stop))? {
+                return Ok(());
+            }
+            self.ticker.check_interruption()?;
         }
-        // The recorder must get earlier events before the fault, and later events after it.
-        let at = if self.cluster.lead().is_zero() {
-            self.drain();
-            self.cluster.now()
-        } else {
-            self.act_on_all(intended, std::mem::take(&mut actions))?;
-            self.cluster.advance_to(intended)?;
-            self.drain_until(intended);
-            intended
-        };
-        record(&mut self.recorder, at);
-        for (node, still) in paused {
-            self.recorder.set_paused(node, at, still);
-        }
-        self.act_on_all(at, actions)
     }
 
     fn act_on_all(&mut self, at: Time, actions: Vec<(NodeId, Action)>) -> Result<(), Abort> {
@@ -326,7 +278,9 @@ impl Run<'_, '_> {
     /// Waits until everything that was started has finished, or until `end`.
     fn cool_down(&mut self, end: Time) -> Result<(), Abort> {
         while self.cluster.now() < end {
-            let done = self.schedule.next_at().is_none()
+            let done = self.dispatcher.next_at().is_none()
+                && self.sent_requests.is_empty()
+                && self.sent_transitions.is_empty()
                 && !self.recorder.can_alarm(self.cluster.now())
                 && self.recorder.settled()
                 && !self.cluster.has_open_suspicions();
@@ -361,7 +315,7 @@ impl Run<'_, '_> {
     /// Collects events, and reports progress if it is due.
     fn collect(&mut self) -> Result<(), ClusterError> {
         self.drain();
-        let now = self.cluster.now();
+        let now = self.cluster.look_time();
         if self.ticker.is_due(now) {
             let look = self.ticker.take_timed_look(&mut **self.cluster)?;
             self.ticker.tick(now, &look, Some(self.recorder.take_recent()));
@@ -370,20 +324,33 @@ impl Run<'_, '_> {
         Ok(())
     }
 
+    /// Records the new events, and between them the steps that were sent ahead.
     fn drain(&mut self) {
-        self.drain_until(Time(u64::MAX));
-    }
-
-    /// Records all events before `end`. Clocks of several hosts differ slightly, so later events wait.
-    fn drain_until(&mut self, end: Time) {
-        let mut events = std::mem::take(&mut self.future_events);
+        let now = self.cluster.now();
+        // The error of a clock can make a write seem older than its request. So requests come a little early.
+        let early = self.cluster.remote().map_or(Duration::ZERO, |remote| remote.latency());
+        let count = self.sent_requests.partition_point(|(at, _)| *at < now + early);
+        for (at, request) in self.sent_requests.drain(..count) {
+            request.record(at, &mut self.recorder);
+        }
+        let mut events = Vec::new();
         self.cluster.drain_events(&mut |event| events.push(event));
         // Events are ordered only per node, and a stable sort keeps that order. Events of one instant are
         // sorted by node, so that the order does not depend on the number of shards.
         events.sort_by_key(|event| (event.at, event.node));
-        self.future_events = events.split_off(events.partition_point(|event| event.at < end));
         for event in events {
+            self.record_transitions(event.at);
             self.recorder.event(event);
+        }
+        // A step at the end of a phase belongs to the next one.
+        self.record_transitions(Time(now.nanos().saturating_sub(1)));
+    }
+
+    /// Records the transitions that were sent ahead for `until` or earlier.
+    fn record_transitions(&mut self, until: Time) {
+        let count = self.sent_transitions.partition_point(|(at, _)| *at <= until);
+        for (at, transition) in self.sent_transitions.drain(..count) {
+            transition.record(at, self.scenario, &mut self.recorder, self.ticker);
         }
     }
 
@@ -394,6 +361,9 @@ impl Run<'_, '_> {
     fn stop_load(&mut self) {
         if let Some(load) = self.load.take() {
             self.load_report = self.cluster.load(load.stop());
+            if !self.cluster.capabilities().real_time {
+                self.load_report.cpu_quota = None;
+            }
         }
     }
 
@@ -420,8 +390,4 @@ impl Run<'_, '_> {
         }
         Ok(())
     }
-}
-
-fn before(time: Time, lead: Duration) -> Time {
-    Time::ZERO + (time - (Time::ZERO + lead))
 }

@@ -35,9 +35,9 @@ pub(crate) fn wait_until_steady(
     let mut sent = cluster.look()?.sent.wire_bytes(scenario.network.ip);
     let mut last = None;
     for _ in 0..WINDOWS_MAX {
-        run_idle(cluster, ticker, window, record)?;
+        let lasted = run_idle(cluster, ticker, window, record)?;
         let total = cluster.look()?.sent.wire_bytes(scenario.network.ip);
-        let window_bytes = total.saturating_sub(sent);
+        let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(lasted)) as u64;
         sent = total;
         report.settle_seconds = (cluster.now() - began).as_secs_f64();
         if let Some(before) = last.replace(window_bytes) {
@@ -51,26 +51,30 @@ pub(crate) fn wait_until_steady(
     Ok(false)
 }
 
-/// Runs the cluster for `time` without actions, and passes its events to `record`.
+/// Runs the cluster without actions until a look is at least `time` newer, and passes its events to `record`. Returns the time between both looks.
 fn run_idle(
     cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
     time: Duration,
     record: &mut dyn FnMut(TimedEvent),
-) -> Result<(), Abort> {
-    let end = cluster.now() + time;
-    while cluster.now() < end {
+) -> Result<Duration, Abort> {
+    let began = cluster.look_time();
+    let end = began + time;
+    while cluster.look_time() < end {
         ticker.check_interruption()?;
-        let until = (cluster.now() + SLICE).min(end);
+        let now = cluster.now();
+        // The next look of a remote cluster can come after the end.
+        let until =
+            if now < end || cluster.remote().is_none() { (now + SLICE).min(end) } else { now + SLICE };
         ticker.advance_cluster(&mut **cluster, until)?;
         cluster.drain_events(record);
-        let now = cluster.now();
+        let now = cluster.look_time();
         if ticker.is_due(now) {
             let look = ticker.take_timed_look(&mut **cluster)?;
             ticker.tick(now, &look, None);
         }
     }
-    Ok(())
+    Ok(cluster.look_time() - began)
 }
 
 /// The relative difference between two windows, as a share of the larger.

@@ -32,8 +32,8 @@ pub struct BootResult {
     pub known_pairs: u64,
     /// Time from the first command until all nodes were up, or until the boot timed out.
     pub seconds: f64,
-    /// For each node, the time until it first considered all members alive. The resolution is the interval at
-    /// which the runner looks.
+    /// For each node, the time until it first considered all members alive. Real nodes note it themselves. For simulated
+    /// nodes and programs, the resolution is the interval at which the runner looks.
     pub know_all_us: Summary,
     /// Bytes on the wire that the whole cluster sent in the boot.
     pub wire_bytes: u64,

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use crate::{AtLeast, Histogram, Summary};
+use crate::{AtLeast, Histogram, Summary, histogram::MAX_US};
 
 /// The percentiles of a [`Summary`].
 const PERCENTILES: [f64; 4] = [0.5, 0.9, 0.99, 0.999];
@@ -49,9 +49,10 @@ impl CensoredHistogram {
             let Summary { p50, p90, p99, p999, max, .. } = all.summary();
             let from = PERCENTILES.into_iter().find(|share| self.is_open(&all, *share));
             let from = from.map_or(max, |share| all.counts().value_at_quantile(share));
-            AtLeast { missing, from, p50, p90, p99, p999, max }
+            AtLeast { missing, from: from.min(MAX_US), p50, p90, p99, p999, max }
         });
-        Summary { at_least, ..self.observed.summary() }
+        let observed = self.observed.summary();
+        Summary { at_least: at_least.or(observed.at_least), ..observed }
     }
 
     /// Whether the missing events decide this percentile, so that its true value could be longer.

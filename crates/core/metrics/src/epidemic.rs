@@ -187,14 +187,16 @@ struct SerializedEpidemic<'a> {
     backend: Option<BackendKind>,
     nodes: u64,
     verdict: &'a Verdict,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    limits: &'a [crate::LimitResult],
     epidemic: &'a EpidemicResult,
 }
 
 impl Serialize for VariantResult {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Some(epidemic) = &self.epidemic else { return Self::serialize(self, serializer) };
-        let Self { name, protocol, backend, nodes, verdict, .. } = self;
-        SerializedEpidemic { name, protocol, backend: *backend, nodes: *nodes, verdict, epidemic }
+        let Self { name, protocol, backend, nodes, verdict, limits, .. } = self;
+        SerializedEpidemic { name, protocol, backend: *backend, nodes: *nodes, verdict, limits, epidemic }
             .serialize(serializer)
     }
 }

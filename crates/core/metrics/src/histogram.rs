@@ -2,8 +2,11 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram as Hdr;
 
-/// The longest recorded time, one day. Longer times are recorded as this value.
-const MAX_US: u64 = 86_400_000_000;
+/// The range of most exported histograms.
+const DAY_US: u64 = 86_400_000_000;
+
+/// The longest recorded time, one year. A longer time is recorded as this value, and a summary marks it as a lower bound.
+pub(crate) const MAX_US: u64 = 365 * DAY_US;
 
 /// Times in microseconds, or numbers of bytes, with 3 significant digits. Histograms are merged by adding their counts. The size
 /// grows with the longest time, from 16 kB for 2 ms to 230 kB for one day.
@@ -90,11 +93,12 @@ impl Histogram {
         self.counts.record_n(us.min(MAX_US), count).expect("the histogram grows automatically");
     }
 
-    /// The same counts in a histogram with a fixed range of one day. Equal times then give equal histograms,
-    /// whatever their history.
+    /// The same counts in a histogram with a fixed range: one day, or one year if a time needs it. Equal times then give equal
+    /// histograms, whatever their history.
     pub fn with_full_range(&self) -> Hdr<u64> {
+        let range_us = if self.counts.max() <= DAY_US { DAY_US } else { MAX_US };
         let mut counts =
-            Hdr::new_with_bounds(1, MAX_US, 3).expect("hdrhistogram accepts these constant bounds");
+            Hdr::new_with_bounds(1, range_us, 3).expect("hdrhistogram accepts these constant bounds");
         counts.add(&self.counts).expect("every recorded time is within the range");
         counts
     }

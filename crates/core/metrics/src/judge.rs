@@ -1,5 +1,6 @@
 //! Decides whether metrics can be trusted. Each rule has its limit, and the words for the user.
 
+mod hosts;
 mod machine;
 mod unfinished;
 
@@ -153,6 +154,8 @@ pub struct RealTime {
     pub stall_effects: Vec<StallEffect>,
     /// Packets that nodes received and that no node had sent.
     pub strange_packets: u64,
+    /// Whether the agents have their own hosts. Problems then name the host.
+    pub has_hosts: bool,
 }
 
 /// Decides whether the metrics of a variant can be trusted. Each problem is named once.
@@ -161,6 +164,10 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     judge_completeness(&mut verdict, variant, conditions);
     if let Some(real_time) = &conditions.real_time {
         machine::judge(&mut verdict, variant, real_time, conditions.held_up);
+        if let Some(fleet) = &variant.fleet {
+            hosts::judge_actions(&mut verdict, fleet, real_time);
+            hosts::judge_loss(&mut verdict, fleet);
+        }
     } else {
         variant.utilization.judge_simulation(&mut verdict);
     }

@@ -79,8 +79,8 @@ pub use judge::{
     LAG_SATURATED_US, LAG_WARNING_US, Learning, LongestStall, ProbeTimeoutTooShort, RealTime,
     STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, StallEffect, judge,
 };
-pub use limit::{Limit, LimitError};
-pub use load::LoadReport;
+pub use limit::{Limit, LimitError, LimitResult};
+pub use load::{CpuQuota, LoadReport};
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::MembershipResult;
 pub use metric::{Better, Item, Level, Metric, Section};
@@ -101,7 +101,7 @@ pub use result::*;
 pub use schema::RESULT_SCHEMA;
 pub use series::{SAMPLES_MAX, Sample, Span, TimeSeries};
 pub use shards::{Shards, UnservedAt};
-pub use snapshot::{Capabilities, CounterSnapshot, Interface, Look, TimedSnapshot};
+pub use snapshot::{BootStamps, Capabilities, CounterSnapshot, Interface, Look, TimedSnapshot};
 pub use split::{Leaderless, Split};
 pub use stall::Stall;
 pub use throughput::Throughput;

@@ -1,6 +1,7 @@
 use std::fmt;
 
 use rumormill_protocol::{ParseNumberError, Unit, units};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::{Metric, MetricValue, VariantResult};
@@ -22,6 +23,26 @@ enum Bound {
     Value(f64),
     /// A relative change: 0.1 means 10 % more.
     Change(f64),
+}
+
+/// Whether a variant keeps one limit of `--require`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct LimitResult {
+    /// The limit as the user wrote it.
+    pub limit: String,
+    /// Whether the variant keeps it.
+    pub kept: bool,
+    /// A sentence with the measured value. Missing if the limit is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+}
+
+impl LimitResult {
+    /// The result of a limit, which is kept if there is no problem.
+    pub fn new(limit: &impl fmt::Display, problem: Option<String>) -> Self {
+        Self { limit: limit.to_string(), kept: problem.is_none(), problem }
+    }
 }
 
 /// A mistake in a limit. The message continues a sentence that begins with the text of the limit.

@@ -38,6 +38,21 @@ pub struct LoadReport {
     pub memory_available_bytes: Option<u64>,
     /// Peak memory of this process in the phase. 0 if it cannot be read.
     pub peak_rss_bytes: u64,
+    /// The limit of CPU time of a container. Missing without a limit, and in virtual time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_quota: Option<CpuQuota>,
+}
+
+/// A limit of the CPU time of a control group. The kernel throttles the group: it stops all its threads until the end of a period of usually 100 ms.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct CpuQuota {
+    /// The limit in cores, such as 0.5.
+    pub cores: f64,
+    /// Share of the periods in which the group was throttled, from 0 to 1.
+    pub throttled_share: f64,
+    /// Time for which the group was throttled, summed over all cores.
+    pub throttled_seconds: f64,
 }
 
 const ROW: MetricGroup = MetricGroup::new(Family::Machine, Basis::Facts, Cases::None);

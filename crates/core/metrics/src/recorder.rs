@@ -165,6 +165,11 @@ impl<'a> Recorder<'a> {
         self.truth.writes.intend(WriteRequest { writer, at, key: key.clone() })
     }
 
+    /// The number of the last [intended](Self::intend) write. Each write gets the next number.
+    pub const fn last_write_number(&self) -> u64 {
+        self.truth.writes.last_number()
+    }
+
     /// The generator gives up a write, instead of calling [`intend`](Self::intend). Calls before
     /// [`begin_measured`](Self::begin_measured) do not count.
     pub fn drop_write(&mut self) {

@@ -24,8 +24,8 @@ pub use self::{
 };
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, Convergence, Detection, Difference,
-    ElectionResult, EpidemicResult, FaultReport, Gap, LoadReport, MembershipResult, QueueDepths, Shards,
-    Throughput, Utilization,
+    ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult, QueueDepths,
+    Shards, Throughput, Utilization,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -125,6 +125,9 @@ pub struct VariantResult {
     pub measured_seconds: f64,
     /// Whether the metrics can be trusted.
     pub verdict: Verdict,
+    /// The limits of `--require`, and whether the variant keeps them. Missing without limits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub limits: Vec<LimitResult>,
     /// The start of the cluster.
     #[serde(default)]
     pub boot: BootResult,

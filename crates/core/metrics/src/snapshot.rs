@@ -83,6 +83,15 @@ impl From<CounterSnapshot> for Look {
     }
 }
 
+/// The times at which a node reached the goals of the boot. The node notes them itself. `None` means not yet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BootStamps {
+    /// The node considered all members alive for the first time.
+    pub knew_all_at: Option<Time>,
+    /// It also had all connections that it wants.
+    pub up_at: Option<Time>,
+}
+
 /// Counters of a network interface since it came up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Interface {

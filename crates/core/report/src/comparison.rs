@@ -187,7 +187,8 @@ pub(crate) fn backend(result: &RunResult) -> String {
 
 /// The machine and the commit of the result.
 pub(crate) fn machine(environment: &Environment) -> String {
-    let Environment { cpu_model, cores, memory_bytes, os, kernel, commit, .. } = environment;
+    let Environment { cpu_model, memory_bytes, os, kernel, commit, .. } = environment;
+    let cores = environment.usable_cores();
     let memory = units::bytes(*memory_bytes as f64);
     // If the sources differ from the commit, `commit` ends with a mark such as `-dirty`.
     let (hash, mark) = commit.split_at(commit.find('-').unwrap_or(commit.len()));

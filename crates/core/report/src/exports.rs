@@ -181,7 +181,8 @@ pub fn kept(
         let differs = Histograms::rows().find(|&metric| {
             // Histograms do not contain events that had not happened when the run ended.
             let observed = Summary { at_least: None, ..metric.summary(variant) };
-            read.get(metric).map(Histogram::summary).unwrap_or_default() != observed
+            Summary { at_least: None, ..read.get(metric).map(Histogram::summary).unwrap_or_default() }
+                != observed
         });
         match differs {
             None => record.histograms = read,

@@ -26,6 +26,7 @@ mod hlog;
 mod html;
 mod index;
 mod intervals;
+pub mod junit;
 pub mod load_test;
 mod markdown;
 pub mod markup;

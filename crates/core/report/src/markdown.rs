@@ -23,6 +23,7 @@ pub(crate) fn write(result: &RunResult) -> String {
     } else {
         format!("Verdict: **{status}**. {}\n\n", consequence(status))
     };
+    text += &limits(variants);
     if let Some(settings) = settings(result) {
         text += &format!("{}\n\n", escape(&settings));
     }
@@ -43,6 +44,26 @@ pub(crate) fn write(result: &RunResult) -> String {
         text += &format!("\n{}", table(section.title, &section.metrics, variants));
     }
     text + &format!("\n{}\n\n</details>\n", escape(&machine(&result.environment)))
+}
+
+/// A list of the limits of `--require`. Empty without limits.
+fn limits(variants: &[VariantResult]) -> String {
+    let mut items = String::new();
+    for variant in variants {
+        let name = escape(&variant.name);
+        for limit in &variant.limits {
+            items += &match &limit.problem {
+                Some(problem) => format!("- **Broken** by {name}: {}\n", escape(problem)),
+                None => format!("- Kept by {name}: {}\n", escape(&limit.limit)),
+            };
+        }
+    }
+    let are_kept = variants.iter().flat_map(|variant| &variant.limits).all(|limit| limit.kept);
+    match (items.is_empty(), are_kept) {
+        (true, _) => items,
+        (false, true) => format!("Limits: **kept**.\n\n{items}\n"),
+        (false, false) => format!("Limits: **broken**.\n\n{items}\n"),
+    }
 }
 
 fn table(title: &str, metrics: &[Metric], variants: &[VariantResult]) -> String {

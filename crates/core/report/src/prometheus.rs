@@ -4,6 +4,8 @@
 use rumormill_metrics::{Metric, RunResult, Statistic, VerdictStatus, sections};
 use rumormill_protocol::printable_lines;
 
+const QUANTILE: &str = "quantile";
+
 /// Samples grouped by metric. Each metric has its help text and type once, before all its samples.
 #[derive(Debug, Default)]
 pub struct Exposition {
@@ -18,10 +20,11 @@ struct PrometheusFamily {
 }
 
 impl Exposition {
-    /// Adds a sample of a gauge.
-    pub fn gauge(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
+    /// Adds a sample. Its metric is a summary if the sample has the label `quantile`, and otherwise a gauge.
+    pub fn add(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
         let index = self.families.iter().position(|family| family.name == name).unwrap_or_else(|| {
-            let head = format!("# HELP {name} {help}\n# TYPE {name} gauge\n");
+            let kind = if labels.iter().any(|(label, _)| *label == QUANTILE) { "summary" } else { "gauge" };
+            let head = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
             self.families.push(PrometheusFamily { name: name.to_owned(), head, samples: String::new() });
             self.families.len() - 1
         });
@@ -56,7 +59,7 @@ pub(crate) fn write(result: &RunResult) -> String {
         ("world", &backend),
         ("seed", &seed),
     ];
-    exposition.gauge("rumormill_result_info", "Program, scenario, backend and seed of the run.", &build, 1.0);
+    exposition.add("rumormill_result_info", "Program, scenario, backend and seed of the run.", &build, 1.0);
     for variant in &result.variants {
         let labels =
             [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
@@ -64,7 +67,7 @@ pub(crate) fn write(result: &RunResult) -> String {
             let name = status.to_string();
             let is = f64::from(u8::from(variant.verdict.status == status));
             let labels = [&labels[..], &[("status", &name)]].concat();
-            exposition.gauge("rumormill_verdict", "1 for the verdict of the variant.", &labels, is);
+            exposition.add("rumormill_verdict", "1 for the verdict of the variant.", &labels, is);
         }
         for section in sections(std::slice::from_ref(variant)) {
             // Metrics of single nodes and faults have no short name.
@@ -72,24 +75,31 @@ pub(crate) fn write(result: &RunResult) -> String {
                 let Some(value) = metric.value(variant) else { continue };
                 let quantile = metric.statistic.and_then(Statistic::quantile).map(|share| share.to_string());
                 let (path, label) = family(metric, quantile.as_deref());
-                let (name, value) = match path.strip_suffix("_us") {
-                    Some(times) => (format!("{times}_seconds"), value / 1e6),
-                    None => (path.to_owned(), value),
-                };
-                let name = format!("rumormill_{}", name.replace('.', "_"));
+                let (name, value) = name_and_value(path, value);
                 let help = format!("{}: {path} of result.json.", section.title);
-                exposition.gauge(&name, &help, &[&labels, label.as_slice()].concat(), value);
+                exposition.add(&name, &help, &[&labels, label.as_slice()].concat(), value);
             }
         }
     }
     exposition.text()
 }
 
-/// Splits the path of a metric into the name of its gauge and a label. Causes and quantiles are labels.
+/// The name of a metric with this path, and its value in base units. `pairs_us.mean` becomes `pairs_mean_seconds`.
+fn name_and_value(path: &str, value: f64) -> (String, f64) {
+    let mut words: Vec<_> = path.split(['.', '_']).collect();
+    let is_time = words.contains(&"us");
+    if is_time {
+        words.retain(|word| *word != "us");
+        words.push("seconds");
+    }
+    (format!("rumormill_{}", words.join("_")), if is_time { value / 1e6 } else { value })
+}
+
+/// Splits the path of a metric into the name of its family and a label. Causes and quantiles are labels.
 fn family<'a>(metric: &'a Metric, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
     match (metric.cause(), quantile) {
         (Some(cause), _) => (metric.field, Some(("cause", cause))),
-        (_, Some(quantile)) => (metric.field, Some(("quantile", quantile))),
+        (_, Some(quantile)) => (metric.field, Some((QUANTILE, quantile))),
         _ => (&metric.path, None),
     }
 }

@@ -25,6 +25,11 @@ impl BackendKind {
         matches!(self, Self::Sim)
     }
 
+    /// Whether the nodes run on other hosts than the command.
+    pub const fn has_hosts(self) -> bool {
+        matches!(self, Self::Fleet)
+    }
+
     /// Whether the nodes use the TCP of the host.
     pub const fn has_host_tcp(self) -> bool {
         matches!(self, Self::Programs)

@@ -1,7 +1,7 @@
 //! The list of all runs of a scenario file, with its matrix and repetitions.
 
 use rumormill_harness::{Error, Experiment, Registry, Variant};
-use rumormill_metrics::{Limit, RunResult};
+use rumormill_metrics::{Limit, LimitResult, RunResult};
 use rumormill_report::{Index, IndexEntry};
 use rumormill_scenario::{Matrix, Scenario};
 
@@ -106,6 +106,17 @@ impl<'a> Plan<'a> {
             index.runs.push(IndexEntry::new(directory, cell.name.clone(), repetition + 1, seed));
         }
         index
+    }
+
+    /// Notes in each variant whether it keeps the limits.
+    pub(crate) fn judge_limits(&self, result: &mut RunResult) {
+        for variant in &mut result.variants {
+            variant.limits = self
+                .limits
+                .iter()
+                .map(|limit| LimitResult::new(limit, limit.problem_with(variant)))
+                .collect();
+        }
     }
 
     /// A sentence for each limit that a variant of the result exceeds.

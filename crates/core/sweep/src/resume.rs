@@ -24,7 +24,7 @@ pub(crate) fn finished_result(
     if !file.exists() {
         return Ok(None);
     }
-    let result = result::read(&file).map_err(|error| cannot_resume(&file, &error.to_string()))?;
+    let mut result = result::read(&file).map_err(|error| cannot_resume(&file, &error.to_string()))?;
     let version = env!("CARGO_PKG_VERSION");
     let commit = plan.commit;
     let environment = &result.environment;
@@ -42,6 +42,8 @@ pub(crate) fn finished_result(
                            --overwrite, or another --out";
         return Err(cannot_resume(&file, problem));
     }
+    // The earlier command may have had other limits.
+    plan.judge_limits(&mut result);
     Ok(result.is_finished().then_some(result))
 }
 

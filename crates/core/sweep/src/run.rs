@@ -70,6 +70,7 @@ pub fn measure_and_save(
     // An early interruption leaves no measured variant.
     let (mut result, records) = measured.unwrap_or_else(|| plan.first().result(plan.registry, Vec::new()));
     plan.commit.clone_into(&mut result.environment.commit);
+    plan.judge_limits(&mut result);
     let saved = save::save(home, &plan.file, &result, &records);
     let broken_limits = plan.broken_limits(&result);
     Ok(Outcome::One(Box::new(OneRun { result, records, saved, broken_limits })))

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use rumormill_harness::Error;
 use rumormill_metrics::{RunResult, VerdictStatus};
-use rumormill_report::{Index, better, has_two_libraries};
+use rumormill_report::{Index, better, has_two_libraries, junit::Suite};
 
 use crate::{
     Destination, SweepProgress,
@@ -28,6 +28,8 @@ pub struct SweepSummary {
     pub status: VerdictStatus,
     /// Whether all results keep the limits of the plan. Each exceeded one was passed to [`SweepProgress::warn`].
     pub keeps_limits: bool,
+    /// The limits of each variant of each finished run, as tests.
+    pub suites: Vec<Suite>,
     /// The failure that ended the sweep early.
     pub failure: Option<Error>,
 }
@@ -38,6 +40,7 @@ struct Collected<'a> {
     index: Index,
     worst: VerdictStatus,
     keeps_limits: bool,
+    suites: Vec<Suite>,
     /// The results of two versions of a library, unless there is a matrix.
     results: Vec<RunResult>,
     /// The time of the last update of the summary files.
@@ -58,6 +61,7 @@ pub(crate) fn collect(
         index: plan.index(),
         worst: VerdictStatus::Valid,
         keeps_limits: true,
+        suites: Vec::new(),
         results: Vec::new(),
         written_at: None,
     };
@@ -87,6 +91,7 @@ pub(crate) fn collect(
     let ended =
         task::schedule(plan, &waiting, &directory, progress, |task, mut result, records, progress| {
             plan.commit.clone_into(&mut result.environment.commit);
+            plan.judge_limits(&mut result);
             let run_directory = directory.within(task.directory)?;
             save::save(&run_directory, &task.experiment.scenario_toml(), &result, &records)?.files?;
             if result.is_finished() {
@@ -108,6 +113,7 @@ pub(crate) fn collect(
         directory,
         status: if are_finished { collected.worst } else { VerdictStatus::Invalid },
         keeps_limits: collected.keeps_limits,
+        suites: collected.suites,
         failure: ended.err(),
     })
 }
@@ -129,6 +135,7 @@ impl Collected<'_> {
         let run = &mut self.index.runs[number];
         let limited: Vec<_> = self.plan.limits.iter().map(|limit| limit.metric().clone()).collect();
         run.finish_with(result, &limited);
+        self.suites.extend(Suite::from_result(result, &run.directory));
         self.worst = self.worst.max(result.verdict.status);
         for sentence in self.plan.broken_limits(result) {
             progress.warn(&format!("{}, {sentence}", run.directory));

@@ -6,26 +6,30 @@ use std::{
     time::Duration,
 };
 
+use anyhow::{Context, ensure};
 use clap::{ArgAction, Args, ValueEnum};
-use rumormill_fleet::{Fleet, Launcher, OnLoss, Pods};
+use rumormill_fleet::{Fleet, HostOptions, Interface, Launcher, OnLoss, PodTemplate, Pods};
 use rumormill_harness::Error;
+use rumormill_local::PortRange;
+use rumormill_scenario::{BackendKind, Scenario};
 
 use crate::{
-    options::values,
+    backends::refuse_fleet_options,
+    options::{BackendOptions, values},
     terminal::{log, output},
 };
 
-/// Name, version and commit of this program. Agents must have the same.
+/// Name, version and commit of this program, as `--version` prints them. Agents must have the same.
 pub(crate) const VERSION: &str =
-    concat!("rumormill ", env!("CARGO_PKG_VERSION"), " of commit ", env!("RUMORMILL_COMMIT"));
+    concat!("rumormill ", env!("CARGO_PKG_VERSION"), " (commit ", env!("RUMORMILL_COMMIT"), ")");
 
 const FLEET_HEADING: &str = "Options of the backend fleet";
 
 /// The maximum number of agents in a run.
 const AGENTS_MAX: usize = 1_024;
 
-/// Limit for the size of a file with host names.
-const HOSTS_BYTES_MAX: u64 = 1 << 20;
+/// Limit for the size of a file with host names or a pod.
+const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The program that starts the agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -53,9 +57,15 @@ pub(crate) struct FleetOptions {
     /// Program that starts the agents [default: ssh]
     #[arg(long, value_name = "ENGINE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) engine: Option<Engine>,
-    /// Hosts of the agents: a,b,c, or @FILE with one host per line
+    /// Runs the nodes on these hosts: a,b,c, or @FILE with one host per line
     #[arg(long, value_name = "HOSTS", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) hosts: Option<String>,
+    /// UDP ports of the nodes, such as 40000-50000, for the rule of a firewall [default: any]
+    #[arg(long, value_name = "FIRST-LAST", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = port_range)]
+    pub(crate) ports: Option<PortRange>,
+    /// Network of the nodes: an interface such as eth1, or a subnet such as 10.0.0.0/8 [default: that of the route to the coordinator]
+    #[arg(long, value_name = "NAME|SUBNET", help_heading = FLEET_HEADING, hide_short_help = true)]
+    pub(crate) interface: Option<Interface>,
     /// Number of agents [default: one per host]
     #[arg(long, value_name = "A", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::count_up_to(AGENTS_MAX))]
     pub(crate) agents: Option<usize>,
@@ -65,7 +75,7 @@ pub(crate) struct FleetOptions {
     /// Longest wait for the agents, such as 5m [default: 1m]
     #[arg(long, value_name = "TIME", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::time)]
     pub(crate) wait: Option<Duration>,
-    /// Path of rumormill on the agents' hosts [default: rumormill]
+    /// Path of rumormill on the agents' hosts [default: the one in their PATH. Over ssh, a host that lacks this version gets a copy]
     #[arg(long, value_name = "PATH", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) agent_program: Option<String>,
     /// Configuration file for ssh
@@ -74,6 +84,12 @@ pub(crate) struct FleetOptions {
     /// Additional option for srun; may be repeated
     #[arg(long, value_name = "OPTION", help_heading = FLEET_HEADING, hide_short_help = true, action = ArgAction::Append, allow_hyphen_values = true)]
     pub(crate) srun: Vec<String>,
+    /// Namespace of the pods [default: that of kubectl's context]
+    #[arg(long, value_name = "NAME", help_heading = FLEET_HEADING, hide_short_help = true)]
+    pub(crate) namespace: Option<String>,
+    /// Parts of a pod in YAML or JSON that each pod gets, such as tolerations, a node selector or a pull secret
+    #[arg(long, value_name = "FILE", help_heading = FLEET_HEADING, hide_short_help = true)]
+    pub(crate) pod_template: Option<PathBuf>,
     /// Container image of the pods [default: rumormill:VERSION]
     #[arg(long, value_name = "IMAGE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) image: Option<String>,
@@ -89,11 +105,30 @@ pub(crate) struct FleetOptions {
 }
 
 impl FleetOptions {
+    /// Chooses the backend `fleet` if these options name hosts or an engine, and the user chose no backend.
+    pub(crate) fn imply_backend(&self, backend: &mut BackendOptions) {
+        if self.hosts.is_some() || self.engine.is_some() {
+            backend.on.get_or_insert_with(|| BackendKind::Fleet.to_string());
+        }
+    }
+
+    /// Checks that the options fit the scenario. Returns the text of --dry-run, if the user asked for it.
+    pub(crate) fn check_and_preview(&self, scenario: &Scenario) -> Result<Option<String>, Error> {
+        refuse_fleet_options(scenario.run.on, self)?;
+        (self.dry_run && scenario.epidemic.is_none())
+            .then(|| self.fleet(&scenario.name, false)?.dry_run())
+            .transpose()
+    }
+
     /// The first given option that only affects fleets.
     pub(crate) const fn first_given(&self) -> Option<&'static str> {
         match self {
             Self { engine: Some(_), .. } => Some("--engine"),
             Self { hosts: Some(_), .. } => Some("--hosts"),
+            Self { ports: Some(_), .. } => Some("--ports"),
+            Self { interface: Some(_), .. } => Some("--interface"),
+            Self { namespace: Some(_), .. } => Some("--namespace"),
+            Self { pod_template: Some(_), .. } => Some("--pod-template"),
             Self { agents: Some(_), .. } => Some("--agents"),
             Self { on_lost_agent: Some(_), .. } => Some("--on-lost-agent"),
             Self { wait: Some(_), .. } => Some("--wait"),
@@ -114,6 +149,8 @@ impl FleetOptions {
             (self.hosts.is_some(), "--hosts", Engine::Ssh, "ssh"),
             (self.ssh_config.is_some(), "--ssh-config", Engine::Ssh, "ssh"),
             (!self.srun.is_empty(), "--srun", Engine::Slurm, "slurm"),
+            (self.namespace.is_some(), "--namespace", Engine::Kubernetes, "kubernetes"),
+            (self.pod_template.is_some(), "--pod-template", Engine::Kubernetes, "kubernetes"),
             (self.image.is_some(), "--image", Engine::Kubernetes, "kubernetes"),
             (self.pod_cpu.is_some(), "--pod-cpu", Engine::Kubernetes, "kubernetes"),
             (self.pod_memory.is_some(), "--pod-memory", Engine::Kubernetes, "kubernetes"),
@@ -125,31 +162,30 @@ impl FleetOptions {
         Ok(())
     }
 
-    /// Creates the fleet that the options describe.
-    pub(crate) fn fleet(&self, scenario: &str) -> Result<Fleet, Error> {
+    /// Creates the fleet that the options describe. With `force`, agents ignore estimates of their limits.
+    pub(crate) fn fleet(&self, scenario: &str, force: bool) -> Result<Fleet, Error> {
         let engine = self.engine.unwrap_or(Engine::Ssh);
         self.refuse_stray(engine)?;
         let wait = self.wait.unwrap_or(Duration::from_secs(60));
         let launcher = match engine {
             Engine::Ssh => Launcher::Ssh { hosts: self.ssh_hosts()?, config: self.ssh_config.clone() },
             Engine::Slurm => Launcher::Slurm { agents: self.agents()?, options: self.srun.clone() },
-            Engine::Kubernetes => {
-                let image = self.image.as_deref().unwrap_or(concat!("rumormill:", env!("CARGO_PKG_VERSION")));
-                Launcher::Kubernetes(Pods {
-                    name: format!("rumormill-{}", label(scenario)),
-                    image: image.to_owned(),
-                    agents: self.agents()?,
-                    cpu: self.pod_cpu.as_deref().unwrap_or("2").to_owned(),
-                    memory: self.pod_memory.as_deref().unwrap_or("2Gi").to_owned(),
-                    start_seconds: wait.as_secs(),
-                })
-            }
+            Engine::Kubernetes => Launcher::Kubernetes(Pods {
+                name: format!("rumormill-{}", label(scenario)),
+                agents: self.agents()?,
+                namespace: self.namespace.clone(),
+                image: self.image.clone(),
+                cpu: self.pod_cpu.clone(),
+                memory: self.pod_memory.clone(),
+                template: self.pod_template.as_deref().map(pod_template).transpose()?.unwrap_or_default(),
+                start_seconds: wait.as_secs(),
+            }),
         };
         let on_loss = if self.on_lost_agent == Some(OnLost::GoOn) { OnLoss::GoOn } else { OnLoss::End };
-        let program = self.agent_program.as_deref().unwrap_or("rumormill").to_owned();
         Ok(Fleet {
             launcher,
-            program,
+            program: self.agent_program.clone(),
+            host: HostOptions { ports: self.ports, interface: self.interface.clone(), force },
             on_loss,
             wait,
             version: VERSION,
@@ -177,6 +213,22 @@ impl FleetOptions {
             None => Ok(hosts),
         }
     }
+}
+
+fn port_range(text: &str) -> anyhow::Result<PortRange> {
+    const ADVICE: &str = "give the first and the last port, from 1 to 65535, such as 40000-50000";
+    let (first, last) = text.split_once(['-', ':']).context(ADVICE)?;
+    let range = PortRange {
+        first: first.trim().parse().ok().context(ADVICE)?,
+        last: last.trim().parse().ok().context(ADVICE)?,
+    };
+    ensure!((1..=range.last).contains(&range.first), ADVICE);
+    Ok(range)
+}
+
+fn pod_template(file: &Path) -> Result<PodTemplate, Error> {
+    let template = read(file).context("cannot read it").and_then(|text| text.parse());
+    template.map_err(|why| bad_input(format!("--pod-template {}: {why:#}", file.display())))
 }
 
 /// A scenario's name as part of a pod's name: lower-case letters, digits and dashes. The whole name must have at most 63
@@ -209,8 +261,8 @@ fn hosts(text: &str) -> Result<Vec<String>, Error> {
 }
 
 fn read(file: &Path) -> io::Result<String> {
-    if fs::metadata(file)?.len() > HOSTS_BYTES_MAX {
-        return Err(io::Error::other(format!("the file is longer than {HOSTS_BYTES_MAX} bytes")));
+    if fs::metadata(file)?.len() > FILE_BYTES_MAX {
+        return Err(io::Error::other(format!("the file is longer than {FILE_BYTES_MAX} bytes")));
     }
     fs::read_to_string(file)
 }
@@ -243,9 +295,9 @@ mod tests {
             agents,
             ..FleetOptions::default()
         };
-        assert_eq!(ssh_options(None, "a,b").fleet("x").map(|fleet| fleet.launcher.agents()), Ok(2));
-        assert!(ssh_options(Some(3), "a,b").fleet("x").is_err());
-        assert!(FleetOptions::default().fleet("x").is_err(), "which hosts?");
+        assert_eq!(ssh_options(None, "a,b").fleet("x", false).map(|fleet| fleet.launcher.agents()), Ok(2));
+        assert!(ssh_options(Some(3), "a,b").fleet("x", false).is_err());
+        assert!(FleetOptions::default().fleet("x", false).is_err(), "which hosts?");
         assert_eq!(label("Crash under_loss!"), "crash-under-loss");
     }
 }

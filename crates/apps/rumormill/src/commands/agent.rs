@@ -28,7 +28,7 @@ pub(crate) struct AgentArgs {
 /// Runs a share of the nodes until the run ends, and returns the exit code.
 pub(crate) fn run(args: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
     if io::stdin().is_terminal() {
-        return Err(Error::BadInput("agents are started by rumormill run --on fleet --hosts a,b,c".into()));
+        return Err(Error::BadInput("agents are started by rumormill run --hosts a,b,c".into()));
     }
     let options = AgentOptions { version: VERSION.to_owned(), clock_ahead: args.clock_ahead };
     let (input, output) =

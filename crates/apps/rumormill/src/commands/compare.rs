@@ -7,7 +7,7 @@ use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::Plan;
 
 use crate::{
-    backends::Backends,
+    backends::{Backends, fleet::FleetOptions},
     exit_code::DONE,
     options::{RunOptions, refuse_epidemic},
     sweep,
@@ -30,6 +30,7 @@ Examples:
   rumormill compare --variants full,delta
   rumormill compare --nodes 300 --duration 1m --out compare-300
   rumormill compare --nodes 10000 --on sim
+  rumormill compare --nodes 200 --hosts a,b,c
   rumormill compare --nodes 50 --set cluster.value_bytes=1024 --json > result.json
   rumormill compare --set network.latency=20ms --set network.loss=0.01
   rumormill compare --nodes 100 --on sim --protocols rumormill,all-to-all,central
@@ -52,6 +53,8 @@ pub(crate) struct CompareArgs {
     pub(crate) variants: VariantOptions,
     #[command(flatten)]
     pub(crate) options: RunOptions,
+    #[command(flatten)]
+    pub(crate) fleet: FleetOptions,
 }
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
@@ -59,6 +62,9 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
     let matrix = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
+    }
+    if let Some(commands) = args.fleet.check_and_preview(&matrix.cells[0].scenario)? {
+        return output::print(&commands).map(|()| DONE);
     }
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
     sweep::measure_and_print(plan, &args.options, registry)
@@ -68,6 +74,7 @@ impl CompareArgs {
     /// Fills in the defaults of the command, and reads the scenario.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
         self.options.use_default_scenario();
+        self.fleet.imply_backend(&mut self.options.backend);
         if self.variants.is_empty() {
             self.variants.variants = Strategy::ALL.to_vec();
         }
@@ -76,7 +83,7 @@ impl CompareArgs {
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
         refuse_epidemic(&scenario, "compare")?;
-        let backends = Backends { options: &self.options.backend, fleet: None };
+        let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
         let variants = self.variants.create(&scenario, backends, registry)?;
         Experiment::new(scenario, variants)
     }

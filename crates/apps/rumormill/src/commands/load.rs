@@ -5,13 +5,13 @@ use std::ffi::OsString;
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_load::{LoadLimits, LoadOutcome, LoadTest, SustainedLimit, add_defaults, files::LoadDirectory};
-use rumormill_metrics::Strategy;
+use rumormill_metrics::{LimitResult, Strategy};
 use rumormill_protocol::{ParseNumberError, parse_number};
-use rumormill_report::{PAGE, load_test::LoadResult};
+use rumormill_report::{PAGE, junit::Suite, load_test::LoadResult};
 use rumormill_sweep::SweepProgress;
 
 use crate::{
-    backends::{self, Backends, fleet::FleetOptions, programs},
+    backends::{Backends, fleet::FleetOptions, programs},
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
     monitor::Monitor,
     options::{RunOptions, refuse_epidemic},
@@ -37,6 +37,7 @@ Examples:
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
   rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
   rumormill load --on sim --variants digest,delta-tree --require 'convergence-p99 <= 10s'
+  rumormill load --hosts a,b,c                    real nodes on three hosts
   rumormill load --preset crash --on sim          the faults of a scenario happen in the long step
   rumormill diff runs/before runs/after           compares two load tests
 
@@ -56,7 +57,7 @@ Exit codes: 0 there is an answer, 1 no rate keeps the limits or 'sustained >= N'
 5 the test failed. Ctrl-C keeps the finished steps.";
 
 /// Options that the suggested command of an answer leaves out. Each has a value.
-const NOT_REPEATED: [&str; 4] = ["--require", "--out", "--output", "-o"];
+const NOT_REPEATED: [&str; 5] = ["--require", "--junit", "--out", "--output", "-o"];
 
 #[derive(Debug, Args)]
 #[command(
@@ -84,6 +85,8 @@ pub(crate) struct LoadArgs {
 pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> {
     args.refuse_unsupported()?;
     let limits = LoadLimits::parse(&args.options.require)?;
+    args.options.junit.check()?;
+    args.fleet.imply_backend(&mut args.options.backend);
     let mut builder = args.variants.builder(&mut args.options, registry)?;
     if !args.options.source.is_given() {
         builder.set("name=load")?;
@@ -99,11 +102,10 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         return output::print(&builder.into_matrix()?.to_toml()).map(|()| DONE);
     }
     let scenario = builder.finish()?;
-    backends::refuse_fleet_options(scenario.run.on, &args.fleet)?;
-    if args.fleet.dry_run {
-        return output::print(&args.fleet.fleet(&scenario.name)?.dry_run()).map(|()| DONE);
+    if let Some(commands) = args.fleet.check_and_preview(&scenario)? {
+        return output::print(&commands).map(|()| DONE);
     }
-    let backends = Backends { options: &args.options.backend, fleet: Some(&args.fleet) };
+    let backends = Backends { options: &args.options.backend, fleet: &args.fleet };
     let variants = args.variants.create(&scenario, backends, registry)?;
     let test = LoadTest {
         experiment: Experiment::new(scenario, variants)?,
@@ -147,8 +149,33 @@ fn measure_and_print(
     } else {
         output::print(&format!("{}\n{place}\n", result.text()))?;
     }
+    options.junit.write(&suites(&result, limits))?;
     saved?;
     failure.map_or_else(|| Ok(exit_code(&result, limits)), Err)
+}
+
+/// The tests of --junit. A limit of the steps is broken if no rate keeps the limits.
+fn suites(result: &LoadResult, limits: &[SustainedLimit]) -> Vec<Suite> {
+    let mut suites = Vec::new();
+    for variant in &result.variants {
+        let rate = variant.sustained_writes_per_second;
+        let of_steps = result
+            .limits
+            .iter()
+            .map(|limit| LimitResult::new(limit, (rate == 0.0).then(|| variant.answer.clone())));
+        let of_answer = limits.iter().map(|limit| {
+            LimitResult::new(
+                limit,
+                (!limit.is_kept(rate, rate)).then(|| format!("It sustains {}.", variant.sustained())),
+            )
+        });
+        suites.push(Suite {
+            name: format!("{}/{}", result.scenario, variant.name),
+            limits: of_steps.chain(of_answer).collect(),
+            error: (!result.finished).then(|| "The load test did not finish.".to_owned()),
+        });
+    }
+    suites
 }
 
 /// Names each broken limit of the sustained rate, and returns the exit code.

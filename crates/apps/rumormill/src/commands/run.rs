@@ -83,9 +83,8 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
     let first = &matrix.cells[0].scenario;
-    backends::refuse_fleet_options(first.run.on, &args.fleet)?;
-    if args.fleet.dry_run && first.epidemic.is_none() {
-        return output::print(&args.fleet.fleet(&first.name)?.dry_run()).map(|()| DONE);
+    if let Some(commands) = args.fleet.check_and_preview(first)? {
+        return output::print(&commands).map(|()| DONE);
     }
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
     let changes = import::changes(first, registry.protocols())?;
@@ -111,6 +110,7 @@ impl RunArgs {
             self.protocol = Some(LIBRARY.to_owned());
             self.options.backend.on.get_or_insert_with(|| BackendChoice::Sim.name().to_owned());
         }
+        self.fleet.imply_backend(&mut self.options.backend);
         self.options.matrix(self.protocol.as_slice(), registry)
     }
 
@@ -119,7 +119,7 @@ impl RunArgs {
             refuse_cluster_options(&self.options)?;
             return backends::simulated_experiment(scenario, registry);
         }
-        let backends = Backends { options: &self.options.backend, fleet: Some(&self.fleet) };
+        let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
         let variants = vec![backends.variant(&scenario, registry)?];
         backends.refuse_stray_options(&scenario, &variants)?;
         Experiment::new(scenario, variants)

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Error, Interrupted};
+use rumormill_harness::{ClusterError, Error, Interrupted};
 use tokio::{runtime, signal};
 
 use super::output;
@@ -79,7 +79,10 @@ fn ends_process(first_at: Instant, now: Instant) -> bool {
 
 /// Starts a thread that calls `handle` for each signal that asks the process to end.
 fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<(), Error> {
-    start(handle).map_err(|error| Error::Failed(format!("cannot handle signals: {error}")))
+    start(handle).map_err(|error| match error.kind() {
+        io::ErrorKind::WouldBlock => ClusterError::NoThread(error).into(),
+        _ => Error::Failed(format!("cannot handle signals: {error}")),
+    })
 }
 
 fn start(mut handle: impl FnMut() + Send + 'static) -> io::Result<()> {

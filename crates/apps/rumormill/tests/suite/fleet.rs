@@ -291,7 +291,13 @@ fn the_description_of_a_pod_is_valid() {
 fn invalid_fleet_options_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for (arguments, printed) in [
-        ("run --preset idle --engine ssh", "--engine is an option of the backend fleet"),
+        ("run --preset idle --on sim --engine ssh", "--engine is an option of the backend fleet"),
+        ("run --preset idle --ports 40000-50000", "--ports is an option of the backend fleet"),
+        ("run --nodes 20 --hosts a,b --ports 40000-40011", "each agent needs 13"),
+        ("run --hosts a,b --ports 50000-40000", "such as 40000-50000"),
+        ("run --hosts a,b --interface 10.0.0.0/40", "such as eth1"),
+        ("run --hosts a,b --namespace lab", "--namespace is an option of --engine kubernetes"),
+        ("run --engine kubernetes --agents 2 --pod-template none.yaml", "none.yaml: cannot read it"),
         ("run --preset idle --on fleet", "--hosts is missing"),
         ("run --preset idle --on fleet --engine ssh", "--hosts is missing"),
         ("run --preset idle --on fleet --engine kubernetes", "--agents is missing"),
@@ -299,12 +305,44 @@ fn invalid_fleet_options_are_refused() {
         ("run --preset idle --on sim --processes 2", "--processes is an option of the backend local"),
         ("run --preset idle --nodes 2 --processes 3", "each needs at least one node"),
         ("run --preset epidemic --on fleet --hosts a,b", "epidemic"),
-        ("compare --on fleet", "use run for a fleet"),
+        ("compare --on fleet", "--hosts is missing"),
+        ("load --engine slurm", "--agents is missing"),
     ] {
         let words: Vec<_> = arguments.split_whitespace().collect();
         let output = command(home.path(), &words).output().expect("the binary runs");
         let complaint = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{arguments}: {complaint}");
         assert!(complaint.contains(printed) && complaint.lines().count() == 1, "{arguments}: {complaint}");
+    }
+}
+
+/// The limit of threads counts all processes of a user, and does not apply to root. So root runs the program as a user without processes.
+#[test]
+fn too_few_threads_or_descriptors_end_a_run_with_a_sentence() {
+    let _machine = share_machine();
+    let home = tempfile::tempdir().expect("a temporary directory");
+    fs::set_permissions(home.path(), Permissions::from_mode(0o777)).expect("it is ours");
+    // That user may not be allowed to enter the directory of the program.
+    assert!(Command::new("cp").arg(BINARY).arg(home.path()).status().expect("there is a cp").success());
+    let user = if rustix::process::geteuid().is_root() {
+        "setpriv --reuid 54321 --regid 54321 --clear-groups"
+    } else {
+        ""
+    };
+    for (limit, options, code, part) in [
+        ("--nproc=3", "run --nodes 10", 5, "ulimit -u"),
+        ("--nproc=3", "run --nodes 10 --processes 2", 5, "ulimit -u"),
+        ("--nproc=2", "compare --nodes 10 --on sim --jobs 4", 5, "ulimit -u"),
+        ("--nofile=100", "run --nodes 40 --processes 40", 2, "ulimit -n"),
+    ] {
+        let line = format!("exec {user} prlimit {limit} ./rumormill {options} --duration 1s --force --quiet");
+        let output = Command::new("sh")
+            .args(["-c", &line])
+            .current_dir(home.path())
+            .output()
+            .expect("there is a shell");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{options}: {printed}");
+        assert!(printed.contains(part) && !printed.contains("panicked"), "{options}: {printed}");
     }
 }

@@ -13,6 +13,7 @@ mod fleet;
 mod full_disk;
 mod interruption;
 mod ipv6;
+mod junit;
 mod layers;
 mod league;
 mod limits;

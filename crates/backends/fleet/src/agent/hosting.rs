@@ -1,10 +1,10 @@
 //! The real nodes of an agent.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use anyhow::Context;
-use rumormill_harness::{Cluster, NodeFactory, Registry, raise_descriptor_limit};
-use rumormill_local::{BoundSockets, LocalCluster, LocalSpec, Share};
+use rumormill_harness::{Cluster, NodeFactory, Registry};
+use rumormill_local::{BoundSockets, LocalCluster, LocalSpec, Share, ShareCheck};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::{Protocols, Scenario};
 use tracing::debug;
@@ -38,16 +38,21 @@ impl Hosting for LocalHosting<'_> {
         self.registry.protocols()
     }
 
+    fn check(&self, setup: &Setup, scenario: &Scenario) -> anyhow::Result<()> {
+        let Some(host) = &setup.host else { return Ok(()) };
+        let footprint = self.registry.named("the coordinator", &setup.protocol)?.footprint(scenario);
+        Ok(ShareCheck { agents: setup.agents.max(1) as usize, force: host.force }
+            .check(scenario, &footprint)?)
+    }
+
     fn prepare(
         &mut self,
         setup: &Setup,
         scenario: &Scenario,
-        address: IpAddr,
+        sockets: BoundSockets,
     ) -> anyhow::Result<Vec<SocketAddr>> {
         let factory = self.registry.named("the coordinator", &setup.protocol)?;
         let shards = (setup.shards > 0).then_some(setup.shards as usize);
-        raise_descriptor_limit();
-        let sockets = BoundSockets::bind(setup.nodes as usize, address)?;
         let addresses = sockets.addresses().to_vec();
         let first = NodeId(setup.first);
         self.prepared = Some(Prepared { factory, scenario: scenario.clone(), shards, first, sockets });

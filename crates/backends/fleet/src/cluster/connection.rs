@@ -3,23 +3,25 @@ use std::{
     sync::{
         Arc, Mutex, MutexGuard, OnceLock,
         atomic::{AtomicBool, Ordering::Relaxed},
-        mpsc::{self, Receiver, RecvTimeoutError, Sender},
+        mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender},
     },
-    thread,
     time::{Duration, Instant},
 };
 
+use rumormill_harness::ClusterError;
 use thiserror::Error;
 use tracing::debug;
 
-use super::{CHECK_INTERVAL, FleetSpec, WaitPolicy, lock};
+use super::{FleetSpec, WaitPolicy, lock};
 use crate::{
     AgentPipe,
     clock::OffsetEstimator,
+    delivery::{DeliveryError, OwnProgram},
     frame,
     last_input::LastInput,
     message::{AgentRequest, Reply},
     pipe::AgentProcess,
+    spawn,
 };
 
 /// Number of pings at the start of the run. The next constant is their interval.
@@ -27,6 +29,12 @@ pub(super) const FIRST_PINGS: usize = 30;
 pub(super) const FIRST_PING_EVERY: Duration = Duration::from_millis(10);
 /// Interval of the other pings.
 const PING_EVERY: Duration = Duration::from_millis(250);
+
+/// Interval at which a wait for a reply checks the agent.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The number of replies that can wait for the coordinator. They are the reports of several minutes.
+const REPLIES_MAX: usize = 2_048;
 
 /// The longest time for one answer.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(30);
@@ -49,6 +57,10 @@ pub(super) enum ConnectionError {
     OtherVersion { agent: String, coordinator: String },
     #[error(transparent)]
     Io(#[from] io::Error),
+    #[error(transparent)]
+    Delivery(#[from] DeliveryError),
+    #[error(transparent)]
+    System(#[from] ClusterError),
 }
 
 /// The connection with an agent. One thread writes, and another one reads.
@@ -66,35 +78,39 @@ pub(super) struct Connection {
 struct Shared {
     /// Whether the agent has answered.
     is_open: AtomicBool,
+    /// The last time at which a part of the program left for the host.
+    copied_at: Mutex<Option<Instant>>,
     clock: Mutex<OffsetEstimator>,
 }
 
 impl Connection {
     /// Starts both threads. `epoch` is set when the run begins.
-    pub(super) fn open(pipe: AgentPipe, spec: &FleetSpec, epoch: &Arc<OnceLock<Instant>>) -> Self {
+    pub(super) fn open(
+        pipe: AgentPipe,
+        spec: &FleetSpec,
+        epoch: &Arc<OnceLock<Instant>>,
+    ) -> Result<Self, ClusterError> {
         let AgentPipe { name, input, output, process } = pipe;
         let last_input = LastInput::now();
         let shared = Arc::new(Shared::default());
         let (requests, outbox) = mpsc::channel();
-        let (inbox, replies) = mpsc::channel();
-        let begin = epoch.clone();
-        // If writing fails, reading fails as well, and tells the coordinator.
-        thread::spawn(move || drop(send(input, &outbox, &begin)));
+        let (inbox, replies) = mpsc::sync_channel(REPLIES_MAX);
         let reader = AgentReader {
             name,
             version: spec.version.clone(),
+            program: process.as_ref().and_then(|process| process.program.clone()),
             log: spec.log,
             epoch: epoch.clone(),
             shared: shared.clone(),
         };
         let output = last_input.listen(output);
-        thread::spawn(move || {
-            if let Err(why) = reader.receive(output, &inbox) {
+        spawn(move || {
+            if let Err(why) = reader.receive(input, output, outbox, &inbox) {
                 // Sending fails only if the cluster has ended, and then nobody needs the error.
                 let _ = inbox.send(Err(why));
             }
-        });
-        Self { requests, replies, last_input, shared, process }
+        })?;
+        Ok(Self { requests, replies, last_input, shared, process })
     }
 
     /// Sends a request. If the agent is lost, waiting for the answer reports it.
@@ -102,24 +118,15 @@ impl Connection {
         let _ = self.requests.send(request);
     }
 
-    /// Reads all parts of one answer. Fails if the agent is lost, with the reason.
-    pub(super) fn read_answer(&self, wait_policy: &WaitPolicy) -> Result<Vec<Reply>, ConnectionError> {
+    /// Waits for the next reply. Fails if the agent is lost, with the reason.
+    pub(super) fn read_reply(&self, wait_policy: &WaitPolicy) -> Result<Reply, ConnectionError> {
         let begun = Instant::now();
-        let mut parts = Vec::new();
-        loop {
-            match self.next_reply(CHECK_INTERVAL, wait_policy)? {
-                Some(Reply::Failed(why)) => return Err(ConnectionError::AgentFailed(why)),
-                Some(part @ Reply::Events { more: true, .. }) => parts.push(part),
-                Some(last) => {
-                    parts.push(last);
-                    return Ok(parts);
-                }
-                None if begun.elapsed() > ANSWER_WITHIN => {
-                    return Err(ConnectionError::NoAnswer);
-                }
-                None => {}
+        while begun.elapsed() <= ANSWER_WITHIN {
+            if let Some(reply) = self.next_reply(CHECK_INTERVAL, wait_policy)? {
+                return Ok(reply);
             }
         }
+        Err(ConnectionError::NoAnswer)
     }
 
     /// Waits for this time. Fails if the agent is lost, with the reason.
@@ -129,6 +136,7 @@ impl Connection {
         wait_policy: &WaitPolicy,
     ) -> Result<Option<Reply>, ConnectionError> {
         match self.replies.recv_timeout(wait) {
+            Ok(Ok(Reply::Failed(why))) => Err(ConnectionError::AgentFailed(why)),
             Ok(reply) => reply.map(Some),
             Err(RecvTimeoutError::Timeout) if self.is_silent(wait_policy) => {
                 Err(ConnectionError::Silent(self.last_input.silence()))
@@ -171,6 +179,11 @@ impl Connection {
         self.shared.is_open.load(Relaxed)
     }
 
+    /// The time since a part of the program left for the host. `None` if the host needs no copy.
+    pub(super) fn since_copy(&self) -> Option<Duration> {
+        lock(&self.shared.copied_at).map(|at| at.elapsed())
+    }
+
     /// The comparison of the agent's clock with that of the run.
     pub(super) fn clock(&self) -> MutexGuard<'_, OffsetEstimator> {
         lock(&self.shared.clock)
@@ -186,17 +199,19 @@ fn send(
     let mut pings = 0;
     let mut next_ping = Instant::now();
     loop {
+        // Pings come first, so that a stream of actions does not stop them.
+        if Instant::now() >= next_ping {
+            let sent_ns = epoch.get().map(|epoch| epoch.elapsed().as_nanos() as u64);
+            frame::write(&mut input, &AgentRequest::Ping(sent_ns))?;
+            if sent_ns.is_some() {
+                pings += 1;
+            }
+            let is_first = (1..FIRST_PINGS).contains(&pings);
+            next_ping = Instant::now() + if is_first { FIRST_PING_EVERY } else { PING_EVERY };
+        }
         match requests.recv_timeout(next_ping.saturating_duration_since(Instant::now())) {
             Ok(request) => frame::write(&mut input, &request)?,
-            Err(RecvTimeoutError::Timeout) => {
-                let sent_ns = epoch.get().map(|epoch| epoch.elapsed().as_nanos() as u64);
-                frame::write(&mut input, &AgentRequest::Ping(sent_ns))?;
-                if sent_ns.is_some() {
-                    pings += 1;
-                }
-                let is_first = (1..FIRST_PINGS).contains(&pings);
-                next_ping = Instant::now() + if is_first { FIRST_PING_EVERY } else { PING_EVERY };
-            }
+            Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
         }
     }
@@ -206,20 +221,32 @@ fn send(
 struct AgentReader {
     name: String,
     version: String,
+    /// The program that the host can ask for before the agent starts.
+    program: Option<OwnProgram>,
     log: fn(&str),
     epoch: Arc<OnceLock<Instant>>,
     shared: Arc<Shared>,
 }
 
 impl AgentReader {
-    /// Returns if the cluster has ended, and fails if the connection has ended.
+    /// Delivers the program, starts the thread that writes, and reads. Returns if the cluster has ended, and fails if the connection has ended.
     fn receive(
         &self,
+        mut input: Box<dyn Write + Send>,
         output: impl Read,
-        replies: &Sender<Result<Reply, ConnectionError>>,
+        requests: Receiver<AgentRequest>,
+        replies: &SyncSender<Result<Reply, ConnectionError>>,
     ) -> Result<(), ConnectionError> {
         let mut output = BufReader::new(output);
         let log = |line: &str| (self.log)(&format!("{}: {line}", self.name));
+        if let Some(program) = &self.program {
+            program.deliver(&mut input, &mut output, log, || {
+                *lock(&self.shared.copied_at) = Some(Instant::now());
+            })?;
+        }
+        let epoch = self.epoch.clone();
+        // If writing fails, reading fails as well, and tells the coordinator.
+        spawn(move || drop(send(input, &requests, &epoch)))?;
         let version = frame::read_opening(&mut output, log)?;
         debug!(host = self.name, version, "an agent has answered");
         if version != self.version {

@@ -1,35 +1,39 @@
 use std::{
+    collections::{BTreeMap, VecDeque},
     net::SocketAddr,
     ops::Range,
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{Arc, OnceLock},
     thread,
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Capabilities, ClusterError, Pulse};
+use rumormill_harness::{Capabilities, Cluster, ClusterError, RemoteCluster};
 use rumormill_net::tls::real;
 use rumormill_protocol::Time;
 use tracing::info;
 
 use super::{
-    FleetCluster, FleetSpec, OnLoss, WaitPolicy,
-    connection::{ANSWER_WITHIN, Connection, FIRST_PING_EVERY, FIRST_PINGS},
+    FleetCluster, FleetSpec, LookTimes, OnLoss, WaitPolicy,
+    connection::{ANSWER_WITHIN, Connection, ConnectionError, FIRST_PING_EVERY, FIRST_PINGS},
     link::AgentLink,
-    lock,
 };
 use crate::{
     AgentPipe, Setup,
     agent::wall_clock,
     location::Location,
-    message::{AgentRequest, Reply},
+    message::{AgentRequest, Listeners, Reply},
 };
 
-/// How long before its due time an action is sent, in addition to the longest round trip. An agent may be
-/// busy with an answer.
-const ACTION_LEAD_TIME: Duration = Duration::from_millis(30);
+/// The reserve in the latency of a fleet, in addition to the longest round trip. The second part is for each node, because all of them get
+/// their first commands at the same time.
+const LATENCY_RESERVE: Duration = Duration::from_millis(200);
+const LATENCY_RESERVE_PER_NODE: Duration = Duration::from_micros(50);
 
 /// Interval between two checks while the coordinator waits for agents.
 const CHECK_EVERY: Duration = Duration::from_millis(10);
+
+/// Interval at which the coordinator asks whether an agent will never start.
+const HOPE_CHECK_EVERY: Duration = Duration::from_secs(2);
 
 impl FleetCluster {
     /// Waits for the agents, assigns the nodes, and starts them. The nodes are idle until they get commands. `say` receives a
@@ -56,84 +60,116 @@ impl FleetCluster {
         let shares = shares(spec.nodes, pipes.len());
         for (number, (pipe, nodes)) in pipes.into_iter().zip(shares).enumerate() {
             let name = pipe.name.clone();
-            agents.push(AgentLink::new(number, &name, Connection::open(pipe, spec, &epoch), nodes));
+            agents.push(AgentLink::new(number, &name, Connection::open(pipe, spec, &epoch)?, nodes));
         }
         let wait_policy = WaitPolicy { interrupted: spec.interrupted.clone(), is_launched: false };
         wait_for(&agents, spec, &wait_policy, say)?;
         let epoch = *epoch.get_or_init(Instant::now);
-        let began_ns = (wall_clock().as_nanos() as u64).cast_signed();
-        let pulse = Arc::new(Mutex::new(Pulse::default()));
-        let beating = Arc::downgrade(&pulse);
-        thread::spawn(move || watch_for_stalls(epoch, &beating));
         let mut fleet = Self {
             epoch,
-            began_ns,
+            began_ns: (wall_clock().as_nanos() as u64).cast_signed(),
+            reference_offset_ns: None,
             addresses: Vec::new(),
+            look_times: LookTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
             agents,
             on_loss: OnLoss::End,
             capabilities: Capabilities { real_time: true, ..Capabilities::default() },
-            lead: ACTION_LEAD_TIME,
-            pulse,
+            latency: LATENCY_RESERVE + LATENCY_RESERVE_PER_NODE * spec.nodes as u32,
+            now: Time::ZERO,
+            started_at: Time::ZERO,
+            planned: VecDeque::new(),
+            orders: BTreeMap::new(),
+            orders_sent: 0,
+            look: None,
             failed: None,
             here: Location::here(),
             wait_policy,
         };
-        let book = fleet.prepare(spec)?;
-        fleet.addresses.clone_from(&book);
-        let seal = real::Authority::seal()
-            .map_err(|error| ClusterError::system("make the nodes' certificate authority", error))?;
-        let replies = fleet.ask(|_| AgentRequest::Launch { book: book.clone(), seal: seal.clone() })?;
-        for (number, reply) in replies {
-            let Reply::Launched(capabilities) = reply else { return Err(fleet.reject_answer(number)) };
-            fleet.capabilities = capabilities;
+        if let Some(listeners) = fleet.prepare(spec)? {
+            fleet.check_reachability(&listeners, spec.host.as_ref().and_then(|host| host.ports))?;
         }
         fleet.synchronise()?;
+        let seal = real::Authority::seal()
+            .map_err(|error| ClusterError::system("make the nodes' certificate authority", error))?;
+        let replies = fleet
+            .request(|_, _| AgentRequest::Launch { book: fleet.addresses.clone(), seal: seal.clone() })?;
+        for (link, reply) in fleet.agents.iter().zip(replies) {
+            let Reply::Launched(capabilities) = reply else { return Err(invalid_reply(link)) };
+            fleet.capabilities = capabilities;
+        }
+        fleet.advance_to(fleet.clock())?;
         fleet.on_loss = spec.on_loss;
         fleet.wait_policy.is_launched = true;
         Ok(fleet)
     }
 
-    fn prepare(&mut self, spec: &FleetSpec) -> Result<Vec<SocketAddr>, ClusterError> {
-        let replies = self.ask(|link| {
+    /// Sends a request to each agent before the nodes run, and waits for all replies.
+    pub(super) fn request(
+        &self,
+        request: impl Fn(usize, &AgentLink) -> AgentRequest,
+    ) -> Result<Vec<Reply>, ClusterError> {
+        for (index, link) in self.agents.iter().enumerate() {
+            link.connection.send_request(request(index, link));
+        }
+        let read = |link: &AgentLink| {
+            link.connection.read_reply(&self.wait_policy).map_err(|why| cannot_start(link, &why))
+        };
+        self.agents.iter().map(read).collect()
+    }
+
+    /// Assigns the nodes, and notes their addresses. Returns the addresses for test packets, if the agents send them.
+    fn prepare(&mut self, spec: &FleetSpec) -> Result<Option<Vec<Listeners>>, ClusterError> {
+        let replies = self.request(|_, link| {
             AgentRequest::Prepare(Setup {
                 protocol: spec.protocol.clone(),
                 scenario: spec.scenario.clone(),
                 shards: spec.shards,
                 first: link.nodes.start as u32,
                 nodes: link.nodes.len() as u32,
-                loopback: spec.loopback,
+                agents: self.agents.len() as u32,
+                host: spec.host.clone(),
             })
         })?;
         let mut book = Vec::with_capacity(spec.nodes);
-        for (number, reply) in replies {
-            let Reply::Prepared { location, addresses } = reply else {
-                return Err(self.reject_answer(number));
-            };
-            let link = &mut self.agents[number];
-            if addresses.len() != link.nodes.len() {
-                return Err(self.reject_answer(number));
+        let mut all_listeners = Vec::new();
+        for (link, reply) in self.agents.iter_mut().zip(replies) {
+            match reply {
+                Reply::Prepared { location, addresses, listeners } if addresses.len() == link.nodes.len() => {
+                    link.result.host.clone_from(&location.host);
+                    link.result.address =
+                        addresses.first().map(|address| address.ip().to_string()).unwrap_or_default();
+                    link.location = location;
+                    info!(host = link.result.host, address = link.result.address, nodes = ?link.nodes, "{} is ready", link.name);
+                    book.extend(addresses);
+                    all_listeners.push(listeners);
+                }
+                Reply::Refused(why) => {
+                    return Err(ClusterError::Refused(format!("{} refuses the run: {why}", link.name)));
+                }
+                _ => return Err(invalid_reply(link)),
             }
-            link.location = location;
-            link.address = addresses.first().map(|address| address.ip().to_string()).unwrap_or_default();
-            info!(host = link.location.host, address = link.address, nodes = ?link.nodes, "{} is ready", link.name);
-            book.extend(addresses);
         }
         if let Some(cut_off) = among_others_on_loopback(&book) {
             let link = self.agents.iter().find(|link| link.nodes.contains(&cut_off));
             return Err(ClusterError::Fleet(format!(
                 "the nodes of {} are on the loopback interface, and agents on other hosts cannot reach them there. Give its host \
-                 with an address that all hosts can reach",
+                 with an address that all hosts can reach, or choose a network with --interface",
                 link.map_or("an agent", |link| &link.name)
             )));
         }
-        Ok(book)
+        self.addresses = book;
+        Ok(all_listeners.into_iter().collect())
     }
 
     /// Waits until the offsets of all clocks are known.
     fn synchronise(&mut self) -> Result<(), ClusterError> {
         let begun = Instant::now();
         while self.agents.iter().any(|link| link.connection.clock().len() < FIRST_PINGS) {
-            self.check_agents()?;
+            for link in &self.agents {
+                link.connection
+                    .next_reply(Duration::ZERO, &self.wait_policy)
+                    .map_err(|why| cannot_start(link, &why))?;
+            }
             if (self.wait_policy.interrupted)() {
                 return Err(ClusterError::Interrupted);
             }
@@ -142,15 +178,17 @@ impl FleetCluster {
             }
             thread::sleep(FIRST_PING_EVERY);
         }
-        let now = self.now_ns();
-        let longest = self
-            .agents
-            .iter()
-            .filter_map(|link| link.estimate(now))
-            .map(|estimate| estimate.round_trip_ns)
-            .max();
-        self.lead = ACTION_LEAD_TIME + Duration::from_nanos(longest.unwrap_or(0));
-        info!(lead = ?self.lead, "compared the clocks of all agents");
+        let now = self.own_clock_ns();
+        if self.agents.iter().all(|link| link.reference.is_some()) {
+            self.reference_offset_ns =
+                self.agents.first().and_then(|link| link.estimate(now)).map(|first| first.offset_ns);
+        }
+        for link in &mut self.agents {
+            link.update_offset(now, self.reference_offset_ns);
+        }
+        let round_trips = self.agents.iter().filter_map(|link| Some(link.estimate(now)?.round_trip_ns));
+        self.latency += Duration::from_nanos(round_trips.max().unwrap_or(0));
+        info!(latency = ?self.latency, "compared the clocks of all agents");
         self.note_clocks();
         Ok(())
     }
@@ -164,7 +202,9 @@ fn wait_for(
     say: &mut dyn FnMut(&str),
 ) -> Result<(), ClusterError> {
     let begun = Instant::now();
+    let mut hoped_at = begun;
     let mut open = vec![false; agents.len()];
+    let mut has_announced_copy = false;
     while open.contains(&false) {
         for (number, link) in agents.iter().enumerate() {
             if link.connection.is_open() && !open[number] {
@@ -174,12 +214,23 @@ fn wait_for(
             }
             link.connection
                 .next_reply(Duration::ZERO, wait_policy)
-                .map_err(|why| ClusterError::Fleet(format!("cannot start {}: {why}", link.name)))?;
+                .map_err(|why| cannot_start(link, &why))?;
+        }
+        let since_copy = agents.iter().filter_map(|link| link.connection.since_copy()).min();
+        if since_copy.is_some() && !std::mem::replace(&mut has_announced_copy, true) {
+            say("copying this program to the hosts that lack it");
+        }
+        if hoped_at.elapsed() > HOPE_CHECK_EVERY {
+            if (spec.is_hopeless)() {
+                return Err(ClusterError::Fleet("the agents cannot start".to_owned()));
+            }
+            hoped_at = Instant::now();
         }
         if (spec.interrupted)() {
             return Err(ClusterError::Interrupted);
         }
-        if begun.elapsed() > spec.wait {
+        // A copy of the program can take long, so the wait starts again with each of its parts.
+        if since_copy.unwrap_or(begun.elapsed()) > spec.wait {
             let silent: Vec<_> =
                 agents.iter().filter(|link| !link.connection.is_open()).map(|link| &*link.name).collect();
             let seconds = spec.wait.as_secs();
@@ -193,13 +244,13 @@ fn wait_for(
     Ok(())
 }
 
-/// Records periods in which this process did not run, until the cluster ends.
-fn watch_for_stalls(epoch: Instant, pulse: &Weak<Mutex<Pulse>>) {
-    while let Some(pulse) = pulse.upgrade() {
-        lock(&pulse).beat(Time::ZERO + epoch.elapsed());
-        drop(pulse);
-        thread::sleep(Pulse::EVERY);
-    }
+fn cannot_start(link: &AgentLink, why: &ConnectionError) -> ClusterError {
+    ClusterError::Fleet(format!("cannot start {}: {why}", link.name))
+}
+
+/// The error for a reply that does not fit the request.
+pub(super) fn invalid_reply(link: &AgentLink) -> ClusterError {
+    cannot_start(link, &ConnectionError::InvalidAnswer)
 }
 
 /// The first node on the loopback interface, if other nodes use other interfaces.

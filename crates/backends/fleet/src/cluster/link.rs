@@ -1,33 +1,71 @@
-use std::ops::Range;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::{Duration, Instant},
+};
 
-use rumormill_harness::Stall;
-use rumormill_metrics::{AgentResult, ClockOffset};
-use rumormill_protocol::Time;
+use rumormill_harness::{Action, CounterSnapshot, TimedEvent};
+use rumormill_metrics::{AgentResult, Histogram};
+use rumormill_protocol::{NodeId, Time};
 
-use super::connection::Connection;
+use super::{
+    WaitPolicy,
+    connection::{ANSWER_WITHIN, Connection, ConnectionError},
+};
 use crate::{
     clock::OffsetEstimate,
-    form::{Actions, SnapshotReader},
+    form::{Actions, EventsForm, SnapshotReader},
     location::Location,
+    message::{AgentRequest, Answer, OrderId, Question, Reply},
 };
 
 /// The coordinator's data about one agent.
 pub(super) struct AgentLink {
     pub(super) name: String,
     pub(super) location: Location,
-    /// Address of its nodes.
-    pub(super) address: String,
     pub(super) connection: Connection,
     pub(super) nodes: Range<usize>,
-    pub(super) actions: Actions,
+    pub(super) lost: bool,
+    /// The agent in the result, as far as it is known.
+    pub(super) result: AgentResult,
+    actions: Actions,
+    /// The last due time of each [`Stream`], on the run's clock and on the agent's clock.
+    last_due: [(Time, u64); 3],
+    /// The questions without an answer.
+    awaited: BTreeSet<OrderId>,
+    pub(super) answers: BTreeMap<OrderId, Received>,
+    /// The events that were not drained yet.
+    pub(super) events: Vec<TimedEvent>,
+    /// All events until this time have arrived.
+    reported_until: Time,
+    last_reply_at: Instant,
     pub(super) snapshot: SnapshotReader,
-    pub(super) late_us_max: u64,
-    pub(super) offsets: Vec<ClockOffset>,
+    /// The lag in the last snapshot that the runner has read, and in that at the start of the measured phase.
+    pub(super) lag: Histogram,
+    pub(super) lag_at_start: Histogram,
+    /// The agent's clock minus that of the run.
+    offset_ns: i64,
+    /// The agent's clock minus that of the coordinator.
+    pub(super) pinged_offset_ns: i64,
+    /// The first agent's clock minus that of this agent.
+    pub(super) reference: Option<OffsetEstimate>,
     /// The largest possible error of an offset that was used.
     pub(super) uncertainty_ns_max: u64,
-    pub(super) lost: bool,
-    /// Due time of the last action, on the run's clock and on the agent's clock.
-    last_due: (Time, u64),
+}
+
+/// Tasks that an agent gets in the order of their times.
+#[derive(Clone, Copy)]
+pub(super) enum Stream {
+    Actions,
+    Timetable,
+    Looks,
+}
+
+/// An answer that waits for its use.
+pub(super) enum Received {
+    /// Its form builds on the previous one, so it is decoded when it arrives.
+    Snapshot(Box<CounterSnapshot>),
+    Other(Answer),
 }
 
 impl AgentLink {
@@ -35,61 +73,158 @@ impl AgentLink {
         Self {
             name: format!("agent {} ({name})", number + 1),
             location: Location::default(),
-            address: String::new(),
             connection,
+            lost: false,
+            result: AgentResult {
+                name: name.to_owned(),
+                first_node: nodes.start as u64,
+                nodes: nodes.len() as u64,
+                ..AgentResult::default()
+            },
             snapshot: SnapshotReader::new(nodes.len()),
             nodes,
             actions: Actions::default(),
-            late_us_max: 0,
-            offsets: Vec::new(),
+            last_due: [(Time::ZERO, 0); 3],
+            awaited: BTreeSet::new(),
+            answers: BTreeMap::new(),
+            events: Vec::new(),
+            reported_until: Time::ZERO,
+            last_reply_at: Instant::now(),
+            lag: Histogram::default(),
+            lag_at_start: Histogram::default(),
+            offset_ns: 0,
+            pinged_offset_ns: 0,
+            reference: None,
             uncertainty_ns_max: 0,
-            lost: false,
-            last_due: (Time::ZERO, 0),
         }
     }
 
-    /// The due time of an action on the agent's clock. The order of actions is kept, even if the estimate of
-    /// the clock changes in between.
-    pub(super) fn schedule_in_order(&mut self, at: Time, due_ns: u64) -> u64 {
-        let (last_at, last_due_ns) = self.last_due;
-        if at < last_at {
+    /// Adds an action to the next message. Without a time, it takes effect when it arrives.
+    pub(super) fn give(&mut self, at: Option<Time>, node: NodeId, action: Action) {
+        let due_ns = at.map_or(0, |at| self.due_ns(Stream::Actions, at));
+        self.actions.push(due_ns, node, action);
+        if self.actions.is_full() {
+            self.flush();
+        }
+    }
+
+    /// Sends the waiting actions.
+    pub(super) fn flush(&mut self) {
+        if let Some(actions) = self.actions.take() {
+            self.connection.send_request(AgentRequest::Act(actions));
+        }
+    }
+
+    /// Sends a question. Without a stream, the agent answers when it arrives.
+    pub(super) fn ask(&mut self, id: OrderId, stream: Option<Stream>, question: Question) {
+        let due_ns = stream.map_or(0, |stream| self.due_ns(stream, id.at));
+        self.awaited.insert(id);
+        self.connection.send_request(AgentRequest::Ask { id, due_ns, question });
+    }
+
+    /// A time on the agent's clock, which is never 0. The order of a stream is kept, even if the estimate of the clock changes in between.
+    fn due_ns(&mut self, stream: Stream, at: Time) -> u64 {
+        let due_ns = at.nanos().saturating_add_signed(self.offset_ns).max(1);
+        let (last_at, last_due_ns) = &mut self.last_due[stream as usize];
+        if at < *last_at {
             return due_ns;
         }
-        self.last_due = (at, due_ns.max(last_due_ns));
-        self.last_due.1
+        *last_at = at;
+        *last_due_ns = due_ns.max(*last_due_ns);
+        *last_due_ns
     }
 
-    pub(super) fn estimate(&self, now_ns: u64) -> Option<OffsetEstimate> {
-        self.connection.clock().estimate(now_ns)
-    }
-
-    /// Returns the agent's clock minus the clock of this host, and records the uncertainty of this estimate.
-    pub(super) fn estimate_offset_ns(&mut self, now_ns: u64) -> i64 {
-        let known = self.estimate(now_ns).unwrap_or_default();
-        self.uncertainty_ns_max = self.uncertainty_ns_max.max(known.uncertainty_ns);
-        known.offset_ns
-    }
-
-    /// The stalls of the agent's node threads and of its machine, in the time of this run.
-    pub(super) fn collect_stalls(&mut self, now_ns: u64) -> Vec<Stall> {
-        let offset_ns = self.estimate_offset_ns(now_ns);
-        let thread_stalls = self.snapshot.last.stalls.iter().map(|stall| Stall {
-            began: Time(stall.began.nanos().saturating_add_signed(offset_ns.saturating_neg())),
-            ..*stall
-        });
-        thread_stalls.chain(self.connection.clock().stalls().iter().copied()).collect()
-    }
-
-    /// The agent in the result.
-    pub(super) fn report(&self) -> AgentResult {
-        AgentResult {
-            host: self.location.host.clone(),
-            address: self.address.clone(),
-            first_node: self.nodes.start as u64,
-            nodes: self.nodes.len() as u64,
-            lost: self.lost,
-            clock: self.offsets.clone(),
-            ..AgentResult::default()
+    /// Reads the replies that have arrived, as far as `until` needs them. Returns whether all events and answers until then are there.
+    pub(super) fn receive_until(
+        &mut self,
+        until: Time,
+        own_clock_ns: u64,
+        reference_offset_ns: Option<i64>,
+        wait_policy: &WaitPolicy,
+    ) -> Result<bool, ConnectionError> {
+        while self.reported_until < until || self.awaited.first().is_some_and(|id| id.at <= until) {
+            match self.connection.next_reply(Duration::ZERO, wait_policy)? {
+                Some(Reply::Report { events, until_ns, reference }) => {
+                    self.reference = reference;
+                    self.update_offset(own_clock_ns, reference_offset_ns);
+                    self.take_report(&events, until_ns).ok_or(ConnectionError::InvalidAnswer)?;
+                }
+                Some(Reply::Answer(id, answer)) => {
+                    self.take_answer(id, answer).ok_or(ConnectionError::InvalidAnswer)?;
+                }
+                Some(_) => return Err(ConnectionError::InvalidAnswer),
+                None if self.last_reply_at.elapsed() > ANSWER_WITHIN => {
+                    return Err(ConnectionError::NoAnswer);
+                }
+                None => return Ok(false),
+            }
+            self.last_reply_at = Instant::now();
         }
+        Ok(true)
+    }
+
+    /// Returns `None` if the report is not valid.
+    fn take_report(&mut self, form: &[u8], until_ns: Option<u64>) -> Option<()> {
+        for event in postcard::from_bytes::<EventsForm>(form).ok()?.read()? {
+            if !self.nodes.contains(&event.node.index()) {
+                return None;
+            }
+            // A new estimate of the clock must not move an event before those that were recorded.
+            self.events.push(TimedEvent { at: self.run_time(event.at).max(self.reported_until), ..event });
+        }
+        if let Some(until_ns) = until_ns {
+            self.reported_until = self.reported_until.max(self.run_time(Time(until_ns)));
+        }
+        Some(())
+    }
+
+    /// Returns `None` if the answer is not valid.
+    fn take_answer(&mut self, id: OrderId, answer: Answer) -> Option<()> {
+        self.awaited.take(&id)?;
+        let received = match answer {
+            Answer::Snapshot(form) => {
+                self.snapshot.apply(form).then(|| Received::Snapshot(Box::new(self.snapshot.last.clone())))?
+            }
+            other => Received::Other(other),
+        };
+        self.answers.insert(id, received);
+        Some(())
+    }
+
+    /// The agent's clock minus that of the coordinator.
+    pub(super) fn estimate(&self, own_clock_ns: u64) -> Option<OffsetEstimate> {
+        self.connection.clock().estimate(own_clock_ns)
+    }
+
+    /// Takes the newest estimate of the agent's clock. `reference_offset_ns` is the first agent's clock minus that of the run, if it counts.
+    pub(super) fn update_offset(&mut self, own_clock_ns: u64, reference_offset_ns: Option<i64>) {
+        let pinged = self.estimate(own_clock_ns).unwrap_or_default();
+        let used = reference_offset_ns.zip(self.reference).map_or(pinged, |(offset_ns, reference)| {
+            OffsetEstimate { offset_ns: offset_ns.saturating_sub(reference.offset_ns), ..reference }
+        });
+        self.pinged_offset_ns = pinged.offset_ns;
+        self.offset_ns = used.offset_ns;
+        self.uncertainty_ns_max = self.uncertainty_ns_max.max(used.uncertainty_ns);
+    }
+
+    /// Converts a time of the agent's clock.
+    pub(super) fn run_time(&self, at: Time) -> Time {
+        Time(at.nanos().saturating_add_signed(self.offset_ns.saturating_neg()))
+    }
+
+    /// Converts the times of a snapshot's stalls, and adds the stalls of the agent's machine.
+    pub(super) fn in_run_time(&self, mut snapshot: CounterSnapshot) -> CounterSnapshot {
+        for stall in &mut snapshot.stalls {
+            stall.began = self.run_time(stall.began);
+        }
+        snapshot.stalls.extend(self.connection.clock().stalls());
+        snapshot
+    }
+
+    /// Keeps the lag of the agent's snapshot, and its longest stall since `started_at`.
+    pub(super) fn note_snapshot(&mut self, snapshot: &CounterSnapshot, started_at: Time) {
+        self.lag = snapshot.lag.clone();
+        let stalls = snapshot.stalls.iter().filter(|stall| stall.began + stall.lasted >= started_at);
+        self.result.stall_us_max = stalls.map(|stall| stall.lasted.as_micros() as u64).max().unwrap_or(0);
     }
 }

@@ -1,24 +1,39 @@
 use std::collections::BTreeMap;
 
 use rumormill_harness::CounterSnapshot;
-use rumormill_metrics::LoadReport;
+use rumormill_metrics::{CpuQuota, LoadReport};
 
 use super::FleetCluster;
 
 impl FleetCluster {
-    /// Reads the kernel's counters once for each network namespace, because its agents have the same. Between hosts, the interfaces
-    /// also carry the connections to the agents, so they do not count the nodes alone.
-    pub(super) fn sum_up(&self, snapshot: &mut CounterSnapshot) {
+    /// Joins the snapshots of all agents. It reads the kernel's counters once for each network namespace, because its agents have the same.
+    /// Between hosts, the interfaces also carry the connections to the agents, so they do not count the nodes alone.
+    pub(super) fn sum_up(&self, parts: Vec<CounterSnapshot>) -> CounterSnapshot {
+        let mut snapshot = CounterSnapshot::default();
         let mut drops = BTreeMap::<&str, u64>::new();
-        for link in &self.agents {
+        for (link, part) in self.agents.iter().zip(parts) {
             let seen = drops.entry(&link.location.network).or_default();
-            *seen = (*seen).max(link.snapshot.last.kernel_drops);
+            *seen = (*seen).max(part.kernel_drops);
+            snapshot.nodes.extend(part.nodes);
+            snapshot.stalls.extend(part.stalls);
+            snapshot.lag.add(&part.lag);
+            // The counters of a lost agent are outdated.
+            if snapshot.interface.is_none() && !link.lost {
+                snapshot.interface = part.interface;
+            }
         }
         snapshot.kernel_drops = drops.values().sum();
-        if drops.len() == 1 {
-            // The counters of a lost agent are outdated.
-            let link = self.agents.iter().find(|link| !link.lost);
-            snapshot.interface = link.and_then(|link| link.snapshot.last.interface.clone());
+        snapshot.interface.take_if(|_| drops.len() > 1);
+        snapshot
+    }
+
+    /// Corrects the load of each agent, which takes the other processes of this run on its machine for foreign programs.
+    pub(super) fn exclude_own_load(&mut self, reports: &[(String, LoadReport)]) {
+        for link in &mut self.agents {
+            let neighbours = reports.iter().filter(|(machine, _)| *machine == link.location.machine);
+            let machine = merge_machine_load(&neighbours.map(|(_, report)| report).collect::<Vec<_>>());
+            let load = &mut link.result.load;
+            load.foreign_share = load.foreign_share.zip(machine.foreign_share).map(|(own, all)| own.min(all));
         }
     }
 }
@@ -55,6 +70,7 @@ pub(super) fn merge(reports: &[(String, LoadReport)]) -> LoadReport {
                     .filter_map(|load| load.memory_available_bytes)
                     .min(),
                 peak_rss_bytes: others.peak_rss_bytes + all.peak_rss_bytes,
+                cpu_quota: most_throttled([&others, &all]),
             },
         });
     }
@@ -80,7 +96,13 @@ fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
             .reduce(f64::max),
         memory_available_bytes: reports.iter().filter_map(|report| report.memory_available_bytes).min(),
         peak_rss_bytes: reports.iter().map(|report| report.peak_rss_bytes).sum(),
+        cpu_quota: most_throttled(reports.iter().copied()),
     }
+}
+
+fn most_throttled<'a>(reports: impl IntoIterator<Item = &'a LoadReport>) -> Option<CpuQuota> {
+    let quotas = reports.into_iter().filter_map(|report| report.cpu_quota);
+    quotas.max_by(|left, right| left.throttled_share.total_cmp(&right.throttled_share))
 }
 
 fn max_of_options(left: Option<f64>, right: Option<f64>) -> Option<f64> {

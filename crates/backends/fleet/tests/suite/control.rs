@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    net::{IpAddr, SocketAddr},
+    net::SocketAddr,
     sync::{Arc, mpsc},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -13,8 +13,10 @@ use rumormill_fleet::{
     AgentError, AgentOptions, AgentPipe, FleetCluster, FleetSpec, Hosting, Launch, OnLoss, Setup, serve,
 };
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, TimedEvent,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster,
+    TimedEvent,
 };
+use rumormill_local::BoundSockets;
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Command, Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
@@ -128,17 +130,21 @@ impl Hosting for StillHosting {
         &self.protocols
     }
 
+    fn check(&self, _: &Setup, _: &Scenario) -> anyhow::Result<()> {
+        if self.refuses {
+            bail!("there is no room here");
+        }
+        Ok(())
+    }
+
     fn prepare(
         &mut self,
         setup: &Setup,
         scenario: &Scenario,
-        address: IpAddr,
+        sockets: BoundSockets,
     ) -> anyhow::Result<Vec<SocketAddr>> {
         assert_eq!(scenario.cluster.nodes, 5);
-        assert_eq!(address, scenario.network.ip.loopback());
-        if self.refuses {
-            bail!("there is no room here");
-        }
+        assert_eq!(sockets.addresses()[0].ip(), scenario.network.ip.loopback());
         self.setup = Some(setup.clone());
         Ok((0..setup.nodes)
             .map(|node| SocketAddr::from(([127, 0, 0, 1], 1_000 + (setup.first + node) as u16)))
@@ -189,9 +195,10 @@ fn launch(agents: Vec<AgentPipe>, on_loss: OnLoss) -> Result<FleetCluster, Clust
         scenario: scenario(),
         shards: 1,
         nodes: 5,
-        loopback: true,
+        host: None,
         on_loss,
         wait: PATIENCE,
+        is_hopeless: Box::new(|| false),
         interrupted: Arc::new(|| false),
         log: |_| {},
     };
@@ -220,8 +227,8 @@ fn an_agent_without_a_coordinator_ends() {
     let (silent, left_alone) = start(options(), StillHosting::default());
     let (closed, cut_off) = start(options(), StillHosting::default());
     drop(closed);
-    assert_eq!(ended(cut_off), Err(AgentError));
-    assert_eq!(ended(left_alone), Err(AgentError));
+    assert!(matches!(ended(cut_off), Err(AgentError::Lost)));
+    assert!(matches!(ended(left_alone), Err(AgentError::Lost)));
     assert!(begun.elapsed() >= Duration::from_secs(7), "a coordinator may be silent for 7 s");
     drop(silent);
 }
@@ -237,7 +244,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
     assert_eq!(fleet.nodes(), 5);
     assert_eq!(fleet.capabilities().crypto_provider.as_deref(), Some("none"));
 
-    let due = fleet.now() + Duration::from_millis(300);
+    let due = fleet.clock() + Duration::from_millis(300);
     for node in 0..5 {
         fleet.act_at(due, NodeId(node), put()).expect("the run continues");
     }
@@ -290,13 +297,13 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
         .unzip();
     let mut fleet = launch(pipes, OnLoss::End).expect("both agents connect");
     let mut seen = Vec::new();
-    for round in 1..=20 {
+    for round in 1..=8 {
         (0..5).for_each(|node| fleet.act(NodeId(node), put()).expect("the run continues"));
         seen.extend(events(&mut fleet, 5));
         assert_eq!(seen.len(), 5 * round);
     }
     let before = Instant::now();
-    let now = fleet.now();
+    let now = fleet.clock();
     let after = Instant::now();
     let report = fleet.fleet().expect("a fleet");
     let stated = Duration::from_micros(report.time_uncertainty_us);

@@ -67,7 +67,8 @@ impl Experiment {
         if let Some(Problem { text, .. }) = self.idle_settings(registry) {
             progress.say(&format!("{name}: {text}"));
         }
-        let has_real_nodes = self.variants.iter().any(|variant| !variant.backend.name().has_virtual_time());
+        let mut backends = self.variants.iter().map(|variant| variant.backend.name());
+        let has_real_nodes = backends.any(|backend| !backend.has_virtual_time() && !backend.has_hosts());
         if has_real_nodes && let Some(share) = busy_share().filter(|&share| share > BUSY_BEFORE_START_SHARE) {
             progress.say(&format!(
                 "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. Stop them, or use --on sim.",

@@ -5,7 +5,7 @@ use std::{
 
 use rumormill_metrics::Environment;
 
-use super::{descriptor_limit, proc};
+use super::{descriptor_limit, proc, quota::QuotaReading};
 
 /// Describes this program and its machine. The binary fills in the commit. The cluster fills in socket
 /// buffers and the crypto provider.
@@ -22,6 +22,7 @@ pub fn environment() -> Environment {
             .unwrap_or_else(unknown),
         cores: thread::available_parallelism()
             .map_or(0, |cores| u32::try_from(cores.get()).unwrap_or(u32::MAX)),
+        quota_cores: QuotaReading::take().map(|quota| quota.cores),
         memory_bytes: read("/proc/meminfo")
             .and_then(|meminfo| proc::field(&meminfo, "MemTotal"))
             .map_or(0, |kib| kib * 1_024),

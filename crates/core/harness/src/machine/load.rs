@@ -6,6 +6,7 @@ use web_time::Instant;
 use super::{
     kernel::{CpuClock, cpu_seconds, ticks_per_second},
     proc::{self, CpuTicks},
+    quota::{QuotaReading, usable_cores},
     resources::memory_available_bytes,
 };
 
@@ -80,6 +81,7 @@ struct Reading {
     memory_stalled_us: Option<u64>,
     /// Not a counter but a current value.
     memory_available_bytes: Option<u64>,
+    quota: Option<QuotaReading>,
 }
 
 impl Reading {
@@ -96,6 +98,7 @@ impl Reading {
             }),
             memory_stalled_us: read("/proc/pressure/memory").and_then(|pressure| proc::stalled_us(&pressure)),
             memory_available_bytes: memory_available_bytes(),
+            quota: QuotaReading::take(),
         }
     }
 
@@ -107,7 +110,7 @@ impl Reading {
         let available = [self.memory_available_bytes, now.memory_available_bytes].into_iter().flatten().min();
         // A control group can limit CPU time while the cores are idle. So compare with the granted time as
         // well.
-        let granted = thread::available_parallelism().map_or(1, usize::from) as f64 * wall.as_secs_f64();
+        let granted = usable_cores() * wall.as_secs_f64();
         let of_granted = if granted > 0.0 { (cpu_seconds / granted).min(1.0) } else { 0.0 };
         LoadReport {
             wall_seconds: wall.as_secs_f64(),
@@ -120,6 +123,7 @@ impl Reading {
                 .filter(|share| share.is_finite()),
             memory_available_bytes: available,
             peak_rss_bytes: peak_rss_bytes().unwrap_or(0),
+            cpu_quota: self.quota.zip(now.quota).map(|(then, now)| now.since(then)),
         }
     }
 }

@@ -2,13 +2,12 @@ use std::{
     fs,
     net::{Ipv6Addr, UdpSocket},
     path::Path,
-    thread,
 };
 
-use super::{descriptor_limit, proc};
+use super::{descriptor_limit, proc, usable_cores};
 
 /// The resources of this machine for real nodes. Values that cannot be read are `None` and are not checked.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Resources {
     /// The maximum number of file descriptors of this process. `u64::MAX` means unlimited.
     pub descriptors: Option<u64>,
@@ -25,8 +24,8 @@ pub struct Resources {
     pub memory_available_bytes: Option<u64>,
     /// Memory that is currently swapped out, in bytes.
     pub swapped_out_bytes: Option<u64>,
-    /// The number of cores that this process may use.
-    pub cores: usize,
+    /// The cores that this process may use. The limit of a container can make it a fraction.
+    pub cores: f64,
     /// The clock source that the kernel uses.
     pub clock_source: Option<String>,
     /// The clock sources that the kernel could use.
@@ -47,7 +46,7 @@ impl Resources {
                 let total_kib = proc::field(&meminfo, "SwapTotal")?;
                 Some(total_kib.saturating_sub(proc::field(&meminfo, "SwapFree")?) * 1_024)
             }),
-            cores: thread::available_parallelism().map_or(1, usize::from),
+            cores: usable_cores(),
             clock_source: clock_sources("current").map(|name| name.trim().to_owned()),
             clock_sources: clock_sources("available")
                 .map(|names| names.split_whitespace().map(str::to_owned).collect())
@@ -123,7 +122,7 @@ mod tests {
     #[test]
     fn resources_can_be_read_on_linux() {
         let here = Resources::here();
-        assert!(here.cores > 0 && here.ports.is_some_and(|ports| ports > 0), "{here:?}");
+        assert!(here.cores > 0.0 && here.ports.is_some_and(|ports| ports > 0), "{here:?}");
         assert!(here.memory_available_bytes.is_some_and(|bytes| bytes > 1 << 20), "{here:?}");
         assert!(here.descriptors.is_some_and(|descriptors| descriptors >= 64), "{here:?}");
     }

@@ -55,7 +55,7 @@ fn builder() -> ScenarioBuilder {
 }
 
 /// A scenario with ten nodes, measured for 40 s.
-fn scenario(boot: &str, faults: &str) -> Scenario {
+pub(crate) fn scenario(boot: &str, faults: &str) -> Scenario {
     let mut builder = builder();
     let boot = format!("cluster.boot={boot}");
     let faults = format!("fault=[{faults}]");

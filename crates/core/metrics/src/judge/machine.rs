@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use rumormill_protocol::units::{bytes, count, duration_us, percent};
+use rumormill_protocol::units::{bytes, count, duration_us, percent, seconds};
 
-use super::{LongestStall, RealTime, StallEffect};
-use crate::{LoadReport, Problem, VariantResult, Verdict};
+use super::{LongestStall, RealTime, StallEffect, hosts};
+use crate::{CpuQuota, LoadReport, Problem, VariantResult, Verdict};
 
 /// Scheduler lag (p99, in µs) above which a run on real nodes is saturated.
 pub const LAG_SATURATED_US: u64 = 100_000;
@@ -20,6 +20,10 @@ pub const BUSY_SATURATED_SHARE: f64 = 0.90;
 /// CPU use of the machine above which a run on real nodes gets a warning. Late nodes cause retries, so an
 /// overload grows by itself.
 pub const BUSY_WARNING_SHARE: f64 = 0.65;
+/// Share of throttled periods above which a run on real nodes is saturated.
+const THROTTLED_SATURATED_SHARE: f64 = 0.10;
+/// Share of throttled periods above which there is a warning. From here on, throttling can decide the 99th percentile of times.
+const THROTTLED_WARNING_SHARE: f64 = 0.01;
 /// CPU use of other programs above which there is a warning.
 const FOREIGN_WARNING_SHARE: f64 = 0.10;
 /// Share of packets dropped by the kernel above which a run on real nodes is saturated. Any drop causes a
@@ -42,17 +46,39 @@ const STRANGE_PACKETS_MIN: f64 = 100.0;
 /// Relative change of a percentile by stalls above which there is a warning.
 const STALLS_WARNING_SHARE: f64 = 0.10;
 
+/// The machine of a run, or one host of a fleet.
+#[derive(Clone, Copy)]
+pub(super) struct Machine<'a> {
+    /// The number of its nodes.
+    pub(super) nodes: u64,
+    pub(super) lag_p99_us: u64,
+    pub(super) load: &'a LoadReport,
+}
+
+/// A rule that finds the problems of one machine.
+pub(super) type MachineRule = fn(Machine<'_>) -> Vec<Problem>;
+
 pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: &RealTime, held_up: bool) {
     let load = &variant.load;
-    let fits = fitting_by_cpu(variant.nodes, load);
-    let relief = relief(load, fits);
-    match conditions.stall {
-        Some(stall) => verdict.add(Problem::saturated(format!(
-            "A process of this run {stall}. The measured times include this stall, and it may have caused false suspicions. Repeat \
+    let machine = Machine { nodes: variant.nodes, lag_p99_us: variant.scheduler_lag_us.p99, load };
+    let fleet = variant.fleet.as_ref().filter(|_| conditions.has_hosts);
+    let apply = |verdict: &mut Verdict, rule: MachineRule| {
+        for problem in fleet.map_or_else(|| rule(machine), |fleet| hosts::worst_problems(fleet, rule)) {
+            verdict.add(problem);
+        }
+    };
+    if let Some(stall) = conditions.stall {
+        let place = fleet
+            .and_then(hosts::stalled)
+            .map_or_else(|| "of this run".to_owned(), |host| format!("on {host}"));
+        verdict.add(Problem::saturated(format!(
+            "A process {place} {stall}. The measured times include this stall, and it may have caused false suspicions. Repeat \
              the run, and do not pause its processes or suspend the machine."
-        ))),
+        )));
+    } else {
         // A stall delays all nodes, and is already named.
-        None => delays(verdict, variant.scheduler_lag_us.p99, &conditions.stall_effects, &relief),
+        apply(verdict, lag);
+        short_stalls(verdict, &conditions.stall_effects);
     }
     if let Some(stall) = conditions.boot_stall {
         verdict.add(Problem::warning(format!(
@@ -61,31 +87,40 @@ pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: 
     }
     // A run that was interrupted before the measured phase has no load report.
     if variant.measured_seconds > 0.0 || load.machine_busy_share.is_some() {
-        cpu(verdict, load, &relief);
+        apply(verdict, cpu);
     }
-    memory(verdict, load, variant.nodes);
+    apply(verdict, throttling);
+    apply(verdict, memory);
+    let fits = fitting_by_cpu(variant.nodes, load).filter(|_| fleet.is_none());
     packets(verdict, variant, conditions.strange_packets, held_up, fits);
     // This lag alone only causes a warning. But a run that is saturated for another reason must not vouch for its bytes.
     verdict.only_times &= variant.scheduler_lag_us.p99 <= LAG_OF_BYTES_US;
 }
 
-fn delays(verdict: &mut Verdict, p99_us: u64, stalls: &[StallEffect], relief: &str) {
+fn lag(machine: Machine<'_>) -> Vec<Problem> {
+    let p99_us = machine.lag_p99_us;
     let late = duration_us(p99_us);
+    let relief = relief(machine);
     if p99_us > LAG_SATURATED_US {
-        verdict.add(Problem::saturated(format!(
+        vec![Problem::saturated(format!(
             "Nodes woke up {late} late (p99), so the measured times and bytes depend on this machine. {relief}, or use a machine with \
              more cores."
-        )));
+        ))]
     } else if p99_us > LAG_WARNING_US {
         let bytes = if p99_us > LAG_OF_BYTES_US {
             " Late nodes share packets, which can lower the bytes by 3 % or more."
         } else {
             ""
         };
-        verdict.add(Problem::warning(format!(
+        vec![Problem::warning(format!(
             "Nodes woke up {late} late (p99), and all measured times include this delay.{bytes} {relief}."
-        )));
+        ))]
+    } else {
+        Vec::new()
     }
+}
+
+fn short_stalls(verdict: &mut Verdict, stalls: &[StallEffect]) {
     for StallEffect { until, p99_us, without_us } in stalls {
         if *p99_us as f64 > *without_us as f64 * (1.0 + STALLS_WARNING_SHARE) {
             verdict.add(Problem::warning(format!(
@@ -98,36 +133,60 @@ fn delays(verdict: &mut Verdict, p99_us: u64, stalls: &[StallEffect], relief: &s
     }
 }
 
-fn cpu(verdict: &mut Verdict, load: &LoadReport, relief: &str) {
+fn cpu(machine: Machine<'_>) -> Vec<Problem> {
+    let load = machine.load;
+    let relief = relief(machine);
     let Some(busy) = load.machine_busy_share else {
         let text = "The load of this machine cannot be read, so rumormill notices an overload only if nodes wake up late. Run on Linux \
                     to check the load as well.";
-        return verdict.add(Problem::warning(text.to_owned()));
+        return vec![Problem::warning(text.to_owned())];
     };
+    let mut problems = Vec::new();
     let share = percent(busy);
     if busy > BUSY_SATURATED_SHARE {
-        verdict.add(Problem::delayed(format!(
+        problems.push(Problem::delayed(format!(
             "The machine's cores were busy {share} of the time, which leaves no reserve for bursts. {relief}."
         )));
     } else if busy > BUSY_WARNING_SHARE {
-        verdict.add(Problem::warning(format!(
+        problems.push(Problem::warning(format!(
             "The machine's cores were busy {share} of the time, so a burst may overload it. {relief}."
         )));
     }
     // The advice above can already name the other programs.
     let is_named = busy > BUSY_WARNING_SHARE && mostly_foreign(load).is_some();
     if let Some(share) = load.foreign_share.filter(|&share| share > FOREIGN_WARNING_SHARE && !is_named) {
-        verdict.add(Problem::warning(format!(
+        problems.push(Problem::warning(format!(
             "Other programs used {} of the machine's CPU. Stop them, and repeat the run.",
             percent(share)
         )));
     }
+    problems
 }
 
-fn memory(verdict: &mut Verdict, load: &LoadReport, nodes: u64) {
+fn throttling(machine: Machine<'_>) -> Vec<Problem> {
+    let Some(CpuQuota { cores, throttled_share, throttled_seconds }) = machine.load.cpu_quota else {
+        return Vec::new();
+    };
+    let text = format!(
+        "The container used up its CPU limit of {cores} cores in {} of all periods, and the kernel throttled it for {}. Raise the \
+         limit, or run fewer nodes.",
+        percent(throttled_share),
+        seconds(throttled_seconds)
+    );
+    if throttled_share > THROTTLED_SATURATED_SHARE {
+        vec![Problem::delayed(text)]
+    } else if throttled_share > THROTTLED_WARNING_SHARE {
+        vec![Problem::warning(text)]
+    } else {
+        Vec::new()
+    }
+}
+
+fn memory(Machine { nodes, load, .. }: Machine<'_>) -> Vec<Problem> {
+    let mut problems = Vec::new();
     let fewer_nodes = fewer_nodes(fitting_by_memory(nodes, load));
     if let Some(pages) = load.swapped_in_pages.filter(|&pages| pages > 0) {
-        verdict.add(Problem::delayed(format!(
+        problems.push(Problem::delayed(format!(
             "The machine read {} pages back from swap, which stops nodes for a while. Run {fewer_nodes}, or free memory.",
             count(pages)
         )));
@@ -135,22 +194,23 @@ fn memory(verdict: &mut Verdict, load: &LoadReport, nodes: u64) {
     let share = load.memory_stalled_share.unwrap_or(0.0);
     let waited = format!("Processes waited for memory {} of the time", percent(share));
     if share > STALLED_SATURATED_SHARE {
-        verdict.add(Problem::delayed(format!(
+        problems.push(Problem::delayed(format!(
             "{waited}, which stops nodes for a while. Run {fewer_nodes}, or free memory."
         )));
     } else if share > STALLED_WARNING_SHARE {
-        verdict.add(Problem::warning(format!("{waited}. Run fewer nodes, or free memory.")));
+        problems.push(Problem::warning(format!("{waited}. Run fewer nodes, or free memory.")));
     }
     let taken = load.peak_rss_bytes as f64;
     if let Some(available) = load.memory_available_bytes.map(|bytes| bytes as f64)
         && available < taken * MEMORY_LEFT_WARNING_SHARE
     {
-        verdict.add(Problem::warning(format!(
+        problems.push(Problem::warning(format!(
             "Only {} of memory was free while this run used {}. Run fewer nodes, or free memory.",
             bytes(available),
             bytes(taken)
         )));
     }
+    problems
 }
 
 fn packets(verdict: &mut Verdict, variant: &VariantResult, strange: u64, held_up: bool, fits: Option<u64>) {
@@ -181,11 +241,11 @@ fn packets(verdict: &mut Verdict, variant: &VariantResult, strange: u64, held_up
     }
 }
 
-/// Advice for an overloaded machine. `fits` is the estimated number of nodes that fit.
-fn relief(load: &LoadReport, fits: Option<u64>) -> String {
+/// Advice for an overloaded machine.
+fn relief(Machine { nodes, load, .. }: Machine<'_>) -> String {
     match mostly_foreign(load) {
         Some(foreign) => format!("Stop other programs, which used {} of the CPU", percent(foreign)),
-        None => format!("Run {}", fewer_nodes(fits)),
+        None => format!("Run {}", fewer_nodes(fitting_by_cpu(nodes, load))),
     }
 }
 

@@ -1,5 +1,8 @@
 use super::{machine::rounded_down, *};
-use crate::{ConsensusResult, ElectionResult, LoadReport, QueueDepth, VerdictStatus};
+use crate::{
+    AgentResult, ConsensusResult, CpuQuota, ElectionResult, FleetResult, LoadReport, NetworkLoss, QueueDepth,
+    VerdictStatus,
+};
 
 fn calm() -> (VariantResult, Conditions) {
     let mut variant = VariantResult { nodes: 100, measured_seconds: 60.0, ..VariantResult::default() };
@@ -18,6 +21,7 @@ fn calm() -> (VariantResult, Conditions) {
         memory_stalled_share: Some(0.0),
         memory_available_bytes: Some(1 << 30),
         peak_rss_bytes: 1 << 28,
+        cpu_quota: None,
     };
     let conditions = Conditions {
         booted: 100,
@@ -362,4 +366,68 @@ fn long_queues_are_explained() {
         logged.len() == 1 && logged[0].contains("\"serf: Event queue depth\", 7 lines in all"),
         "{logged:?}"
     );
+}
+
+#[test]
+fn throttling_warns_above_1_percent_of_the_periods_and_saturates_above_10() {
+    for (throttled_share, expected) in [(0.01, VALID), (0.02, WARNED), (204.0 / 209.0, SATURATED)] {
+        let quota = CpuQuota { cores: 0.5, throttled_share, throttled_seconds: 9.0 };
+        let verdict = with(|variant, _| variant.load.cpu_quota = Some(quota));
+        assert_eq!(outcome(&verdict), expected);
+        assert!(verdict.reasons.iter().all(|reason| reason.contains("limit of 0.5 cores")), "{verdict:?}");
+    }
+}
+
+/// The verdict on a calm run on the hosts a, b and c, after a change of b.
+fn on_host_b(change: impl FnOnce(&mut AgentResult)) -> Verdict {
+    with(|variant, conditions| {
+        let agent = |name: &str| AgentResult {
+            name: name.into(),
+            nodes: 30,
+            load: variant.load,
+            ..AgentResult::default()
+        };
+        let mut agents = ["a", "b", "c"].map(agent);
+        change(&mut agents[1]);
+        variant.fleet = Some(FleetResult { agents: agents.into(), ..FleetResult::default() });
+        conditions.real_time = Some(RealTime { has_hosts: true, ..RealTime::default() });
+    })
+}
+
+#[test]
+fn one_slow_host_saturates_the_run_and_is_named() {
+    assert_eq!(outcome(&on_host_b(|_| {})), VALID);
+    let changes: [fn(&mut AgentResult); 3] = [
+        |agent| agent.scheduler_lag_us.p99 = 100_001,
+        |agent| agent.load.machine_busy_share = Some(0.95),
+        |agent| agent.load.cpu_quota = Some(CpuQuota { throttled_share: 0.5, ..CpuQuota::default() }),
+    ];
+    for change in changes {
+        let verdict = on_host_b(change);
+        assert_eq!(outcome(&verdict), SATURATED);
+        assert!(verdict.reasons[0].starts_with("On b: "), "{verdict:?}");
+    }
+}
+
+#[test]
+fn late_actions_have_the_limits_of_lag() {
+    for (late_us, expected) in [(25_000, VALID), (25_001, WARNED), (100_001, SATURATED)] {
+        assert_eq!(outcome(&on_host_b(|agent| agent.actions_late_us.p99 = late_us)), expected);
+        assert_eq!(outcome(&on_host_b(|agent| agent.faults_late_us_max = late_us)), expected);
+    }
+}
+
+#[test]
+fn loss_of_the_real_network_is_named_by_host_and_makes_a_run_invalid() {
+    for (sent, lost, expected) in [(500, 0, VALID), (500, 4, WARNED), (9_000, 9, WARNED), (500, 100, INVALID)]
+    {
+        let mut loss = NetworkLoss::default();
+        loss.incoming.add(sent, sent - lost);
+        let verdict = on_host_b(|agent| agent.loss = Some(loss));
+        assert_eq!(outcome(&verdict), expected);
+        assert!(
+            verdict.reasons.iter().all(|reason| reason.contains("UDP packets to b (100 of 500")),
+            "{verdict:?}"
+        );
+    }
 }

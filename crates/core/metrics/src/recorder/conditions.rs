@@ -77,6 +77,7 @@ impl Recorder<'_> {
                 stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
                 stall_effects: self.stall_effects(&stall::merge_overlapping(last.stalls.clone())),
                 strange_packets: strange_packets(traffic),
+                has_hosts: scenario.run.on.has_hosts(),
             }),
         }
     }

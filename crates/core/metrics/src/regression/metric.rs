@@ -201,9 +201,9 @@ fn machine_obstacle(sides: Sides<&Side<'_>>) -> Option<&'static str> {
     }
 }
 
-fn machine(result: &RunResult) -> (&str, u32, bool) {
+fn machine(result: &RunResult) -> (&str, f64, bool) {
     let environment = &result.environment;
-    (&environment.cpu_model, environment.cores, environment.optimised)
+    (&environment.cpu_model, environment.usable_cores(), environment.optimised)
 }
 
 /// Whether lower bounds hide which side has the longer times. A lower bound only tells that the true time is

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The machine and the program that made a result. An unknown value is "unknown", 0 or missing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Environment {
     /// Version of rumormill.
@@ -20,6 +20,9 @@ pub struct Environment {
     pub cpu_model: String,
     /// Cores that this process may use.
     pub cores: u32,
+    /// The limit of CPU time of a container in cores, such as 1.9. Missing without a limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quota_cores: Option<f64>,
     /// Memory of the machine.
     pub memory_bytes: u64,
     /// Limit of open files for this process. `u64::MAX` means that there is no limit.
@@ -30,4 +33,13 @@ pub struct Environment {
     pub socket_send_buffer_bytes: Option<u64>,
     /// Cryptography provider of QUIC.
     pub crypto_provider: Option<String>,
+}
+
+impl Environment {
+    /// The cores that the process could use. The limit of a container can make it a fraction.
+    pub fn usable_cores(&self) -> f64 {
+        let whole = f64::from(self.cores);
+        // `cores` is the rounded limit, unless the machine has fewer.
+        self.quota_cores.filter(|&quota| quota < whole + 1.0).unwrap_or(whole)
+    }
 }

@@ -1,5 +1,7 @@
 use serde::{Deserialize, Serialize};
 
+use crate::{LoadReport, Summary};
+
 /// The agents that ran a cluster's nodes, and how well their clocks agree. An agent is a process, usually one
 /// per host.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -20,6 +22,9 @@ pub struct FleetResult {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AgentResult {
+    /// Name in messages: the host as in `--hosts`, or the pod.
+    #[serde(default)]
+    pub name: String,
     /// Host name.
     pub host: String,
     /// Address of its nodes.
@@ -36,6 +41,56 @@ pub struct AgentResult {
     pub handed_over_wire_bytes: u64,
     /// Offset of its clock to the coordinator's clock: before the boot, in the measured phase and at the end.
     pub clock: Vec<ClockOffset>,
+    /// How late its nodes woke up for their timers in the measured phase.
+    #[serde(default)]
+    pub scheduler_lag_us: Summary,
+    /// The longest time since the warm-up in which one of its threads stood still. Times below 100 ms count as 0.
+    #[serde(default)]
+    pub stall_us_max: u64,
+    /// How late it passed writes, joins and leaves to its nodes, from the measured phase on.
+    #[serde(default)]
+    pub actions_late_us: Summary,
+    /// The largest delay of the start or the end of a fault.
+    #[serde(default)]
+    pub faults_late_us_max: u64,
+    /// The loss of the real network, which the scenario did not ask for. Missing for a single agent, a lost one, and `--processes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss: Option<NetworkLoss>,
+    /// Load of the agent and its machine in the measured phase. The fields are part of this object.
+    #[serde(flatten)]
+    pub load: LoadReport,
+}
+
+/// The loss between an agent and all others, from the boot to the end of the run. Agents measure it with test packets, which no fault of the
+/// scenario hits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct NetworkLoss {
+    /// The packets to the agent.
+    pub incoming: LostPackets,
+    /// The packets from the agent.
+    pub outgoing: LostPackets,
+}
+
+/// The test packets of one direction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct LostPackets {
+    /// Sent packets.
+    pub sent: u64,
+    /// Packets that did not arrive.
+    pub lost: u64,
+    /// `lost` divided by `sent`.
+    pub share: f64,
+}
+
+impl LostPackets {
+    /// Adds the packets between one pair of agents.
+    pub fn add(&mut self, sent: u64, received: u64) {
+        self.sent = self.sent.saturating_add(sent);
+        self.lost = self.lost.saturating_add(sent.saturating_sub(received));
+        self.share = self.lost as f64 / self.sent.max(1) as f64;
+    }
 }
 
 /// Offset of an agent's clock to the coordinator's clock, measured by pings.

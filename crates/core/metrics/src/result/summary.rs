@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::Histogram;
+use crate::{Histogram, histogram::MAX_US};
 
 /// The percentiles of a histogram. Times are in whole microseconds, and their keys end in `_us`. All values are 0 if there are no samples.
 ///
@@ -25,7 +25,8 @@ pub struct Summary {
     pub p999: u64,
     /// Maximum.
     pub max: u64,
-    /// The percentiles including events that had not happened when the run ended. Missing if all happened.
+    /// The percentiles including events that had not happened when the run ended. Missing if all happened, and none took longer than the
+    /// range of a histogram, which is one year.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_least: Option<AtLeast>,
 }
@@ -74,7 +75,7 @@ impl Histogram {
         if counts.is_empty() {
             return Summary::default();
         }
-        Summary {
+        let summary = Summary {
             count: counts.len(),
             min: counts.min(),
             mean: counts.mean().round() as u64,
@@ -84,7 +85,11 @@ impl Histogram {
             p999: counts.value_at_quantile(0.999),
             max: counts.max(),
             ..Summary::default()
-        }
+        };
+        let Summary { p50, p90, p99, p999, max, .. } = summary;
+        let at_least =
+            (max >= MAX_US).then_some(AtLeast { missing: 0, from: MAX_US, p50, p90, p99, p999, max });
+        Summary { at_least, ..summary }
     }
 }
 
@@ -130,6 +135,15 @@ mod tests {
             assert!(value.abs_diff(us) * 1_000 <= us, "{value} is not {us} to 3 digits");
         }
         assert!(min <= us && us <= p50 && p50 == max);
+    }
+
+    #[test]
+    fn a_time_of_days_is_exact_and_one_above_the_range_is_a_lower_bound() {
+        const DAY_US: u64 = 86_400_000_000;
+        let days = recorded([3 * DAY_US]).summary();
+        assert!(days.max.abs_diff(3 * DAY_US) < DAY_US / 100 && !days.is_bound(days.max), "{days:?}");
+        let years = recorded([1, 2, 1_000 * DAY_US]).summary();
+        assert!(years.is_bound(years.max) && !years.is_bound(years.p50), "{years:?}");
     }
 
     #[test]

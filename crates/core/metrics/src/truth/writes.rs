@@ -160,6 +160,10 @@ impl Writes {
         self.last_number
     }
 
+    pub(crate) const fn last_number(&self) -> u64 {
+        self.last_number
+    }
+
     /// The last initial write of a node.
     pub(crate) fn last_initial(&self, writer: NodeId) -> u64 {
         self.initial.get(&writer).copied().unwrap_or(self.initial_writes_per_node)

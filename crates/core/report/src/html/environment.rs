@@ -8,7 +8,7 @@ use super::section;
 pub(super) fn environment(result: &RunResult) -> Markup {
     let environment = &result.environment;
     let mut facts = vec![
-        ("Processor", Some(format!("{}, {} cores", environment.cpu_model, environment.cores))),
+        ("Processor", Some(format!("{}, {} cores", environment.cpu_model, environment.usable_cores()))),
         ("Memory", Some(units::bytes(environment.memory_bytes as f64))),
         ("System", Some(format!("{}, kernel {}", environment.os, environment.kernel))),
         ("Commit", Some(environment.commit.clone())),

@@ -1,5 +1,6 @@
 use maud::{Markup, html};
 use rumormill_metrics::{RunResult, VerdictStatus};
+use rumormill_protocol::printable;
 
 use crate::notes::merged_sentences;
 
@@ -14,10 +15,18 @@ pub(super) fn verdict(result: &RunResult) -> Markup {
     status_section(verdict.status, reasons)
 }
 
-/// The warnings. Empty if there are none.
+/// The broken limits of `--require`, and the warnings. Empty if there are none.
 pub(super) fn warnings(result: &RunResult) -> Markup {
     let warnings = merged_sentences(&result.verdict.warnings, &result.variants);
+    let mut broken = Vec::new();
+    for variant in &result.variants {
+        let problems = variant.limits.iter().filter_map(|limit| limit.problem.as_ref());
+        broken.extend(problems.map(|problem| printable(&format!("{}: {problem}", variant.name))));
+    }
     html! {
+        @if !broken.is_empty() {
+            section id="limits" { (sentences("Broken limits", "reason", &broken)) }
+        }
         @if !warnings.is_empty() {
             section id="warnings" { (sentences("Warnings", "warning", &warnings)) }
         }

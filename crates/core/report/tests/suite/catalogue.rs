@@ -51,8 +51,12 @@ fn result(seed: u64, variant: VariantResult) -> RunResult {
 fn exposed(path: &str) -> String {
     let quantiles = [".p50", ".p90", ".p99", ".p999", ".max"];
     let family = quantiles.iter().find_map(|quantile| path.strip_suffix(quantile)).unwrap_or(path);
-    let family =
-        family.strip_suffix("_us").map_or_else(|| family.to_owned(), |times| format!("{times}_seconds"));
+    let family = match family.split_once("_us") {
+        Some((before, after)) if after.is_empty() || after.starts_with(['.', '_']) => {
+            format!("{before}{after}_seconds")
+        }
+        _ => family.to_owned(),
+    };
     format!("\nrumormill_{}{{", family.replace('.', "_"))
 }
 
@@ -119,6 +123,10 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         for metric in all {
             let Metric { path, label, level, .. } = metric;
             assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
+            // `promtool check metrics` refuses these names.
+            let reserved =
+                ["_count{", "_sum{", "_total{", "_bucket{", "_us_", "_ms_", "_ms{", "_s{", "_gb{", "_gb_"];
+            assert!(reserved.iter().all(|part| !exposed(path).contains(part)), "{path} has a reserved name");
             if *level >= Level::Full {
                 // Epidemics have their own table in the terminal.
                 assert!(is_epidemic || terminal.contains(label.as_str()), "{path} is not in the terminal");

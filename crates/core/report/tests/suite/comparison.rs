@@ -84,6 +84,7 @@ fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> VariantResul
         checks_per_period: 1.0,
         scheduler_lag_us: summary(90_000, 800),
         load: LoadReport {
+            cpu_quota: None,
             wall_seconds: 30.0,
             cpu_seconds: 6.0,
             machine_busy_share: Some(0.12),

@@ -58,7 +58,7 @@ struct MachineCheck {
     nodes: usize,
     /// The name of the scenario, and the cell of the matrix if there are several.
     scenario: String,
-    cores: usize,
+    cores: f64,
     needs: Needs,
     rows: Vec<ResourceCheck>,
 }
@@ -157,7 +157,7 @@ mod tests {
         builder.apply_preset(PRESET).expect("a preset");
         builder.set("cluster.nodes=10000").expect("a valid size");
         let matrix = builder.into_matrix().expect("a valid scenario");
-        let available = Resources { descriptors: Some(descriptors), cores: 2, ..Resources::default() };
+        let available = Resources { descriptors: Some(descriptors), cores: 2.0, ..Resources::default() };
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
         // With this cost, a packet of idle nodes takes 30 µs.
         let cost = PacketCost { small_seconds: 30e-6 / 7.0, ..PacketCost::REFERENCE };

@@ -1,0 +1,222 @@
+//! An agent whose nodes run. It carries out actions and answers questions at their due times, and reports events without being asked.
+
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    sync::{Arc, mpsc::Sender},
+    time::Duration,
+};
+
+use anyhow::{Context, ensure};
+use rumormill_harness::{Action, Cluster, LoadMeter, TimedEvent};
+use rumormill_metrics::{Histogram, LoadReport};
+use rumormill_protocol::{NodeId, Time, WarmBoot};
+use tracing::{debug, trace};
+
+use super::{AgentClock, probes::Probes};
+use crate::{
+    form::{ActionsForm, EVENTS_MAX, EventsForm, InspectionsForm, SnapshotWriter},
+    message::{Answer, LoadForm, OrderId, Question, Reply},
+};
+
+/// The longest time between two reports of events.
+const REPORT_EVERY_NS: u64 = 200_000_000;
+
+pub(super) struct Running {
+    cluster: Box<dyn Cluster>,
+    nodes: Range<u32>,
+    warm: Arc<WarmBoot>,
+    clock: AgentClock,
+    /// Start of the cluster's time, on the agent's clock.
+    origin: Duration,
+    probes: Option<Probes>,
+    replies: Sender<Reply>,
+    /// The tasks to come, by their due time and their order of arrival.
+    schedule: BTreeMap<(u64, u64), Task>,
+    arrived: u64,
+    next_report_ns: u64,
+    /// The delays of writes, joins and leaves since the measured phase began.
+    commands_late: Histogram,
+    faults_late_us_max: u64,
+    snapshot: SnapshotWriter,
+    load_meter: Option<LoadMeter>,
+    load: LoadReport,
+}
+
+enum Task {
+    Act(NodeId, Action),
+    Answer(OrderId, Question),
+}
+
+impl Running {
+    pub(super) fn new(
+        cluster: Box<dyn Cluster>,
+        nodes: Range<u32>,
+        warm: Arc<WarmBoot>,
+        clock: AgentClock,
+        probes: Option<Probes>,
+        replies: Sender<Reply>,
+    ) -> Self {
+        Self {
+            origin: Duration::from_nanos(origin_ns(cluster.as_ref(), clock)),
+            cluster,
+            nodes,
+            warm,
+            clock,
+            probes,
+            replies,
+            schedule: BTreeMap::new(),
+            arrived: 0,
+            next_report_ns: 0,
+            commands_late: Histogram::default(),
+            faults_late_us_max: 0,
+            snapshot: SnapshotWriter::default(),
+            load_meter: None,
+            load: LoadReport::default(),
+        }
+    }
+
+    /// The time until the next task or report.
+    pub(super) fn next_due(&self) -> Duration {
+        let task_ns = self.schedule.first_key_value().map_or(u64::MAX, |((due_ns, _), _)| *due_ns);
+        Duration::from_nanos(task_ns.min(self.next_report_ns).saturating_sub(self.clock.now_ns()))
+    }
+
+    pub(super) fn take_actions(&mut self, form: ActionsForm) -> anyhow::Result<()> {
+        let actions = form.read(&self.warm).context("the actions are not valid")?;
+        trace!(actions = actions.len(), "received actions");
+        for (due_ns, node, action) in actions {
+            ensure!(self.nodes.contains(&node.0), "{node} does not belong to this agent");
+            self.add(due_ns, Task::Act(node, action));
+        }
+        Ok(())
+    }
+
+    pub(super) fn take_question(&mut self, id: OrderId, due_ns: u64, question: Question) {
+        self.add(due_ns, Task::Answer(id, question));
+    }
+
+    fn add(&mut self, due_ns: u64, task: Task) {
+        self.arrived += 1;
+        let due_ns = if due_ns == 0 { self.clock.now_ns() } else { due_ns };
+        self.schedule.insert((due_ns, self.arrived), task);
+    }
+
+    /// Carries out the tasks that are due now, and reports if that is due.
+    pub(super) fn handle_timeout(&mut self) -> anyhow::Result<()> {
+        let now_ns = self.clock.now_ns();
+        while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= now_ns) {
+            match entry.remove_entry() {
+                ((due_ns, _), Task::Act(node, action)) => self.act(due_ns, node, action)?,
+                (_, Task::Answer(id, question)) => {
+                    let answer = self.answer(question)?;
+                    self.send(Reply::Answer(id, answer));
+                    // The coordinator can only use the answer together with all earlier events.
+                    self.next_report_ns = 0;
+                }
+            }
+        }
+        if now_ns >= self.next_report_ns {
+            self.next_report_ns = now_ns + REPORT_EVERY_NS;
+            self.report(now_ns)?;
+        }
+        Ok(())
+    }
+
+    fn act(&mut self, due_ns: u64, node: NodeId, action: Action) -> anyhow::Result<()> {
+        let late_us = self.clock.now_ns().saturating_sub(due_ns) / 1_000;
+        if matches!(action, Action::Command(_)) {
+            self.commands_late.record_value(late_us);
+        } else {
+            self.faults_late_us_max = self.faults_late_us_max.max(late_us);
+        }
+        Ok(self.cluster.act(node, action)?)
+    }
+
+    fn answer(&mut self, question: Question) -> anyhow::Result<Answer> {
+        Ok(match question {
+            Question::Snapshot => {
+                let mut snapshot = self.cluster.snapshot()?;
+                for stall in &mut snapshot.stalls {
+                    stall.began += self.origin;
+                }
+                Answer::Snapshot(self.snapshot.write(snapshot))
+            }
+            Question::SentBytes(ip) => Answer::SentBytes(self.cluster.sent_wire_bytes(ip)?),
+            Question::BeginLoad => {
+                debug!("the measured phase begins");
+                self.commands_late = Histogram::default();
+                self.load_meter = Some(LoadMeter::start());
+                Answer::BeginLoad
+            }
+            Question::Load => {
+                // The coordinator of an interrupted run can ask twice.
+                self.load = self.load_meter.take().map_or(self.load, LoadMeter::stop);
+                Answer::Load(LoadForm::new(&self.load)?)
+            }
+            Question::BootStamps => {
+                let mut all = self.cluster.boot_stamps()?;
+                for stamps in &mut all {
+                    stamps.knew_all_at = stamps.knew_all_at.map(|at| at + self.origin);
+                    stamps.up_at = stamps.up_at.map(|at| at + self.origin);
+                }
+                Answer::BootStamps(all)
+            }
+            Question::Inspect { members, writers } => {
+                Answer::Inspect(InspectionsForm::from_inspections(&self.cluster.inspect(&members, &writers)?))
+            }
+            Question::EndRound => Answer::EndRound {
+                commands_late_us: std::mem::take(&mut self.commands_late).entries(),
+                faults_late_us_max: std::mem::take(&mut self.faults_late_us_max),
+                probes_sent: self.probes.as_ref().map(Probes::end_round).unwrap_or_default(),
+            },
+            Question::ProbesReceived => {
+                Answer::ProbesReceived(self.probes.as_ref().map(Probes::take_received).unwrap_or_default())
+            }
+        })
+    }
+
+    /// Sends all events. All tasks until `until_ns` are done.
+    fn report(&mut self, until_ns: u64) -> anyhow::Result<()> {
+        let mut events = Vec::new();
+        self.cluster
+            .drain_events(&mut |event| events.push(TimedEvent { at: event.at + self.origin, ..event }));
+        trace!(events = events.len(), "sending events");
+        let reference = self.probes.as_ref().and_then(Probes::reference);
+        loop {
+            let rest = events.split_off(events.len().min(EVENTS_MAX));
+            let form = postcard::to_stdvec(&EventsForm::from_events(events))?;
+            self.send(Reply::Report {
+                events: form,
+                until_ns: rest.is_empty().then_some(until_ns),
+                reference,
+            });
+            if rest.is_empty() {
+                return Ok(());
+            }
+            events = rest;
+        }
+    }
+
+    fn send(&self, reply: Reply) {
+        // Without a connection, the agent ends when it waits for the next request.
+        let _ = self.replies.send(reply);
+    }
+}
+
+/// The start of a cluster's time on the agent's clock. Both clocks are read several times, and
+/// the pair with the least time between its two readings counts.
+fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
+    let mut shortest = u64::MAX;
+    let mut origin = 0;
+    for _ in 0..16 {
+        let before = clock.now_ns();
+        let cluster_ns = (cluster.now() - Time::ZERO).as_nanos() as u64;
+        let after = clock.now_ns();
+        if after - before < shortest {
+            shortest = after - before;
+            origin = before.midpoint(after).saturating_sub(cluster_ns);
+        }
+    }
+    origin
+}

@@ -1,0 +1,93 @@
+//! The end of a measurement: the delays of each agent, and the loss between the agents.
+
+use std::time::Duration;
+
+use rumormill_harness::{Cluster, ClusterError, RemoteCluster};
+use rumormill_metrics::{AgentResult, FleetResult, Histogram, NetworkLoss};
+
+use super::{FleetCluster, link::AgentLink, merge::time_uncertainty_us};
+use crate::message::{Answer, Question};
+
+/// A test packet is lost if it needs longer than this and two round trips to the first agent.
+const ARRIVAL_WITHIN: Duration = Duration::from_millis(100);
+
+/// The number of test packets from each agent to each agent, or in the other direction. A lost agent has no row.
+type PacketTable = [Option<Vec<u64>>];
+
+impl FleetCluster {
+    /// The agents in the result of the measurement that has just ended.
+    pub(super) fn end_round(&mut self) -> FleetResult {
+        // The result names the agents that are lost now.
+        let losses = self.collect_round().unwrap_or_default();
+        let mut agents: Vec<_> =
+            self.agents.iter().map(|link| AgentResult { lost: link.lost, ..link.result.clone() }).collect();
+        for (agent, loss) in agents.iter_mut().zip(losses) {
+            agent.loss = loss;
+        }
+        let latest = agents.iter().map(|agent| agent.actions_late_us.max.max(agent.faults_late_us_max)).max();
+        FleetResult {
+            time_uncertainty_us: time_uncertainty_us(self.agents.iter().map(|link| link.uncertainty_ns_max)),
+            negative_latencies: 0,
+            actions_late_us_max: latest.unwrap_or(0),
+            agents,
+        }
+    }
+
+    /// Notes the delays of the agents, and returns their loss.
+    fn collect_round(&mut self) -> Result<Vec<Option<NetworkLoss>>, ClusterError> {
+        let sent = self.ask(Question::EndRound, |link: &mut AgentLink, answer| {
+            let Answer::EndRound { commands_late_us, faults_late_us_max, probes_sent } = answer else {
+                return None;
+            };
+            let mut late = Histogram::default();
+            late.add_entries(commands_late_us);
+            link.result.actions_late_us = late.summary();
+            link.result.faults_late_us_max = faults_late_us_max;
+            Some(probes_sent)
+        })?;
+        if sent.iter().flatten().all(Vec::is_empty) {
+            return Ok(Vec::new());
+        }
+        let round_trip_ns = self.agents.iter().filter_map(|link| Some(link.reference?.round_trip_ns)).max();
+        let round_trip = Duration::from_nanos(round_trip_ns.unwrap_or(0)).min(Duration::from_secs(1));
+        self.advance_to(self.clock() + ARRIVAL_WITHIN + 2 * round_trip)?;
+        let received = self.ask(Question::ProbesReceived, |_, answer| match answer {
+            Answer::ProbesReceived(received) => Some(received),
+            _ => None,
+        })?;
+        Ok(losses(&sent, &received))
+    }
+}
+
+/// The loss of each agent. Packets from and to lost agents do not count.
+fn losses(sent: &PacketTable, received: &PacketTable) -> Vec<Option<NetworkLoss>> {
+    let mut losses: Vec<Option<NetworkLoss>> = vec![None; sent.len()];
+    let cell = |table: &PacketTable, row: usize, column: usize| table[row].as_ref()?.get(column).copied();
+    for from in 0..sent.len() {
+        for to in (0..sent.len()).filter(|&to| to != from) {
+            if let Some((sent, received)) = cell(sent, from, to).zip(cell(received, to, from)) {
+                losses[from].get_or_insert_default().outgoing.add(sent, received);
+                losses[to].get_or_insert_default().incoming.add(sent, received);
+            }
+        }
+    }
+    losses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn loss_on_the_way_to_one_agent_is_its_incoming_loss() {
+        let sent =
+            [Some(vec![0, 100, 100, 100]), Some(vec![100, 0, 100, 100]), Some(vec![100, 100, 0, 100]), None];
+        let received =
+            [Some(vec![0, 100, 100, 3]), Some(vec![80, 0, 80, 3]), Some(vec![100, 100, 0, 3]), None];
+        let shares: Vec<_> = losses(&sent, &received)
+            .into_iter()
+            .map(|loss| loss.map(|loss| (loss.incoming.share, loss.outgoing.share)))
+            .collect();
+        assert_eq!(shares, [Some((0.0, 0.1)), Some((0.2, 0.0)), Some((0.0, 0.1)), None]);
+    }
+}

@@ -1,0 +1,167 @@
+//! Watches the pods of one run, and deletes them afterwards.
+
+use std::{
+    io::Read,
+    os::unix::process::CommandExt,
+    process::{Child, Command, Stdio},
+};
+
+use serde_json::Value;
+use tracing::info;
+
+use super::{Pods, cannot_start, kubernetes::RUN_LABEL};
+
+/// Reasons with which a container waits until somebody changes the cluster or the pod.
+const HOPELESS: [&str; 6] = [
+    "ImagePullBackOff",
+    "ErrImageNeverPull",
+    "InvalidImageName",
+    "CreateContainerConfigError",
+    "CreateContainerError",
+    "RunContainerError",
+];
+
+/// Runs its arguments when its standard input ends.
+const AFTER_INPUT: &str = r#"read -r line; exec "$@""#;
+
+/// The pods of one run. They are deleted with this value, and also if this process is killed.
+pub(crate) struct PodRun {
+    /// The options of kubectl that select the pods.
+    selection: Vec<String>,
+    /// A process that deletes the pods when its standard input ends.
+    cleaner: Child,
+    log: fn(&str),
+}
+
+/// The reason why a pod does not run.
+#[derive(Debug, PartialEq, Eq)]
+struct Trouble {
+    pod: String,
+    /// A word of Kubernetes, such as `ImagePullBackOff`.
+    reason: String,
+    message: String,
+}
+
+impl PodRun {
+    /// Call it before the pods are created. `log` receives a sentence if they cannot be deleted.
+    pub(crate) fn begin(pods: &Pods, run: u32, log: fn(&str)) -> anyhow::Result<Self> {
+        let mut selection = vec![format!("--selector={RUN_LABEL}={}", pods.run_name(run))];
+        selection.extend(pods.namespace_option());
+        let mut command = Command::new("sh");
+        command
+            .args(["-c", AFTER_INPUT, "sh", "kubectl", "delete", "pods", "--timeout=60s"])
+            .args(&selection);
+        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+        let cleaner = command.process_group(0).spawn().map_err(|error| cannot_start("sh", &error))?;
+        Ok(Self { selection, cleaner, log })
+    }
+
+    /// Whether a pod will never start.
+    pub(crate) fn is_hopeless(&self) -> bool {
+        self.troubles().iter().any(|trouble| HOPELESS.contains(&trouble.reason.as_str()))
+    }
+
+    /// A sentence about the first pod that does not run.
+    pub(crate) fn explanation(&self) -> Option<String> {
+        let mut troubles = self.troubles();
+        troubles.sort_by_key(|trouble| trouble.reason == "ContainerCreating");
+        let Trouble { pod, reason, message } = troubles.first()?;
+        let fix = match reason.as_str() {
+            "ImagePullBackOff" | "ErrImagePull" | "ErrImageNeverPull" | "InvalidImageName" => {
+                ". Check --image. A private registry needs imagePullSecrets in --pod-template"
+            }
+            "Unschedulable" => ". Lower --pod-cpu or --pod-memory, or give tolerations in --pod-template",
+            "OOMKilled" => ". Raise --pod-memory",
+            "ContainerCreating" => ". Raise --wait",
+            _ => "",
+        };
+        let message =
+            if message.is_empty() { String::new() } else { format!(" ({})", message.trim_end_matches('.')) };
+        Some(format!("The pod {pod} has the status {reason}{message}{fix}"))
+    }
+
+    /// Empty if Kubernetes does not answer. The processes of the agents report that.
+    fn troubles(&self) -> Vec<Trouble> {
+        let mut command = Command::new("kubectl");
+        command.args(["get", "pods", "--output=json"]).args(&self.selection).process_group(0);
+        let list = command
+            .output()
+            .ok()
+            .and_then(|output| serde_json::from_slice::<Value>(&output.stdout).ok())
+            .unwrap_or_default();
+        elements(&list["items"]).iter().filter_map(trouble).collect()
+    }
+}
+
+impl Drop for PodRun {
+    fn drop(&mut self) {
+        info!("deleting the pods");
+        drop(self.cleaner.stdin.take());
+        let mut complaint = String::new();
+        if let Some(mut errors) = self.cleaner.stderr.take() {
+            // The exit status decides.
+            let _ = errors.read_to_string(&mut complaint);
+        }
+        // Without kubectl there are no pods, and the shell ends with 127.
+        if !self.cleaner.wait().is_ok_and(|status| matches!(status.code(), Some(0 | 127))) {
+            let why = complaint.lines().last().unwrap_or_default();
+            (self.log)(&format!(
+                "pods may be left, so run kubectl delete pods {}: {why}",
+                self.selection.join(" ")
+            ));
+        }
+    }
+}
+
+fn trouble(pod: &Value) -> Option<Trouble> {
+    let status = &pod["status"];
+    let mut states = vec![status];
+    for container in
+        elements(&status["initContainerStatuses"]).iter().chain(elements(&status["containerStatuses"]))
+    {
+        states.extend([&container["state"]["waiting"], &container["state"]["terminated"]]);
+    }
+    states.extend(
+        elements(&status["conditions"]).iter().filter(|condition| condition["type"] == "PodScheduled"),
+    );
+    // An agent that ends by itself has printed its reason.
+    let state = states.into_iter().find(|state| {
+        state["reason"].as_str().is_some_and(|reason| !["Completed", "Error"].contains(&reason))
+    })?;
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    Some(Trouble {
+        pod: text(&pod["metadata"]["name"]),
+        reason: text(&state["reason"]),
+        message: text(&state["message"]),
+    })
+}
+
+fn elements(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_reason_comes_from_the_pod_its_container_or_the_scheduler() {
+        let reason = |status| trouble(&json!({ "status": status })).map(|trouble| trouble.reason);
+        let container = |state| json!({ "containerStatuses": [{ "state": state }], "conditions": [{ "type": "PodScheduled" }] });
+        for (status, expected) in [
+            (container(json!({ "running": {} })), None),
+            (container(json!({ "terminated": { "reason": "Completed" } })), None),
+            (container(json!({ "terminated": { "reason": "OOMKilled" } })), Some("OOMKilled")),
+            (container(json!({ "waiting": { "reason": "ImagePullBackOff" } })), Some("ImagePullBackOff")),
+            (
+                json!({ "conditions": [{ "type": "PodScheduled", "reason": "Unschedulable" }] }),
+                Some("Unschedulable"),
+            ),
+            (json!({ "reason": "Evicted" }), Some("Evicted")),
+        ] {
+            assert_eq!(reason(status).as_deref(), expected);
+        }
+    }
+}

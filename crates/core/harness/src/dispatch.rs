@@ -1,0 +1,245 @@
+//! Turns the schedule into actions for nodes, and into notes for the recorder. A remote cluster gets the actions seconds before the recorder
+//! gets the notes, so nothing here depends on the recorder.
+
+use std::time::Duration;
+
+use rumormill_metrics::Recorder;
+use rumormill_protocol::{Command, Contact, Key, NodeId, NodeSet, Time};
+use rumormill_scenario::{FaultKind, Scenario};
+
+use crate::{
+    Action,
+    faults::FaultInjector,
+    progress::Ticker,
+    schedule::{Schedule, ScheduledStep},
+};
+
+/// The generator gives up a write if it is later than this. Otherwise an overloaded run would not end on time.
+const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// The source of all actions of one measurement.
+pub(crate) struct Dispatcher<'a> {
+    scenario: &'a Scenario,
+    schedule: Schedule,
+    faults: FaultInjector<'a>,
+    /// The nodes that are up after all steps so far.
+    up: NodeSet,
+    last_write_number: u64,
+}
+
+/// The actions of one scheduled step.
+pub(crate) struct Dispatch {
+    /// The scheduled time.
+    pub(crate) at: Time,
+    pub(crate) actions: Vec<(NodeId, Action)>,
+    pub(crate) note: Note,
+}
+
+/// The meaning of a step for the recorder.
+pub(crate) enum Note {
+    /// The recorder needs it before the events that it causes.
+    Request(Request),
+    /// The recorder needs it after all earlier events, and before all later ones.
+    Transition(Transition),
+    /// The step changes no ground truth.
+    Nothing,
+}
+
+/// A part of the workload.
+pub(crate) enum Request {
+    Write { writer: NodeId, key: Key },
+    DroppedWrite,
+    Proposal { slot: u64, proposers: Vec<NodeId> },
+}
+
+/// A change of the faults or of the members.
+pub(crate) struct Transition {
+    kind: TransitionKind,
+    /// The nodes whose pause begins (`true`) or ends.
+    paused: Vec<(NodeId, bool)>,
+}
+
+/// Faults are numbered by their index in the plan.
+#[derive(Clone, Copy)]
+enum TransitionKind {
+    Begin(usize),
+    End(usize),
+    Join(NodeId),
+    Leave(NodeId),
+    /// A period of a recurring fault begins or ends.
+    Period,
+}
+
+impl<'a> Dispatcher<'a> {
+    /// Creates the dispatcher of a warm-up that begins at `start`. Its writes have the numbers that `recorder` will give them.
+    pub(crate) fn new(
+        scenario: &'a Scenario,
+        contacts: Vec<Contact>,
+        start: Time,
+        recorder: &Recorder<'_>,
+    ) -> Self {
+        Self {
+            scenario,
+            schedule: Schedule::new(scenario, &scenario.plan, start),
+            up: contacts.iter().map(|contact| contact.id).filter(|&node| recorder.is_up(node)).collect(),
+            faults: FaultInjector::new(scenario, contacts),
+            last_write_number: recorder.last_write_number(),
+        }
+    }
+
+    /// The time of the next step.
+    pub(crate) fn next_at(&self) -> Option<Time> {
+        self.schedule.next_at()
+    }
+
+    /// Removes the next step that is scheduled for `until` or earlier. `now` is the present time at the nodes.
+    pub(crate) fn pop(&mut self, until: Time, now: Time) -> Option<Dispatch> {
+        let (at, step) = self.schedule.pop(until)?;
+        let (actions, note) = match step {
+            ScheduledStep::Write { .. } if now > at + WRITE_DELAY_MAX => {
+                (Vec::new(), Note::Request(Request::DroppedWrite))
+            }
+            ScheduledStep::Write { writer, key, value } => {
+                self.last_write_number += 1;
+                let number = self.last_write_number;
+                let note = Note::Request(Request::Write { writer, key: key.clone() });
+                let command = match value {
+                    Some(value) => Command::Put { number, key, value },
+                    None => Command::Delete { number, key },
+                };
+                (vec![(writer, Action::Command(command))], note)
+            }
+            ScheduledStep::Propose { slot, values } => {
+                let proposers = values.iter().map(|(proposer, _)| *proposer).collect();
+                let actions = values
+                    .into_iter()
+                    .map(|(node, value)| (node, Action::Command(Command::Propose { slot, value })));
+                (actions.collect(), Note::Request(Request::Proposal { slot, proposers }))
+            }
+            ScheduledStep::Discover(since) => (self.faults.discover(since), Note::Nothing),
+            ScheduledStep::Begin(fault) => {
+                let actions = self.faults.begin(fault);
+                self.transition(TransitionKind::Begin(fault), actions)
+            }
+            ScheduledStep::End(fault) => {
+                let actions = self.faults.end(fault);
+                self.transition(TransitionKind::End(fault), actions)
+            }
+            ScheduledStep::Join(node, since) => {
+                let actions = self.faults.join(node, since);
+                self.transition(TransitionKind::Join(node), actions)
+            }
+            ScheduledStep::Leave(node) => {
+                self.transition(TransitionKind::Leave(node), vec![(node, Action::Command(Command::Leave))])
+            }
+            ScheduledStep::BeginPeriod(fault, index) => {
+                let actions = vec![self.faults.begin_period(fault, index)];
+                self.transition(TransitionKind::Period, actions)
+            }
+            ScheduledStep::EndPeriod(fault, index, since) => {
+                let actions = self.faults.end_period(fault, index, since).into_iter().collect();
+                self.transition(TransitionKind::Period, actions)
+            }
+        };
+        Some(Dispatch { at, actions, note })
+    }
+
+    fn transition(
+        &mut self,
+        kind: TransitionKind,
+        mut actions: Vec<(NodeId, Action)>,
+    ) -> (Vec<(NodeId, Action)>, Note) {
+        // A node that is down cannot be paused or blocked. A node that is about to leave still needs its
+        // faults to end, because it has to say goodbye first.
+        actions.retain(|(node, action)| {
+            self.up.contains(*node) || !matches!(action, Action::Pause | Action::Block { .. })
+        });
+        let mut paused = Vec::new();
+        for (node, action) in &actions {
+            match action {
+                Action::Pause => paused.push((*node, true)),
+                Action::Resume if self.up.contains(*node) => paused.push((*node, false)),
+                _ => {}
+            }
+        }
+        let faults = &self.scenario.plan.faults;
+        match kind {
+            TransitionKind::Begin(fault) if faults[fault].kind == FaultKind::JoinStorm => {
+                self.set_up(&faults[fault].nodes, true);
+            }
+            TransitionKind::Begin(fault) if faults[fault].kind.stops_nodes() => {
+                self.set_up(&faults[fault].nodes, false);
+            }
+            TransitionKind::End(fault) if faults[fault].kind.stops_nodes() => {
+                self.set_up(&faults[fault].nodes, true);
+            }
+            TransitionKind::Join(node) => self.set_up(&[node], true),
+            TransitionKind::Leave(node) => self.set_up(&[node], false),
+            TransitionKind::Begin(_) | TransitionKind::End(_) | TransitionKind::Period => {}
+        }
+        (actions, Note::Transition(Transition { kind, paused }))
+    }
+
+    fn set_up(&mut self, nodes: &[NodeId], is_up: bool) {
+        for &node in nodes {
+            if is_up {
+                self.up.insert(node);
+            } else {
+                self.up.remove(node);
+            }
+        }
+    }
+}
+
+impl Request {
+    /// Records the request with its scheduled time.
+    pub(crate) fn record(self, at: Time, recorder: &mut Recorder<'_>) {
+        match self {
+            Self::Write { writer, key } => {
+                recorder.intend(writer, at, &key);
+            }
+            Self::DroppedWrite => recorder.drop_write(),
+            Self::Proposal { slot, proposers } => recorder.intend_to_settle(slot, at, &proposers),
+        }
+    }
+}
+
+impl Transition {
+    /// Records that the transition happens at this time.
+    pub(crate) fn record(
+        self,
+        at: Time,
+        scenario: &Scenario,
+        recorder: &mut Recorder<'_>,
+        ticker: &mut Ticker<'_>,
+    ) {
+        match self.kind {
+            TransitionKind::Begin(number) => {
+                let fault = &scenario.plan.faults[number];
+                if matches!(fault.kind, FaultKind::JoinStorm | FaultKind::Leave) {
+                    ticker.set_presence(fault.nodes.iter().copied(), fault.kind == FaultKind::JoinStorm);
+                }
+                recorder.begin(number, at);
+            }
+            TransitionKind::End(number) => {
+                let fault = &scenario.plan.faults[number];
+                if fault.kind == FaultKind::Leave {
+                    ticker.set_presence(fault.nodes.iter().copied(), true);
+                }
+                recorder.end(number, at);
+            }
+            TransitionKind::Join(node) => {
+                ticker.set_presence([node], true);
+                recorder.joined(node, at);
+            }
+            TransitionKind::Leave(node) => {
+                ticker.set_presence([node], false);
+                recorder.left(node, at);
+            }
+            TransitionKind::Period => {}
+        }
+        for (node, is_paused) in self.paused {
+            recorder.set_paused(node, at, is_paused);
+        }
+    }
+}

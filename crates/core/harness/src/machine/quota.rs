@@ -1,0 +1,118 @@
+//! The limit of CPU time that the control groups of this process set, in cgroup v1 or v2.
+
+use std::{fs, path::Path};
+
+use rumormill_metrics::CpuQuota;
+
+use super::{cores, proc};
+
+/// The tightest limit, with the counters of its group.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct QuotaReading {
+    pub(super) cores: f64,
+    periods: u64,
+    throttled_periods: u64,
+    throttled_us: u64,
+}
+
+impl QuotaReading {
+    /// `None` without a limit.
+    pub(super) fn take() -> Option<Self> {
+        Self::read(Path::new("/sys/fs/cgroup"), &fs::read_to_string("/proc/self/cgroup").ok()?)
+    }
+
+    /// Finds the tightest limit of these groups and their parents. `groups` has the format of `/proc/self/cgroup`.
+    fn read(mount: &Path, groups: &str) -> Option<Self> {
+        let mut readings = Vec::new();
+        for line in groups.lines() {
+            let mut columns = line.splitn(3, ':').skip(1);
+            let root = match columns.next() {
+                Some("") => mount.to_owned(),
+                Some(controllers) if controllers.split(',').any(|name| name == "cpu") => mount.join("cpu"),
+                _ => continue,
+            };
+            let group = root.join(columns.next().unwrap_or_default().trim_start_matches('/'));
+            readings.extend(
+                group.ancestors().take_while(|above| above.starts_with(&root)).filter_map(Self::read_group),
+            );
+        }
+        readings.into_iter().min_by(|left, right| left.cores.total_cmp(&right.cores))
+    }
+
+    fn read_group(group: &Path) -> Option<Self> {
+        let file = |name| fs::read_to_string(group.join(name)).ok();
+        let limit =
+            file("cpu.max").or_else(|| Some(file("cpu.cfs_quota_us")? + &file("cpu.cfs_period_us")?))?;
+        // Without a limit, the quota is "max" or -1.
+        let mut numbers = limit.split_whitespace().map(|word| word.parse::<u64>().ok().filter(|&us| us > 0));
+        let quota_us = numbers.next()??;
+        let period_us = numbers.next()??;
+        let stat = file("cpu.stat").unwrap_or_default();
+        let throttled_us = proc::field(&stat, "throttled_usec")
+            .or_else(|| Some(proc::field(&stat, "throttled_time")? / 1_000));
+        Some(Self {
+            cores: quota_us as f64 / period_us as f64,
+            periods: proc::field(&stat, "nr_periods").unwrap_or(0),
+            throttled_periods: proc::field(&stat, "nr_throttled").unwrap_or(0),
+            throttled_us: throttled_us.unwrap_or(0),
+        })
+    }
+
+    /// The limit, and its effect since an earlier reading.
+    pub(super) fn since(self, earlier: Self) -> CpuQuota {
+        let periods = self.periods.saturating_sub(earlier.periods);
+        CpuQuota {
+            cores: self.cores,
+            throttled_share: self.throttled_periods.saturating_sub(earlier.throttled_periods) as f64
+                / periods.max(1) as f64,
+            throttled_seconds: self.throttled_us.saturating_sub(earlier.throttled_us) as f64 / 1e6,
+        }
+    }
+}
+
+/// The CPU time that this process may use, in cores. The limit of a container can make it a fraction, such as 0.5 or 1.9.
+pub fn usable_cores() -> f64 {
+    let Some(quota) = QuotaReading::take() else { return cores() as f64 };
+    let allowed =
+        fs::read_to_string("/proc/self/status").ok().and_then(|status| proc::allowed_cores(&status));
+    allowed.map_or(quota.cores, |allowed| quota.cores.min(allowed.len() as f64))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(files: &[(&str, &str)], groups: &str) -> Option<QuotaReading> {
+        let mount = tempfile::tempdir().expect("a temporary directory");
+        for (name, text) in files {
+            let file = mount.path().join(name);
+            fs::create_dir_all(file.parent().expect("it is below the mount")).expect("it can be written");
+            fs::write(file, text).expect("it can be written");
+        }
+        QuotaReading::read(mount.path(), groups)
+    }
+
+    #[test]
+    fn the_tightest_limit_of_all_parents_is_a_fraction() {
+        let stat = "usage_usec 7\nnr_periods 209\nnr_throttled 204\nthrottled_usec 9500000\n";
+        let files = [
+            ("pod/cpu.max", "50000 100000\n"),
+            ("pod/cpu.stat", stat),
+            ("pod/agent/cpu.max", "190000 100000\n"),
+        ];
+        let now = read(&files, "0::/pod/agent\n").expect("there is a limit");
+        let start = QuotaReading { periods: 9, throttled_periods: 4, throttled_us: 500_000, ..now };
+        assert_eq!(now.since(start), CpuQuota { cores: 0.5, throttled_share: 1.0, throttled_seconds: 9.0 });
+        assert_eq!(read(&[("cpu.max", "max 100000\n")], "0::/\n"), None);
+    }
+
+    #[test]
+    fn a_container_of_cgroup_v1_sees_its_group_at_the_root() {
+        let groups = "5:cpuset:/\n4:cpu,cpuacct:/docker/1f\n";
+        let period = ("cpu/cpu.cfs_period_us", "100000\n");
+        let files =
+            [("cpu/cpu.cfs_quota_us", "190000\n"), period, ("cpu/cpu.stat", "throttled_time 3000000\n")];
+        assert_eq!(read(&files, groups).map(|quota| (quota.cores, quota.throttled_us)), Some((1.9, 3_000)));
+        assert_eq!(read(&[("cpu/cpu.cfs_quota_us", "-1\n"), period], groups), None);
+    }
+}
