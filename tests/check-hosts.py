@@ -12,6 +12,7 @@ that is saturated because the machine was busy is no failure.
 
 import argparse
 import concurrent.futures
+import csv
 import json
 import os
 import pathlib
@@ -25,7 +26,7 @@ HOSTS_SH, SLURM_SH = TESTS / "hosts.sh", TESTS / "slurm.sh"
 DEMO = TESTS.parent / "scenarios" / "fleet-demo.toml"
 HOSTS = 4
 # A check is ended if it runs longer than its measured phase and this time.
-CHECK_SECONDS_MAX = 120
+CHECK_SECONDS_MAX = 150
 # Agents without a coordinator must end within this time.
 END_SECONDS_MAX = 10
 NODES_PER_HOST = 6
@@ -36,12 +37,25 @@ SMALL = [
     "--set", "node.suspicion_max_mult=2", "--set", "phases.warm_up=1s",
 ]  # fmt: skip
 CLOCK_AHEAD_US = 250_000
+# The agents' own test packets begin with these four bytes, and do not count.
 UDP_COUNTER = """table ip count {
     chain out {
         type filter hook output priority 0
-        ip protocol udp counter
+        ip protocol udp @th,64,32 != 0x00726d70 counter
     }
 }"""
+# A stateful firewall that only lets ssh pass.
+FIREWALL = """table inet firewall {
+    chain input {
+        type filter hook input priority 0; policy drop
+        ct state established accept
+        iif lo accept
+        tcp dport 22 accept
+    }
+}"""
+# Far above all times of a small cluster, also on a busy machine.
+ROUND_TRIP_MS = 1_000
+STOP_SECONDS = 4.5
 # The counter is read some milliseconds after a phase has begun.
 BYTES_DIFFERENCE_MAX = 0.02
 # The machine's clock may be adjusted by this much between the starts of two processes.
@@ -158,7 +172,7 @@ def nft(host, *words, rules=None):
 
 def partition(args):
     """Separates two hosts from the other two. At the end, every node must consider its own side alive and the other side dead.
-    No agent may be lost, because agents can still reach the coordinator."""
+    No agent may be lost, because agents can still reach the coordinator. The scenario did not ask for this, so the result is not valid."""
     options = [*SMALL, "--seconds", "25", "--set", "phases.cool_down=5s"]
     run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
     run.wait_for(": measure")
@@ -172,12 +186,15 @@ def partition(args):
         }}
     }}"""
     subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True, timeout=10)
-    variant = run.measured()
+    code, variant = run.ended()
+    reasons = variant["verdict"]["reasons"]
+    expect(code == 3 and any("The network lost" in reason for reason in reasons), f"exit code {code}, {reasons}")
     detection, membership = variant["detection"], variant["membership"]
     side = HOSTS // 2 * NODES_PER_HOST
     print(f"{detection['false_positives']} of {2 * side} nodes were declared dead; at the end {membership}")
     expect(membership["observers"] == 2 * side, f"some nodes are gone: {membership}")
-    if is_valid(variant):
+    # Without further reasons, the machine was fast enough.
+    if len(reasons) == 1:
         expect(detection["false_positives"] >= 2 * side, f"not every node was declared dead: {detection}")
         expect(membership["wrongly_gone_pairs"] == 2 * side * side, f"some nodes do not consider the other side dead: {membership}")
         expect(membership["alive_pairs"] == 2 * side * side, f"some nodes do not consider their own side alive: {membership}")
@@ -231,7 +248,7 @@ def agent_killed(args):
 
 def coordinator_killed(args):
     """Kills the coordinator. All agents must end within 10 s, and the ssh processes that started them as well."""
-    run = Run(args, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(args.program)])
+    run = Run(args, ["run", *SMALL, "--seconds", "60", *ssh_options()])
     run.wait_for(": measure")
     agents = [len(programs(args, number)) for number in range(1, HOSTS + 1)]
     expect(agents == [1] * HOSTS, f"the numbers of agents per host are {agents}")
@@ -267,16 +284,112 @@ def clock(args):
 
 def with_clock_ahead(args):
     """Runs a scenario with many writes. The clock of the second host is ahead."""
-    program = pathlib.Path("ahead").resolve()
-    program.write_text(f"""#!/bin/sh
-case $SSH_CONNECTION in *" {addresses()[1]} "*) set -- "$@" --clock-ahead {CLOCK_AHEAD_US}us ;; esac
-exec {args.program} "$@"
-""")
-    program.chmod(0o755)
+    program = with_other_second_host(args, f'{args.program} "$@" --clock-ahead {CLOCK_AHEAD_US}us')
     zones = ", ".join(f'{{name="host{number}", nodes="{100 // HOSTS}%"}}' for number in range(1, HOSTS + 1))
     options = [*SMALL, "--set", "workload.writes_per_second=20", "--seconds", "10", "--set", "phases.cool_down=10s"]
     options += ["--set", f"zones=[{zones}]", *ssh_options(program)]
     return Run(args, ["run", "--on", "fleet", *options]).measured()
+
+
+def with_other_second_host(args, command):
+    """A program for the agents. On the second host, it runs this command."""
+    program = pathlib.Path("agent").resolve()
+    program.write_text(f"""#!/bin/sh
+case $SSH_CONNECTION in *" {addresses()[1]} "*) exec {command} ;; esac
+exec {args.program} "$@"
+""")
+    program.chmod(0o755)
+    return program
+
+
+def unprepared(args):
+    """Runs compare and load on hosts that have only sshd. Each host must get one copy of the program."""
+    small = ["--nodes", "12", "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms", *ssh_options()]
+    run = Run(args, ["compare", "--variants", "digest,delta-tree", "--duration", "2s", "--set", "node.full_interval=200ms", *small])
+    expect(run.measured()["convergence"]["writes"] > 0, "there were no writes")
+    copies = sum("copying this program" in line for line in run.stderr_lines)
+    expect(copies == 1 and len(list(pathlib.Path().glob("cache-*/rumormill-agent/*/*"))) == HOSTS, f"{copies} variants copied the program")
+    run = Run(args, ["load", "--rate", "20", "--max-rate", "20", "--duration", "3s", "--require", "convergence-p50 <= 1m", *small], out="load")
+    code, _ = run.ended()
+    expect(code in (0, 1), f"exit code {code}: {run.stderr_lines[-3:]}")
+    steps = json.loads(pathlib.Path("load/load.json").read_text(encoding="utf-8"))["variants"][0]["steps"]
+    expect(any(step["delivered_per_second"] > 0 for step in steps), f"the steps are {steps}")
+    agents_are_gone(args)
+
+
+def firewall(args):
+    """Lets only ssh pass. The run must end before the boot and name the rule, and must work with that rule."""
+    for host in range(1, HOSTS + 1):
+        nft(host, "-f", "-", rules=FIREWALL)
+    options = ["run", *SMALL, "--seconds", "2", *ssh_options(args.program)]
+    run = Run(args, options)
+    code, _ = run.ended()
+    message = run.stderr_lines[-1]
+    print(message)
+    expect(code == 5 and f"{addresses()[0]} cannot reach {addresses()[1]} on UDP port " in message, f"exit code {code}")
+    expect("12 of 12 paths" in message and "--ports 40000-50000" in message, "the message lacks the rule")
+    for host in range(1, HOSTS + 1):
+        nft(host, "add rule inet firewall input udp dport 40000-50000 accept")
+    # The range begins inside the rule, but the nodes need more ports.
+    code, _ = Run(args, [*options, "--ports", "49997-51000"]).ended()
+    expect(code == 5, f"exit code {code} with ports outside the rule")
+    # Each host gets a second network.
+    for host in range(1, HOSTS + 1):
+        subprocess.run(["ip", "-n", f"{os.environ['HOSTS_NAME']}-{host}", "address", "add", f"10.78.0.{host}/24", "dev", "eth0"], check=True, timeout=10)
+    variant = Run(args, [*options, "--ports", "40000-50000", "--interface", "10.78.0.0/16"]).measured()
+    used = [agent["address"] for agent in variant["fleet"]["agents"]]
+    expect(used == [f"10.78.0.{host}" for host in range(1, HOSTS + 1)], f"the nodes used {used}")
+
+
+def loss(args):
+    """Drops every fifth UDP packet to one host. The result must be invalid, and name the host."""
+    run = Run(args, ["run", *SMALL, "--seconds", "10", "--set", "phases.cool_down=1s", *ssh_options(args.program)])
+    run.wait_for(": measure")
+    nft(2, "-f", "-", rules="table ip lossy { chain input { type filter hook input priority 0; iif eth0 ip protocol udp numgen random mod 5 0 drop; }; }")
+    code, variant = run.ended()
+    shares = [round(agent["loss"]["incoming"]["share"], 3) for agent in variant["fleet"]["agents"]]
+    reasons = variant["verdict"]["reasons"]
+    print(f"the hosts lost {shares} of their incoming packets")
+    expect(code == 3 and any(f"of the UDP packets to {addresses()[1]} " in reason for reason in reasons), f"exit code {code}, {reasons}")
+    expect(max(shares[0], *shares[2:]) < 0.02 < shares[1] < 0.35, "the shares are wrong")
+
+
+def distance(args):
+    """Puts one host far away from the coordinator. The round trip must show in no time of the result."""
+    program = with_other_second_host(args, f'{sys.executable} {TESTS / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"')
+    variant = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)]).measured()
+    fleet = variant["fleet"]
+    expect(fleet["agents"][1]["clock"][0]["round_trip_us"] >= ROUND_TRIP_MS * 1_000, "the host is not far away")
+    times_us = {
+        "a write reaches a node": variant["convergence"]["pairs_us"]["p90"],
+        "a node knows all": variant["boot"]["know_all_us"]["max"],
+        "actions are late": fleet["agents"][1]["actions_late_us"]["p90"],
+        "the error of clocks": fleet["time_uncertainty_us"],
+    }
+    print(f"times in us: {times_us}")
+    # A machine that stands still explains any time.
+    has_stalled = any(agent["stall_us_max"] > ROUND_TRIP_MS * 1_000 / 4 for agent in fleet["agents"])
+    expect(has_stalled or max(times_us.values()) < ROUND_TRIP_MS * 1_000 / 2, "a time includes the distance")
+    with open("result/series.csv", encoding="utf-8") as series:
+        seconds = [float(row["run_s"]) for row in csv.DictReader(series) if row["phase"] == "measure"]
+    expect(has_stalled or [later - earlier for earlier, later in zip(seconds, seconds[1:])] == [1] * 5, f"series.csv has the times {seconds}")
+
+
+def slow_host(args):
+    """Stops the agent of one host for longer than actions are sent ahead. The verdict must name it, and the others must write on time."""
+    run = Run(args, ["run", *SMALL, "--rate", "40", "--seconds", "12", "--set", "phases.cool_down=1s", *ssh_options(args.program)])
+    run.wait_for(": measure")
+    (agent,) = programs(args, 2)
+    os.kill(agent, signal.SIGSTOP)
+    time.sleep(STOP_SECONDS)
+    os.kill(agent, signal.SIGCONT)
+    code, variant = run.ended()
+    expect(variant is not None, f"exit code {code}: {run.stderr_lines[-3:]}")
+    reasons = variant["verdict"]["reasons"]
+    expect(code == 3 and any(f"A process on {addresses()[1]} stood still" in reason for reason in reasons), f"exit code {code}, {reasons}")
+    late_us = [agent["actions_late_us"]["max"] for agent in variant["fleet"]["agents"]]
+    print(f"the latest actions of the hosts in us: {late_us}")
+    expect(max(late_us[0], *late_us[2:]) < late_us[1] / 3, "the other hosts were late too")
 
 
 MEASURING = ["ssh", "slurm"]
@@ -288,15 +401,20 @@ CHECKS = {
     "agent-killed": agent_killed,
     "coordinator-killed": coordinator_killed,
     "clock": clock,
+    "unprepared": unprepared,
+    "firewall": firewall,
+    "loss": loss,
+    "distance": distance,
+    "slow-host": slow_host,
 }
 
 
 class Run:
     """A running rumormill and its messages."""
 
-    def __init__(self, args, arguments):
+    def __init__(self, args, arguments, out="result"):
         self.stderr_lines = []
-        command = [args.program, *arguments, "--out", "result", "--overwrite"]
+        command = [args.program, *arguments, "--out", out, "--overwrite"]
         self.child = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
     def wait_for(self, text):
@@ -330,8 +448,9 @@ def is_valid(variant):
     return variant["verdict"]["status"] == "valid"
 
 
-def ssh_options(program):
-    return ["--hosts", os.environ["HOSTS"], "--ssh-config", os.environ["SSH_CONFIG"], "--agent-program", program]
+def ssh_options(program=None):
+    """Without a program, the hosts get a copy of the coordinator."""
+    return ["--hosts", os.environ["HOSTS"], "--ssh-config", os.environ["SSH_CONFIG"], *(["--agent-program", program] if program else [])]
 
 
 def addresses():

@@ -97,16 +97,16 @@ Host $SUBNET.*
 CONFIG
     for ((number = 1; number <= $1; number++)); do
         echo "$SUBNET.$number $(cat "$HOSTS_STATE/host_key.pub")" >>"$HOSTS_STATE/known_hosts"
+        # Each host has its own directory for copies of rumormill.
         ip netns exec "$HOSTS_NAME-$number" /usr/sbin/sshd -f "$HOSTS_STATE/sshd_config" -E "$HOSTS_STATE/sshd.$number.log" \
-            -o "ListenAddress=$SUBNET.$number"
+            -o "ListenAddress=$SUBNET.$number" -o "SetEnv=XDG_CACHE_HOME=$HOSTS_STATE/cache-$number"
     done
 }
 
 usage_of() {
     echo "The hosts $HOSTS are ready. Use and remove them with"
     if [[ -e $SSH_CONFIG ]]; then
-        echo "  ip netns exec $HOSTS_NAME rumormill run scenarios/fleet-demo.toml --on fleet --hosts $HOSTS \\"
-        echo "      --ssh-config $SSH_CONFIG --agent-program \"\$(command -v rumormill)\""
+        echo "  ip netns exec $HOSTS_NAME rumormill run scenarios/fleet-demo.toml --hosts $HOSTS --ssh-config $SSH_CONFIG"
     fi
     echo "  tests/hosts.sh down $HOSTS_NAME"
 }
