@@ -46,7 +46,8 @@ def contradictions(variant, printed, explained):
         found.append(f"{deaths} false deaths in the table, but {stated} in the sentence: {words}")
     for sentence, label in TIMES:
         time, cell = re.search(sentence, words), row(table, label)
-        if time and cell and cell != time[1]:
+        # With few cases, the sentence has the slowest one, and the row has the median.
+        if time and cell and cell != time[1] and "in the slowest of" not in time[1]:
             found.append(f"{label}: {cell} in the table, but the sentence says {time[1]}")
     if "had healed" in words and variant["membership"]["wrongly_gone_pairs"]:
         found.append(f"live nodes are considered dead at the end, but the sentences say: {words}")

@@ -151,6 +151,9 @@ pub struct DeathsInReach {
     /// Part of `nodes`: nobody in reach declared them dead while they were up, but a node in reach considered them dead or gone at the
     /// end. A partition or a restart that the cluster has not overcome leaves such nodes.
     pub lasting: u64,
+    /// The position in `faults` of the fault that has hit the other nodes last before their death. Missing unless it is the same for all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<usize>,
     /// When the first of these nodes was declared dead, counted from the beginning of the measured phase.
     pub from_us: u64,
     /// When the last of these nodes was declared dead for the first time.

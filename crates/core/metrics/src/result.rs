@@ -158,7 +158,7 @@ pub struct VariantResult {
     /// Faults of the scenario, in order of time.
     #[serde(default)]
     pub faults: Vec<FaultReport>,
-    /// The anomalies of the run, the worst first, at most ten. The last one can be the slowest write.
+    /// The anomalies of the run, the worst first. After ten, only the first one of each further kind follows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "concerns")]
     pub anomalies: Vec<Anomaly>,

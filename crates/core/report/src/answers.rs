@@ -7,42 +7,35 @@ mod false_deaths;
 mod missed;
 mod overload;
 mod questions;
+mod runs;
 
 use rumormill_metrics::{
-    AnomalyKind, Basis, Family, MetricSpec, MetricValue, Record, RunResult,
-    Statistic::P50,
-    VariantResult, VerdictStatus,
-    bandwidth::WIRE,
-    convergence::UNCONVERGED,
-    detection::{DEATHS_IN_REACH, UNDETECTED},
-    shards,
+    Anomaly, AnomalyKind, Basis, Family, MetricSpec, MetricValue, Record, RunResult, VariantResult,
+    VerdictStatus, bandwidth::WIRE,
 };
 
 use crate::{
-    Index,
     chart_bar::{Bar, bar},
-    estimates::{VariantRuns, cells},
     metrics::{
         LOWER_BOUND_MARK, SLOW_WRITES, busiest_node_rate, has_slow_writes, is_mostly_handshakes, plus_minus,
         share_of_handshakes,
     },
-    outcome::deaths as mean_deaths,
     purposes::purposes,
     story::duration,
     strategies,
 };
 pub use better::{better, has_two_libraries};
-pub(crate) use false_deaths::false_deaths;
+use false_deaths::false_deaths;
 use overload::overload;
 use questions::{
     DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, RESIDUE, RUMOR, SHORT_PARTITION, START, Times, WRITES,
 };
 use rumormill_protocol::{Unit, text::list, units};
 use rumormill_scenario::FaultKind;
+pub(crate) use runs::summarise_index;
 
 const BANDWIDTH: &str = "Bandwidth";
 const NOTICED_US: f64 = 100_000.0;
-const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
 
 /// The answer to one question.
 #[derive(Clone, Debug, PartialEq)]
@@ -96,11 +89,15 @@ pub fn worst(result: &RunResult) -> Option<String> {
     Some(format!("{name}{worst}."))
 }
 
-/// The sentence about live nodes that were declared dead, or that still are at the end, if nothing worse happened to the only variant.
+/// The sentence about live nodes that were declared dead, or about a cluster that has not healed, if nothing worse happened to the only variant.
 fn leading_sentence(result: &RunResult) -> Option<String> {
     let [only] = &result.variants[..] else { return None };
-    let deaths = only.detection.deaths_in_reach.filter(|deaths| deaths.nodes > 0)?;
-    let is_worst = only.anomalies.first().is_none_or(|anomaly| anomaly.kind >= AnomalyKind::FalseDeath);
+    let deaths = only.detection.deaths_in_reach?;
+    let worst = only.anomalies.first();
+    let is_worst = match deaths.nodes {
+        0 => missed::ends_too_early(only) && !worst.is_some_and(Anomaly::is_bad),
+        _ => worst.is_none_or(|anomaly| anomaly.kind >= AnomalyKind::Split),
+    };
     if !is_worst || !result.verdict.status.is_valid() {
         return None;
     }
@@ -152,99 +149,6 @@ fn all_answers(result: &RunResult) -> String {
     let sentences =
         sentences.filter(|sentence| Some(sentence) != first.as_ref()).map(|sentence| sentence + ".");
     sentences.chain(doubt).collect::<Vec<_>>().join(" ")
-}
-
-/// Summarises many runs: what happened or the range of costs, and then how many are valid. If some are not, this comes first.
-pub(crate) fn summarise_index(index: &Index) -> String {
-    let finished = index.runs.iter().filter_map(|run| run.verdict);
-    let valid = finished.filter(|status| status.is_valid()).count();
-    let runs = format!("{valid} of {} runs are valid.", index.runs.len());
-    let mut rows: Vec<_> = cells(index).into_iter().flatten().filter(VariantRuns::is_valid).collect();
-    let answer = match &rows[..] {
-        [] => return runs,
-        [only] => repetition_sentences(only),
-        _ => {
-            rows.retain(|row| row.estimate(&WIRE.path()).is_some());
-            costs(&rows)
-        }
-    };
-    let all = match answer.as_str() {
-        "" => runs,
-        _ if valid < index.runs.len() => format!("{runs} {answer}"),
-        _ => format!("{answer} {runs}"),
-    };
-    match &index.better {
-        Some(better) => format!("{better} {all}"),
-        None => all,
-    }
-}
-
-/// Sentences about the repetitions of one scenario.
-fn repetition_sentences(row: &VariantRuns<'_>) -> String {
-    let mut sentences = Vec::new();
-    let deaths: Vec<f64> =
-        row.runs.iter().filter_map(|(_, run)| run.metric_value(&DEATHS_IN_REACH.path())).collect();
-    let with_deaths = deaths.iter().filter(|deaths| **deaths > 0.0).count();
-    if with_deaths > 0 {
-        let mean = mean_deaths(deaths.iter().sum::<f64>() / deaths.len() as f64);
-        let runs = deaths.len();
-        sentences.push(format!(
-            "Live nodes were declared dead in {with_deaths} of {runs} runs, {mean} nodes per run on average."
-        ));
-    }
-    sentences.extend(mean_sentence(row, WIRE, "Each node sends {}"));
-    sentences.extend(mean_sentence(row, DETECTION.main(), DETECTION.sentence));
-    sentences.extend(
-        runs_with(row, UNDETECTED).map(|runs| format!("Some node missed a dead one in {runs} runs.")),
-    );
-    sentences.extend(mean_sentence(row, WRITES.main(), WRITES.sentence));
-    sentences.extend(
-        runs_with(row, UNCONVERGED)
-            .map(|runs| format!("Some node lacked a write at the end of {runs} runs.")),
-    );
-    sentences.extend(outage(row));
-    sentences.join(" ")
-}
-
-/// A sentence with the mean of a metric in place of `{}`. `None` if the mean is only a lower bound.
-fn mean_sentence(row: &VariantRuns<'_>, metric: MetricSpec, sentence: &str) -> Option<String> {
-    let metric = metric.metric();
-    let estimate = row.estimate(&metric.path).filter(|estimate| !estimate.is_bound)?;
-    Some(sentence.replace("{}", &estimate.shown(metric.unit)) + ".")
-}
-
-/// The runs in which a count is above 0, such as `2 of 5`. `None` if there are none.
-fn runs_with(row: &VariantRuns<'_>, count: MetricSpec) -> Option<String> {
-    let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.metric_value(&count.path())).collect();
-    let above_zero = counts.iter().filter(|count| **count > 0.0).count();
-    (above_zero > 0).then(|| format!("{above_zero} of {}", counts.len()))
-}
-
-/// How long shards had no primary. The worst run counts, because users of the shard then have no service.
-fn outage(row: &VariantRuns<'_>) -> Option<String> {
-    let usual = row.estimate(&UNSERVED.path()).filter(|usual| !usual.is_bound)?;
-    let worst = row.worst(&UNSERVED.metric()).filter(|worst| !worst.is_bound)?;
-    let usual = units::duration_us(usual.interval.mean as u64);
-    let worst = units::duration_us(worst.max as u64);
-    Some(format!(
-        "A shard without a primary is served again after {usual}, and after {worst} in the worst case."
-    ))
-}
-
-/// The cheapest and the most expensive of several settings or protocols.
-fn costs(rows: &[VariantRuns<'_>]) -> String {
-    let Some(cheapest) = rows.iter().min_by(|a, b| mean_bandwidth(a).total_cmp(&mean_bandwidth(b))) else {
-        return String::new();
-    };
-    let dearest =
-        rows.iter().max_by(|a, b| mean_bandwidth(a).total_cmp(&mean_bandwidth(b))).unwrap_or(cheapest);
-    let least = units::bytes_per_second(mean_bandwidth(cheapest));
-    let most = units::bytes_per_second(mean_bandwidth(dearest));
-    format!("Each node sends {least} ({}) to {most} ({}).", cheapest.name(), dearest.name())
-}
-
-fn mean_bandwidth(row: &VariantRuns<'_>) -> f64 {
-    row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean)
 }
 
 /// The answers that this result has. Without records, the cost has no chart over time.
@@ -312,7 +216,10 @@ fn detection(variants: &[VariantResult]) -> Option<Answer> {
 /// How long live nodes were considered dead after a fault. `None` if there were none.
 fn recovery(variants: &[VariantResult]) -> Option<Answer> {
     let is_needed = variants.iter().any(|variant| variant.detection.no_false_death_us != Some(0));
-    times(&RECOVERY, variants).filter(|_| is_needed)
+    // An earlier fault can have healed, while a partition lasts until the end.
+    let is_cut =
+        |only: &VariantResult| only.membership.wrongly_gone_pairs > 0 && RECOVERY.unfinished(only).is_none();
+    times(&RECOVERY, variants).filter(|_| is_needed && !VariantResult::only(variants).is_some_and(is_cut))
 }
 
 fn partition(variants: &[VariantResult]) -> Option<Answer> {
@@ -330,6 +237,7 @@ fn writes_answer(variants: &[VariantResult]) -> Option<Answer> {
     }
     if let Some(only) = VariantResult::only(variants)
         && has_slow_writes(only)
+        && WRITES.slowest_of_few(only).is_none()
         && let Some(most) = measured_value(only, SLOW_WRITES).filter(|(_, most)| !most.is_bound)
     {
         answer.sentence = Some(format!(
@@ -384,7 +292,8 @@ fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
         let names: Vec<_> = happened.iter().map(|bar| bar.name.clone()).collect();
         let with =
             if names.len() < variants.len() { format!(" with {}", list(&names)) } else { String::new() };
-        sentences.push(question.sentence.replace("{}", &value) + &with);
+        let slowest = VariantResult::only(variants).and_then(|only| question.slowest_of_few(only));
+        sentences.push(slowest.unwrap_or_else(|| question.sentence.replace("{}", &value) + &with));
     }
     sentences.extend(unfinished.iter().cloned());
     if sentences.is_empty() {

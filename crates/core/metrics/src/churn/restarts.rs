@@ -103,7 +103,7 @@ impl Restarts {
         let (_, Reverse(from), node, last) = absences.max()?;
         let at_us = micros_between(start, from);
         let kind = AnomalyKind::RestartMissing;
-        Some(Anomaly { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None })
+        Some(Anomaly { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None, lasts_us: None })
     }
 
     fn latest_stop_mut(&mut self, node: NodeId) -> Option<&mut NodeStop> {

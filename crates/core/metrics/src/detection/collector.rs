@@ -17,6 +17,9 @@ use crate::{
 /// The time after which all nodes must know a new one.
 const JOINS_WITHIN: Duration = Duration::from_secs(30);
 
+/// A false death that lasts for this time without a fault is a split.
+const SPLIT_AFTER: Duration = Duration::from_secs(30);
+
 /// Measures how fast nodes detect crashes, and how often they are wrong.
 ///
 /// Detection times start at the crash. Only nodes that are live for the whole run count as observers of crashes. A false suspicion counts if
@@ -59,6 +62,7 @@ impl Collector for DetectionCollector {
             Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
             Observation::FalseDeathPersists(pair) => {
                 self.false_deaths.record_persisting(at, pair, &truth.faults, &truth.zones);
+                self.check_split(at, pair, truth);
             }
             _ => {}
         }
@@ -141,9 +145,19 @@ impl DetectionCollector {
         let kind = self.false_deaths.record_declaration(at, pair, &truth.faults, &truth.zones);
         if kind != AnomalyKind::DeathByPartition {
             let is_healthy = !truth.faults.ever_hits(pair.member, pair.observer);
-            self.misjudged.record_declaration(at, pair, is_healthy, truth.faults.latest_outage());
+            let hit_by = truth.faults.latest_hit(pair.member, pair.observer);
+            self.misjudged.record_declaration(at, pair, is_healthy, hit_by, truth.faults.latest_outage());
         }
         self.sightings.record(kind, pair.member, at, pair.observer);
+    }
+
+    /// An observer considers a live member dead at the end. Checks whether both had the time to find each other again.
+    fn check_split(&mut self, end: Time, pair: Pair, truth: &GroundTruth) {
+        let Some(declared) = self.false_deaths.declared_at(pair) else { return };
+        let disturbed = truth.faults.last_disturbed(pair.observer, pair.member, end);
+        if declared.max(disturbed.unwrap_or(declared)) + SPLIT_AFTER <= end {
+            self.sightings.record(AnomalyKind::Split, pair.member, declared, pair.observer);
+        }
     }
 
     /// Checks the final view of a member that is up.
@@ -157,9 +171,13 @@ impl DetectionCollector {
     ) {
         let Pair { observer, member } = pair;
         let is_gone = matches!(status, Status::Dead | Status::Left);
+        let has_old_view = status != Status::Unknown && generation < truth.generations.generation(member);
         if let Some(restarted) = truth.generations.restarted(member)
-            && (is_gone || status != Status::Unknown && generation < truth.generations.generation(member))
+            && (has_old_view || is_gone && !truth.generations.knows_generation(observer, member))
         {
+            if at < restarted + Detection::RECOVERY_WAIT_MIN {
+                return;
+            }
             self.sightings.record(AnomalyKind::RestartUnknown, member, restarted, observer);
         }
         if status == Status::Unknown
@@ -189,6 +207,9 @@ impl DetectionCollector {
 }
 
 impl Detection {
+    /// A run that ends sooner after a fault cannot show whether the cluster recovers. Nodes that do not know of a restart yet make no mistake then.
+    pub const RECOVERY_WAIT_MIN: Duration = Duration::from_secs(5);
+
     /// Adds the longest times in which nodes noticed these faults and recovered from them.
     pub(crate) fn with_recovery(self, faults: &[FaultReport], end: &End<'_>) -> Self {
         let longest_partition =

@@ -32,6 +32,8 @@ struct FalseDeath {
     at_healthy: bool,
     /// Whether no partition separated both nodes at the latest declaration.
     is_in_reach: bool,
+    /// The time of the latest declaration.
+    at: Time,
 }
 
 /// The time in which nodes of one zone considered live nodes of another zone dead.
@@ -62,6 +64,7 @@ impl FalseDeaths {
         let death = self.pairs.entry((observer, member)).or_default();
         death.at_healthy |= healthy;
         death.is_in_reach = is_in_reach;
+        death.at = at;
         if !is_in_reach {
             return AnomalyKind::DeathByPartition;
         }
@@ -76,6 +79,11 @@ impl FalseDeaths {
         self.extend_span(at, Pair { observer, member }, zones);
         let is_by_fault = !healthy || faults.disturb(member, observer, at);
         if is_by_fault { AnomalyKind::DeathByFault } else { AnomalyKind::FalseDeath }
+    }
+
+    /// When the observer has last declared the live member dead.
+    pub(super) fn declared_at(&self, Pair { observer, member }: Pair) -> Option<Time> {
+        self.pairs.get(&(observer, member)).map(|death| death.at)
     }
 
     /// An observer gives up a false death.

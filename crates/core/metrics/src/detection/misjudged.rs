@@ -23,6 +23,8 @@ pub(super) struct Misjudged {
 struct Member {
     /// Whether no fault hits the member in the view of one of the observers.
     is_healthy: bool,
+    /// The number of the fault that has hit the member last before the first declaration.
+    hit_by: Option<usize>,
     /// The first declaration.
     first: Time,
     /// The observers that consider the member dead now, and since when there are any.
@@ -35,12 +37,14 @@ struct Member {
 }
 
 impl Misjudged {
-    /// An observer in reach declares a live member dead. `outage` is the latest fault that nodes survive.
+    /// An observer in reach declares a live member dead. `hit_by` is the latest fault of the member. `outage` is the latest fault that
+    /// nodes survive.
     pub(super) fn record_declaration(
         &mut self,
         at: Time,
         Pair { observer, member }: Pair,
         is_healthy: bool,
+        hit_by: Option<usize>,
         outage: Option<usize>,
     ) {
         if let Some(outage) = outage.filter(|_| is_healthy) {
@@ -48,6 +52,7 @@ impl Misjudged {
         }
         let new = || Member {
             is_healthy,
+            hit_by,
             first: at,
             observers: BTreeSet::new(),
             since: at,
@@ -112,6 +117,7 @@ impl Misjudged {
             nodes: self.count() + lasting,
             healthy: healthy.len() as u64,
             lasting,
+            fault: common_fault(&hit),
             ..DeathsInReach::default()
         };
         let shown = if healthy.is_empty() { hit } else { healthy };
@@ -126,4 +132,10 @@ impl Misjudged {
             (lasts.clone().min().unwrap_or(0), lasts.max().unwrap_or(0));
         report
     }
+}
+
+/// The number of the fault that has hit all these members. `None` if they differ.
+fn common_fault(members: &[&Member]) -> Option<usize> {
+    let first = members.first()?.hit_by;
+    first.filter(|_| members.iter().all(|member| member.hit_by == first))
 }

@@ -4,7 +4,7 @@ use rumormill_protocol::{NodeId, NodeSet, Time};
 
 use crate::{Anomaly, AnomalyKind, time::micros_between};
 
-/// Maximum number of members whose anomalies are kept. In a broken cluster, every pair of nodes can have one.
+/// Maximum number of members whose anomalies of one kind are kept. In a broken cluster, every pair of nodes can have one.
 const MEMBERS_MAX: usize = 100;
 
 /// The members of which other nodes had a wrong opinion.
@@ -22,12 +22,10 @@ struct Sighting {
 impl Sightings {
     /// `observer` has a wrong opinion of `member`. `at` is the time when the first node had it, or of the event that it missed.
     pub(super) fn record(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
-        let is_full = match kind {
-            // A partition separates many pairs, and all have the same reason.
-            AnomalyKind::DeathByPartition => self.0.keys().any(|(known, _)| *known == kind),
-            _ => self.0.len() >= MEMBERS_MAX,
-        };
-        if is_full && !self.0.contains_key(&(kind, member)) {
+        // A partition separates many pairs, and all have the same reason.
+        let members_max = if kind == AnomalyKind::DeathByPartition { 1 } else { MEMBERS_MAX };
+        let same_kind = self.0.range((kind, NodeId(0))..=(kind, NodeId(u32::MAX)));
+        if !self.0.contains_key(&(kind, member)) && same_kind.count() >= members_max {
             return;
         }
         let new = || Sighting { at, first: observer, nodes: NodeSet::default(), count: 0 };
@@ -47,6 +45,7 @@ impl Sightings {
             first: sighting.first.0,
             nodes: sighting.count,
             write: None,
+            lasts_us: None,
         })
     }
 }

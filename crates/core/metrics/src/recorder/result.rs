@@ -1,6 +1,8 @@
 //! Puts the result of a run together.
 
-use rumormill_protocol::Time;
+use std::cmp::Reverse;
+
+use rumormill_protocol::{NodeId, Time};
 
 use super::Recorder;
 use crate::{
@@ -11,9 +13,6 @@ use crate::{
     time::micros,
     traffic::Traffic,
 };
-
-/// Maximum number of anomalies in a result.
-const ANOMALIES_MAX: usize = 10;
 
 /// The facts about a run that only its driver knows.
 #[derive(Debug, Default)]
@@ -82,9 +81,7 @@ impl Recorder<'_> {
         };
         let blocks = self.collectors.finish(&end, details);
         let has_partial_views = ending.capabilities.has_partial_views(scenario);
-        let mut anomalies = std::mem::take(&mut details.anomalies);
-        anomalies.sort_by_key(|anomaly| (anomaly.kind, anomaly.at_us, anomaly.node));
-        anomalies.truncate(ANOMALIES_MAX);
+        let mut anomalies = self.worst_anomalies(std::mem::take(&mut details.anomalies));
         // Some protocols send nothing between two writes.
         if !has_partial_views
             && !traits.is_silent_without_writes
@@ -119,11 +116,27 @@ impl Recorder<'_> {
             ..blocks
         }
     }
+
+    /// Sorts anomalies, and shortens the list. The false death of a healthy node is worse than that of a node with a fault.
+    fn worst_anomalies(&self, mut all: Vec<Anomaly>) -> Vec<Anomaly> {
+        all.sort_by_cached_key(|anomaly| {
+            let has_fault = anomaly.kind == AnomalyKind::FalseDeath
+                && self.truth.faults.ever_hits(NodeId(anomaly.node), NodeId(anomaly.first));
+            (anomaly.kind, has_fault, Reverse(anomaly.lasts_us), anomaly.at_us, anomaly.node)
+        });
+        let mut worst: Vec<Anomaly> = Vec::new();
+        for anomaly in all {
+            if worst.len() < Anomaly::LISTED || worst.last().is_some_and(|last| last.kind != anomaly.kind) {
+                worst.push(anomaly);
+            }
+        }
+        worst
+    }
 }
 
 /// The anomaly about a cluster that has stopped to send.
 fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
     let at_us = micros(traffic.silent_since()?) as i64;
     let nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count() as u64;
-    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first: 0, nodes, write: None })
+    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first: 0, nodes, write: None, lasts_us: None })
 }

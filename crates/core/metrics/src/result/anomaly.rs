@@ -20,6 +20,9 @@ pub struct Anomaly {
     /// The number of the write in this run, counted from 1. Missing if it is not about a write, or if a long run has forgotten it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write: Option<u64>,
+    /// For a shard without a primary: how long it had none, in microseconds. The time ends with the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasts_us: Option<u64>,
 }
 
 /// The kinds of [`Anomaly`], the worst first.
@@ -29,10 +32,12 @@ pub struct Anomaly {
 pub enum AnomalyKind {
     /// No node sends anything any more. `node` and `first` have no meaning.
     Silence,
-    /// Live nodes consider a restarted node dead or gone at the end, or do not know that it has restarted.
+    /// At the end, live nodes do not know that a node has restarted at least 5 s before.
     RestartUnknown,
     /// Live nodes do not know a node that joined long before the end.
     JoinUnknown,
+    /// Live nodes consider a live node dead at the end. They have done so for at least 30 s in which no fault disturbed them.
+    Split,
     /// A live node was declared dead, and no fault explains it.
     FalseDeath,
     /// A live node lacks a write at the end.
@@ -41,6 +46,8 @@ pub enum AnomalyKind {
     LostWrite,
     /// A live node does not consider a crashed node dead at the end.
     CrashUnnoticed,
+    /// A shard had no primary for at least 1 s. `node` is its last primary, and `first` is the next one, or `node` if there was none.
+    ShardUnserved,
     /// A live node was declared dead, because a fault held up this node or the other one.
     DeathByFault,
     /// A live node was declared dead by nodes from which a partition separated it. A result has only the first case.
@@ -52,9 +59,12 @@ pub enum AnomalyKind {
 }
 
 impl Anomaly {
+    /// A result lists this number of anomalies. After them, it lists only the first one of each further kind.
+    pub const LISTED: usize = 10;
+
     /// Whether the cluster made a mistake that no fault of the scenario explains.
     pub fn is_bad(&self) -> bool {
-        self.kind < AnomalyKind::DeathByFault
+        self.kind < AnomalyKind::ShardUnserved
     }
 }
 
@@ -80,6 +90,11 @@ impl fmt::Display for Anomaly {
             }
             AnomalyKind::JoinUnknown => {
                 write!(out, "n{node} joined, and {who} did not know it until the end")
+            }
+            AnomalyKind::Split => write!(out, "n{node} was up, and {who} considered it dead until the end"),
+            AnomalyKind::ShardUnserved => {
+                let lasts = units::duration_us(self.lasts_us.unwrap_or_default());
+                write!(out, "The shard of n{node} had no primary for {lasts}")
             }
             AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => {
                 write!(out, "n{node} was up, and {who} declared it dead")

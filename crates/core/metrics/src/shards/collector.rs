@@ -1,5 +1,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     time::Duration,
 };
 
@@ -7,14 +8,17 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use super::{Shards, UnservedAt, cut_off::CutOff};
 use crate::{
-    CensoredHistogram,
+    Anomaly, AnomalyKind, CensoredHistogram,
     collector::{Collector, Details, End, Observation},
-    time::micros,
+    time::{micros, micros_between},
     truth::GroundTruth,
 };
 
 /// Maximum number of changes in a result.
 const CHANGES_MAX: usize = 500;
+
+/// A shorter time without a primary is no anomaly.
+const OUTAGE_MIN: Duration = Duration::from_secs(1);
 
 /// Tracks which shards have a primary that clients reach, and whether any primary answers queries. Clients are on the side of most primaries.
 #[derive(Debug)]
@@ -38,6 +42,8 @@ pub(crate) struct ShardsCollector {
     suspected_at: Option<Time>,
     recoveries: CensoredHistogram,
     changes: Vec<UnservedAt>,
+    /// For each node that a shard has lost as its primary, the longest wait that has ended.
+    outages: BTreeMap<NodeId, Anomaly>,
 }
 
 #[derive(Debug, Default)]
@@ -82,7 +88,13 @@ impl Collector for ShardsCollector {
         self.are_all_served()
     }
 
-    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Shards> {
+    fn finish(&self, end: &End<'_>, details: &mut Details) -> Option<Shards> {
+        details.anomalies.extend(self.outages.values().cloned());
+        for shard in self.shards.values() {
+            if let Some((lost, last)) = shard.lost.zip(shard.last) {
+                details.anomalies.extend(outage(self.start, lost..end.at, last, last));
+            }
+        }
         self.report(end.at)
     }
 }
@@ -104,6 +116,7 @@ impl ShardsCollector {
             suspected_at: None,
             recoveries: CensoredHistogram::default(),
             changes: Vec::new(),
+            outages: BTreeMap::new(),
         }
     }
 
@@ -289,6 +302,12 @@ impl ShardsCollector {
                 self.unserved -= 1;
                 if at >= self.start {
                     self.waits.record_observed(at - lost.unwrap_or(at).max(self.start));
+                    let last = before.unwrap_or(node);
+                    if let Some(new) = outage(self.start, lost.unwrap_or(at)..at, last, node)
+                        && self.outages.get(&last).is_none_or(|known| known.lasts_us < new.lasts_us)
+                    {
+                        self.outages.insert(last, new);
+                    }
                 }
             }
             _ => return,
@@ -304,6 +323,21 @@ impl ShardsCollector {
             self.changes.push(UnservedAt { from_us, shards: self.unserved });
         }
     }
+}
+
+/// The anomaly about a shard that had no primary between `last` and `next`. The measured phase began at `start`.
+fn outage(start: Time, span: Range<Time>, last: NodeId, next: NodeId) -> Option<Anomaly> {
+    let lost = span.start.max(start);
+    let lasts = span.end.since(lost);
+    (lasts >= OUTAGE_MIN).then(|| Anomaly {
+        kind: AnomalyKind::ShardUnserved,
+        at_us: micros_between(start, lost),
+        node: last.0,
+        first: next.0,
+        nodes: 1,
+        write: None,
+        lasts_us: Some(micros(lasts)),
+    })
 }
 
 #[cfg(test)]

@@ -65,12 +65,21 @@ impl Faults {
     /// Whether a fault of the scenario ever hits this node. A join storm does not count. A fault between two groups hits a node
     /// only if `observer` is in the other group.
     pub(crate) fn ever_hits(&self, node: NodeId, observer: NodeId) -> bool {
-        let mut planned = self.all.iter().map(|fault| &fault.planned);
-        planned.any(|fault| match fault.apart {
-            _ if fault.kind == FaultKind::JoinStorm => false,
-            Some(_) => fault.hits(node, observer),
-            None => fault.nodes.binary_search(&node).is_ok(),
-        })
+        self.all.iter().any(|fault| fault.targets(node, observer))
+    }
+
+    /// The number of the fault that has hit this node last in the view of `observer`. `None` if none has begun.
+    pub(crate) fn latest_hit(&self, node: NodeId, observer: NodeId) -> Option<usize> {
+        let hits = self.all.iter().enumerate().filter(|(_, fault)| fault.targets(node, observer));
+        let (_, latest) = hits.filter_map(|(index, fault)| Some((fault.began_at?, index))).max()?;
+        Some(latest)
+    }
+
+    /// The end of the last fault that has disturbed one of two nodes in the view of the other. `now` if such a fault goes on.
+    pub(crate) fn last_disturbed(&self, node: NodeId, other: NodeId, now: Time) -> Option<Time> {
+        let begun = self.all.iter().filter(|fault| fault.disturbs() && fault.began_at.is_some());
+        let near = begun.filter(|fault| fault.targets(node, other) || fault.targets(other, node));
+        near.map(|fault| fault.ended_at.unwrap_or(now)).max()
     }
 
     /// The latest fault that nodes survive, such as a partition or a pause. `None` if there was none so far.
@@ -100,6 +109,16 @@ impl Faults {
 }
 
 impl ActiveFault {
+    /// Whether this node is a target of the fault in the view of `observer`. A new node is none.
+    fn targets(&self, node: NodeId, observer: NodeId) -> bool {
+        let fault = &self.planned;
+        match fault.apart {
+            _ if fault.kind == FaultKind::JoinStorm => false,
+            Some(_) => fault.hits(node, observer),
+            None => fault.nodes.binary_search(&node).is_ok(),
+        }
+    }
+
     /// Whether the fault has begun and not ended.
     pub(crate) const fn is_active(&self) -> bool {
         self.began_at.is_some() && self.ended_at.is_none()

@@ -7,7 +7,7 @@ use rumormill_scenario::FaultKind;
 use super::{Answer, Bar, Shown, bar, bars_if_informative, range};
 
 /// Live nodes that were declared dead. `None` if a run without faults has none.
-pub(crate) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
+pub(super) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
     let detecting: Vec<&VariantResult> =
         variants.iter().filter(|variant| !variant.lacks(Unreported::Deaths)).collect();
     let mut bars = Vec::new();
@@ -57,23 +57,29 @@ fn describe_deaths(variant: &VariantResult) -> String {
     let Some(deaths) = variant.detection.deaths_in_reach else {
         return "times, a live node was declared dead".to_owned();
     };
-    let DeathsInReach { nodes, healthy, lasting, from_us, to_us, shortest_us, longest_us } = deaths;
+    let DeathsInReach { nodes, healthy, lasting, fault, from_us, to_us, shortest_us, longest_us } = deaths;
     if nodes == lasting {
         return "live nodes were still considered dead at the end".to_owned();
     }
-    let is_cut = variant.faults.iter().any(|fault| fault.kind == FaultKind::Partition);
-    let hit = if is_cut { "of the cut" } else { "that a fault had hit" };
+    let own_fault = fault.and_then(|position| variant.faults.get(position));
+    let hit = match own_fault {
+        Some(fault) if fault.kind == FaultKind::Partition => " of the cut",
+        Some(_) => " that a fault had hit",
+        None => "",
+    };
+    let blamed = if healthy == 0 { own_fault } else { only_fault(variant) };
+    let is_cut = blamed.is_some_and(|fault| fault.kind == FaultKind::Partition);
     let (noun, were, each) = match describe_nodes(variant) {
         1 => ("node", "was", ""),
         _ => ("nodes", "were", "each "),
     };
     let who = match healthy {
-        0 => format!("live {noun} {hit} {were} declared dead"),
+        0 => format!("live {noun}{hit} {were} declared dead"),
         _ if is_cut => format!("healthy {noun} outside the cut {were} declared dead"),
         _ => format!("healthy {noun} {were} declared dead"),
     };
-    let ends = variant.faults.iter().filter_map(|fault| Some((fault.until_us?, fault.kind)));
-    let ended = ends.filter(|(end, _)| *end <= from_us as i64).max_by_key(|(end, _)| *end);
+    let ended = blamed.and_then(|fault| Some((fault.until_us?, fault.kind)));
+    let ended = ended.filter(|(end, _)| *end <= from_us as i64);
     let when = match ended {
         Some((end, kind)) => {
             let since = |us: u64| us.saturating_add_signed(-end);
@@ -85,10 +91,11 @@ fn describe_deaths(variant: &VariantResult) -> String {
         }
         None => format!("{} into the measurement", times(from_us, to_us)),
     };
+    let other = if hit.is_empty() { " other" } else { "" };
     let others = match nodes - lasting - healthy {
         others if others == 0 || healthy == 0 => String::new(),
-        1 => format!(". So was 1 node {hit}"),
-        others => format!(". So were {} nodes {hit}", units::count(others)),
+        1 => format!(". So was 1{other} node{hit}"),
+        others => format!(". So were {}{other} nodes{hit}", units::count(others)),
     };
     let at_end = match lasting {
         0 => String::new(),
@@ -103,6 +110,12 @@ fn describe_deaths(variant: &VariantResult) -> String {
         _ => String::new(),
     };
     format!("{who}, {when}, {each}for {}{others}{at_end}{hidden}", times(shortest_us, longest_us))
+}
+
+/// The fault that can explain the death of a healthy node, if there is only one. Crashes do not count, because they only show the detection.
+fn only_fault(variant: &VariantResult) -> Option<&FaultReport> {
+    let mut faults = variant.faults.iter().filter(|fault| fault.kind != FaultKind::Crash);
+    faults.next().filter(|_| faults.next().is_none())
 }
 
 /// Two times as a range, such as `56.1 to 60.3 s`.

@@ -1,6 +1,8 @@
 //! Sentences about events that never happened. Each returns `None` if all events happened.
 
-use rumormill_metrics::{ConsensusResult, OpenReason, VariantResult};
+use std::time::Duration;
+
+use rumormill_metrics::{ConsensusResult, Detection, OpenReason, VariantResult};
 use rumormill_protocol::{Unreported, units};
 use rumormill_scenario::FaultKind;
 
@@ -31,12 +33,23 @@ pub(super) fn recovery(variant: &VariantResult) -> Option<String> {
     let waited = detection.at_least.filter(|_| detection.no_false_death_us.is_none())?.recovery_us;
     let is_cut =
         variant.faults.iter().any(|fault| fault.kind == FaultKind::Partition && fault.until_us.is_none());
-    (variant.membership.wrongly_gone_pairs > 0 && !is_cut).then(|| {
-        format!(
-            "Live nodes were still considered dead at the end, {} after the fault",
-            units::duration_us(waited)
-        )
-    })
+    if variant.membership.wrongly_gone_pairs == 0 || is_cut {
+        return None;
+    }
+    let time = units::duration_us(waited);
+    if !ends_too_early(variant) {
+        return Some(format!("Live nodes were still considered dead at the end, {time} after the fault"));
+    }
+    let has_deaths = detection.deaths_in_reach.is_some_and(|deaths| deaths.nodes > 0);
+    let deaths = if has_deaths { ". Live nodes were still considered dead at the end" } else { "" };
+    Some(format!("The run ended {time} after the fault, too early to show whether the cluster heals{deaths}"))
+}
+
+/// Whether the run ended so soon after a fault that the cluster could not heal.
+pub(super) fn ends_too_early(variant: &VariantResult) -> bool {
+    let waited = variant.detection.at_least.map(|waited| Duration::from_micros(waited.recovery_us));
+    variant.membership.wrongly_gone_pairs > 0
+        && waited.is_some_and(|waited| waited < Detection::RECOVERY_WAIT_MIN)
 }
 
 /// Shards that never got another primary.

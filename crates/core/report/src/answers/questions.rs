@@ -8,6 +8,9 @@ use rumormill_metrics::{
 
 use super::{measured_value, missed, text};
 
+/// The median of this number of cases is a typical one.
+const MANY_CASES: u64 = 20;
+
 /// A question about times. The chart of a single variant has a bar for each step, and the last one is the answer.
 pub(super) struct Times {
     pub(super) question: &'static str,
@@ -18,6 +21,8 @@ pub(super) struct Times {
     pub(super) unfinished: Option<&'static str>,
     /// A better sentence about events that never happened. It returns `None` if all happened.
     pub(super) missed: Option<fn(&VariantResult) -> Option<String>>,
+    /// The number of cases, if the answer is their median. With few cases, the sentence has the slowest one.
+    pub(super) cases: Option<fn(&VariantResult) -> u64>,
     /// Names with their metrics. There is at least one.
     pub(super) steps: &'static [(&'static str, MetricSpec)],
     /// Another sentence, with the metric that replaces `{}`.
@@ -28,6 +33,16 @@ impl Times {
     /// The metric that answers the question.
     pub(super) const fn main(&self) -> MetricSpec {
         self.steps[self.steps.len() - 1].1
+    }
+
+    /// The sentence with the slowest of a few cases. `None` if there are many, or if the median says the same.
+    pub(super) fn slowest_of_few(&self, variant: &VariantResult) -> Option<String> {
+        let cases = self.cases.map(|count| count(variant)).filter(|cases| (2..MANY_CASES).contains(cases))?;
+        let median = self.main().metric();
+        let usual = text((median.unit, median.get(variant)?));
+        let slowest = text((median.unit, median.maximum()?.get(variant).filter(|time| !time.is_bound)?));
+        let sentence = self.sentence.replace("{}", &slowest);
+        (slowest != usual).then(|| format!("{sentence}, in the slowest of {cases} cases"))
     }
 
     /// The sentence about an event that had not happened when the run ended. `None` if everything had happened.
@@ -47,6 +62,7 @@ pub(super) const START: Times = Times {
     sentence: "All nodes are up {} after their start",
     unfinished: None,
     missed: None,
+    cases: None,
     steps: &[("half of the nodes know all", boot::KNOW_ALL.at(P50)), ("all nodes are up", boot::ALL_UP)],
     also: Some(("Until then, each node sends {}", boot::WIRE_BYTES)),
 };
@@ -57,6 +73,7 @@ pub(super) const DETECTION: Times = Times {
     sentence: "All nodes know that a node is dead after {}",
     unfinished: Some("Some node did not know {} after a crash that a node was dead"),
     missed: Some(missed::deaths),
+    cases: None,
     steps: &[
         ("first node suspects the dead one", detection::FIRST_SUSPECT.at(P50)),
         ("half of the nodes know", detection::HALF_DEAD.at(P50)),
@@ -72,6 +89,7 @@ pub(super) const PARTITION: Times = Times {
     sentence: "All nodes know of a partition after {}",
     unfinished: None,
     missed: None,
+    cases: None,
     steps: &[
         ("half of the views", detection::PARTITION_50),
         ("99 % of the views", detection::PARTITION_99),
@@ -87,6 +105,7 @@ pub(super) const SHORT_PARTITION: Times = Times {
     sentence: "99 % of the views show a partition after {}",
     unfinished: None,
     missed: None,
+    cases: None,
     steps: &[("half of the views", detection::PARTITION_50), ("99 % of the views", detection::PARTITION_99)],
     also: None,
 };
@@ -97,6 +116,7 @@ pub(super) const RECOVERY: Times = Times {
     sentence: "The cluster had healed {} after the fault",
     unfinished: Some("The cluster had not healed at the end, {} after the fault"),
     missed: Some(missed::recovery),
+    cases: None,
     steps: &[("no live node is considered dead", detection::NO_FALSE_DEATH)],
     also: Some(("Suspicions that did no harm lasted until {}", detection::RECOVERY)),
 };
@@ -107,6 +127,7 @@ pub(super) const WRITES: Times = Times {
     sentence: "A write reaches all nodes after {}",
     unfinished: Some("Some node lacked a write at the end, {} after it was made"),
     missed: Some(missed::writes),
+    cases: Some(|variant| variant.convergence.writes),
     steps: &[
         ("half of the nodes", convergence::T50.at(P50)),
         ("99 % of the nodes", convergence::T99.at(P50)),
@@ -121,6 +142,7 @@ pub(super) const REFUSED: Times = Times {
     sentence: "All queries were refused for {}",
     unfinished: None,
     missed: Some(missed::refused),
+    cases: None,
     steps: &[("all queries are refused", shards::REFUSED)],
     also: None,
 };
@@ -133,6 +155,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes know a new node after {}",
         unfinished: Some("Some node did not know a new one {} after its join"),
         missed: None,
+        cases: Some(|variant| variant.turnover.known_us.count),
         steps: &[
             ("the new node knows all", churn::KNOWS.at(P50)),
             ("it has all data", churn::DATA.at(P50)),
@@ -146,6 +169,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes know that a node left after {}",
         unfinished: Some("Some node did not know {} later that a node had left"),
         missed: None,
+        cases: Some(|variant| variant.turnover.missed_us.count),
         steps: &[("all nodes know", churn::MISSED.at(P50))],
         also: Some(("The slowest needs {}", churn::MISSED.at(Max))),
     },
@@ -155,6 +179,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "Restarted nodes were missing for {}",
         unfinished: Some("Restarted nodes were still missing at the end, after {}"),
         missed: None,
+        cases: Some(|variant| variant.turnover.restart_missing_us.count),
         steps: &[
             ("declared dead after", churn::RESTART_DEAD.at(P50)),
             ("missing for", churn::RESTART_MISSING.at(P50)),
@@ -167,6 +192,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes follow a new leader after {}",
         unfinished: Some("Some node did not follow a new leader within {}"),
         missed: None,
+        cases: Some(|variant| variant.election.as_ref().map_or(0, |election| election.agreement_us.count)),
         steps: &[("all nodes follow it", election::AGREEMENT.at(P50))],
         also: Some(("The time without a leader is {}", election::WITHOUT_LEADER)),
     },
@@ -176,6 +202,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "A shard without a primary is served again after {}",
         unfinished: Some("Some shard had no primary at the end, after {}"),
         missed: Some(missed::failovers),
+        cases: Some(|variant| variant.shards.as_ref().map_or(0, |shards| shards.unserved_us.count)),
         steps: &[
             ("first node suspects a dead node", detection::FIRST_SUSPECT.at(P50)),
             ("all nodes know that it is dead", detection::ALL_DEAD.at(P50)),
@@ -189,6 +216,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes act on a proposed value after {}",
         unfinished: Some("Some node had not acted on a proposed value {} later"),
         missed: Some(missed::agreement),
+        cases: Some(|variant| variant.consensus.as_ref().map_or(0, |consensus| consensus.agreement_us.count)),
         steps: &[
             ("the first node acts", consensus::FIRST.at(P50)),
             ("all nodes act", consensus::AGREEMENT.at(P50)),
@@ -203,6 +231,7 @@ pub(super) const RUMOR: Times = Times {
     sentence: "All nodes know a rumor after {} rounds on average",
     unfinished: None,
     missed: None,
+    cases: None,
     steps: &[
         ("half of the nodes know it", epidemic::ROUNDS_TO_50),
         ("90 % know it", epidemic::ROUNDS_TO_90),
@@ -219,6 +248,7 @@ pub(super) const RESIDUE: Times = Times {
     sentence: "On average, {} of the nodes never know the rumor",
     unfinished: None,
     missed: None,
+    cases: None,
     steps: &[("never know it", epidemic::RESIDUE)],
     also: RUMOR.also,
 };

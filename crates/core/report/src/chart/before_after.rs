@@ -25,10 +25,19 @@ pub fn before_after_chart(
     after: &[RunResult],
     change: &SettingsChange,
 ) -> Option<String> {
-    let words = before_after(before, after, change);
+    let mut words = before_after(before, after, change);
     let outcome_before = IncidentOutcome::from_results(before);
     let then = IncidentOutcome::from_results(after);
     let mut sections = Vec::new();
+    if !change.values.is_empty() {
+        words.insert_str(0, &format!("Set {}. ", change.settings()));
+        sections.push(ChartSection {
+            question: "Change",
+            value: Some(change.settings()),
+            meaning: change.replaced(),
+            svg: Some(code(change)),
+        });
+    }
     let false_deaths = [&outcome_before, &then].map(IncidentOutcome::deaths_per_run);
     let meaning = change.in_words("live nodes declared dead per case");
     sections.push(comparison_section("False deaths", &meaning, false_deaths, deaths));
@@ -54,14 +63,6 @@ pub fn before_after_chart(
             [outcome_before.mean, then.mean],
             units::bytes_per_second,
         ));
-    }
-    if !change.values.is_empty() {
-        sections.push(ChartSection {
-            question: "Change",
-            value: Some(change.settings()),
-            meaning: change.replaced(),
-            svg: Some(code(change)),
-        });
     }
     Some(page(after.first()?, &words, None, &sections, "", &words))
 }

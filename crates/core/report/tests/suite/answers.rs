@@ -35,6 +35,7 @@ fn cut_off() -> VariantResult {
         nodes: 6,
         healthy: 5,
         lasting: 0,
+        fault: Some(0),
         from_us: 136_000_000,
         to_us: 140_000_000,
         shortest_us: 900_000,
@@ -121,8 +122,13 @@ fn a_result_begins_with_the_healthy_nodes_that_were_declared_dead() {
     assert_eq!(text.matches("outside the cut").count(), 1, "{text}");
     let mut paused = cut_off();
     paused.faults[0].kind = FaultKind::Pause;
-    paused.detection.deaths_in_reach =
-        Some(DeathsInReach { nodes: 1, from_us: 30_000_000, to_us: 30_000_000, ..DeathsInReach::default() });
+    paused.detection.deaths_in_reach = Some(DeathsInReach {
+        nodes: 1,
+        fault: Some(0),
+        from_us: 30_000_000,
+        to_us: 30_000_000,
+        ..DeathsInReach::default()
+    });
     let text = first(paused);
     let expected = "1 live node that a fault had hit was declared dead, 30.0 s into the measurement";
     assert!(text.starts_with(expected), "{text}");

@@ -226,6 +226,7 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
         nodes: 1,
         healthy: 1,
         lasting: 0,
+        fault: None,
         from_us: 7_000_000,
         to_us: 7_000_000,
         shortest_us: 1_000_000,
