@@ -95,14 +95,27 @@ def run(settings, home, name):
     return out
 
 
-def has_trouble(anomaly, out):
-    """Whether a result has the anomaly of another one."""
+def counts(scope, settings, row):
+    """Whether the death in a row of events.csv is among those that a proof is about."""
+    at, pair = float(row[1]) * 1e6, {int(row[2]), int(row[4])}
+    cuts = [fault for fault in settings["fault"] if fault["kind"] == "partition" and "nodes" in fault]
+    is_across = any(cut["at"] <= at < cut["at"] + cut["for"] and len(pair & set(cut["nodes"])) == 1 for cut in cuts)
+    return scope.get("from_us", 0) <= at < scope.get("until_us", float("inf")) and not (scope["in_reach"] and is_across)
+
+
+def has_trouble(anomaly, proof, settings, out):
+    """Whether the result of these settings has the anomaly of another one."""
     variant = json.loads((out / "result.json").read_text())["variants"][0]
     anomalies = variant.get("concerns", [])
     if anomaly["kind"] in DEATHS:
         with open(out / "events.csv", encoding="utf-8") as events:
             deaths = [row for row in list(csv.reader(events))[1:] if row[3] == "dead" and row[4] == str(anomaly["node"])]
+        if "deaths" in proof:
+            return any(counts(proof["deaths"], settings, row) for row in deaths)
         return any(other["kind"] in DEATHS and other["node"] == anomaly["node"] for other in anomalies) or bool(deaths)
+    if anomaly["kind"] == "shard-unserved":
+        outages = [other for other in anomalies if (other["kind"], other["node"]) == (anomaly["kind"], anomaly["node"])]
+        return any(2 * other["lasts_us"] >= anomaly["lasts_us"] for other in outages)
     keys = ("kind", "at_us") if "write" in anomaly else ("kind", "node")
     return any(all(other[key] == anomaly[key] for key in keys) for other in anomalies)
 
@@ -170,12 +183,12 @@ def check(seed, keep):
         tested, false = 0, []
         for number, step in enumerate(proofs):
             others = changed(settings, step["proof"])
-            results = [run(other, home, f"{number}-{index}") for index, other in enumerate(others)]
-            results = [result for result in results if result]
+            results = [(other, run(other, home, f"{number}-{index}")) for index, other in enumerate(others)]
+            results = [(other, result) for other, result in results if result]
             tested += bool(results)
             # A message that passes the pause can still be lost by chance.
             allowed = len(results) // 2 if settings["loss"] and any(lost["is_lost"] for lost in step["proof"].get("messages", [])) else 0
-            if sum(has_trouble(anomalies[0], result) for result in results) > allowed:
+            if sum(has_trouble(anomalies[0], step["proof"], other, result) for other, result in results) > allowed:
                 text = f"{step['text']} → {step['proof']['text']}"
                 false.append(f"{seed} ({settings['protocol']}, {settings['nodes']} nodes): {text}")
         return len(proofs), tested, false

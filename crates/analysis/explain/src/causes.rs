@@ -7,7 +7,7 @@ use rumormill_metrics::{Anomaly, AnomalyKind};
 use rumormill_protocol::NodeId;
 
 use crate::{
-    faults,
+    DeathScope, faults,
     proof::{Causes, ProvenCause},
     story::{Proof, Steps},
     trace::{Put, RecordedRun},
@@ -18,7 +18,8 @@ const NAMED_MAX: usize = 3;
 
 /// Adds the proven causes of an anomaly. Without a proven fault, adds those that hit nodes of the story.
 pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomaly: &Anomaly) {
-    let otherwise = describe_opposite(anomaly);
+    let scope = DeathScope::new(anomaly, seen);
+    let otherwise = describe_opposite(anomaly, scope);
     for cause in &causes.all {
         let mut proof = Proof::default();
         let (step, change) = match cause {
@@ -68,10 +69,13 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomal
         step.proof = Some(proof);
     }
     faults::add(steps, seen, &causes.all, &otherwise);
+    for proof in steps.all.iter_mut().filter_map(|step| step.proof.as_mut()) {
+        proof.deaths = (!scope.is_whole()).then_some(scope);
+    }
 }
 
 /// The results of the tests about all causes, as sentences.
-pub(crate) fn notes(causes: &Causes) -> Vec<String> {
+pub(crate) fn notes(causes: &Causes, kind: AnomalyKind) -> Vec<String> {
     let mut notes = Vec::new();
     let runs = [(causes.similar, "one other message lost"), (causes.seeds, "another seed")];
     let rates: Vec<String> = runs
@@ -83,6 +87,9 @@ pub(crate) fn notes(causes: &Causes) -> Vec<String> {
         .collect();
     if !rates.is_empty() {
         notes.push(format!("Chance plays a part: {}.", rates.join(", and ")));
+    }
+    if causes.seeds.hits < causes.seeds.runs {
+        notes.push(format!("The rate of the seeds counts each run in which {}.", describe_kind(kind)));
     }
     if causes.differs {
         notes.push("The library runs differently each time, so no cause can be tested.".to_owned());
@@ -122,8 +129,26 @@ fn describe_losses(messages: &[Transfer]) -> String {
     format!("{} messages from {senders} to {receivers} are lost", messages.len())
 }
 
+/// Trouble of this kind, at any node.
+const fn describe_kind(kind: AnomalyKind) -> &'static str {
+    match kind {
+        AnomalyKind::Silence => "all nodes fall silent",
+        AnomalyKind::RestartUnknown => "a node never learns of a restart",
+        AnomalyKind::JoinUnknown => "a node never learns of a new node",
+        AnomalyKind::Split => "a live node stays dead for others",
+        AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => "a node in reach declares a live node dead",
+        AnomalyKind::DeathByPartition => "a live node is declared dead",
+        AnomalyKind::MissingWrite => "a write never reaches some node",
+        AnomalyKind::LostWrite => "a write disappears",
+        AnomalyKind::CrashUnnoticed => "a node overlooks a crash",
+        AnomalyKind::ShardUnserved | AnomalyKind::RestartMissing | AnomalyKind::SlowestWrite => {
+            "it takes at least half as long"
+        }
+    }
+}
+
 /// The opposite of the anomaly. It happens if a cause is removed.
-fn describe_opposite(anomaly: &Anomaly) -> String {
+fn describe_opposite(anomaly: &Anomaly, scope: DeathScope) -> String {
     let Anomaly { kind, node, first, nodes, write, .. } = anomaly;
     let write = write.unwrap_or_default();
     match kind {
@@ -131,13 +156,17 @@ fn describe_opposite(anomaly: &Anomaly) -> String {
         AnomalyKind::RestartUnknown => format!("all nodes know that n{node} has restarted"),
         AnomalyKind::JoinUnknown => format!("all nodes know n{node}"),
         AnomalyKind::RestartMissing => format!("all nodes know n{node} in less than half of the time"),
+        AnomalyKind::Split => format!("no node considers n{node} dead at the end"),
+        AnomalyKind::ShardUnserved => {
+            format!("the shard of n{node} lacks a primary for less than half as long")
+        }
         AnomalyKind::CrashUnnoticed => format!("all nodes notice the crash of n{node}"),
         AnomalyKind::MissingWrite if *nodes == 1 => format!("n{first} gets write {write}"),
         AnomalyKind::MissingWrite => format!("all nodes get write {write}"),
         AnomalyKind::LostWrite => format!("no node loses write {write}"),
         AnomalyKind::SlowestWrite => format!("write {write} takes less than half as long"),
         AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
-            format!("nobody declares n{node} dead")
+            scope.describe_absence(NodeId(*node))
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The faults of a story.
 
 use rumormill_protocol::NodeId;
-use rumormill_scenario::{FaultKind, FaultWords, PlannedFault};
+use rumormill_scenario::{Direction, FaultKind, FaultWords, PlannedFault};
 
 use crate::{
     proof::ProvenCause,
@@ -42,7 +42,7 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &[ProvenCause],
             spared: enough.iter().map(|node| node.0).collect(),
             ..Proof::default()
         });
-        if let Some(ends) = fault.end().filter(|_| !end.is_empty()) {
+        if let Some(ends) = fault.end().filter(|ends| !end.is_empty() && seen.time_of(*ends) <= seen.end) {
             steps.add(seen.time_of(ends), node, end);
         }
     }
@@ -68,15 +68,28 @@ struct FaultSentences {
 
 /// The begin and the end of a fault that hits a node and others.
 fn sentences(fault: &PlannedFault, node: NodeId, others: usize) -> FaultSentences {
-    if let Some((node, others)) = smaller_side(fault) {
-        return FaultSentences {
-            begin: format!("{node} cannot reach {others} others any more"),
-            end: format!("{node} reaches all others again"),
-        };
+    if let Some(side) = fault.apart.as_ref().filter(|_| fault.kind == FaultKind::Partition) {
+        return cut_between(fault, side);
     }
     let FaultWords { begins, ends, .. } = fault.kind.words();
+    let begin = match (fault.kind, fault.settings.direction) {
+        (FaultKind::Partition, Direction::Out) => sentence(
+            node,
+            others,
+            "cannot send to the others, but still receives",
+            "cannot send to the others, but still receive",
+        ),
+        (FaultKind::Partition, Direction::In) => sentence(
+            node,
+            others,
+            "cannot receive from the others, but still sends",
+            "cannot receive from the others, but still send",
+        ),
+        (_, Direction::Both) => sentence(node, others, begins.one, begins.many),
+        _ => sentence(node, others, begins.one, begins.many) + ", in one direction",
+    };
     FaultSentences {
-        begin: sentence(node, others, begins.one, begins.many),
+        begin,
         end: ends.map_or_else(String::new, |verb| sentence(node, others, verb.one, verb.many)),
     }
 }
@@ -90,13 +103,27 @@ fn sentence(node: NodeId, others: usize, singular: &str, plural: &str) -> String
     }
 }
 
-/// The only node of one side of a partition between two groups, and the size of the other side.
-fn smaller_side(fault: &PlannedFault) -> Option<(NodeId, usize)> {
-    let side = fault.apart.as_ref().filter(|_| fault.kind == FaultKind::Partition)?;
+/// The begin and the end of a partition between `side` and the other nodes of the fault.
+fn cut_between(fault: &PlannedFault, side: &[NodeId]) -> FaultSentences {
     let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
         fault.nodes.iter().partition(|node| side.contains(node));
-    match (&inside[..], &outside[..]) {
-        ([node], others) | (others, [node]) => Some((*node, others.len())),
-        _ => None,
+    let (senders, receivers) = match fault.settings.direction {
+        Direction::In => (outside, inside),
+        Direction::Both if outside.len() < inside.len() => (outside, inside),
+        _ => (inside, outside),
+    };
+    let sender = *senders.first().expect("each side of a partition has a node");
+    let receivers = match receivers[..] {
+        [only] => only.to_string(),
+        _ => format!("{} others", receivers.len()),
+    };
+    let others = senders.len() - 1;
+    let begin = match fault.settings.direction {
+        Direction::Both => format!("cannot reach {receivers} any more"),
+        _ => format!("cannot send to {receivers}. The other direction works"),
+    };
+    FaultSentences {
+        begin: sentence(sender, others, &begin, &begin),
+        end: format!("{} {receivers} again", sentence(sender, others, "reaches", "reach")),
     }
 }

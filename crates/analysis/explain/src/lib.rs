@@ -8,6 +8,8 @@ mod chart;
 mod faults;
 mod members;
 mod proof;
+mod scope;
+mod shards;
 mod story;
 mod trace;
 mod trials;
@@ -23,6 +25,7 @@ use web_time::Instant;
 
 pub use chart::chart;
 use proof::Causes;
+pub use scope::DeathScope;
 use story::Steps;
 pub use story::{Arrow, Proof, Step, Story};
 use trace::{Noted, Trace};
@@ -82,6 +85,7 @@ pub fn explain(
         _ => Causes::default(),
     };
     let mut steps = Steps::new(seen.measured);
+    let mut notes = Vec::new();
     match subject {
         Subject::Node(node) => {
             members::add_lifecycle(&mut steps, &seen, *node);
@@ -97,7 +101,11 @@ pub fn explain(
                 AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown | AnomalyKind::RestartMissing => {
                     members::restart(&mut steps, &seen, anomaly);
                 }
-                AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
+                AnomalyKind::ShardUnserved => shards::outage(&mut steps, &seen, anomaly),
+                AnomalyKind::Split
+                | AnomalyKind::FalseDeath
+                | AnomalyKind::DeathByFault
+                | AnomalyKind::DeathByPartition => {
                     members::false_death(&mut steps, &seen, anomaly);
                 }
                 AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &seen, anomaly),
@@ -108,9 +116,11 @@ pub fn explain(
                 }
             }
             causes::add(&mut steps, &seen, &causes, anomaly);
+            notes.extend(shards::refusal(&metrics).filter(|_| anomaly.kind == AnomalyKind::ShardUnserved));
+            notes.extend(causes::notes(&causes, anomaly.kind));
         }
     }
-    Ok((Story::new(headline, steps.all, &nodes, causes::notes(&causes)), metrics))
+    Ok((Story::new(headline, steps.all, &nodes, notes), metrics))
 }
 
 /// Whether a variant runs differently each time. Only a library can do that, and a changed run then proves nothing.

@@ -8,7 +8,7 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
     story::{Steps, opinion},
-    trace::{NodeStart, RecordedRun, StartKind, event_subject, is_bad},
+    trace::{NodeStart, RecordedRun, StartKind, event_subject, is_bad, is_gone},
 };
 
 /// Maximum number of messages over which a story follows a death.
@@ -17,6 +17,8 @@ const HOPS_MAX: usize = 6;
 const SILENCE_LOOKBACK: Duration = Duration::from_secs(10);
 /// The number of pairs of nodes whose last message before a silence its story names.
 const LAST_MESSAGES: usize = 6;
+/// Two nodes that send each other nothing for this time before the end have no contact.
+const NO_CONTACT: Duration = Duration::from_secs(30);
 /// Nodes that heard of a restarted member without an effect, and that the story names.
 const DEAF_MAX: usize = 3;
 
@@ -24,7 +26,7 @@ const DEAF_MAX: usize = 3;
 pub(crate) fn false_death(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
-    let Some(death) = seen.false_deaths(member).find(|event| event.node == first) else { return };
+    let Some(death) = seen.death(anomaly) else { return };
     let causes = causes(seen, member, death);
     for event in &causes {
         steps.add_opinion(seen, event);
@@ -42,11 +44,11 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anoma
     }
     narrate_gap(steps, seen, member, causes[0].at);
     narrate_followers(steps, seen, member, death);
-    if anomaly.kind == AnomalyKind::DeathByPartition {
+    if matches!(anomaly.kind, AnomalyKind::DeathByPartition | AnomalyKind::Split) {
         narrate_other_side(steps, seen, member, first);
     }
     narrate_return(steps, seen, member, death.at);
-    narrate_lasting(steps, seen, member, death);
+    narrate_lasting(steps, seen, member, first);
 }
 
 /// Live nodes miss a restarted or a new member, until the end or for long.
@@ -57,8 +59,9 @@ pub(crate) fn restart(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) 
     let stopped = seen.starts.iter().rfind(|start| start.node == member && start.at < started.at);
     if let Some(stopped) = stopped {
         narrate_start(steps, seen, stopped);
-        let is_gone = |event: &&TimedEvent| matches!(event.event, Event::DeclaredDead(_) | Event::Left(_));
-        if let Some(missed) = seen.opinions(member).filter(|event| event.at >= stopped.at).find(is_gone) {
+        if let Some(missed) =
+            seen.opinions(member).filter(|event| event.at >= stopped.at).find(|event| is_gone(event.event))
+        {
             steps.add_opinion(seen, missed);
             narrate_followers(steps, seen, member, missed);
         }
@@ -135,8 +138,7 @@ pub(crate) fn add_lifecycle(steps: &mut Steps, seen: &RecordedRun, node: NodeId)
 pub(crate) fn involved(seen: &RecordedRun, anomaly: &Anomaly) -> BTreeSet<NodeId> {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
-    let death =
-        seen.false_deaths(member).find(|event| event.node == first).filter(|_| anomaly.kind.is_death());
+    let death = seen.death(anomaly).filter(|_| anomaly.kind.is_death());
     let causes = death.map_or(Vec::new(), |death| causes(seen, member, death));
     causes.iter().map(|event| event.node).chain([member, first]).collect()
 }
@@ -245,33 +247,50 @@ fn narrate_followers(steps: &mut Steps, seen: &RecordedRun, member: NodeId, firs
 
 /// Tells if the member has declared a node of the other side dead as well.
 fn narrate_other_side(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: NodeId) {
-    if let Some(death) = seen.false_deaths(first).find(|event| event.node == member) {
-        let text =
-            format!("{member} declares {first} dead. Both sides of the partition consider each other dead");
-        steps.add(death.at, member, text);
-    }
+    let Some(death) = seen.false_deaths(first).find(|event| event.node == member) else { return };
+    let is_mutual =
+        seen.separates(first, member, death.at) && seen.holders(member, death.at).contains(&first);
+    let both = if is_mutual { ". Both sides of the partition consider each other dead" } else { "" };
+    steps.add(death.at, member, format!("{member} declares {first} dead{both}"));
 }
 
-/// Tells why a node considers a live member dead until the end: it gets no messages of the member, or ignores them.
-fn narrate_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death: &TimedEvent) {
-    let first = death.node;
-    if !seen.opinion(first, member, seen.end).is_some_and(|event| is_bad(event.event)) {
-        return;
-    }
+/// Tells why a node considers a live member dead until the end: both have no contact, or it ignores the messages of the member.
+fn narrate_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: NodeId) {
+    let holders = seen.holders(member, seen.end);
+    let is_lasting = holders.contains(&first) && seen.is_up(member, seen.end);
+    let Some(death) = seen.opinion(first, member, seen.end).filter(|_| is_lasting) else { return };
+    steps.add_opinion(seen, death);
     let hit =
         seen.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
-    let ends = hit.filter_map(|fault| Some(seen.time_of(fault.end()?))).max();
+    let ends = hit.filter_map(|fault| Some(seen.time_of(fault.end()?))).filter(|ends| *ends < seen.end).max();
     let since = ends.map_or(death.at, |ends| ends.max(death.at));
-    let arrived =
-        seen.packets_between(member, first, since).filter(|message| message.arrives.is_some()).count();
+    let arrivals = seen.packets_between(member, first, Time::ZERO).filter_map(|message| message.arrives);
+    let arrived = arrivals.filter(|at| *at > since).count();
     if arrived == 0 {
         let text =
             format!("{first} gets no message of {member} from now on, and considers it dead until the end");
         steps.add(since, first, text);
     } else {
-        let text =
-            format!("{first} has got {arrived} messages of {member} since then, and still considers it dead");
+        let since = seen.offset_us(since) as f64 / 1e6;
+        let text = format!(
+            "{first} has got {arrived} messages of {member} since {since:.1} s, and still considers it dead"
+        );
         steps.add(seen.end, first, text);
+    }
+    let crosses = |message: &&Transfer| {
+        message.from == member && holders.contains(&message.to)
+            || message.to == member && holders.contains(&message.from)
+    };
+    let quiet = seen.transfers.iter().rfind(crosses).map_or(since, |last| last.sent.max(since));
+    if quiet + NO_CONTACT <= seen.end {
+        let others = match holders.len() {
+            1 => first.to_string(),
+            nodes => format!("the {nodes} nodes that end up considering it dead"),
+        };
+        let text = format!(
+            "{member} and {others} send each other nothing from now on. Neither side tries again, so the split does not heal"
+        );
+        steps.add(quiet, member, text);
     }
 }
 
@@ -279,34 +298,38 @@ fn narrate_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, death:
 fn narrate_deaf(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly, since: Time) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
+    let mut reached = BTreeSet::new();
     let mut deaf = BTreeSet::new();
     let mut messages = 0;
-    let mut all = "";
     for message in seen.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since)
     {
         let Some(arrives) = message.arrives else { continue };
         let to = message.to;
         messages += 1;
-        let (singular, plural) = match seen.opinion(to, member, seen.end) {
-            Some(last) if is_bad(last.event) => ("still considers it dead", "still consider it dead"),
+        reached.insert(to);
+        let belief = match seen.opinion(to, member, seen.end) {
+            // The opinion changes later, so this message says nothing about the last one.
+            Some(last) if last.at >= arrives => continue,
+            Some(last) if is_gone(last.event) => "still considers it dead",
+            Some(last) if is_bad(last.event) => "still suspects it",
             // A node reports that a member is alive again, also if it has not missed it.
             Some(last) if last.at >= since => continue,
-            _ if anomaly.kind == AnomalyKind::JoinUnknown => ("does not know it", "do not know it"),
-            _ => ("does not notice its restart", "did not notice its restart"),
+            _ if anomaly.kind == AnomalyKind::JoinUnknown => "does not know it",
+            _ => "does not notice its restart",
         };
         if deaf.insert(to) && deaf.len() <= DEAF_MAX {
-            let text = format!("{to} receives a message of {member}, and {singular} until the end");
+            let text = format!("{to} receives a message of {member}, and {belief} until the end");
             steps.add_message(arrives, message, text);
-            all = plural;
         }
     }
     if messages == 0 {
         steps.add(since, member, format!("no message of {member} arrives until the end"));
-    } else if anomaly.kind != AnomalyKind::RestartMissing && !deaf.contains(&first) {
+    } else if anomaly.kind != AnomalyKind::RestartMissing && !reached.contains(&first) {
         steps.add(since, first, format!("{first} gets no message of {member} until the end"));
     } else if deaf.len() > DEAF_MAX {
         let nodes = deaf.len();
-        let text = format!("{member} has sent {messages} messages. {nodes} nodes received some, and {all}");
+        let text =
+            format!("{member} has sent {messages} messages. {nodes} nodes received some without any effect");
         steps.add(seen.end, member, text);
     }
 }

@@ -85,12 +85,12 @@ pub(crate) fn causes(
     until: Instant,
     interrupted: Interrupted,
 ) -> Result<Causes, Error> {
-    let trouble = Trouble::new(anomaly, seen);
+    let trouble = Trouble::new(anomaly, seen, &variant.scenario);
     let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && trouble.duration() < SLOW_WRITE;
     if is_fast || trouble.is_prevented(seen, metrics) {
         return Ok(Causes::default());
     }
-    let death = seen.false_deaths(NodeId(anomaly.node)).next().filter(|_| anomaly.kind.is_death());
+    let death = seen.death(anomaly).filter(|_| anomaly.kind.is_death());
     let first = seen.faults.first().map(|fault| seen.time_of(fault.at));
     let began = seen.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
     let begin = first.filter(|first| *first < began).unwrap_or(seen.measured);
@@ -101,12 +101,12 @@ pub(crate) fn causes(
     let all = others.len();
     let similar = Frequency { hits: search.trials.find_similar_runs(others)?, runs: all };
     let faults = search.prove_faults()?;
+    let mut causes = search.prove_statistically(faults.clone())?;
     // If few similar runs have the anomaly, a single run without it proves nothing.
     let messages = if 2 * similar.hits > all { search.prove_messages(&faults)? } else { Vec::new() };
-    let mut causes = search.prove_statistically(faults, &messages)?;
     causes.extend(messages);
     let writes = search.prove_writes(variant)?;
-    causes.extend(search.prove_statistically(writes, &[])?);
+    causes.extend(search.prove_statistically(writes)?);
     let CauseSearch { trials, .. } = search;
     Ok(Causes { all: causes, similar, seeds: trials.seeds(), is_short: trials.is_short, differs: false })
 }
@@ -308,18 +308,11 @@ impl CauseSearch<'_> {
         Ok(found)
     }
 
-    /// The faults and writes without which similar trouble is less likely. A proven message also proves the fault that lost it.
-    fn prove_statistically(
-        &mut self,
-        causes: Vec<ProvenCause>,
-        messages: &[ProvenCause],
-    ) -> Result<Vec<ProvenCause>, Error> {
+    /// The faults and writes without which similar trouble is less likely with other seeds. Each change also shifts the random numbers of the
+    /// run, which can be enough to prevent a single case.
+    fn prove_statistically(&mut self, causes: Vec<ProvenCause>) -> Result<Vec<ProvenCause>, Error> {
         let mut kept = Vec::new();
         for cause in causes {
-            let is_proven = messages.iter().any(|message| match message {
-                ProvenCause::Lost(all) => all.iter().all(|transfer| self.disturbs(&cause, transfer)),
-                _ => false,
-            });
             let change = match cause {
                 // Omit the whole fault, because its other nodes could cause a similar anomaly.
                 ProvenCause::Fault(number, _) => omit_fault(number, None),
@@ -327,7 +320,7 @@ impl CauseSearch<'_> {
                 ProvenCause::Moment(number, _, later) => Change::Write { number, later: Some(later) },
                 _ => continue,
             };
-            if is_proven || self.trials.test_without(&change)? {
+            if self.trials.test_without(&change)? {
                 kept.push(cause);
             }
         }

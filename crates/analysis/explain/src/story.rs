@@ -6,7 +6,10 @@ use rumormill_harness::{TimedEvent, Transfer};
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::Serialize;
 
-use crate::trace::{RecordedRun, event_subject, is_bad};
+use crate::{
+    DeathScope,
+    trace::{RecordedRun, event_subject, is_bad},
+};
 
 /// Maximum number of steps. A longer story loses steps of its middle.
 const STEPS_MAX: usize = 18;
@@ -68,6 +71,9 @@ pub struct Proof {
     /// How much later it was made, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub later_us: Option<u64>,
+    /// The false deaths that the change prevents. Missing if it prevents all of this member, or if the story is about something else.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deaths: Option<DeathScope>,
 }
 
 /// A message from one node to another.

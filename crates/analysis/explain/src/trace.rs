@@ -1,7 +1,7 @@
 //! Records what happens in a run.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -11,8 +11,9 @@ use rumormill_harness::{
     Action, Cluster, Interrupted, LiveStatus, Observer, Phase, Progress, TimedEvent, Transfer, TransitTimes,
     Variant,
 };
+use rumormill_metrics::Anomaly;
 use rumormill_protocol::{Command, Dot, Event, NodeId, NodeSet, Time};
-use rumormill_scenario::{PlannedFault, Scenario};
+use rumormill_scenario::{FaultKind, PlannedFault, Scenario};
 
 use crate::Subject;
 
@@ -115,6 +116,7 @@ impl Trace {
             | Event::Dropped(dot)
             | Event::Lost(dot)
             | Event::Wrote { dot, .. } => writes(dot),
+            Event::Refuses(_) => true,
             other => event_subject(other).is_some_and(|member| {
                 self.is_small || self.subjects.contains(&member) || self.subjects.contains(&event.node)
             }),
@@ -270,6 +272,38 @@ impl RecordedRun {
         })
     }
 
+    /// The declaration with which an anomaly about a false death or a split begins.
+    pub(crate) fn death(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
+        let mut deaths = self.false_deaths(NodeId(anomaly.node));
+        deaths.find(|event| event.node.0 == anomaly.first && self.offset_us(event.at) >= anomaly.at_us)
+    }
+
+    /// The live nodes that consider a member dead at this time.
+    pub(crate) fn holders(&self, member: NodeId, at: Time) -> BTreeSet<NodeId> {
+        let opinions = self.opinions(member).take_while(|event| event.at <= at);
+        let last: BTreeMap<NodeId, &TimedEvent> = opinions.map(|event| (event.node, event)).collect();
+        // A node that has stopped since then has forgotten its opinion.
+        let has_stopped = |event: &TimedEvent| {
+            self.starts.iter().any(|start| start.node == event.node && start.at > event.at && start.at <= at)
+        };
+        let dead = last.into_values().filter(|event| event.event == Event::DeclaredDead(member));
+        dead.filter(|event| !has_stopped(event)).map(|event| event.node).collect()
+    }
+
+    /// Whether a partition separates two nodes at this time.
+    pub(crate) fn separates(&self, node: NodeId, other: NodeId, at: Time) -> bool {
+        self.faults.iter().any(|fault| {
+            let is_active =
+                self.time_of(fault.at) <= at && fault.end().is_none_or(|end| at < self.time_of(end));
+            fault.kind == FaultKind::Partition && is_active && fault.separates(node, other)
+        })
+    }
+
+    /// The time since the start of the measured phase, in microseconds.
+    pub(crate) const fn offset_us(&self, at: Time) -> i64 {
+        (at.0 as i64 - self.measured.0 as i64) / 1_000
+    }
+
     /// The time and the ID of the write with this number.
     pub(crate) fn find_write(&self, wanted: u64) -> Option<(Time, Dot)> {
         self.events.iter().find_map(|event| match event.event {
@@ -280,8 +314,7 @@ impl RecordedRun {
 
     /// The writes that a node is asked to make at a time, in microseconds since the start of the measured phase.
     pub(crate) fn puts_at(&self, node: u32, at_us: i64) -> impl Iterator<Item = &Put> {
-        let since = |at: Time| (at.0 as i64 - self.measured.0 as i64) / 1_000;
-        self.puts.iter().filter(move |put| put.node.0 == node && since(put.at) == at_us)
+        self.puts.iter().filter(move |put| put.node.0 == node && self.offset_us(put.at) == at_us)
     }
 
     /// The first arrivals of a write at each node, in the order of time.
@@ -324,6 +357,11 @@ pub(crate) const fn event_subject(event: Event) -> Option<NodeId> {
 /// Whether the node suspects the member, or considers it dead or gone.
 pub(crate) const fn is_bad(event: Event) -> bool {
     matches!(event, Event::Suspected(_) | Event::DeclaredDead(_) | Event::Left(_))
+}
+
+/// Whether the node considers the member dead or gone.
+pub(crate) const fn is_gone(event: Event) -> bool {
+    matches!(event, Event::DeclaredDead(_) | Event::Left(_))
 }
 
 /// Tells the trace when the measured phase begins.

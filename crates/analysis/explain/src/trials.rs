@@ -3,22 +3,24 @@
 use std::{ops::Range, sync::Arc};
 
 use rumormill_harness::{Change, Error, Interrupted, Progress, Variant, parallel_map, room_for};
-use rumormill_metrics::{Anomaly, statistics::fisher};
+use rumormill_metrics::{Anomaly, VariantResult, statistics::fisher};
 use web_time::Instant;
 
 use crate::{
     Subject,
     proof::Frequency,
-    trace::{Noted, Trace},
-    trouble::Trouble,
+    trace::{Noted, RecordedRun, Trace},
+    trouble::{Likeness, Trouble},
 };
 
 /// If all similar runs have the anomaly, this number of them confirms that a message matters.
 const CONFIRMING_RUNS: usize = 4;
 /// A run without a fault has other random choices. So it is compared with this number of other seeds, until chance is excluded.
-const SEEDS: [u64; 3] = [5, 10, 20];
-/// The probability of chance above which a difference proves nothing.
-const SIGNIFICANCE_LEVEL: f64 = 0.05;
+const SEEDS: [u64; 5] = [5, 10, 20, 40, 80];
+/// The probability of chance above which a difference proves nothing. It is low, because each number of seeds gives chance another try.
+const SIGNIFICANCE_LEVEL: f64 = 0.02;
+/// From this number of seeds on, a test ends if the change has not made the trouble rarer.
+const SEEDS_TO_GIVE_UP: u64 = 20;
 
 pub(crate) struct Trials<'a> {
     variant: Variant,
@@ -28,8 +30,8 @@ pub(crate) struct Trials<'a> {
     threads: usize,
     /// Losses of messages that do not prevent the anomaly.
     similar: Vec<Change>,
-    /// For other seeds, whether the run has a similar anomaly.
-    baseline_outcomes: Vec<bool>,
+    /// The trouble of runs with other seeds.
+    baseline_outcomes: Vec<Likeness>,
     /// Whether the time was too short for a run.
     pub(crate) is_short: bool,
 }
@@ -76,7 +78,7 @@ impl<'a> Trials<'a> {
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
         let changes: Vec<_> = all.iter().map(change).collect();
-        let runs = parallel_map(self.threads, all.len(), |number| self.repeat(&changes[number], 0));
+        let runs = parallel_map(self.threads, all.len(), |number| self.prevents(&changes[number]));
         let prevented = self.collect_outcomes(runs)?;
         Ok(all
             .into_iter()
@@ -110,72 +112,79 @@ impl<'a> Trials<'a> {
             changed.extend(self.test_seeds(changes, changed.len() as u64..seeds)?);
             let with = hits(&self.baseline_outcomes);
             let without = hits(&changed);
+            let is_rarer = with.0 * without.1 > without.0 * with.1;
             if fisher(with, without) < SIGNIFICANCE_LEVEL {
-                return Ok(with.0 * without.1 > without.0 * with.1);
+                return Ok(is_rarer);
+            }
+            if seeds >= SEEDS_TO_GIVE_UP && !is_rarer && with.0 > 0 {
+                break;
             }
         }
-        // Rare trouble that a cluster without faults never has belongs to its only fault.
-        let is_only = self.variant.scenario.plan.faults.len() == 1 && matches!(change, Change::Fault { .. });
-        Ok(is_only && !self.is_short && !changed.contains(&true))
+        Ok(false)
     }
 
-    /// How often the other seeds that were tested have similar trouble.
+    /// How often the other seeds that were tested have trouble of the same kind.
     pub(crate) fn seeds(&self) -> Frequency {
-        let (same, all) = hits(&self.baseline_outcomes);
-        Frequency { hits: same as usize, runs: all as usize }
+        let hits = self.baseline_outcomes.iter().filter(|run| run.has_kind).count();
+        Frequency { hits, runs: self.baseline_outcomes.len() }
     }
 
-    /// For each of these other seeds, whether the run with changes has a similar anomaly.
-    fn test_seeds(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<bool>, Error> {
+    /// The trouble of the run with changes, for each of these other seeds.
+    fn test_seeds(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<Likeness>, Error> {
         let seeds: Vec<u64> = seeds.collect();
-        let runs = parallel_map(self.threads, seeds.len(), |number| self.repeat(changes, seeds[number] + 1));
+        let trouble = self.trouble.with_changes(changes);
+        let runs = parallel_map(self.threads, seeds.len(), |number| {
+            let mut variant = self.variant.changed(changes);
+            variant.scenario.run.seed = variant.scenario.run.seed.wrapping_add(seeds[number] + 1);
+            let run = self.repeat(&variant, &self.trace(&variant), self.limit.clone())?;
+            Ok(run.map(|(seen, metrics)| trouble.likeness(&seen, &metrics)))
+        });
         Ok(self.collect_outcomes(runs)?.into_iter().flatten().collect())
     }
 
     /// The answers of these runs. `None` if a run did not finish.
-    fn collect_outcomes(
-        &mut self,
-        runs: Vec<Result<Option<bool>, Error>>,
-    ) -> Result<Vec<Option<bool>>, Error> {
+    fn collect_outcomes<T>(&mut self, runs: Vec<Result<Option<T>, Error>>) -> Result<Vec<Option<T>>, Error> {
         let runs = runs.into_iter().collect::<Result<Vec<_>, Error>>()?;
-        self.is_short |= runs.contains(&None);
+        self.is_short |= runs.iter().any(Option::is_none);
         Ok(runs)
     }
 
-    /// Repeats the run with changes. Returns whether they prevent the anomaly, or, with another seed than 0, whether there is a similar anomaly.
-    /// `None` if the time was too short.
-    fn repeat(&self, changes: &[Change], seed: u64) -> Result<Option<bool>, Error> {
-        if self.limit.interrupted() {
+    /// Whether these changes prevent the anomaly. `None` if the time was too short.
+    fn prevents(&self, changes: &[Change]) -> Result<Option<bool>, Error> {
+        let variant = self.variant.changed(changes);
+        let trace = self.trace(&variant);
+        // Stop the run as soon as the same false death happens again.
+        let stops_early = self.anomaly.kind.is_death() && self.trouble.scope.is_whole();
+        let limit = TrialLimit { death: stops_early.then(|| Arc::clone(&trace)), ..self.limit.clone() };
+        Ok(match self.repeat(&variant, &trace, limit)? {
+            Some((seen, metrics)) => Some(self.trouble.with_changes(changes).is_prevented(&seen, &metrics)),
+            None => (stops_early && trace.has_death()).then_some(false),
+        })
+    }
+
+    fn trace(&self, variant: &Variant) -> Arc<Trace> {
+        Arc::new(Trace::without_packets(&Subject::Anomaly(self.anomaly.clone()), &variant.scenario))
+    }
+
+    /// Runs a changed variant. `None` if the limit ends it.
+    fn repeat(
+        &self,
+        variant: &Variant,
+        trace: &Arc<Trace>,
+        mut limit: TrialLimit,
+    ) -> Result<Option<(RecordedRun, VariantResult)>, Error> {
+        if limit.interrupted() {
             return Ok(None);
         }
-        let mut variant = self.variant.changed(changes);
-        variant.scenario.run.seed = variant.scenario.run.seed.wrapping_add(seed);
-        let variant = variant.on_one_thread();
-        let trace =
-            Arc::new(Trace::without_packets(&Subject::Anomaly(self.anomaly.clone()), &variant.scenario));
-        // With the original seed, stop the run as soon as the same false death happens again.
-        let death = (self.anomaly.kind.is_death() && seed == 0).then(|| Arc::clone(&trace));
-        let mut limit = TrialLimit { death: death.clone(), ..self.limit.clone() };
-        let mut noted = Noted { progress: &mut limit, trace: &trace };
-        let metrics = trace.watch(&variant).measure(&mut noted)?.variant;
-        if death.is_some_and(|trace| trace.has_death()) {
-            return Ok(Some(false));
-        }
-        if metrics.verdict.unfinished {
-            return Ok(None);
-        }
-        let seen = trace.to_recorded_run(&variant.scenario);
-        let trouble = self.trouble.with_changes(changes);
-        Ok(Some(match seed {
-            0 => trouble.is_prevented(&seen, &metrics),
-            _ => trouble.is_similar(&seen, &metrics),
-        }))
+        let mut noted = Noted { progress: &mut limit, trace };
+        let metrics = trace.watch(&variant.on_one_thread()).measure(&mut noted)?.variant;
+        Ok((!metrics.verdict.unfinished).then(|| (trace.to_recorded_run(&variant.scenario), metrics)))
     }
 }
 
-/// The number of runs with the anomaly, and of all.
-fn hits(runs: &[bool]) -> (u64, u64) {
-    (runs.iter().filter(|run| **run).count() as u64, runs.len() as u64)
+/// The number of runs with similar trouble, and of all.
+fn hits(runs: &[Likeness]) -> (u64, u64) {
+    (runs.iter().filter(|run| run.is_similar).count() as u64, runs.len() as u64)
 }
 
 /// Ends a run when the time is over, after an interruption, or after the false death that is looked for.

@@ -5,8 +5,12 @@ use std::time::Duration;
 use rumormill_harness::{Change, TimedEvent};
 use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
+use rumormill_scenario::Scenario;
 
-use crate::trace::{RecordedRun, StartKind, is_bad};
+use crate::{
+    DeathScope,
+    trace::{RecordedRun, StartKind, is_bad},
+};
 
 /// An anomaly, and the recorded run that has it.
 #[derive(Clone, Copy)]
@@ -18,6 +22,18 @@ pub(crate) struct Trouble<'a> {
     /// How many earlier writes the writer makes at the same time.
     place: usize,
     reached: Reach,
+    /// Whether the scenario fixes the time of the write. Only then do other seeds have the same write.
+    is_fixed_write: bool,
+    pub(crate) scope: DeathScope,
+}
+
+/// The trouble of a run with another seed.
+#[derive(Clone, Copy)]
+pub(crate) struct Likeness {
+    /// Whether it has trouble of the same kind, at any node.
+    pub(crate) has_kind: bool,
+    /// Whether the same faults also hit the nodes of this trouble.
+    pub(crate) is_similar: bool,
 }
 
 /// The write of an anomaly in one run.
@@ -37,11 +53,22 @@ struct Reach {
 }
 
 impl<'a> Trouble<'a> {
-    pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a RecordedRun) -> Self {
+    pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a RecordedRun, scenario: &Scenario) -> Self {
         let number = anomaly.write.unwrap_or_default();
         let earlier = seen.puts_at(anomaly.node, anomaly.at_us).filter(|put| put.number < number);
         let place = earlier.count();
-        let mut trouble = Self { anomaly, seen, at_us: anomaly.at_us, place, reached: Reach::default() };
+        let is_fixed_write = anomaly.write.is_some()
+            && scenario.writes.iter().any(|write| write.at.as_micros() as i64 == anomaly.at_us);
+        let scope = DeathScope::new(anomaly, seen);
+        let mut trouble = Self {
+            anomaly,
+            seen,
+            at_us: anomaly.at_us,
+            place,
+            reached: Reach::default(),
+            is_fixed_write,
+            scope,
+        };
         trouble.reached = trouble.reach(seen);
         trouble
     }
@@ -89,7 +116,11 @@ impl<'a> Trouble<'a> {
                 !seen.is_up(node, seen.end) && is_noticed && !has(kind, Some(node))
             }
             AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
-                seen.is_up(node, seen.end) && seen.false_deaths(node).next().is_none()
+                seen.is_up(node, seen.end) && self.scope.deaths(seen, node).next().is_none()
+            }
+            AnomalyKind::Split => seen.is_up(node, seen.end) && seen.holders(node, seen.end).is_empty(),
+            AnomalyKind::ShardUnserved => {
+                2 * outage_us(metrics, node) < self.anomaly.lasts_us.unwrap_or_default()
             }
             AnomalyKind::MissingWrite => {
                 let arrivals = self.write(seen).map_or(Vec::new(), |write| write.arrivals);
@@ -108,12 +139,27 @@ impl<'a> Trouble<'a> {
         is_prevented && !has(AnomalyKind::Silence, None)
     }
 
-    /// Whether a run with another seed has a similar anomaly. If there are several faults, the same ones must hit its nodes.
-    pub(crate) fn is_similar(&self, seen: &RecordedRun, metrics: &VariantResult) -> bool {
-        let &Anomaly { kind, node, first, write, .. } = self.anomaly;
-        if matches!(kind, AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing) {
-            return !self.is_prevented(seen, metrics);
+    /// Compares the trouble of a run with another seed.
+    pub(crate) fn likeness(&self, seen: &RecordedRun, metrics: &VariantResult) -> Likeness {
+        let kind = self.anomaly.kind;
+        if matches!(
+            kind,
+            AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing | AnomalyKind::ShardUnserved
+        ) {
+            let is_as_long = !self.is_prevented(seen, metrics);
+            return Likeness { has_kind: is_as_long, is_similar: is_as_long };
         }
+        let has_kind = metrics.anomalies.iter().any(|other| is_same_kind(kind, other.kind));
+        let is_similar = match self.scope.has_borders() {
+            true => self.scope.deaths(seen, NodeId(self.anomaly.node)).next().is_some(),
+            false => self.has_similar(metrics),
+        };
+        Likeness { has_kind, is_similar }
+    }
+
+    /// Whether a result has an anomaly of the same kind. If there are several faults, the same ones must hit its nodes.
+    fn has_similar(&self, metrics: &VariantResult) -> bool {
+        let &Anomaly { kind, node, first, .. } = self.anomaly;
         // With several faults, each can have its own consequences.
         let faults = if self.seen.faults.len() > 1 { &self.seen.faults[..] } else { &[] };
         let is_like = |left: u32, right: u32| {
@@ -122,11 +168,10 @@ impl<'a> Trouble<'a> {
                 .all(|fault| fault.nodes.contains(&NodeId(left)) == fault.nodes.contains(&NodeId(right)))
         };
         metrics.anomalies.iter().any(|other| {
-            let is_same_kind = other.kind == kind || other.kind.is_death() && kind.is_death();
             let mut pairs = [(other.node, other.first), (other.first, other.node)].into_iter();
             // In another run, a healthy node can declare the other one dead first.
             let are_alike = pairs.any(|(left, right)| is_like(left, node) && is_like(right, first));
-            is_same_kind && are_alike && (write.is_none() || other.at_us == self.at_us)
+            is_same_kind(kind, other.kind) && are_alike && (!self.is_fixed_write || other.at_us == self.at_us)
         })
     }
 
@@ -145,6 +190,26 @@ impl<'a> Trouble<'a> {
             arrivals: seen.arrivals(dot),
         })
     }
+}
+
+/// Whether an anomaly of the kind `other` is the same kind of trouble. The kind of a death depends on the faults around it, so a run without
+/// a fault gives the same death another kind.
+fn is_same_kind(kind: AnomalyKind, other: AnomalyKind) -> bool {
+    match kind {
+        AnomalyKind::DeathByPartition => other.is_death(),
+        AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => {
+            matches!(other, AnomalyKind::FalseDeath | AnomalyKind::DeathByFault)
+        }
+        _ => other == kind,
+    }
+}
+
+/// The longest time without a primary after a shard has lost this one, in microseconds. If the list of anomalies is full, an upper bound.
+fn outage_us(metrics: &VariantResult, primary: NodeId) -> u64 {
+    let mut outages = metrics.anomalies.iter().filter(|anomaly| anomaly.kind == AnomalyKind::ShardUnserved);
+    let shortest = outages.clone().next_back().filter(|_| metrics.anomalies.len() >= Anomaly::LISTED);
+    let outage = outages.find(|anomaly| anomaly.node == primary.0).or(shortest);
+    outage.and_then(|anomaly| anomaly.lasts_us).unwrap_or_default()
 }
 
 /// Whether a time is less than half of the usual one.

@@ -9,7 +9,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 use crate::{
     members,
     story::Steps,
-    trace::{RecordedRun, is_bad},
+    trace::{RecordedRun, is_bad, is_gone},
 };
 
 /// Nodes that dropped the write, and that the story names.
@@ -86,7 +86,10 @@ fn narrate_ignorance(steps: &mut Steps, seen: &RecordedRun, made: Time, writer: 
             for event in members::causes(seen, lacking, last) {
                 steps.add_opinion(seen, event);
             }
-            format!("{writer} still considers {lacking} dead or gone")
+            match is_gone(last.event) {
+                true => format!("{writer} still considers {lacking} dead or gone"),
+                false => format!("{writer} still suspects {lacking}"),
+            }
         }
         None if has_joined && seen.opinions(lacking).any(|event| event.node == writer) => {
             format!("{writer} does not know {lacking} yet")
