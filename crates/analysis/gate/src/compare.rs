@@ -27,7 +27,7 @@ const RUNS_LEAST: usize = 3;
 const SIMULATED_LEAST: usize = 5;
 
 /// With `--hunt`, the runs without faults get this part of the time.
-const RUN_BUDGET_DIVISOR: u32 = 3;
+pub(crate) const RUN_BUDGET_DIVISOR: u32 = 3;
 
 /// The comparison of both versions.
 #[derive(Clone, Debug)]
@@ -95,17 +95,9 @@ impl Gate {
         let obstacle = obstacle(&growths, &old, &new);
         let mut findings = Findings { growths, broken: describe_exceeded_limits(self, &new.runs), obstacle };
         if self.hunt {
-            let faults::ComparedFaults { worse, tested, all } =
-                faults::compare(self, &old, &new, &home, began + within)?;
+            let faults::ComparedFaults { worse, obstacle } = faults::compare(self, &old, &new, &home, began)?;
             findings.broken.extend(worse);
-            if tested < all {
-                say(&format!("the time was enough for {tested} of {all} faults: see --budget"));
-            }
-            if tested == 0 {
-                findings
-                    .obstacle
-                    .get_or_insert_with(|| "No fault was tested. Use more time (--budget).".to_owned());
-            }
+            findings.obstacle = findings.obstacle.or(obstacle);
         }
         drop(copies);
         finish(self, &findings, &old, &new, &home)

@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::{Direction, Fault, Scenario, ScenarioBuilder, ScenarioError};
 
-use crate::ladder::SECONDS;
+use crate::ladder::{SECONDS, all_durations};
 
 /// When the first fault begins.
 pub(crate) const BEGIN: Duration = Duration::from_secs(5);
@@ -56,11 +56,15 @@ pub(crate) struct AttemptSize {
     faults: usize,
     /// The number of nodes that the faults hit.
     hit: usize,
-    /// The position of the total duration in [`SECONDS`]. A fault that does not end has the lowest one. A fault of one direction adds a step,
+    /// Whether the cluster must be old.
+    is_old: bool,
+    /// The position of the total duration in [`all_durations`]. A fault that does not end has the lowest one. A fault of one direction adds a step,
     /// because it is rare.
     step: usize,
     /// The number of faults of one direction.
     one_way: usize,
+    /// The number of faults that recur.
+    recurring: usize,
 }
 
 /// The writes that must reach all nodes.
@@ -83,9 +87,16 @@ impl Attempt {
     /// How large the faults are.
     pub(crate) fn size(&self) -> AttemptSize {
         let lasts: Duration = self.faults.iter().filter_map(Fault::ends_after).sum();
-        let step = SECONDS.partition_point(|&seconds| Duration::from_secs(seconds) <= lasts);
+        let step = all_durations().filter(|duration| *duration <= lasts).count();
         let one_way = self.faults.iter().filter(|fault| fault.settings.direction != Direction::Both).count();
-        AttemptSize { faults: self.faults.len(), hit: self.hit(), step: step + one_way, one_way }
+        AttemptSize {
+            faults: self.faults.len(),
+            hit: self.hit(),
+            is_old: self.age.is_some(),
+            step: step + one_way,
+            one_way,
+            recurring: self.faults.iter().filter(|fault| fault.recurs()).count(),
+        }
     }
 
     /// The number of nodes that the faults hit.
@@ -128,6 +139,21 @@ impl Attempt {
         let with =
             |lasts| Self { faults: vec![Fault { lasts: Some(lasts), ..fault.clone() }], ..self.clone() };
         all.into_iter().map(with).collect()
+    }
+
+    /// The effort of a run, in virtual seconds of a node.
+    pub(crate) fn cost(&self, traits: &ProtocolTraits) -> f64 {
+        self.nodes as f64 * (self.faults_end() + END * period(traits)).as_secs_f64()
+    }
+
+    /// The checks that happen until this time of the measured phase.
+    pub(crate) fn checks_until(&self, until: Duration, traits: &ProtocolTraits) -> Checks {
+        let first_write = Self { checks: Checks::WRITE_DURING, ..self.clone() }.write_times(traits);
+        Checks {
+            write_during: self.checks.write_during && first_write.iter().any(|at| *at <= until),
+            write_after: self.checks.write_after && self.faults_end() + WRITE * period(traits) <= until,
+            crash: self.checks.crash && self.faults_end() + CRASH * period(traits) <= until,
+        }
     }
 
     /// The end of the last fault.

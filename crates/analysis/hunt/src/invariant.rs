@@ -1,7 +1,7 @@
-use std::fmt;
+use std::{fmt, mem::discriminant};
 
-use rumormill_metrics::{AnomalyKind, Limit, VariantResult};
-use rumormill_protocol::Unreported;
+use rumormill_metrics::{Anomaly, AnomalyKind, Limit, VariantResult};
+use rumormill_protocol::{LIBRARY, Unreported};
 
 use crate::{
     Written,
@@ -14,6 +14,8 @@ const CONVERGENCE_PARTS: u64 = 50;
 /// Something that users expect from a cluster, even if a few of its nodes have a fault.
 #[derive(Clone, Debug)]
 pub enum Invariant {
+    /// The process of a library neither crashes nor hangs. A search with a library always tests this.
+    Library,
     /// The nodes do not stop sending messages for good.
     Messages,
     /// All live nodes notice a crash after the fault.
@@ -36,9 +38,9 @@ impl Invariant {
     /// The invariants that users expect from each protocol, and their names. The most important ones come first.
     pub const USUAL: [(&str, Self); 7] = [
         ("messages", Self::Messages),
+        ("shards", Self::Shards),
         ("crashes", Self::Crashes),
         ("agreement", Self::Agreement),
-        ("shards", Self::Shards),
         ("writes", Self::Writes),
         ("values", Self::Values),
         ("false-deaths", Self::NoFalseDeaths),
@@ -47,6 +49,15 @@ impl Invariant {
     /// All usual invariants.
     pub fn defaults() -> Vec<Self> {
         Self::USUAL.map(|(_, invariant)| invariant).into()
+    }
+
+    /// The value of `--invariants` or `--require` that names the invariant.
+    pub fn name(&self) -> String {
+        if let Self::Limit(limit) = self {
+            return limit.to_string();
+        }
+        let usual = Self::USUAL.into_iter().find(|(_, usual)| discriminant(usual) == discriminant(self));
+        usual.map_or(LIBRARY, |(name, _)| name).to_owned()
     }
 
     /// Whether this invariant applies to the protocol of a run. Nodes without a failure detector can be silent.
@@ -58,7 +69,7 @@ impl Invariant {
             Self::Shards => run.shards.is_some(),
             Self::Writes => !run.lacks(Unreported::Writes),
             Self::Values => run.convergence.disappeared.is_some(),
-            Self::Limit(_) => true,
+            Self::Library | Self::Limit(_) => true,
         }
     }
 
@@ -67,6 +78,8 @@ impl Invariant {
         let members = &run.membership;
         self.applies(run)
             && match self {
+                // A run with a result has not failed.
+                Self::Library => false,
                 Self::Messages => run.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Silence),
                 Self::NoFalseDeaths => run.detection.false_deaths_of_healthy_at_healthy > 0,
                 Self::Values => run.convergence.disappeared_of_healthy > Some(0),
@@ -94,6 +107,24 @@ impl Invariant {
             }
     }
 
+    /// The anomaly that shows how a run with these writes has broken the invariant. `None` for a limit, which no single event breaks.
+    pub(crate) fn anomaly<'a>(&self, run: &'a VariantResult, written: Written) -> Option<&'a Anomaly> {
+        let kinds: &[AnomalyKind] = match self {
+            Self::Messages => &[AnomalyKind::Silence],
+            Self::Crashes => &[AnomalyKind::CrashUnnoticed],
+            Self::Agreement => &[AnomalyKind::RestartUnknown, AnomalyKind::JoinUnknown, AnomalyKind::Split],
+            Self::Shards => &[AnomalyKind::ShardUnserved],
+            Self::Writes => &[AnomalyKind::MissingWrite],
+            Self::Values => &[AnomalyKind::LostWrite],
+            // A result lists healthy nodes first.
+            Self::NoFalseDeaths => &[AnomalyKind::FalseDeath],
+            Self::Library | Self::Limit(_) => &[],
+        };
+        let from_us =
+            if matches!(self, Self::Writes) { written.first_at.as_micros() as i64 } else { i64::MIN };
+        run.anomalies.iter().find(|anomaly| kinds.contains(&anomaly.kind) && anomaly.at_us >= from_us)
+    }
+
     /// The checks with which an attempt can break the invariant. A search uses the first ones that are enough.
     pub(crate) const fn checks(&self) -> [Checks; 3] {
         match self {
@@ -115,6 +146,7 @@ impl Invariant {
     /// The consequence of an attempt that breaks the invariant.
     pub(crate) fn describe_violation(&self, attempt: &Attempt) -> String {
         match self {
+            Self::Library => "the library fails".to_owned(),
             Self::Messages => "all nodes fall silent for good".to_owned(),
             Self::NoFalseDeaths => "healthy nodes declare a healthy node dead".to_owned(),
             Self::Values => "a write disappears from healthy nodes".to_owned(),
@@ -133,6 +165,7 @@ impl Invariant {
 impl fmt::Display for Invariant {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Library => out.write_str("the library kept running"),
             Self::Messages => out.write_str("no cluster fell silent"),
             Self::NoFalseDeaths => out.write_str("healthy nodes never declared each other dead"),
             Self::Writes => out.write_str("later writes reached all nodes"),

@@ -1,31 +1,25 @@
-use std::{sync::Arc, time::Instant};
+//! Runs attempts with many seeds, and keeps what each run broke.
 
-use rumormill_harness::{Error, Experiment, Interrupted, Registry, SpecialNodes};
-use rumormill_metrics::statistics::fisher;
-use rumormill_protocol::ProtocolTraits;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use rumormill_harness::{Error, Experiment, Interrupted, MeasuredVariant, Registry, SpecialNodes};
+use rumormill_protocol::{DriverFailure, DriverFailureKind, ProtocolTraits, Time};
 use rumormill_scenario::ScenarioBuilder;
-use rumormill_sim::simulate_all;
+use rumormill_sim::simulate_each;
 use tracing::{debug, info};
 
-use crate::{Invariant, attempt::Attempt, words};
+use crate::{Invariant, attempt::Attempt, evidence::BreakRate, words};
 
-/// The number of seeds behind each statement.
-pub(crate) const SEEDS: u64 = 20;
+/// Each attempt has this number of repetitions for each purpose.
+const REPETITIONS_PER_PURPOSE: u64 = 1_000;
 
-/// If at least one of this number of runs breaks an invariant without any fault, the search reports that, and does not test the invariant
-/// any more.
-const BASELINE_FAILURE_DIVISOR: u64 = 4;
-
-/// If so few runs would break an invariant as often by chance, the attempt is the cause.
-const SIGNIFICANCE_LEVEL: f64 = 0.05;
-
-/// With a larger probability, more runs are unlikely to show that the attempt is the cause.
-const HOPELESS_P_VALUE: f64 = 0.3;
-
-/// The first repetition that the search does not use.
-pub(crate) const NEW_SEEDS: u64 = 1_000;
-
-/// Runs attempts with many seeds, and counts the runs that break each invariant.
+/// Runs attempts, and counts the runs that break each invariant.
 pub(crate) struct Laboratory<'a> {
     pub(crate) registry: &'a Registry,
     /// The conditions without faults.
@@ -33,20 +27,66 @@ pub(crate) struct Laboratory<'a> {
     /// The properties of the protocol.
     pub(crate) traits: ProtocolTraits,
     pub(crate) special: Vec<SpecialNodes>,
+    /// The most important invariant comes first.
     pub(crate) invariants: Vec<Invariant>,
-    /// Whether the user wants to end the search.
-    pub(crate) interrupted: Interrupted,
-    pub(crate) stage: SearchStage,
+    /// Whether the budget has ended, or the user wants to end the search.
+    pub(crate) is_over: Interrupted,
     pub(crate) tested: Vec<TestedFault>,
+    /// Runs that have hung once, with the virtual time. A busy machine can be the reason, so they run again.
+    pub(crate) hangs: BTreeMap<RunId, Time>,
 }
 
-/// A part of the search. The runs that choose an attempt would break invariants too often, so others must show how often it does.
-#[derive(Clone, Copy)]
-pub(crate) struct SearchStage {
-    /// The first repetition that counts.
-    pub(crate) first: u64,
-    /// When no more runs may begin.
-    pub(crate) deadline: Instant,
+/// Why a search cannot go on. It decides nothing with a part of the runs, so the clock cannot change its answer.
+#[derive(Debug)]
+pub(crate) enum Halt {
+    /// The budget has ended, or the user has interrupted the search.
+    Early,
+    /// A run has hung twice at the same virtual time. Each further hang would cost minutes.
+    Hang(RunId),
+    Failed(Error),
+}
+
+impl From<Error> for Halt {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// The purpose of runs. Each has its own seeds, because the runs that choose an attempt break invariants too often.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Seeds {
+    /// They choose attempts.
+    Search,
+    /// They must show the same again.
+    Check,
+    /// They decide nothing, and give the rate of a find.
+    Rate,
+}
+
+impl Seeds {
+    /// All purposes. The seeds that decide least come first.
+    pub(crate) const ALL: [Self; 3] = [Self::Rate, Self::Check, Self::Search];
+}
+
+/// One run of an attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RunId {
+    /// The position of the attempt in [`Laboratory::tested`].
+    pub(crate) place: usize,
+    pub(crate) seeds: Seeds,
+    number: u64,
+}
+
+impl RunId {
+    /// The repetition of the scenario. Rates of different attempts have the same seeds. All other runs have their own, and so meet more cases.
+    pub(crate) const fn repetition(self) -> u64 {
+        let block = match self.seeds {
+            Seeds::Rate => 0,
+            Seeds::Search => 2 * self.place as u64 + 1,
+            Seeds::Check => 2 * self.place as u64 + 2,
+        };
+        block * REPETITIONS_PER_PURPOSE + self.number
+    }
 }
 
 /// An attempt with its finished runs.
@@ -54,104 +94,126 @@ pub(crate) struct TestedFault {
     pub(crate) attempt: Attempt,
     /// `None` if the protocol or the cluster does not allow these faults.
     experiment: Option<Experiment>,
-    pub(crate) runs: Vec<TestedRun>,
+    pub(crate) runs: BTreeMap<RunId, TestedRun>,
 }
 
 /// A finished run of an attempt.
 pub(crate) struct TestedRun {
-    repetition: u64,
     /// For each invariant, whether the run broke it.
     pub(crate) broken: Vec<bool>,
-}
-
-/// How often runs broke an invariant.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct BreakRate {
-    /// The number of runs that broke it.
-    pub(crate) hits: u64,
-    /// The number of all runs.
-    pub(crate) runs: u64,
-}
-
-impl BreakRate {
-    pub(crate) const fn add(&mut self, other: Self) {
-        self.hits += other.hits;
-        self.runs += other.runs;
-    }
-
-    /// The probability that chance explains the difference between two rates (Fisher's exact test).
-    pub(crate) fn fisher(self, other: Self) -> f64 {
-        fisher((self.hits, self.runs), (other.hits, other.runs))
-    }
-}
-
-/// Counts runs. Each item says whether its run broke the invariant.
-impl FromIterator<bool> for BreakRate {
-    fn from_iter<I: IntoIterator<Item = bool>>(runs: I) -> Self {
-        let mut rate = Self::default();
-        for is_broken in runs {
-            rate.add(Self { hits: u64::from(is_broken), runs: 1 });
-        }
-        rate
-    }
+    /// The longest time for which a live node was considered dead, in microseconds.
+    pub(crate) false_death_us: u64,
+    /// Why the library could not finish the run.
+    pub(crate) failure: Option<DriverFailure>,
 }
 
 impl Laboratory<'_> {
-    /// Whether no more runs may begin.
-    pub(crate) fn is_over(&self) -> bool {
-        interrupt_at(self.stage.deadline, &self.interrupted)()
-    }
-
-    /// Tests each attempt with this number of seeds. After an interruption, some have fewer.
-    ///
-    /// # Errors
-    /// If a simulation fails.
-    pub(crate) fn test(&mut self, attempts: &[Attempt], seeds: u64) -> Result<(), Error> {
-        let mut places = Vec::new();
-        let mut variants = Vec::new();
+    /// Runs each attempt until it has this number of runs with these seeds.
+    pub(crate) fn test(&mut self, attempts: &[Attempt], seeds: Seeds, count: u64) -> Result<(), Halt> {
+        let mut wanted = Vec::new();
         for attempt in attempts {
             let place = self.get_or_insert_index(attempt);
-            let tested = &self.tested[place];
-            let Some(experiment) = &tested.experiment else { continue };
-            let done = tested.runs.iter().filter(|run| run.repetition >= self.stage.first).count();
-            for number in done as u64..seeds {
-                places.push((place, self.stage.first + number));
-                variants.extend(experiment.repetition(self.stage.first + number)?.variants);
+            if self.tested[place].experiment.is_some() {
+                wanted.extend((0..count).map(|number| RunId { place, seeds, number }));
             }
         }
-        let interrupted = interrupt_at(self.stage.deadline, &self.interrupted);
-        simulate_all(&variants, &interrupted, |number, run| {
-            let (place, repetition) = places[number];
-            let written = self.tested[place].attempt.written(&self.traits);
-            let broken =
-                self.invariants.iter().map(|invariant| invariant.is_broken(&run.variant, written)).collect();
-            let runs = &mut self.tested[place].runs;
-            runs.push(TestedRun { repetition, broken });
-            runs.sort_unstable_by_key(|run| run.repetition);
-        })?;
-        places.dedup_by_key(|(place, _)| *place);
-        for (place, _) in places {
-            self.log(&self.tested[place].attempt);
+        wanted.sort_unstable();
+        wanted.dedup();
+        wanted.retain(|id| !self.has_run(*id));
+        let mut places: Vec<_> = wanted.iter().map(|id| id.place).collect();
+        places.dedup();
+        while !wanted.is_empty() {
+            if (self.is_over)() {
+                return Err(Halt::Early);
+            }
+            match wanted.iter().find(|id| self.hangs.contains_key(id)) {
+                Some(&hung) => self.simulate(&[hung])?,
+                None => self.simulate(&wanted)?,
+            }
+            wanted.retain(|id| !self.has_run(*id));
+        }
+        for place in places {
+            self.log(&self.tested[place].attempt, seeds);
         }
         Ok(())
     }
 
-    /// Logs the runs of an attempt so far.
-    fn log(&self, attempt: &Attempt) {
-        info!(nodes = attempt.nodes, runs = self.hits(attempt, 0).runs, broken = ?self.describe_violations(attempt), "tested: {}", words::describe_faults(attempt, &self.special));
-        debug!(?attempt.checks, ?attempt.age, "further events of these runs");
+    /// Simulates runs until one of them hangs, or the time is over.
+    fn simulate(&mut self, ids: &[RunId]) -> Result<(), Halt> {
+        let mut variants = Vec::new();
+        for id in ids {
+            let experiment =
+                self.tested[id.place].experiment.as_ref().expect("only possible attempts have runs");
+            variants.extend(experiment.repetition(id.repetition())?.variants);
+        }
+        let has_hung = Arc::new(AtomicBool::new(false));
+        let interrupted: Interrupted = {
+            let has_hung = Arc::clone(&has_hung);
+            let is_over = Arc::clone(&self.is_over);
+            Arc::new(move || has_hung.load(Ordering::Relaxed) || is_over())
+        };
+        let mut outcome = Ok(());
+        simulate_each(&variants, &interrupted, |number, run| {
+            if matches!(&run, Err(Error::Library(failure)) if failure.kind == DriverFailureKind::Hang) {
+                has_hung.store(true, Ordering::Relaxed);
+            }
+            if let Err(halt) = self.record(ids[number], run) {
+                outcome = Err(halt);
+            }
+        });
+        outcome
     }
 
-    /// The consequence of each invariant that an attempt broke, with the number of such runs.
-    fn describe_violations(&self, attempt: &Attempt) -> Vec<String> {
+    fn record(&mut self, id: RunId, run: Result<MeasuredVariant, Error>) -> Result<(), Halt> {
+        let failure = match run {
+            Ok(MeasuredVariant { variant, .. }) => {
+                let written = self.tested[id.place].attempt.written(&self.traits);
+                let broken = self.invariants.iter().map(|invariant| invariant.is_broken(&variant, written));
+                let false_death_us = variant.detection.deaths_in_reach.map_or(0, |deaths| deaths.longest_us);
+                let run = TestedRun { broken: broken.collect(), false_death_us, failure: None };
+                self.tested[id.place].runs.insert(id, run);
+                return Ok(());
+            }
+            Err(Error::Interrupted) => return Ok(()),
+            Err(Error::Library(failure)) if is_find(&failure) => failure,
+            Err(error) => return Err(error.into()),
+        };
+        let mut repeats = false;
+        if failure.kind == DriverFailureKind::Hang {
+            let Some(earlier) = self.hangs.insert(id, failure.at) else { return Ok(()) };
+            repeats = earlier == failure.at;
+        }
+        let broken =
+            self.invariants.iter().map(|invariant| matches!(invariant, Invariant::Library)).collect();
+        self.tested[id.place]
+            .runs
+            .insert(id, TestedRun { broken, false_death_us: 0, failure: Some(failure) });
+        if repeats { Err(Halt::Hang(id)) } else { Ok(()) }
+    }
+
+    fn has_run(&self, id: RunId) -> bool {
+        self.tested[id.place].runs.contains_key(&id)
+    }
+
+    /// Logs the runs of an attempt so far.
+    fn log(&self, attempt: &Attempt, seeds: Seeds) {
         let mut broken = Vec::new();
         for (number, invariant) in self.invariants.iter().enumerate() {
-            let hits = self.hits(attempt, number).hits;
+            let hits = self.hits(attempt, number, seeds).hits;
             if hits > 0 {
                 broken.push(format!("{}: {hits}", invariant.describe_violation(attempt)));
             }
         }
-        broken
+        let runs = self.runs(attempt, seeds).count();
+        info!(
+            nodes = attempt.nodes,
+            runs,
+            ?seeds,
+            ?broken,
+            "tested: {}",
+            words::describe_faults(attempt, &self.special)
+        );
+        debug!(?attempt.checks, ?attempt.age, "further events of these runs");
     }
 
     /// The index of an attempt in `tested`. Adds the attempt if it is new.
@@ -161,95 +223,35 @@ impl Laboratory<'_> {
         }
         let scenario = attempt.scenario(self.base, &self.traits).ok().filter(|_| attempt.leaves_a_cluster());
         let experiment = scenario.and_then(|scenario| rumormill_sim::simulated(scenario, self.registry).ok());
-        self.tested.push(TestedFault { attempt: attempt.clone(), experiment, runs: Vec::new() });
+        self.tested.push(TestedFault { attempt: attempt.clone(), experiment, runs: BTreeMap::new() });
         self.tested.len() - 1
     }
 
-    /// How often the runs of an attempt broke an invariant.
-    pub(crate) fn hits(&self, attempt: &Attempt, invariant: usize) -> BreakRate {
-        self.hits_in_first(attempt, invariant, u64::MAX)
-    }
-
-    /// Like [`hits`](Self::hits), for the first [`SEEDS`] runs. So statements about different faults are based on the same seeds.
-    pub(crate) fn first_hits(&self, attempt: &Attempt, invariant: usize) -> BreakRate {
-        self.hits_in_first(attempt, invariant, SEEDS)
-    }
-
-    fn hits_in_first(&self, attempt: &Attempt, invariant: usize, most: u64) -> BreakRate {
+    /// The finished runs of an attempt with these seeds.
+    pub(crate) fn runs(&self, attempt: &Attempt, seeds: Seeds) -> impl Iterator<Item = (RunId, &TestedRun)> {
         let tested = self.tested.iter().find(|tested| tested.attempt == *attempt);
-        let runs =
-            tested.into_iter().flat_map(|tested| tested.runs_from(self.stage.first)).take(most as usize);
-        runs.map(|run| run.broken[invariant]).collect()
+        let runs = tested.into_iter().flat_map(|tested| &tested.runs);
+        runs.filter(move |(id, _)| id.seeds == seeds).map(|(id, run)| (*id, run))
     }
 
-    /// The first repetition that broke an invariant.
-    pub(crate) fn example(&self, attempt: &Attempt, invariant: usize) -> Option<u64> {
-        let tested = self.tested.iter().find(|tested| tested.attempt == *attempt)?;
-        tested.runs_from(self.stage.first).iter().find(|run| run.broken[invariant]).map(|run| run.repetition)
+    /// How often the runs of an attempt with these seeds broke an invariant.
+    pub(crate) fn hits(&self, attempt: &Attempt, invariant: usize, seeds: Seeds) -> BreakRate {
+        self.runs(attempt, seeds).map(|(_, run)| run.broken[invariant]).collect()
     }
 
-    /// Whether an attempt breaks an invariant in significantly more runs than its baseline does.
-    pub(crate) fn breaks(&self, attempt: &Attempt, invariant: usize) -> bool {
-        self.chance(attempt, invariant) < SIGNIFICANCE_LEVEL
-    }
-
-    /// The probability that chance alone explains why an attempt breaks an invariant more often than its baseline.
-    fn chance(&self, attempt: &Attempt, invariant: usize) -> f64 {
-        let rate = self.hits(attempt, invariant);
-        let Some(baseline) = attempt.baseline() else {
-            return if rate.runs >= SEEDS && rate.hits * BASELINE_FAILURE_DIVISOR >= rate.runs {
-                0.0
-            } else {
-                1.0
-            };
-        };
-        let baseline_hits = self.hits(&baseline, invariant);
-        if rate.hits * baseline_hits.runs > baseline_hits.hits * rate.runs {
-            rate.fisher(baseline_hits)
+    /// The number of runs that an attempt lacks for its screening. An attempt that is known to be impossible lacks none.
+    pub(crate) fn lacking_runs(&self, attempt: &Attempt, wanted: u64) -> u64 {
+        let is_impossible =
+            self.tested.iter().any(|tested| tested.attempt == *attempt && tested.experiment.is_none());
+        if is_impossible {
+            0
         } else {
-            1.0
+            wanted.saturating_sub(self.runs(attempt, Seeds::Search).count() as u64)
         }
-    }
-
-    /// Tests an attempt until it is clear whether it breaks an invariant. Most attempts that break nothing end after a few runs.
-    pub(crate) fn confirm(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
-        let both: Vec<_> = attempt.baseline().into_iter().chain([attempt.clone()]).collect();
-        for seeds in [SEEDS / 4, SEEDS, 3 * SEEDS] {
-            self.test(&both, seeds)?;
-            let BreakRate { hits, runs } = self.hits(attempt, invariant);
-            let chance = self.chance(attempt, invariant);
-            if runs < seeds
-                || hits == 0
-                || chance < SIGNIFICANCE_LEVEL
-                || seeds >= SEEDS && chance > HOPELESS_P_VALUE
-            {
-                break;
-            }
-        }
-        Ok(self.breaks(attempt, invariant))
-    }
-
-    /// Runs an attempt with new seeds, and returns whether it still breaks the invariant.
-    pub(crate) fn test_with_new_seeds(&mut self, attempt: &Attempt, invariant: usize) -> Result<bool, Error> {
-        let both: Vec<_> = [attempt.clone()].into_iter().chain(attempt.baseline()).collect();
-        self.test(&both, SEEDS)?;
-        // If the time budget ran out before all seeds were tested, accept the attempt without confirmation.
-        let breaks =
-            self.confirm(attempt, invariant)? || self.is_over() && self.hits(attempt, invariant).runs < SEEDS;
-        Ok(breaks && self.first_hits(attempt, invariant).hits > 0)
     }
 }
 
-impl TestedFault {
-    /// The runs from this repetition on. If the time was too short for them, all runs.
-    fn runs_from(&self, first: u64) -> &[TestedRun] {
-        let old = self.runs.iter().take_while(|run| run.repetition < first).count();
-        if old == self.runs.len() { &self.runs } else { &self.runs[old..] }
-    }
-}
-
-/// An interruption by the user, or by the end of the time.
-pub(crate) fn interrupt_at(deadline: Instant, interrupted: &Interrupted) -> Interrupted {
-    let interrupted = Arc::clone(interrupted);
-    Arc::new(move || interrupted() || Instant::now() > deadline)
+/// Whether the failure of a library is a result of the search. A library that does not start, or that breaks the protocol of the lines, is not.
+pub(crate) fn is_find(failure: &DriverFailure) -> bool {
+    failure.kind != DriverFailureKind::Unusable && failure.at > Time::ZERO
 }

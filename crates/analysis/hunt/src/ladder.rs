@@ -4,15 +4,26 @@ use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_harness::SpecialNodes;
-use rumormill_protocol::Random;
-use rumormill_scenario::{Direction, Fault, FaultKind, FaultSettings, Victims};
+use rumormill_protocol::{NodeId, Random};
+use rumormill_scenario::{Direction, Fault, FaultKind, FaultSettings, Timing, Victims};
 
 use crate::attempt::{Attempt, BEGIN};
 
 /// The durations of faults. Longer faults do not always break more, so a search tries short ones first.
 pub(crate) const SECONDS: [u64; 7] = [1, 2, 4, 8, 15, 30, 60];
 
-/// The same durations for a search without enough time for all. Most breaks need long faults, and the search then makes them shorter.
+/// The durations of outages that outlast long timers.
+const LONG_SECONDS: [u64; 2] = [120, 300];
+
+/// The durations of faults that hit several nodes.
+const SECONDS_OF_SEVERAL: [u64; 3] = [4, 15, 60];
+
+/// A node that restarts again and again does so this often. It is down for one of these times, and then up for [`UP_BETWEEN_RESTARTS`].
+const RESTARTS: u32 = 3;
+const RESTART_SECONDS: [u64; 3] = [1, 8, 30];
+const UP_BETWEEN_RESTARTS: Duration = Duration::from_secs(10);
+
+/// The durations of [`SECONDS`] for slow runs, whose search may end early. Most breaks need long faults, and the search then makes them shorter.
 const SECONDS_IF_SLOW: [u64; 7] = [30, 8, 60, 15, 4, 2, 1];
 
 /// The share of packets that a fault of the kind `loss` drops.
@@ -54,25 +65,47 @@ pub fn kinds() -> Vec<FaultKind> {
     ]
 }
 
+/// All durations that a search tries, in ascending order.
+pub(crate) fn all_durations() -> impl DoubleEndedIterator<Item = Duration> {
+    SECONDS.into_iter().chain(LONG_SECONDS).map(Duration::from_secs)
+}
+
 /// The faults that fit a cluster.
 pub(crate) struct Ladder {
     pub(crate) kinds: Vec<FaultKind>,
     /// Nodes with a special task.
     pub(crate) special: Vec<SpecialNodes>,
-    /// Whether the time is too short for all faults.
+    /// If nodes belong to shards, the number of replicas of each primary.
+    pub(crate) replicas: Option<usize>,
+    /// Whether runs are slow, because the nodes are a library or many.
     pub(crate) is_slow: bool,
 }
 
 impl Ladder {
-    /// Single faults of `hit` nodes: all kinds for each duration. Those of special nodes come first, except for seed nodes, because a fault
-    /// of these matters only if another node joins.
-    pub(crate) fn singles(&self, nodes: usize, hit: usize) -> Vec<Vec<Attempt>> {
-        let special = self.special.iter().filter(|special| hit == 1 && !special.are_seeds);
+    /// Faults of one node: all kinds for each duration. Those of special nodes come first, except for seed nodes, because a fault of these
+    /// matters only if another node joins.
+    pub(crate) fn singles(&self, nodes: usize) -> Vec<Vec<Attempt>> {
+        let special = self.special.iter().filter(|special| !special.are_seeds);
         let mut victims: Vec<_> = special.map(|special| Victims::Nodes(special.nodes.clone())).collect();
-        victims.push(Victims::Count(hit));
+        victims.push(Victims::Count(1));
+        self.steps(nodes, &victims, if self.is_slow { &SECONDS_IF_SLOW } else { &SECONDS })
+    }
+
+    /// Faults of two nodes, and of a quarter of the nodes.
+    pub(crate) fn several(&self, nodes: usize) -> Vec<Vec<Attempt>> {
+        let mut counts = vec![2, nodes / 4];
+        counts.retain(|hit| (2..=nodes / 4).contains(hit));
+        counts.dedup();
+        counts
+            .into_iter()
+            .flat_map(|hit| self.steps(nodes, &[Victims::Count(hit)], &SECONDS_OF_SEVERAL))
+            .collect()
+    }
+
+    /// For each duration, all kinds of faults of these victims.
+    fn steps(&self, nodes: usize, victims: &[Victims], durations: &[u64]) -> Vec<Vec<Attempt>> {
         let mut steps = Vec::new();
-        for (step, seconds) in (if self.is_slow { SECONDS_IF_SLOW } else { SECONDS }).into_iter().enumerate()
-        {
+        for (step, &seconds) in durations.iter().enumerate() {
             let lasts = Duration::from_secs(seconds);
             let mut faults: Vec<_> =
                 victims.iter().flat_map(|victims| faults(&self.kinds, victims, lasts)).collect();
@@ -81,6 +114,51 @@ impl Ladder {
             steps.push(faults.into_iter().map(|fault| Attempt::new(nodes, vec![fault])).collect());
         }
         steps
+    }
+
+    /// Outages of one node that last for minutes.
+    pub(crate) fn long_outages(&self, nodes: usize) -> Vec<Attempt> {
+        let mut kinds = self.kinds.clone();
+        kinds.retain(|kind| matches!(kind, FaultKind::Partition | FaultKind::Pause | FaultKind::Restart));
+        let mut attempts = Vec::new();
+        for lasts in LONG_SECONDS.map(Duration::from_secs) {
+            let mut faults = faults(&kinds, &Victims::Count(1), lasts);
+            faults.retain(|fault| fault.settings.direction == Direction::Both);
+            attempts.extend(faults.into_iter().map(|fault| Attempt::new(nodes, vec![fault])));
+        }
+        attempts
+    }
+
+    /// The same node restarts several times.
+    pub(crate) fn repeated_restarts(&self, nodes: usize) -> Vec<Attempt> {
+        if !self.kinds.contains(&FaultKind::Restart) {
+            return Vec::new();
+        }
+        let mut attempts = Vec::new();
+        for down in RESTART_SECONDS.map(Duration::from_secs) {
+            let mut fault = faults(&[FaultKind::Restart], &Victims::Count(1), down).swap_remove(0);
+            fault.settings.every = down + UP_BETWEEN_RESTARTS;
+            fault.settings.during = RESTARTS * fault.settings.every;
+            fault.settings.timing = Timing::Together;
+            attempts.push(Attempt::new(nodes, vec![fault]));
+        }
+        attempts
+    }
+
+    /// More than half of the primaries. `None` without shards.
+    pub(crate) fn most_primaries(&self, nodes: usize) -> Option<SpecialNodes> {
+        let primaries = (nodes / (self.replicas? + 1)) as u32;
+        let nodes = (0..=primaries / 2).map(NodeId).collect();
+        Some(SpecialNodes { name: "most primaries", nodes, are_seeds: false })
+    }
+
+    /// Most primaries crash together.
+    pub(crate) fn crash_of_primaries(&self, nodes: usize) -> Option<Attempt> {
+        let primaries = self.most_primaries(nodes).filter(|_| self.kinds.contains(&FaultKind::Crash))?;
+        Some(Attempt::new(
+            nodes,
+            faults(&[FaultKind::Crash], &Victims::Nodes(primaries.nodes), Duration::ZERO),
+        ))
     }
 
     /// Faults that begin while other nodes are offline: first the seed nodes, then a random node.

@@ -1,14 +1,19 @@
 //! Finds the smallest fault that breaks an invariant of a simulated cluster.
 //!
-//! A [`Hunt`] first tests the cluster without a fault. Then it tests short faults of one node, longer ones, faults of several nodes,
-//! and random combinations. Some invariants only break with a later write or crash. These are parts of an `Attempt`, and the
+//! A [`Hunt`] follows a finite plan. It first tests the cluster without a fault. Then it tests short faults of one node, longer ones, faults
+//! of several nodes, and random combinations. Some invariants only break with a later write or crash. These are parts of an `Attempt`, and the
 //! search leaves out what an invariant does not need. One run proves nothing, so each attempt runs with many seeds, and must break an invariant in
 //! significantly more runs than without the faults.
+//!
+//! The scenario and its seed decide each step. The clock can only end the search early, and its [`Outcome`] is then never clean.
 
 mod attempt;
+mod evidence;
+mod find;
 mod invariant;
 mod laboratory;
 mod ladder;
+mod plan;
 mod report;
 mod search;
 mod shrink;
@@ -16,8 +21,10 @@ mod versions;
 mod words;
 
 pub use attempt::Written;
+pub use find::{DurationRate, Find, KeptFind};
 pub use invariant::Invariant;
 pub use ladder::kinds;
-pub use report::{DurationRate, Find, HuntReport, Tested};
+pub use plan::{Unfinished, budget_option};
+pub use report::{HuntReport, Outcome, Tested};
 pub use search::{Hunt, News};
-pub use versions::{Regression, Trial, VersionTrial, regressions, trials};
+pub use versions::{Regression, Trial, VersionTrial, regressions, trials, unexplained};

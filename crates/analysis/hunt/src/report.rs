@@ -2,55 +2,42 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 
 use rumormill_harness::Error;
 use rumormill_protocol::{text::list, text::paragraph, units};
-use rumormill_scenario::Scenario;
 
 use crate::{
-    Invariant,
+    Find, Invariant, Unfinished,
     attempt::Attempt,
-    laboratory::{BreakRate, Laboratory, SEEDS, TestedFault},
-    search::Counterexample,
+    evidence::SEEDS,
+    find::Counterexample,
+    laboratory::{Laboratory, TestedFault},
     words,
 };
 
 /// The result of a search.
 #[derive(Clone, Debug)]
 pub struct HuntReport {
-    /// For each broken invariant, the smallest faults that break it. The smallest ones come first.
+    /// For each broken invariant, the smallest faults that break it. The most important invariant comes first.
     pub finds: Vec<Find>,
     /// The invariants that no run broke.
     pub kept: Vec<Invariant>,
-    /// The invariants that too few runs broke to blame a fault, with the number of these runs.
+    /// The invariants that runs broke without a proven cause, with the number of these runs.
     pub rarely_broken: Vec<(Invariant, u64)>,
+    /// If there is no find: a run that broke the most important of these invariants.
+    pub broken_run: Option<Find>,
     /// The extent of the search.
     pub tested: Tested,
+    /// The work that is left. `None` if the search has come to its end.
+    pub unfinished: Option<Unfinished>,
 }
 
-/// Faults that break an invariant.
-#[derive(Clone, Debug)]
-pub struct Find {
-    /// The invariant.
-    pub invariant: Invariant,
-    /// The fault and its consequence, as a sentence.
-    pub sentence: String,
-    /// The number of runs with other durations of the fault that broke the invariant. Empty if there are several faults.
-    pub durations: Vec<DurationRate>,
-    /// Other faults that break the same invariant, such as `one node stands still for 8 s`.
-    pub others: Vec<String>,
-    /// A run that breaks the invariant.
-    pub scenario: Scenario,
-    /// The scenario as a short file.
-    pub file: String,
-}
-
-/// How often a fault with this duration broke an invariant.
+/// The answer of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DurationRate {
-    /// The duration of the fault.
-    pub lasts: Duration,
-    /// The number of runs that broke the invariant.
-    pub hits: u64,
-    /// The number of all runs.
-    pub runs: u64,
+pub enum Outcome {
+    /// A fault is proven to break an invariant.
+    Found,
+    /// The search has finished its plan, and no run broke an invariant.
+    Clean,
+    /// The search ended early, or runs broke an invariant without a proven cause.
+    Undecided,
 }
 
 /// The extent of a search.
@@ -71,23 +58,37 @@ pub struct Tested {
 }
 
 impl HuntReport {
-    /// Describes the smallest finds. `others` break the same invariant as the first one. `nodes` is the size of the cluster, if the user chose
-    /// it.
+    /// The answer.
+    pub fn outcome(&self) -> Outcome {
+        if !self.finds.is_empty() {
+            Outcome::Found
+        } else if self.unfinished.is_none() && self.rarely_broken.is_empty() && self.tested.faults > 0 {
+            Outcome::Clean
+        } else {
+            Outcome::Undecided
+        }
+    }
+
+    /// Describes the finds, the worst first. `others` break the same invariant as the first one. `nodes` is the size of the cluster, if the
+    /// user chose it.
     pub(crate) fn new(
         laboratory: &Laboratory<'_>,
-        smallest: &[Counterexample],
+        found: &[Counterexample],
         others: &[Attempt],
         nodes: Option<usize>,
+        unfinished: Option<Unfinished>,
     ) -> Result<Self, Error> {
         let mut report = Self {
             finds: Vec::new(),
             kept: Vec::new(),
             rarely_broken: Vec::new(),
+            broken_run: None,
             tested: Tested::default(),
+            unfinished,
         };
-        for found in smallest {
+        for counterexample in found {
             let others = if report.finds.is_empty() { others } else { &[] };
-            report.finds.push(found.describe(laboratory, others)?);
+            report.finds.push(counterexample.to_find(laboratory, others)?);
         }
         let has_size = |tested: &&TestedFault| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
         let relevant: Vec<_> = laboratory.tested.iter().filter(has_size).collect();
@@ -108,58 +109,23 @@ impl HuntReport {
         report.tested.faults = different.len();
         report.tested.runs = relevant.iter().map(|tested| tested.runs.len()).sum();
         for (number, invariant) in laboratory.invariants.iter().enumerate() {
-            let runs = relevant.iter().flat_map(|tested| &tested.runs);
-            let broken = runs.filter(|run| run.broken[number]).count() as u64;
-            if broken == 0 {
-                report.kept.push(invariant.clone());
-            } else if smallest.iter().all(|found| found.invariant != number) {
-                report.rarely_broken.push((invariant.clone(), broken));
+            let hits =
+                |tested: &TestedFault| tested.runs.values().filter(|run| run.broken[number]).count() as u64;
+            let Some(first) = relevant.iter().find(|tested| hits(tested) > 0) else {
+                report.kept.extend((report.tested.runs > 0).then(|| invariant.clone()));
+                continue;
+            };
+            if found.iter().all(|found| found.invariant != number) {
+                report
+                    .rarely_broken
+                    .push((invariant.clone(), relevant.iter().map(|tested| hits(tested)).sum()));
+            }
+            if found.is_empty() && report.broken_run.is_none() {
+                let example = Counterexample { invariant: number, attempt: first.attempt.clone() };
+                report.broken_run = Some(example.to_broken_run(laboratory)?);
             }
         }
         Ok(report)
-    }
-}
-
-impl Counterexample {
-    /// The attempt and its consequence, with the number of seeds.
-    pub(crate) fn sentence(&self, laboratory: &Laboratory<'_>) -> String {
-        let BreakRate { hits, runs } = laboratory.first_hits(&self.attempt, self.invariant);
-        let invariant = &laboratory.invariants[self.invariant];
-        let hidden = match laboratory.traits.hides {
-            Some(hidden) if matches!(invariant, Invariant::NoFalseDeaths) => {
-                format!(", and users do not find its {hidden}")
-            }
-            _ => String::new(),
-        };
-        let sentence = words::sentence(&self.attempt, invariant, &laboratory.special);
-        format!("{sentence}{hidden}: {hits} of {runs} seeds.")
-    }
-
-    fn describe(&self, laboratory: &Laboratory<'_>, others: &[Attempt]) -> Result<Find, Error> {
-        let invariant = &laboratory.invariants[self.invariant];
-        let mut durations = Vec::new();
-        for attempt in self.attempt.durations() {
-            let BreakRate { hits, runs } = laboratory.first_hits(&attempt, self.invariant);
-            if let Some(lasts) =
-                attempt.faults.first().and_then(|fault| fault.lasts).filter(|_| runs == SEEDS)
-            {
-                durations.push(DurationRate { lasts, hits, runs });
-            }
-        }
-        let others = others.iter().map(|other| words::condition(other, invariant, &laboratory.special));
-        let repetition = laboratory.example(&self.attempt, self.invariant).unwrap_or_default();
-        let mut builder = self.attempt.builder(laboratory.base, &laboratory.traits)?;
-        let seed = builder.clone().finish()?.seed_of_repetition(repetition);
-        builder.set(&format!("seed={seed}"))?;
-        let sentence = self.sentence(laboratory);
-        Ok(Find {
-            invariant: invariant.clone(),
-            durations,
-            others: others.collect(),
-            file: format!("# {sentence}\n{}", builder.to_toml()),
-            scenario: builder.finish()?,
-            sentence,
-        })
     }
 }
 
@@ -167,8 +133,21 @@ impl fmt::Display for HuntReport {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
         let Some((first, others)) = self.finds.split_first() else {
-            say("", &format!("Nothing found. {}", self.tested))?;
-            return say("", &self.invariants());
+            let headline = match (self.outcome(), &self.unfinished) {
+                (Outcome::Clean, _) => "Nothing found, and the search has finished its plan.".to_owned(),
+                (_, Some(unfinished)) => format!("Undecided. {unfinished}"),
+                _ if self.tested.faults == 0 => {
+                    "Undecided. This cluster allows none of the faults.".to_owned()
+                }
+                _ => "Undecided. The search has finished its plan, but it cannot explain some broken runs."
+                    .to_owned(),
+            };
+            say("", &headline)?;
+            if self.tested.runs == 0 {
+                return Ok(());
+            }
+            say("", &self.invariants())?;
+            return say("", &self.tested.to_string());
         };
         say("", &first.sentence)?;
         if first.durations.len() > 1 {
@@ -188,7 +167,11 @@ impl fmt::Display for HuntReport {
             say("Also: ", &find.sentence)?;
         }
         say("", &self.invariants())?;
-        say("", &self.tested.to_string())
+        say("", &self.tested.to_string())?;
+        match &self.unfinished {
+            Some(unfinished) => say("", &format!("A worse or smaller fault can exist. {unfinished}")),
+            None => Ok(()),
+        }
     }
 }
 
@@ -200,8 +183,8 @@ impl HuntReport {
             if kept.is_empty() { String::new() } else { format!("In all runs, {}. ", list(&kept)) };
         for (invariant, runs) in &self.rarely_broken {
             let broken = invariant.describe_violation(&Attempt::new(0, Vec::new()));
-            let runs = units::count(*runs);
-            text += &format!("In {runs} runs, {broken}. Too few of them show which fault is the cause. ");
+            let runs = format!("{} of {} runs", units::count(*runs), units::count(self.tested.runs as u64));
+            text += &format!("In {runs}, {broken}. No fault is proven to be the cause. ");
         }
         text
     }
@@ -215,13 +198,13 @@ impl fmt::Display for Tested {
         let kinds: Vec<_> = self.kinds.iter().map(|&kind| kind.to_owned()).collect();
         write!(
             out,
-            "Tested: {} runs with {} different faults of the kinds {}. They last up to {}, and a run has at most {} of them, which hit {} nodes.",
+            "Tested: {} runs with {} different faults of the kinds {}. They last up to {}, and a run has at most {} of them, which hit {}.",
             units::count(self.runs as u64),
             units::count(self.faults as u64),
             list(&kinds),
             words::time(self.longest),
             self.together,
-            self.hit
+            if self.hit == 1 { "1 node".to_owned() } else { format!("{} nodes", self.hit) }
         )
     }
 }

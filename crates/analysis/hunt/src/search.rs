@@ -1,45 +1,46 @@
+//! Follows the plan, and makes each find as small as possible.
+
 use std::{
-    mem,
+    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Error, Interrupted, Registry, cores};
+use rumormill_harness::{Error, Interrupted, Registry};
 use rumormill_metrics::VariantResult;
-use rumormill_protocol::{Purpose, generator, stream};
+use rumormill_protocol::{DriverFailureKind, NodeKind};
 use rumormill_scenario::{FaultKind, Scenario, ScenarioBuilder};
-use rumormill_sim::simulate_all;
+use rumormill_sim::simulate_each;
 use tracing::info;
 
 use crate::{
-    HuntReport, Invariant,
-    attempt::{Attempt, AttemptSize, Checks},
-    laboratory::{BreakRate, Laboratory, NEW_SEEDS, SEEDS, SearchStage, interrupt_at},
+    HuntReport, Invariant, Unfinished,
+    attempt::{Attempt, AttemptSize},
+    evidence::{BreakRate, Effort, FEW_SEEDS, SEEDS},
+    find::Counterexample,
+    laboratory::{Halt, Laboratory, Seeds, TestedFault, is_find},
     ladder::Ladder,
+    plan::{self, Stage, Step},
+    shrink::{simplifications, smaller_clusters},
 };
-
-/// The number of runs that decide whether an attempt deserves more of them.
-const SCREENING_RUNS: u64 = 3;
-
-/// The number of random combinations that are tested together.
-const COMBINATIONS_PER_BATCH: usize = 16;
 
 /// The sizes of clusters if the user does not choose one. The second one follows if nothing breaks the first one.
 const NODES: [usize; 2] = [3, 8];
 
-/// The size of a cluster for faults that no small cluster shows.
-const MORE_NODES: usize = 32;
-
-/// In a larger cluster, a search first tests those faults that break a cluster of this size.
-const SCOUTED_NODES: usize = 50;
+/// The runs of a larger cluster are slow.
+const QUICK_NODES_MAX: usize = 100;
 
 /// The time of a write that can disappear.
 const EARLY_WRITE_TIME: Duration = Duration::from_secs(1);
 
-/// The shares of the budget after which a search stops to look for more faults, and to make its finds smaller. The rest of the time shows how
-/// often new seeds break the cluster.
-const SEARCH_BUDGET_SHARE: f64 = 0.7;
-const SHRINK_BUDGET_SHARE: f64 = 0.85;
+/// If the plan ends without a find, this number of attempts get a thorough test for each invariant that broke.
+const SUSPECTS: usize = 2;
+
+/// The number of runs that a find typically needs for its proof, its shrinking and its rates.
+const RUNS_OF_A_FIND: f64 = 300.0;
+
+/// The position of [`Invariant::Library`], if the nodes are a library.
+const LIBRARY: usize = 0;
 
 /// A search for faults that break a cluster.
 pub struct Hunt<'a> {
@@ -51,11 +52,11 @@ pub struct Hunt<'a> {
     pub nodes: Option<usize>,
     /// The kinds of faults to try, from [`kinds`](crate::kinds).
     pub kinds: Vec<FaultKind>,
-    /// The invariants to test. Those that do not apply to the protocol are left out.
+    /// The invariants to test, the most important one first. Those that do not apply to the protocol are left out.
     pub invariants: Vec<Invariant>,
-    /// The longest duration of the search.
+    /// The longest duration of the search. It does not change the plan.
     pub budget: Duration,
-    /// Whether the search goes on after the first find.
+    /// Whether the search follows the whole plan after a find. Otherwise it only finishes the present stage.
     pub goes_on: bool,
     /// Whether the user wants to end the search.
     pub interrupted: Interrupted,
@@ -69,26 +70,32 @@ pub enum News<'a> {
     Found(&'a str),
 }
 
-/// An attempt that breaks an invariant.
-#[derive(Clone)]
-pub(crate) struct Counterexample {
-    pub(crate) invariant: usize,
-    pub(crate) attempt: Attempt,
+/// A running search.
+struct FaultSearch<'a> {
+    hunt: &'a Hunt<'a>,
+    laboratory: Laboratory<'a>,
+    /// By the position of the invariant, the smallest attempt that is proven to break it.
+    found: BTreeMap<usize, Attempt>,
+    /// Other single faults that break the same invariant as the worst find.
+    others: Vec<Attempt>,
+    begun: Instant,
+    on_news: &'a mut dyn FnMut(News<'_>),
 }
 
-/// A running search.
-struct FaultSearch<'a, 'b> {
-    laboratory: Laboratory<'a>,
-    ladder: Ladder,
-    found: Vec<Counterexample>,
-    /// Earlier finds that new seeds did not repeat.
-    refuted: Vec<Counterexample>,
-    begun: Instant,
-    budget: Duration,
-    on_news: &'b mut dyn FnMut(News<'_>),
+/// The first run, which has no fault.
+struct FirstRun {
+    /// The sizes of clusters that can run.
+    sizes: Vec<usize>,
+    /// `None` if the time was too short.
+    outcome: Option<Result<VariantResult, Error>>,
 }
 
 impl Hunt<'_> {
+    /// Whether the runs with these conditions take long, because the nodes are a library or many.
+    pub fn is_slow(scenario: &Scenario, nodes: Option<usize>) -> bool {
+        scenario.node.kind == NodeKind::Library || nodes > Some(QUICK_NODES_MAX)
+    }
+
     /// Searches, and calls `on_news` with the progress.
     ///
     /// # Errors
@@ -96,25 +103,42 @@ impl Hunt<'_> {
     pub fn run(&self, on_news: &mut dyn FnMut(News<'_>)) -> Result<HuntReport, Error> {
         let scenario = self.conditions.clone().finish()?;
         let begun = Instant::now();
-        let budget = self.budget;
+        let is_over = interrupt_at(begun + self.budget, &self.interrupted);
         let mut base = self.base(&scenario)?;
-        let (sizes, run) = self.try_out(&base, begun + budget)?;
+        let FirstRun { sizes, outcome } = self.try_out(&base, &is_over)?;
         let mut invariants = self.invariants.clone();
-        invariants.retain(|invariant| invariant.applies(&run));
-        if invariants.is_empty() {
-            let problem = format!("--invariants: none of these applies to {}", scenario.protocol);
-            return Err(Error::BadInput(problem));
+        let mut failure = None;
+        match outcome {
+            Some(Ok(run)) => {
+                invariants.retain(|invariant| invariant.applies(&run));
+                if invariants.is_empty() {
+                    let problem = format!("--invariants: none of these applies to {}", scenario.protocol);
+                    return Err(Error::BadInput(problem));
+                }
+            }
+            Some(Err(Error::Library(first))) if is_find(&first) => {
+                invariants.clear();
+                failure = Some(first);
+            }
+            Some(Err(Error::Interrupted)) | None => {}
+            Some(Err(error)) => return Err(error),
+        }
+        if scenario.node.kind == NodeKind::Library {
+            invariants.insert(0, Invariant::Library);
         }
         if invariants.iter().any(|invariant| matches!(invariant, Invariant::Values)) {
             // Add an early write, so that the nodes have data when the faults begin.
             base.add_write(EARLY_WRITE_TIME);
         }
-        let special = self.registry.special_nodes(&base.clone().finish()?);
-        let mut ladder = Ladder { kinds: self.kinds.clone(), special: special.clone(), is_slow: false };
-        let runs = SCREENING_RUNS * ladder.singles(sizes[0], 1).iter().flatten().count() as u64;
-        let needed = begun.elapsed().mul_f64(runs as f64 / cores() as f64);
-        // Double the estimate, because confirming and shrinking the finds takes as long as the search.
-        ladder.is_slow = 2 * needed > budget.mul_f64(SEARCH_BUDGET_SHARE);
+        let mut special = self.registry.special_nodes(&base.clone().finish()?);
+        let ladder = Ladder {
+            kinds: self.kinds.clone(),
+            special: special.clone(),
+            replicas: scenario.node.traits.replicas,
+            is_slow: Self::is_slow(&scenario, self.nodes),
+        };
+        special.extend(sizes.last().and_then(|&nodes| ladder.most_primaries(nodes)));
+        let stages = plan::stages(&ladder, &scenario, &sizes, self.nodes.is_some());
         info!(?sizes, invariants = invariants.len(), is_slow = ladder.is_slow, "the search begins");
         let laboratory = Laboratory {
             registry: self.registry,
@@ -122,47 +146,28 @@ impl Hunt<'_> {
             traits: scenario.node.traits,
             special,
             invariants,
-            interrupted: Arc::clone(&self.interrupted),
-            stage: SearchStage { first: 0, deadline: begun + budget.mul_f64(SHRINK_BUDGET_SHARE) },
+            is_over,
             tested: Vec::new(),
+            hangs: BTreeMap::new(),
         };
         let mut search = FaultSearch {
+            hunt: self,
             laboratory,
-            ladder,
-            found: Vec::new(),
-            refuted: Vec::new(),
+            found: BTreeMap::new(),
+            others: Vec::new(),
             begun,
-            budget,
             on_news,
         };
-        if !scenario.faults.is_empty() {
-            search.examine(&[Attempt::new(scenario.cluster.nodes, scenario.faults.clone())])?;
-        }
-        let mut smallest = Vec::new();
-        while smallest.is_empty() && !search.is_over() {
-            if self.goes_on || search.found.is_empty() {
-                search.climb(self, &sizes)?;
-            }
-            smallest = search.shrink_finds(self.nodes.is_some())?;
-        }
-        let others = search.find_other_faults(smallest.first())?;
-        let report = HuntReport::new(&search.laboratory, &smallest, &others, self.nodes)?;
-        if report.finds.is_empty() && report.tested.faults == 0 {
-            let seconds = begun.elapsed().as_secs();
-            let problem =
-                format!("no fault was tested within {seconds} s: use fewer nodes, or a longer budget");
-            return Err(Error::Failed(problem));
-        }
-        Ok(report)
+        let quiet = Attempt::new(sizes[0], Vec::new());
+        let ended = match failure {
+            Some(failure) => search.repeat_first_run(&quiet, Error::Library(failure)),
+            None => search.follow(&stages),
+        };
+        search.report(ended, &stages, &quiet)
     }
 
-    /// Runs the cluster once without a fault. Returns the sizes of clusters that can run. Later attempts that cannot run are left out, so a
-    /// wrong scenario must fail here.
-    fn try_out(
-        &self,
-        base: &ScenarioBuilder,
-        deadline: Instant,
-    ) -> Result<(Vec<usize>, VariantResult), Error> {
+    /// Runs the cluster once without a fault. Later attempts that cannot run are left out, so a wrong scenario must fail here.
+    fn try_out(&self, base: &ScenarioBuilder, is_over: &Interrupted) -> Result<FirstRun, Error> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
         let traits = base.clone().finish()?.node.traits;
         let experiment = loop {
@@ -173,18 +178,9 @@ impl Hunt<'_> {
                 checked => break checked?,
             };
         };
-        let begun = Instant::now();
-        let interrupted = interrupt_at(deadline, &self.interrupted);
-        let mut quiet = None;
-        simulate_all(&experiment.variants, &interrupted, |_, run| quiet = Some(run.variant))?;
-        match quiet {
-            Some(run) => Ok((sizes, run)),
-            None => Err(Error::Failed(format!(
-                "no run with {} nodes ended within {} s, so nothing was tested: use fewer nodes, or a longer budget",
-                sizes[0],
-                begun.elapsed().as_secs()
-            ))),
-        }
+        let mut outcome = None;
+        simulate_each(&experiment.variants, is_over, |_, run| outcome = Some(run.map(|run| run.variant)));
+        Ok(FirstRun { sizes, outcome })
     }
 
     /// The conditions without faults.
@@ -203,201 +199,274 @@ impl Hunt<'_> {
     }
 }
 
-impl FaultSearch<'_, '_> {
-    /// Tests faults, from small ones to large ones.
-    fn climb(&mut self, hunt: &Hunt<'_>, sizes: &[usize]) -> Result<(), Error> {
-        let mut nodes = 0;
-        for &size in sizes {
-            nodes = size;
-            self.examine(&[Attempt::new(nodes, Vec::new())])?;
-            // Late restarts need a long run that costs more than ten others, so slow protocols skip them.
-            if !self.ladder.is_slow {
-                self.scout(vec![self.ladder.late_restarts(nodes)], nodes)?;
+impl FaultSearch<'_> {
+    /// Tests the stages until one of them has a find.
+    fn follow(&mut self, stages: &[Stage]) -> Result<(), Halt> {
+        for stage in stages {
+            for step in stage {
+                match step.scouts_for {
+                    Some(nodes) => self.scout(step, nodes)?,
+                    None => self.examine(step)?,
+                }
             }
-            if nodes > 2 * SCOUTED_NODES {
-                self.scout(self.ladder.singles(SCOUTED_NODES, 1), nodes)?;
-            }
-            if self.is_done(hunt) {
-                return Ok(());
-            }
-            self.test_steps(self.ladder.singles(nodes, 1))?;
-            if self.is_done(hunt) {
-                return Ok(());
+            if !self.hunt.goes_on && !self.found.is_empty() {
+                break;
             }
         }
-        if self.ladder.is_slow {
-            self.scout(vec![self.ladder.late_restarts(nodes)], nodes)?;
+        if self.found.is_empty() {
+            self.examine_suspects()?;
         }
-        let mut larger = vec![self.ladder.pairs(nodes)];
-        for hit in [2, nodes / 8, nodes / 4] {
-            if hit > 1 && hit <= nodes / 4 {
-                larger.extend(self.ladder.singles(nodes, hit));
+        self.compare_worst_find()
+    }
+
+    /// The library has failed in the first run, so no other invariant can be tested. It is a find if it fails again.
+    fn repeat_first_run(&mut self, quiet: &Attempt, failure: Error) -> Result<(), Halt> {
+        // The first run had the first of these seeds.
+        self.laboratory.test(std::slice::from_ref(quiet), Seeds::Rate, 1)?;
+        self.keep_crash(quiet, Seeds::Rate)?;
+        if self.found.is_empty() { Err(failure.into()) } else { Ok(()) }
+    }
+
+    /// Tests a cheap cluster. For each invariant, examines the first attempt that clearly breaks it in a cluster of the wanted size.
+    fn scout(&mut self, step: &Step, nodes: usize) -> Result<(), Halt> {
+        self.laboratory.test(&step.attempts, Seeds::Search, step.runs)?;
+        for invariant in 0..self.laboratory.invariants.len() {
+            let hits = |attempt: &Attempt| self.laboratory.hits(attempt, invariant, Seeds::Search).hits;
+            let clear = step.attempts.iter().find(|attempt| hits(attempt) > 1);
+            if let Some(attempt) = clear.or_else(|| step.attempts.iter().find(|attempt| hits(attempt) > 0)) {
+                let wanted = Attempt { nodes, ..attempt.clone() };
+                if self.is_smaller(&wanted, invariant) {
+                    self.examine(&Step::new(step.subject, vec![wanted]))?;
+                }
             }
-        }
-        if hunt.nodes.is_none() {
-            larger.extend(self.ladder.singles(MORE_NODES, 1));
-        }
-        let mut larger = larger.into_iter();
-        let mut random = generator(stream(1, Purpose::Faults, None));
-        while !self.is_done(hunt) {
-            let combined =
-                (0..COMBINATIONS_PER_BATCH).map(|_| self.ladder.combination(nodes, &mut random)).collect();
-            self.test_steps(larger.next().into_iter().chain([combined]).collect())?;
         }
         Ok(())
     }
 
-    /// Tests a small cluster, and then the smallest faults that break it in a cluster of the wanted size.
-    fn scout(&mut self, steps: Vec<Vec<Attempt>>, nodes: usize) -> Result<(), Error> {
-        let known = mem::take(&mut self.found);
-        self.test_steps(steps)?;
-        let mut scouted = mem::replace(&mut self.found, known);
-        scouted.sort_by_key(|found| (found.invariant, found.attempt.size()));
-        scouted.dedup_by_key(|found| found.invariant);
-        for Counterexample { attempt, .. } in scouted {
-            self.test_steps(vec![vec![Attempt { nodes, ..attempt }]])?;
-        }
-        Ok(())
-    }
-
-    fn test_steps(&mut self, steps: Vec<Vec<Attempt>>) -> Result<(), Error> {
-        for step in steps {
-            if self.is_over() {
-                return Ok(());
-            }
-            self.examine(&step)?;
-        }
-        Ok(())
-    }
-
-    /// Whether the search has found enough, or its time is over.
-    fn is_done(&self, hunt: &Hunt<'_>) -> bool {
-        self.is_over() || !hunt.goes_on && !self.found.is_empty()
-    }
-
-    /// Whether the rest of the time is needed to make the finds smaller.
-    fn is_over(&self) -> bool {
-        let is_late = self.begun.elapsed() > self.budget.mul_f64(SEARCH_BUDGET_SHARE);
-        self.laboratory.is_over() || is_late && !self.found.is_empty()
-    }
-
-    /// Tests some attempts, and keeps those that break an invariant.
-    fn examine(&mut self, attempts: &[Attempt]) -> Result<(), Error> {
-        let mut screened = attempts.to_vec();
-        for attempt in attempts {
-            // After another crash, fewer than two nodes would be healthy, and could not declare each other dead.
-            if attempt.checks.crash && attempt.hit() + 3 > attempt.nodes {
-                let checks = Checks { crash: false, ..attempt.checks };
-                screened.push(Attempt { checks, ..attempt.clone() });
-            }
-        }
-        // The runs of an old cluster take long, and its mistakes do not depend on chance.
-        let is_old = attempts.iter().any(|attempt| attempt.age.is_some());
-        self.laboratory.test(&screened, if is_old { 1 } else { SCREENING_RUNS })?;
-        for attempt in &screened {
-            for invariant in 0..self.laboratory.invariants.len() {
-                if self.laboratory.hits(attempt, invariant).hits > 0 && !self.is_known(attempt, invariant) {
-                    self.find(attempt, invariant)?;
+    /// Runs the attempts of a step a few times, and tests those that break an invariant.
+    fn examine(&mut self, step: &Step) -> Result<(), Halt> {
+        self.laboratory.test(&step.attempts, Seeds::Search, step.runs)?;
+        for invariant in 0..self.laboratory.invariants.len() {
+            for attempt in &step.attempts {
+                if self.laboratory.hits(attempt, invariant, Seeds::Search).hits > 0 {
+                    self.try_to_prove(attempt, invariant)?;
                 }
             }
         }
         let elapsed = self.begun.elapsed();
-        (self.on_news)(News::Progress(elapsed.div_duration_f64(self.budget).min(1.0), elapsed));
+        (self.on_news)(News::Progress(elapsed.div_duration_f64(self.hunt.budget).min(1.0), elapsed));
         Ok(())
-    }
-
-    /// Whether an earlier find makes an attempt uninteresting: the same invariant breaks with the same faults for a shorter time, or the attempt
-    /// has several faults.
-    fn is_known(&self, attempt: &Attempt, invariant: usize) -> bool {
-        let is_refuted =
-            |found: &Counterexample| found.invariant == invariant && found.attempt.faults == attempt.faults;
-        self.refuted.iter().any(is_refuted)
-            || self.found.iter().any(|found| {
-                let needs_more = self.laboratory.invariants[invariant].needs_more(found.attempt.checks);
-                found.invariant == invariant
-                    && found.attempt.age == attempt.age
-                    && !needs_more
-                    && (attempt.faults.len() > 1 || found.attempt.has_same_faults(attempt))
-            })
     }
 
     /// Keeps an attempt if it breaks an invariant in enough runs, with as few checks as possible.
-    fn find(&mut self, attempt: &Attempt, invariant: usize) -> Result<(), Error> {
-        let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant);
-        let is_clear = hits == runs && self.found.iter().all(|found| found.invariant != invariant);
+    fn try_to_prove(&mut self, attempt: &Attempt, invariant: usize) -> Result<(), Halt> {
+        if matches!(self.laboratory.invariants[invariant], Invariant::Library) {
+            self.keep_crash(attempt, Seeds::Search)?;
+        }
+        let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
+        let is_clear = hits == runs && !self.found.contains_key(&invariant);
         for checks in self.laboratory.invariants[invariant].checks() {
-            let needed = Attempt { checks, ..attempt.clone() };
             if !is_clear && self.laboratory.invariants[invariant].needs_more(checks) {
-                return Ok(());
+                break;
             }
-            if self.laboratory.confirm(&needed, invariant)? {
-                let found = Counterexample { invariant, attempt: needed };
-                (self.on_news)(News::Found(&found.sentence(&self.laboratory)));
-                self.found.push(found);
-                return Ok(());
+            let needed = Attempt { checks, ..attempt.clone() };
+            if self.is_smaller(&needed, invariant)
+                && self.laboratory.proves(&needed, invariant, Effort::Usual)?
+            {
+                return self.keep(needed, invariant);
             }
         }
         Ok(())
     }
 
-    /// For each broken invariant, the smallest attempt that breaks it, also with new seeds. The smallest ones come first. Drops finds that new
-    /// seeds refute.
-    fn shrink_finds(&mut self, is_fixed: bool) -> Result<Vec<Counterexample>, Error> {
-        let mut shrunk = Vec::new();
-        for invariant in 0..self.laboratory.invariants.len() {
-            let counterexamples = self.found.iter().filter(|found| found.invariant == invariant);
-            if let Some(found) = counterexamples.min_by_key(|found| self.size(found)) {
-                info!("making a find smaller: {}", found.sentence(&self.laboratory));
-                let steps = self.laboratory.shrink(found.attempt.clone(), invariant, is_fixed)?;
-                shrunk.push((invariant, steps));
-            }
+    /// Keeps the first attempt in which the library has crashed. One such run is enough, however rare it is.
+    fn keep_crash(&mut self, attempt: &Attempt, seeds: Seeds) -> Result<(), Halt> {
+        if !self.has_crashed(attempt, seeds) || self.found.contains_key(&LIBRARY) {
+            return Ok(());
         }
-        info!(finds = shrunk.len(), "repeating the finds with new seeds");
-        let search = self.laboratory.stage;
-        self.laboratory.stage = SearchStage { first: NEW_SEEDS, deadline: self.begun + self.budget };
-        let mut smallest = Vec::new();
-        for (invariant, steps) in shrunk {
-            let mut repeated = None;
-            for attempt in steps.iter().rev() {
-                if repeated.is_none() && self.laboratory.test_with_new_seeds(attempt, invariant)? {
-                    repeated = Some(Counterexample { invariant, attempt: attempt.clone() });
+        self.found.insert(LIBRARY, attempt.clone());
+        let plain = Attempt { checks: Invariant::Library.checks()[0], ..attempt.clone() };
+        let is_plain = self.laboratory.proves(&plain, LIBRARY, Effort::Usual)?;
+        self.keep(if is_plain { plain } else { attempt.clone() }, LIBRARY)
+    }
+
+    fn has_crashed(&self, attempt: &Attempt, seeds: Seeds) -> bool {
+        let mut failures = self.laboratory.runs(attempt, seeds).filter_map(|(_, run)| run.failure.as_ref());
+        failures.any(|failure| failure.kind != DriverFailureKind::Hang)
+    }
+
+    /// Keeps a crash of the library that the search has not examined, because its step is not complete or was about another invariant.
+    fn keep_unexamined_crash(&mut self) {
+        let mut attempts = self.laboratory.tested.iter().map(|tested| &tested.attempt);
+        let crashed = attempts.find(|attempt| {
+            let has_size = self.hunt.nodes.is_none_or(|nodes| attempt.nodes == nodes);
+            has_size && Seeds::ALL.into_iter().any(|seeds| self.has_crashed(attempt, seeds))
+        });
+        if let Some(attempt) = crashed.filter(|_| !self.found.contains_key(&LIBRARY)) {
+            self.found.insert(LIBRARY, attempt.clone());
+            self.others.clear();
+        }
+    }
+
+    /// Gives the attempts that broke an invariant most often a thorough test.
+    fn examine_suspects(&mut self) -> Result<(), Halt> {
+        for invariant in 0..self.laboratory.invariants.len() {
+            for attempt in self.suspects(invariant) {
+                if matches!(self.laboratory.invariants[invariant], Invariant::Library) {
+                    self.keep_crash(&attempt, Seeds::Search)?;
+                }
+                let plain =
+                    Attempt { checks: self.laboratory.invariants[invariant].checks()[0], ..attempt.clone() };
+                for suspect in [plain, attempt] {
+                    if !self.found.contains_key(&invariant)
+                        && self.laboratory.proves(&suspect, invariant, Effort::Thorough)?
+                    {
+                        self.keep(suspect, invariant)?;
+                    }
                 }
             }
-            if repeated.is_none() {
-                self.found.retain(|found| found.invariant != invariant || found.attempt != steps[0]);
-                info!("new seeds did not repeat a find");
-                self.refuted.push(Counterexample { invariant, attempt: steps[0].clone() });
-            }
-            smallest.extend(repeated);
         }
-        if smallest.is_empty() {
-            self.laboratory.stage = search;
-        }
-        // Among finds of the same size, the most important invariant comes first.
-        smallest.sort_by_key(|found| (self.size(found), found.invariant));
-        Ok(smallest)
+        Ok(())
     }
 
-    /// Other single faults that clearly break the same invariant as the smallest find, with new seeds. Also tests the find with other durations.
-    fn find_other_faults(&mut self, smallest: Option<&Counterexample>) -> Result<Vec<Attempt>, Error> {
-        let Some(Counterexample { invariant, attempt: first }) = smallest else { return Ok(Vec::new()) };
-        self.laboratory.test(&first.durations(), SEEDS)?;
-        let mut others: Vec<Attempt> = Vec::new();
-        for Counterexample { attempt, .. } in self.found.iter().filter(|found| found.invariant == *invariant)
-        {
-            let is_new = others.iter().chain([first]).all(|other| !other.has_same_faults(attempt));
-            if is_new && attempt.faults.len() == 1 {
-                others.push(attempt.clone());
+    /// The attempts of the wanted size whose runs broke an invariant most often.
+    fn suspects(&self, invariant: usize) -> Vec<Attempt> {
+        let mut suspects = Vec::new();
+        for TestedFault { attempt, .. } in &self.laboratory.tested {
+            let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
+            if hits > 0 && self.hunt.nodes.is_none_or(|nodes| attempt.nodes == nodes) {
+                // One hit in a few runs says little, so each attempt counts as if it had further runs without one.
+                suspects.push((hits as f64 / (runs + SEEDS) as f64, attempt));
             }
         }
-        self.laboratory.test(&others, SEEDS / 4)?;
-        others.retain(|other| self.laboratory.breaks(other, *invariant));
-        Ok(others)
+        suspects.sort_by(|(left, _), (right, _)| right.total_cmp(left));
+        suspects.into_iter().take(SUSPECTS).map(|(_, attempt)| attempt.clone()).collect()
     }
 
-    /// How large a find is. A check that is not about the invariant counts like a fault.
-    fn size(&self, Counterexample { invariant, attempt }: &Counterexample) -> (usize, AttemptSize) {
-        let more = self.laboratory.invariants[*invariant].needs_more(attempt.checks);
+    /// Keeps a proven attempt, makes it smaller as long as it still breaks the invariant, and measures its rate. The search can end at
+    /// any step, so each smaller attempt replaces the find immediately.
+    fn keep(&mut self, mut attempt: Attempt, invariant: usize) -> Result<(), Halt> {
+        self.found.insert(invariant, attempt.clone());
+        let sentence = Counterexample { invariant, attempt: attempt.clone() }.sentence(&self.laboratory)?;
+        (self.on_news)(News::Found(&sentence));
+        loop {
+            let simpler = simplifications(&attempt, &self.laboratory.special);
+            let Some(smaller) = self.keep_first_proven(simpler, invariant)? else { break };
+            attempt = smaller;
+        }
+        if self.hunt.nodes.is_none() {
+            attempt = self.keep_first_proven(smaller_clusters(&attempt), invariant)?.unwrap_or(attempt);
+        }
+        self.laboratory.measure_rate(&attempt, invariant)
+    }
+
+    /// Replaces the find by the first of these attempts that breaks the invariant too, and returns this attempt.
+    fn keep_first_proven(
+        &mut self,
+        attempts: Vec<Attempt>,
+        invariant: usize,
+    ) -> Result<Option<Attempt>, Halt> {
+        let BreakRate { hits, runs } = self.laboratory.hits(&self.found[&invariant], invariant, Seeds::Check);
+        // If the find itself depends on chance, a smaller one is likely to be rarer still.
+        let effort = if hits < runs { Effort::Patient } else { Effort::Usual };
+        for attempt in attempts {
+            if self.laboratory.proves(&attempt, invariant, effort)? {
+                self.found.insert(invariant, attempt.clone());
+                return Ok(Some(attempt));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Tests the worst find with other durations, and collects other single faults that clearly break the same invariant.
+    fn compare_worst_find(&mut self) -> Result<(), Halt> {
+        let Some((&invariant, worst)) = self.found.first_key_value() else { return Ok(()) };
+        let worst = worst.clone();
+        self.laboratory.test(&worst.durations(), Seeds::Rate, SEEDS)?;
+        let mut candidates: Vec<Attempt> = Vec::new();
+        for TestedFault { attempt, .. } in &self.laboratory.tested {
+            let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
+            let is_single = matches!(&attempt.faults[..], [only] if !only.recurs())
+                && (attempt.nodes, attempt.age) == (worst.nodes, None);
+            if is_single && hits > 0 && hits == runs {
+                candidates.push(Attempt { checks: worst.checks, ..attempt.clone() });
+            }
+        }
+        candidates.sort_by_key(Attempt::size);
+        for other in candidates {
+            let is_new = self.others.iter().chain([&worst]).all(|known| !known.has_same_faults(&other));
+            if is_new && self.laboratory.confirms(&other, invariant, Seeds::Check, &[FEW_SEEDS])? {
+                self.others.push(other);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether an attempt is smaller than the find for this invariant, or there is none.
+    fn is_smaller(&self, attempt: &Attempt, invariant: usize) -> bool {
+        self.found
+            .get(&invariant)
+            .is_none_or(|found| self.size(attempt, invariant) < self.size(found, invariant))
+    }
+
+    /// How large an attempt is. A check that is not about the invariant counts like a fault.
+    fn size(&self, attempt: &Attempt, invariant: usize) -> (usize, AttemptSize) {
+        let more = self.laboratory.invariants[invariant].needs_more(attempt.checks);
         (attempt.faults.len() + usize::from(more), attempt.size())
     }
+
+    fn report(
+        mut self,
+        ended: Result<(), Halt>,
+        stages: &[Stage],
+        quiet: &Attempt,
+    ) -> Result<HuntReport, Error> {
+        let mut unfinished = None;
+        match ended {
+            Ok(()) => {}
+            Err(Halt::Early) => unfinished = Some(self.unfinished(stages, quiet)),
+            Err(Halt::Hang(run)) => {
+                self.found
+                    .entry(LIBRARY)
+                    .or_insert_with(|| self.laboratory.tested[run.place].attempt.clone());
+                self.others.clear();
+            }
+            Err(Halt::Failed(error)) => return Err(error),
+        }
+        self.keep_unexamined_crash();
+        let found = self.found.into_iter().map(|(invariant, attempt)| Counterexample { invariant, attempt });
+        let found: Vec<_> = found.collect();
+        HuntReport::new(&self.laboratory, &found, &self.others, self.hunt.nodes, unfinished)
+    }
+
+    /// The rest of the plan, and the time that all of it needs at the speed of the runs so far. `quiet` is the attempt of the first run.
+    fn unfinished(&self, stages: &[Stage], quiet: &Attempt) -> Unfinished {
+        let traits = &self.laboratory.traits;
+        let mut done = quiet.cost(traits);
+        let mut broken_cost = 0.0f64;
+        for TestedFault { attempt, runs, .. } in &self.laboratory.tested {
+            done += runs.len() as f64 * attempt.cost(traits);
+            if runs.values().any(|run| run.broken.contains(&true)) {
+                broken_cost = broken_cost.max(attempt.cost(traits));
+            }
+        }
+        let mut left = RUNS_OF_A_FIND * broken_cost;
+        let mut untried = Vec::new();
+        for step in stages.iter().flatten() {
+            for attempt in &step.attempts {
+                let lacking = self.laboratory.lacking_runs(attempt, step.runs);
+                left += lacking as f64 * attempt.cost(traits);
+                if lacking > 0 && !untried.contains(&step.subject) {
+                    untried.push(step.subject);
+                }
+            }
+        }
+        Unfinished { untried, needs: self.begun.elapsed().mul_f64(1.0 + left / done) }
+    }
+}
+
+/// An interruption by the user, or by the end of the time.
+fn interrupt_at(deadline: Instant, interrupted: &Interrupted) -> Interrupted {
+    let interrupted = Arc::clone(interrupted);
+    Arc::new(move || interrupted() || Instant::now() > deadline)
 }

@@ -1,51 +1,30 @@
+//! The attempts that are a little smaller than a find.
+
 use std::time::Duration;
 
-use rumormill_harness::{Error, SpecialNodes};
+use rumormill_harness::SpecialNodes;
 use rumormill_scenario::{Direction, Fault, FaultSettings, Victims};
 
 use crate::{
     attempt::{Attempt, BEGIN},
-    laboratory::Laboratory,
-    ladder::SECONDS,
+    ladder::all_durations,
 };
 
 /// The smallest cluster in which a node can crash and the others can disagree about it.
 const NODES_MIN: usize = 3;
 
-impl Laboratory<'_> {
-    /// Makes an attempt smaller as long as the rest still breaks the invariant. Returns all steps, and the smallest one is the last.
-    pub(crate) fn shrink(
-        &mut self,
-        attempt: Attempt,
-        invariant: usize,
-        is_fixed: bool,
-    ) -> Result<Vec<Attempt>, Error> {
-        let mut steps = vec![attempt];
-        'smaller: loop {
-            let smallest = &steps[steps.len() - 1];
-            for simpler in simplifications(smallest, &self.special) {
-                if self.confirm(&simpler, invariant)? {
-                    steps.push(simpler);
-                    continue 'smaller;
-                }
-            }
-            break;
-        }
-        let smallest = steps[steps.len() - 1].clone();
-        for nodes in NODES_MIN.max(2 * smallest.hit() + 1)..if is_fixed { 0 } else { smallest.nodes } {
-            let smaller = Attempt { nodes, ..smallest.clone() };
-            if self.confirm(&smaller, invariant)? {
-                steps.push(smaller);
-                break;
-            }
-        }
-        Ok(steps)
-    }
+/// If a fault hits at most this number of nodes, a search tries to spare each one.
+const SPARED_MAX: usize = 8;
+
+/// The same faults in smaller clusters, the smallest first.
+pub(crate) fn smaller_clusters(attempt: &Attempt) -> Vec<Attempt> {
+    let sizes = NODES_MIN.max(2 * attempt.hit() + 1)..attempt.nodes;
+    sizes.map(|nodes| Attempt { nodes, ..attempt.clone() }).collect()
 }
 
-/// Attempts that are a little simpler: one fault less, fewer nodes, a shorter time, both directions, faults that begin together, or a younger
-/// cluster.
-fn simplifications(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> {
+/// Attempts that are a little simpler: one fault less, fewer nodes, a shorter time, no recurrence, both directions, faults that begin together,
+/// or a younger cluster.
+pub(crate) fn simplifications(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> {
     let mut all = Vec::new();
     for (index, fault) in attempt.faults.iter().enumerate() {
         let with = |fault: Option<Fault>| {
@@ -62,10 +41,16 @@ fn simplifications(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> 
             for special in special.iter().filter(|special| special.nodes.len() == 1 && !special.are_seeds) {
                 all.push(with(Some(Fault { nodes: Victims::Nodes(special.nodes.clone()), ..fault.clone() })));
             }
-            all.push(with(Some(Fault { nodes: Victims::Count(hit / 2), ..fault.clone() })));
+            for nodes in fewer_victims(&fault.nodes, hit) {
+                all.push(with(Some(Fault { nodes, ..fault.clone() })));
+            }
         }
-        let shorter =
-            SECONDS.map(Duration::from_secs).into_iter().rfind(|shorter| Some(*shorter) < fault.lasts);
+        if fault.recurs() {
+            let FaultSettings { every, during, timing, .. } = FaultSettings::default();
+            let settings = FaultSettings { every, during, timing, ..fault.settings.clone() };
+            all.push(with(Some(Fault { settings, ..fault.clone() })));
+        }
+        let shorter = all_durations().rfind(|shorter| Some(*shorter) < fault.lasts);
         if let Some(shorter) = shorter.filter(|_| !fault.recurs()) {
             all.push(with(Some(Fault { lasts: Some(shorter), ..fault.clone() })));
         }
@@ -77,8 +62,27 @@ fn simplifications(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> 
             all.push(with(Some(Fault { at: BEGIN, ..fault.clone() })));
         }
     }
-    if let Some(age) = attempt.age {
+    if let Some(age) = attempt.age.filter(|age| *age >= Duration::from_secs(1)) {
         all.push(Attempt { age: Some(age / 2), ..attempt.clone() });
+    }
+    all
+}
+
+/// Fewer than these `hit` nodes: half as many random nodes, each half of the named nodes, and all but one.
+fn fewer_victims(victims: &Victims, hit: usize) -> Vec<Victims> {
+    let mut all = vec![Victims::Count(hit / 2)];
+    let Some(named) = victims.named() else {
+        all.extend((3..=SPARED_MAX).contains(&hit).then_some(Victims::Count(hit - 1)));
+        return all;
+    };
+    let (first, second) = named.split_at(hit / 2);
+    all.extend([first, second].map(|half| Victims::Nodes(half.to_vec())));
+    if (3..=SPARED_MAX).contains(&hit) {
+        for spared in (0..hit).rev() {
+            let mut rest = named.to_vec();
+            rest.remove(spared);
+            all.push(Victims::Nodes(rest));
+        }
     }
     all
 }

@@ -7,16 +7,20 @@ use rumormill_metrics::{VariantResult, statistics::holm};
 use rumormill_protocol::ProtocolTraits;
 use rumormill_scenario::{ScenarioBuilder, Victims};
 
-use crate::{Invariant, attempt::Attempt, kinds, laboratory::BreakRate, ladder::faults, words};
+use crate::{
+    Invariant, KeptFind,
+    attempt::Attempt,
+    evidence::{BreakRate, SIGNIFICANCE_LEVEL},
+    kinds,
+    ladder::faults,
+    words,
+};
 
 /// The number of nodes.
 const NODES: usize = 8;
 
 /// The durations of the faults: shorter than most suspicions, about as long, and longer.
 const SECONDS: [u64; 3] = [2, 8, 30];
-
-/// If chance explains a difference with a smaller probability, the new version is worse.
-const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
 /// A scenario with one fault of one node.
 pub struct Trial {
@@ -70,8 +74,8 @@ pub struct VersionTrial {
 
 /// An invariant that the new version breaks more often.
 pub struct Regression<'a> {
-    /// The fault and its consequence, with the numbers of runs.
-    pub sentence: String,
+    /// The record for the example. Its description has the numbers of runs.
+    pub find: KeptFind,
     /// The scenario that shows it best.
     pub trial: &'a Trial,
     /// The first run of the new version that breaks the invariant, counted from 0.
@@ -88,9 +92,20 @@ pub fn regressions(tried: &[VersionTrial]) -> Vec<Regression<'_>> {
             compared.push(compare(group, invariant));
         }
     }
-    let corrected = holm(&compared.iter().map(|(chance, _)| *chance).collect::<Vec<_>>());
+    let mut chances: Vec<_> = compared.iter().map(|(chance, _)| *chance).collect();
+    // Faults that were not tried count too, so that an early end makes no difference significant.
+    chances.resize(faults(&kinds(), &Victims::Count(1), Duration::ZERO).len() * invariants.len(), 1.0);
+    let corrected = holm(&chances);
     let worse = compared.into_iter().zip(corrected).filter(|(_, chance)| *chance < SIGNIFICANCE_LEVEL);
     worse.filter_map(|((_, regression), _)| regression).collect()
+}
+
+/// The most important invariant that only runs of the new version break, however few they are.
+pub fn unexplained(tried: &[VersionTrial]) -> Option<Regression<'_>> {
+    let mut invariants = Invariant::defaults();
+    invariants
+        .retain(|invariant| tried.iter().all(|tried| tried.trial.rate(&tried.old, invariant).hits == 0));
+    invariants.iter().find_map(|invariant| compare(tried, invariant).1)
 }
 
 /// Compares both versions with all durations of one fault. Returns the probability that chance explains the difference, and the trial in
@@ -112,12 +127,13 @@ fn compare<'a>(group: &'a [VersionTrial], invariant: &Invariant) -> (f64, Option
     };
     let trial = &tried.trial;
     let attempt = Attempt { checks: invariant.checks()[0], ..trial.attempt.clone() };
-    let what = words::sentence(&attempt, invariant, &[]);
+    let what = words::sentence(&attempt, invariant, &invariant.describe_violation(&attempt), &[]);
     let sentence =
         format!("{what}: {} of {} runs, and {} of {} before.", new.hits, new.runs, old.hits, old.runs);
     let written = trial.attempt.written(&traits());
     let example = tried.new.iter().position(|run| invariant.is_broken(run, written)).unwrap_or_default();
-    (all_old.fisher(all_new), Some(Regression { sentence, trial, example }))
+    let find = KeptFind::new(invariant, &sentence, &tried.new[example], written);
+    (all_old.fisher(all_new), Some(Regression { find, trial, example }))
 }
 
 impl Trial {

@@ -12,12 +12,16 @@ use crate::{
     attempt::{Attempt, Checks},
 };
 
-/// An attempt and an invariant that it breaks, as a sentence without a full stop.
-pub(crate) fn sentence(attempt: &Attempt, invariant: &Invariant, special: &[SpecialNodes]) -> String {
-    let broken = invariant.describe_violation(attempt);
+/// An attempt and its consequence for an invariant, as a sentence without a full stop.
+pub(crate) fn sentence(
+    attempt: &Attempt,
+    invariant: &Invariant,
+    consequence: &str,
+    special: &[SpecialNodes],
+) -> String {
     match condition(attempt, invariant, special) {
-        condition if condition.is_empty() => format!("Without any fault, {broken}"),
-        condition => format!("If {condition}, {broken}"),
+        condition if condition.is_empty() => format!("Without any fault, {consequence}"),
+        condition => format!("If {condition}, {consequence}"),
     }
 }
 
@@ -37,7 +41,7 @@ pub(crate) fn condition(attempt: &Attempt, invariant: &Invariant, special: &[Spe
         [first @ .., last] if !first.is_empty() => format!("{}, and {last}", first.join(", ")),
         _ => parts.concat(),
     };
-    if let Some(age) = attempt.age {
+    if let Some(age) = attempt.age.filter(|age| !age.is_zero()) {
         text += &format!(" when the cluster is {} old", time(age));
     }
     text
@@ -56,7 +60,7 @@ fn clauses(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<String> {
     for fault in &faults {
         let later = fault.at - faults[0].at;
         let after = if later.is_zero() { String::new() } else { format!("{} later ", time(later)) };
-        clauses.push(after + &clause(fault, attempt, special));
+        clauses.push(after + &clause(fault, attempt, special) + &recurrence(fault));
     }
     clauses
 }
@@ -67,7 +71,7 @@ fn clause(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String 
     let hit = fault.nodes.count(attempt.nodes);
     let (is, does, its) = if hit == 1 { ("is", "s", "its") } else { ("are", "", "their") };
     let after = fault.lasts.map(time).unwrap_or_default();
-    let lasts = fault.ends_after().map(|lasts| format!(" for {}", time(lasts))).unwrap_or_default();
+    let lasts = fault.lasts.map(|lasts| format!(" for {}", time(lasts))).unwrap_or_default();
     let what = match fault.kind {
         FaultKind::Partition if fault.apart_from.is_some() => format!("{who} cannot reach some others"),
         FaultKind::Partition => match fault.settings.direction {
@@ -91,6 +95,15 @@ fn clause(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String 
     what + &lasts
 }
 
+/// How often a fault happens, such as ` (3 times, every 5 s)`. Empty if it happens once.
+fn recurrence(fault: &Fault) -> String {
+    if !fault.recurs() {
+        return String::new();
+    }
+    let times = fault.settings.during.div_duration_f64(fault.settings.every).ceil();
+    format!(" ({times} times, every {})", time(fault.settings.every))
+}
+
 /// The nodes of a fault, such as `one node` or `the server (node 0)`.
 fn subject(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String {
     let Some(named) = fault.nodes.named() else {
@@ -100,7 +113,12 @@ fn subject(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String
         };
     };
     let numbers: Vec<_> = named.iter().map(|node| node.0.to_string()).collect();
-    let numbers = format!("node{} {}", if named.len() == 1 { "" } else { "s" }, list(&numbers));
+    let is_range = named.windows(2).all(|pair| pair[0].0 + 1 == pair[1].0);
+    let numbers = match &numbers[..] {
+        [only] => format!("node {only}"),
+        [first, _, _, .., last] if is_range => format!("nodes {first} to {last}"),
+        _ => format!("nodes {}", list(&numbers)),
+    };
     // Seed nodes are like others as long as nobody joins.
     let joins = [FaultKind::JoinStorm, FaultKind::Restart, FaultKind::Leave];
     let has_joins = attempt.faults.iter().any(|fault| joins.contains(&fault.kind));

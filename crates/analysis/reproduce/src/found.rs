@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rumormill_harness::{Error, Registry};
-use rumormill_hunt::{Hunt, Invariant, kinds};
+use rumormill_hunt::{Hunt, Invariant, Outcome, kinds};
 use rumormill_protocol::{LIBRARY, text::list, units};
 use rumormill_sweep::SweepProgress;
 use serde::{Deserialize, Serialize};
@@ -80,6 +80,9 @@ struct Weakness {
     durations: Vec<(f64, u64)>,
     /// The number of runs of the search.
     runs: usize,
+    /// Whether the search has neither a find nor a clean result.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_undecided: bool,
 }
 
 /// A library with its smallest fault.
@@ -152,7 +155,10 @@ pub(crate) fn load_findings(store: &Store) -> Result<Vec<LibraryFinding>, Error>
 
 /// The names of the libraries that nothing breaks. If there are none, it names the first one.
 pub(crate) fn best(findings: &[LibraryFinding]) -> String {
-    let robust: Vec<_> = findings.iter().filter(|finding| finding.answer.own.fault.is_none()).collect();
+    let robust: Vec<_> = findings
+        .iter()
+        .filter(|finding| finding.answer.own.fault.is_none() && !finding.answer.own.is_undecided)
+        .collect();
     let best = if robust.is_empty() { findings.iter().take(1).collect() } else { robust };
     list(&best.iter().map(|finding| finding.library.name.clone()).collect::<Vec<_>>())
 }
@@ -239,6 +245,7 @@ impl HuntedLibrary {
             fault: smallest.map(|find| find.sentence.clone()),
             durations: durations.iter().map(|row| (row.lasts.as_secs_f64(), row.hits)).collect(),
             runs: report.tested.runs,
+            is_undecided: report.outcome() == Outcome::Undecided,
         };
         Ok((weakness, smallest.map_or_else(String::new, |find| find.file.clone())))
     }
@@ -260,7 +267,8 @@ impl LibraryFinding {
 impl Weakness {
     fn text(&self) -> String {
         let Some(fault) = &self.fault else {
-            return format!("Nothing found in {} runs.", units::count(self.runs as u64));
+            let outcome = if self.is_undecided { "Undecided after" } else { "Nothing found in" };
+            return format!("{outcome} {} runs.", units::count(self.runs as u64));
         };
         if self.durations.len() < 2 {
             return fault.clone();

@@ -64,6 +64,7 @@ Exit codes:
        reproduce found a value outside its tolerance, and the file gives no reason
   2    the input is wrong, or this machine is too small for the run
   3    the result is not valid, or the command was interrupted
+       hunt is undecided
   4    diff cannot compare the results
   5    the run failed, for example because a disk was full
   130  the run was interrupted twice, and there is no result

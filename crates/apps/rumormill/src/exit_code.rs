@@ -6,7 +6,7 @@ use rumormill_harness::Error;
 pub(crate) const DONE: u8 = 0;
 /// `diff` found a regression, or a limit is exceeded.
 pub(crate) const LIMIT_BROKEN: u8 = 1;
-/// The result is not valid, or the user interrupted the command.
+/// The result is not valid, a search is undecided, or the user interrupted the command.
 pub(crate) const NOT_VALID: u8 = 3;
 /// The results cannot be compared.
 pub(crate) const NOT_COMPARABLE: u8 = 4;
@@ -19,6 +19,6 @@ pub(crate) const fn for_error(failure: &Error) -> u8 {
     match failure {
         Error::BadInput(_) => 2,
         Error::Interrupted => NOT_VALID,
-        Error::Failed(_) => FAILED,
+        Error::Failed(_) | Error::Library(_) => FAILED,
     }
 }

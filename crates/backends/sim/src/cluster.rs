@@ -196,7 +196,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let waited = windows::run_until(&mut self.shards, self.now, until, self.lookahead);
         self.now = self.now.max(until);
         if let Some(why) = self.driver.as_ref().and_then(|driver| driver.failure()) {
-            return Err(ClusterError::Programs(why));
+            return Err(ClusterError::Library(why));
         }
         let threads = self.shards.len();
         if threads > 1

@@ -49,22 +49,34 @@ pub fn simulate_all(
     interrupted: &Interrupted,
     mut finish: impl FnMut(usize, MeasuredVariant),
 ) -> Result<(), Error> {
+    let mut failure = None;
+    simulate_each(variants, interrupted, |number, outcome| match outcome {
+        Ok(measured) => finish(number, measured),
+        Err(why) => failure = Some(why),
+    });
+    failure.map_or(Ok(()), Err)
+}
+
+/// Like [`simulate_all`], but also passes each failure to `finish`.
+pub fn simulate_each(
+    variants: &[Variant],
+    interrupted: &Interrupted,
+    mut finish: impl FnMut(usize, Result<MeasuredVariant, Error>),
+) {
     let mut memory_bytes = 1.0f64;
     for variant in variants {
         memory_bytes = memory_bytes.max(variant.backend.memory_needed(variant));
     }
-    let mut failure = None;
     let simulate = |number: usize, tell: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {
         if !interrupted() {
             tell((number, variants[number].on_one_thread().measure(&mut NoProgress(interrupted))));
         }
     };
     pool(room_for(memory_bytes), variants.len(), simulate, |news| match news {
-        Some((number, Ok(measured))) if !measured.variant.verdict.unfinished => finish(number, measured),
-        Some((_, Err(why))) => failure = Some(why),
-        _ => {}
+        Some((_, Ok(measured))) if measured.variant.verdict.unfinished => {}
+        Some((number, outcome)) => finish(number, outcome),
+        None => {}
     });
-    failure.map_or(Ok(()), Err)
 }
 
 /// Passes on interruptions, and shows nothing.

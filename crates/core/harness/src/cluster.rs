@@ -3,7 +3,7 @@ use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 use rumormill_metrics::{
     BootStamps, Capabilities, CounterSnapshot, FleetResult, LoadReport, Look, TimedEvent,
 };
-use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, Time};
+use rumormill_protocol::{Contact, DriverFailure, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
 
 use crate::{Action, Inspection, RemoteCluster};
@@ -184,6 +184,9 @@ pub enum ClusterError {
     /// Programs cannot run as nodes, or one ended during the boot. Holds a full sentence.
     #[error("{0}")]
     Programs(String),
+    /// A library in virtual time cannot continue.
+    #[error("{}", .0.sentence)]
+    Library(DriverFailure),
     /// The user interrupted the run before it began.
     #[error("interrupted before the cluster was ready")]
     Interrupted,

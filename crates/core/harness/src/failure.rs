@@ -1,5 +1,6 @@
 use std::fmt;
 
+use rumormill_protocol::DriverFailure;
 use rumormill_scenario::ScenarioError;
 
 use crate::ClusterError;
@@ -11,6 +12,8 @@ pub enum Error {
     BadInput(String),
     /// The run started but could not finish.
     Failed(String),
+    /// The run could not finish, because a library in virtual time failed.
+    Library(DriverFailure),
     /// The user interrupted the run before there was a result.
     Interrupted,
 }
@@ -31,6 +34,7 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::BadInput(sentence) | Self::Failed(sentence) => f.write_str(sentence),
+            Self::Library(failure) => f.write_str(&failure.sentence),
             Self::Interrupted => f.write_str("interrupted, so there is no result"),
         }
     }
@@ -43,6 +47,7 @@ impl From<ClusterError> for Error {
         match error {
             ClusterError::Interrupted => Self::Interrupted,
             ClusterError::Refused(sentence) => Self::BadInput(sentence),
+            ClusterError::Library(failure) => Self::Library(failure),
             error => Self::Failed(error.to_string()),
         }
     }

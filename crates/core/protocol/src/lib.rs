@@ -57,7 +57,7 @@ pub use parse::{
 };
 pub use printable::{is_hidden, printable, printable_lines};
 pub use product::{FileFormat, Notation, Product, ProductKey, Similar};
-pub use protocol::{ExternalDriver, Protocol, Start, StreamLimits};
+pub use protocol::{DriverFailure, DriverFailureKind, ExternalDriver, Protocol, Start, StreamLimits};
 /// Methods that draw numbers from [`Random`].
 pub use rand::RngExt;
 pub use random::{Purpose, Random, generator, stream};

@@ -93,14 +93,36 @@ pub trait ExternalDriver: Send + Sync {
     /// the time.
     fn run_until(&self, end: Time, woken: &mut Vec<NodeId>) -> Time;
 
-    /// Why the nodes cannot continue, as a sentence. `None` while they can.
-    fn failure(&self) -> Option<String>;
+    /// Why the nodes cannot continue. `None` while they can.
+    fn failure(&self) -> Option<DriverFailure>;
 
     /// The things that the nodes do not report.
     fn unreported(&self) -> Vec<Unreported>;
 
     /// Whether the nodes report writes that disappear ([`Event::Lost`](crate::Event::Lost)).
     fn reports_losses(&self) -> bool;
+}
+
+/// Why the nodes of an [`ExternalDriver`] cannot continue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DriverFailure {
+    /// The kind of the failure.
+    pub kind: DriverFailureKind,
+    /// The last virtual time that the nodes have reached.
+    pub at: Time,
+    /// A sentence for the user, without a full stop.
+    pub sentence: String,
+}
+
+/// The kinds of [`DriverFailure`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DriverFailureKind {
+    /// The process has ended. Holds its signal or exit code, such as `SIGFPE`, unless it has reported success.
+    Crash(Option<String>),
+    /// The process does not answer, or does not let time pass.
+    Hang,
+    /// The process did not start, or its answer has no meaning.
+    Unusable,
 }
 
 /// Limits of a node's connections.

@@ -4,8 +4,11 @@ use std::{
     collections::{BTreeSet, VecDeque},
     fmt::{self, Arguments},
     io::{self, BufRead, BufReader, ErrorKind, Read, Write},
-    os::{fd::AsFd, unix::process::CommandExt},
-    process::{Child, ChildStdin, ChildStdout, Command, Stdio},
+    os::{
+        fd::AsFd,
+        unix::process::{CommandExt, ExitStatusExt},
+    },
+    process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio},
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         mpsc::{Receiver, channel},
@@ -36,7 +39,7 @@ const LOOK_EVERY_MS: u8 = 100;
 /// The number of bytes on stderr that are kept. The older ones are dropped.
 const ERRORS_BYTES_MAX: usize = 64 << 10;
 
-/// The longest wait for the end of stderr.
+/// The longest wait for the end of stderr and of the process.
 const ERRORS_MAX: Duration = Duration::from_secs(1);
 
 /// The number of lines on stderr that an error repeats.
@@ -217,16 +220,29 @@ impl ChildProcess {
         Ok(())
     }
 
-    /// Ends the process, and returns its last lines on stderr.
-    pub(crate) fn last_lines(mut self) -> Vec<String> {
+    /// Ends the process, and returns what it has left.
+    pub(crate) fn finish(mut self) -> Remains {
         self.input = None;
         // Give the process time to write its last errors before it is killed.
+        let until = Instant::now() + ERRORS_MAX;
         let _ = self.errors_end.recv_timeout(ERRORS_MAX);
+        let status = self.wait_until(until).and_then(describe_failure);
         self.end();
         let errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
         let errors = String::from_utf8_lossy(&errors);
         let lines: Vec<_> = errors.lines().map(|line| line.chars().take(SHOWN_MAX).collect()).collect();
-        lines[lines.len().saturating_sub(LAST_LINES)..].to_vec()
+        Remains { status, last_lines: lines[lines.len().saturating_sub(LAST_LINES)..].to_vec() }
+    }
+
+    /// The status of the process, if it ends by itself until this time. A process can close its pipes a moment before its end.
+    fn wait_until(&mut self, until: Instant) -> Option<ExitStatus> {
+        loop {
+            let status = self.child.try_wait().ok()?;
+            if status.is_some() || Instant::now() >= until {
+                return status;
+            }
+            thread::sleep(Duration::from_millis(1));
+        }
     }
 
     /// Ends the process, and all processes that it has started.
@@ -237,6 +253,25 @@ impl ChildProcess {
             kill(group);
             let _ = self.child.wait();
         }
+    }
+}
+
+/// The last signs of a process.
+#[derive(Default)]
+pub(crate) struct Remains {
+    /// Its signal or exit code, unless it has reported success.
+    pub(crate) status: Option<String>,
+    /// Its last lines on stderr.
+    pub(crate) last_lines: Vec<String>,
+}
+
+/// The signal or the exit code of a process, such as `SIGFPE`. `None` after a success.
+fn describe_failure(status: ExitStatus) -> Option<String> {
+    match status.signal() {
+        Some(number) => Some(
+            Signal::try_from(number).map_or_else(|_| format!("signal {number}"), |name| name.to_string()),
+        ),
+        None => status.code().filter(|code| *code != 0).map(|code| format!("exit code {code}")),
     }
 }
 

@@ -7,8 +7,8 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_protocol::{
-    Channel, Command, DecodeError, Dot, Event, ExternalDriver, LinkEvent, NodeId, Output, Protocol, Refusal,
-    Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
+    Channel, Command, DecodeError, Dot, DriverFailure, Event, ExternalDriver, LinkEvent, NodeId, Output,
+    Protocol, Refusal, Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
 };
 
 use crate::{
@@ -71,7 +71,7 @@ impl ExternalDriver for LibraryConfig {
         process.now
     }
 
-    fn failure(&self) -> Option<String> {
+    fn failure(&self) -> Option<DriverFailure> {
         self.process().failure.clone()
     }
 

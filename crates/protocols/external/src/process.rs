@@ -7,12 +7,12 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use rumormill_protocol::{NodeId, Time, Unreported};
+use rumormill_protocol::{DriverFailure, DriverFailureKind, NodeId, Time, Unreported};
 use tracing::debug;
 
 use crate::{
     InterruptCheck,
-    child::{ChildProcess, SHOWN_MAX, Stopped},
+    child::{ChildProcess, Remains, SHOWN_MAX, Stopped},
     lines::{LibraryLine, NodeOutput, read},
 };
 
@@ -53,7 +53,7 @@ pub(crate) struct LibraryProcess {
     /// Nodes with new outputs since the last call of the simulator.
     pub(crate) woken: Vec<NodeId>,
     pub(crate) declared: LibraryTraits,
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<DriverFailure>,
 }
 
 impl LibraryProcess {
@@ -78,9 +78,15 @@ impl LibraryProcess {
                 declared = known;
                 Some(child)
             }
-            None => ChildProcess::start(command, interrupted)
-                .map_err(|error| failure = Some(format!("the library \"{command}\" cannot start: {error}")))
-                .ok(),
+            None => match ChildProcess::start(command, interrupted) {
+                Ok(child) => Some(child),
+                Err(error) => {
+                    let sentence = format!("the library \"{command}\" cannot start: {error}");
+                    failure =
+                        Some(DriverFailure { kind: DriverFailureKind::Unusable, at: Time::ZERO, sentence });
+                    None
+                }
+            },
         };
         let mut process = Self {
             command: Arc::clone(command),
@@ -125,7 +131,15 @@ impl LibraryProcess {
                 Ok(line) => line,
                 // The run ends soon, because the harness notices the interruption too.
                 Err(Stopped::Interrupted) => return self.child = None,
-                Err(why) => return self.fail(&why.to_string()),
+                Err(why @ Stopped::Ended) => {
+                    return self.fail(DriverFailureKind::Crash(None), &why.to_string());
+                }
+                Err(why @ Stopped::TooSlow(_)) => {
+                    return self.fail(DriverFailureKind::Hang, &why.to_string());
+                }
+                Err(why @ Stopped::TooLong) => {
+                    return self.fail(DriverFailureKind::Unusable, &why.to_string());
+                }
             };
             match read(&line, self.nodes) {
                 Some(LibraryLine::Lacks(unreported)) => self.declared.unreported.push(unreported),
@@ -144,11 +158,13 @@ impl LibraryProcess {
                 Some(LibraryLine::At(at)) => {
                     let now = self.now.nanos();
                     let end = end.nanos();
-                    return self.fail(&format!("said the time {}, not one from {now} to {end}", at.nanos()));
+                    let why = format!("said the time {}, not one from {now} to {end}", at.nanos());
+                    return self.fail(DriverFailureKind::Unusable, &why);
                 }
                 None => {
                     let shown: String = line.chars().take(SHOWN_MAX).collect();
-                    return self.fail(&format!("said a line that has no meaning: {}", shown.escape_debug()));
+                    let why = format!("said a line that has no meaning: {}", shown.escape_debug());
+                    return self.fail(DriverFailureKind::Unusable, &why);
                 }
             }
         }
@@ -156,17 +172,24 @@ impl LibraryProcess {
         if self.repeats > REPEATS_MAX + REPEATS_OF_NODE * self.nodes {
             let times = self.repeats;
             let now = self.now.nanos();
-            self.fail(&format!("does not let time pass: it answered {times} times at the time {now}"));
+            let why = format!("does not let time pass: it answered {times} times at the time {now}");
+            self.fail(DriverFailureKind::Hang, &why);
         }
     }
 
-    /// Ends the process, and keeps the reason with its last lines.
-    fn fail(&mut self, why: &str) {
+    /// Ends the process, and keeps the reason with its last lines. A crash gets the status of the process.
+    fn fail(&mut self, mut kind: DriverFailureKind, why: &str) {
         debug!(at = ?self.now, "the library {why}");
-        let last = self.child.take().map_or_else(Vec::new, ChildProcess::last_lines);
-        let last =
-            if last.is_empty() { String::new() } else { format!("; its last lines: {}", last.join(" / ")) };
-        self.failure.get_or_insert_with(|| format!("the library \"{}\" {why}{last}", self.command));
+        let Remains { status, last_lines } = self.child.take().map(ChildProcess::finish).unwrap_or_default();
+        let mut sentence = format!("the library \"{}\" {why}", self.command);
+        if let (DriverFailureKind::Crash(known), Some(status)) = (&mut kind, status) {
+            sentence += &format!(" ({status})");
+            *known = Some(status);
+        }
+        if !last_lines.is_empty() {
+            sentence += &format!("; its last lines: {}", last_lines.join(" / "));
+        }
+        self.failure.get_or_insert(DriverFailure { kind, at: self.now, sentence });
     }
 }
 
@@ -194,7 +217,8 @@ mod tests {
         process.send_line(format_args!("{}", "x".repeat(1 << 20)));
         process.run(Time(1));
         let failure = process.failure.clone().expect("a failure");
-        assert_eq!(failure, "the library \"sleep 1000\" did not answer within 0 s");
+        assert_eq!(failure.kind, DriverFailureKind::Hang);
+        assert_eq!(failure.sentence, "the library \"sleep 1000\" did not answer within 0 s");
     }
 
     #[test]

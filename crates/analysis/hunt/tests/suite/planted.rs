@@ -4,17 +4,17 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_buggy::Bug;
 use rumormill_harness::Registry;
-use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, kinds};
+use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, Outcome, kinds};
 use rumormill_scenario::{Fault, FaultKind};
 
 /// The smallest find with these settings.
 fn hunt(settings: &[&str], nodes: Option<usize>) -> Find {
     // The time only ends a search that finds nothing.
-    let report = search(settings, nodes, Duration::from_secs(600));
+    let report = search(settings, nodes, kinds(), Duration::from_secs(600));
     report.finds.into_iter().next().expect("a find")
 }
 
-fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> HuntReport {
+fn search(settings: &[&str], nodes: Option<usize>, kinds: Vec<FaultKind>, budget: Duration) -> HuntReport {
     let registry = Registry::new([rumormill_buggy::all(), rumormill_models::all()]);
     let mut conditions = registry.builder();
     settings.iter().for_each(|setting| conditions.set(setting).expect("a setting"));
@@ -22,7 +22,7 @@ fn search(settings: &[&str], nodes: Option<usize>, budget: Duration) -> HuntRepo
         registry: &registry,
         conditions,
         nodes,
-        kinds: kinds(),
+        kinds,
         invariants: Invariant::defaults(),
         budget,
         goes_on: false,
@@ -45,7 +45,7 @@ fn faults(find: &Find) -> Vec<(FaultKind, u64)> {
 #[test]
 fn a_correct_protocol_is_not_accused() {
     let bug = format!("node.bug={}", Bug::None);
-    let report = search(&["protocol=heartbeats", &bug], None, Duration::from_secs(5));
+    let report = search(&["protocol=heartbeats", &bug], None, kinds(), Duration::from_secs(5));
     assert!(report.finds.is_empty(), "{report}");
 }
 
@@ -85,6 +85,30 @@ fn the_crash_of_the_server_is_found_before_those_of_others() {
     assert_eq!(faults(&find), [(FaultKind::Crash, 0), (FaultKind::Crash, 0)]);
     let sentence = "If the server (node 0) crashes, other nodes overlook a later crash: 20 of 20 seeds.";
     assert_eq!(find.sentence, sentence);
+}
+
+/// Each of three shards has a replica. An election needs the votes of two primaries.
+#[test]
+fn two_of_three_crashed_primaries_are_enough() {
+    let crash = r#"fault=[{at = "5s", kind = "crash", nodes = [0, 1, 2]}]"#;
+    let settings = ["protocol=valkey", "cluster.nodes=6", crash];
+    let report = search(&settings, Some(6), vec![FaultKind::Crash], Duration::from_secs(600));
+    let find = report.finds.iter().find(|find| matches!(find.invariant, Invariant::Shards)).expect("a find");
+    assert_eq!(find.scenario.faults[0].nodes.count(6), 2, "{report}");
+}
+
+#[test]
+fn the_plan_has_the_crash_of_most_primaries() {
+    let report = search(&["protocol=redis"], Some(10), vec![FaultKind::Crash], Duration::from_secs(600));
+    assert!(report.finds.iter().any(|find| matches!(find.invariant, Invariant::Shards)), "{report}");
+}
+
+#[test]
+fn a_search_without_time_is_undecided() {
+    let report = search(&["protocol=heartbeats"], None, kinds(), Duration::ZERO);
+    assert_eq!(report.outcome(), Outcome::Undecided);
+    let untried = report.unfinished.expect("a rest of the plan").untried;
+    assert!(untried.contains(&"repeated restarts") && untried.contains(&"long outages"), "{untried:?}");
 }
 
 #[test]

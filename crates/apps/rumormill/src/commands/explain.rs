@@ -10,6 +10,7 @@ use std::{
 use clap::Args;
 use rumormill_explain::{Subject, TESTS_MAX, chart, explain};
 use rumormill_harness::{Error, Registry};
+use rumormill_hunt::KeptFind;
 use rumormill_metrics::{Anomaly, RunResult, VariantResult};
 use rumormill_protocol::{NodeId, Unreported};
 use rumormill_sweep::{
@@ -37,7 +38,8 @@ Examples:
   rumormill explain runs/20260101T120000Z-restart --node 10
   rumormill explain runs/20260101T120000Z-writes --write 12 --picture why.svg
 
-The command explains the worst thing in the result. It simulates the run again, because the same seed gives the same run.
+The command explains the find of hunt, or else the worst thing in the result.
+It simulates the run again, because the same seed gives the same run.
 Then it changes one thing after the other, such as a lost message, and looks whether the trouble is still there. An arrow
 (→) marks what proved to be a cause. This takes at most 30 s. For real nodes the command shows what they believed.
 Exit codes: 0 done, 2 there is nothing to explain, or the run cannot be simulated.";
@@ -77,7 +79,8 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
     args.parallel.apply();
     let directory = run_in(results::directory(&args.directory, "explain")?);
     let result = results::read_run(&directory)?;
-    let Some((variant, subject)) = choose(args, &result) else {
+    let Some((variant, subject)) = kept_find(args, &directory, &result).or_else(|| choose(args, &result))
+    else {
         let problem = "nothing went wrong in this run: choose a node with --node, or a write with --write";
         return Err(Error::BadInput(problem.to_owned()));
     };
@@ -134,6 +137,22 @@ fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
     for path in &inside {
         collect_runs(path, runs);
     }
+}
+
+/// The anomaly that `hunt` or `gate` has recorded beside the result, unless the user chooses something.
+fn kept_find<'a>(
+    args: &ExplainArgs,
+    directory: &Path,
+    result: &'a RunResult,
+) -> Option<(&'a VariantResult, Subject)> {
+    if args.node.is_some() || args.write.is_some() || args.at.is_some() {
+        return None;
+    }
+    let text = read_text(&directory.join(KeptFind::NAME)).ok()?;
+    let anomaly = serde_json::from_str::<KeptFind>(&text).ok()?.anomaly?;
+    // Another run can have replaced the result.
+    let variant = result.variants.iter().find(|variant| variant.anomalies.contains(&anomaly))?;
+    Some((variant, Subject::Anomaly(anomaly)))
 }
 
 /// The variant and the part of it that the user wants to understand. Without a choice, this is the worst anomaly.

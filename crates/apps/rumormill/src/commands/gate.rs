@@ -34,7 +34,8 @@ versions in turn until it can tell whether the new one is worse. These metrics c
   false-dead   live nodes that are declared dead
 A metric is worse if it grew by more than 5 %, and if this is no chance.
 
-Exit codes: 0 no regression was found, 1 a regression, 2 bad input, or a version does not build or run, 3 not measured.";
+Exit codes: 0 no regression was found, 1 a regression, 2 bad input, or a version does not build or run, 3 not measured.
+With --hunt, 3 also means that some faults were not tried, or that only the new version broke an invariant in a few runs.";
 
 #[derive(Debug, Args)]
 pub(crate) struct GateArgs {

@@ -1,10 +1,10 @@
 //! The command `hunt`: finds the smallest fault that breaks a cluster.
 
-use std::{mem::discriminant, time::Duration};
+use std::{path::Path, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
-use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, News, kinds};
+use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, KeptFind, News, Outcome, kinds};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{LIBRARY, Product, text::paragraph};
 use rumormill_report::worst;
@@ -26,15 +26,15 @@ use crate::{
     terminal::{interruption, output},
 };
 
-/// The name of the smallest find in the directory of --out.
+/// The name of the first find in the directory of --out.
 const SMALLEST_NAME: &str = "smallest";
+
+/// The name of the broken run that an undecided search keeps.
+const BROKEN_NAME: &str = "broken";
 
 /// Without --budget, a search takes at most this long. Large clusters and libraries need seconds for each run.
 const BUDGET: Duration = Duration::from_secs(60);
 const LONG_BUDGET: Duration = Duration::from_secs(180);
-
-/// The largest cluster for the short budget.
-const SHORT_BUDGET_NODES_MAX: usize = 100;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -45,8 +45,10 @@ Examples:
 
 The command simulates hundreds of clusters, and tries short faults of one node first. It leaves out all that the cluster does not need to
 break, and repeats the rest with 20 new seeds. If the scenario has faults, the command tests these first, and makes them smaller.
-Without --nodes, it finds the smallest cluster that breaks.
-Exit codes: 0 nothing found, 1 a fault breaks the cluster, 2 bad input, 3 interrupted.";
+Without --nodes, it finds the smallest cluster that breaks. The worst find comes first. A library that crashes or hangs is a find.
+The plan of faults depends only on the command and its seed. A slow machine can make the answer undecided, but never clean.
+Exit codes: 0 clean: the plan is finished, and no run broke an invariant. 1 a fault breaks the cluster. 2 bad input.
+3 undecided: the budget ended first, broken runs have no proven cause, or the search was interrupted.";
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
@@ -63,7 +65,7 @@ pub(crate) struct HuntArgs {
     /// Kinds of faults to try [default: all]
     #[arg(long, value_name = "KIND,...", value_delimiter = ',')]
     faults: Vec<String>,
-    /// Searches for this long, also after the first find [default: until all short faults were tried, and at most 1m, or 3m with a library or more than 100 nodes]
+    /// Searches for at most this long, and follows the whole plan also after a find [default: 1m, or 3m with a library or more than 100 nodes]
     #[arg(long, value_name = "TIME", value_parser = values::time)]
     budget: Option<Duration>,
     /// Tests only these invariants [default: all that apply to the protocol]
@@ -83,7 +85,8 @@ pub(crate) struct HuntArgs {
 /// Searches, prints the smallest find, and returns the exit code.
 pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let conditions = conditions(args, registry)?;
-    refuse_epidemic(&conditions.clone().finish()?, "hunt")?;
+    let scenario = conditions.clone().finish()?;
+    refuse_epidemic(&scenario, "hunt")?;
     if args.preview.print {
         // Defaults are left out, because the search chooses the keys that the user did not set.
         return output::print(&conditions.to_toml()).map(|()| DONE);
@@ -91,7 +94,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     args.parallel.apply();
     let mut monitor = Monitor::open(args.output.quiet)?;
     let nodes = conditions.nodes();
-    let is_slow = nodes > Some(SHORT_BUDGET_NODES_MAX) || registry.libraries().next().is_some();
+    let is_slow = Hunt::is_slow(&scenario, nodes);
     let hunt = Hunt {
         registry,
         conditions,
@@ -108,7 +111,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         News::Found(sentence) => monitor.say(sentence),
     });
     monitor.clear();
-    // A search that tested nothing fails, but the interruption is the reason.
+    // A library can fail, but the interruption is the reason.
     let report = report.map_err(|failure| interruption::check().err().unwrap_or(failure))?;
     if report.finds.is_empty() {
         interruption::check()?;
@@ -116,49 +119,52 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     if !args.output.json {
         output::print(&report.to_string())?;
     }
-    let Some(smallest) = report.finds.first() else {
-        if args.output.json {
-            output::print_json(&to_json(&report, "nothing_found", &directory))?;
+    let mut next = String::new();
+    if let Some(first) = report.finds.first().or(report.broken_run.as_ref()) {
+        let name = if report.finds.is_empty() { BROKEN_NAME } else { SMALLEST_NAME };
+        directory.staging.write(&format!("{name}.toml"), first.file.as_bytes())?;
+        for (index, find) in report.finds.iter().enumerate().skip(1) {
+            directory.staging.write(&file_name(index), find.file.as_bytes())?;
         }
-        return Ok(DONE);
-    };
-    for (index, find) in report.finds.iter().enumerate() {
-        directory.staging.write(&file_name(index), find.file.as_bytes())?;
+        let kept = keep(first, name, &directory, registry, &mut monitor);
+        // The scenarios stay, even if the run of the first one fails.
+        directory.finish()?;
+        next = next_steps(args, first, kept?.as_ref(), &directory.path().join(name));
     }
-    let kept = keep(smallest, &directory, registry, &mut monitor);
-    // The scenarios stay, even if the run of the smallest one fails.
-    directory.finish()?;
-    let result = kept?;
+    let (verdict, code) = match report.outcome() {
+        _ if interruption::is_requested() => ("interrupted", NOT_VALID),
+        Outcome::Found => ("found", LIMIT_BROKEN),
+        Outcome::Clean => ("clean", DONE),
+        Outcome::Undecided => ("undecided", NOT_VALID),
+    };
     if args.output.json {
-        let verdict = if result.is_some() { "found" } else { "interrupted" };
         output::print_json(&to_json(&report, verdict, &directory))?;
     } else {
-        output::print(&next_steps(args, smallest, result.as_ref(), &directory))?;
+        output::print(&next)?;
     }
-    Ok(if result.is_some() { LIMIT_BROKEN } else { NOT_VALID })
+    Ok(code)
 }
 
-/// The name of the scenario file of a find. The smallest find has the index 0.
+/// The name of the scenario file of a find. The worst find has the index 0.
 fn file_name(index: usize) -> String {
     if index == 0 { format!("{SMALLEST_NAME}.toml") } else { format!("other-{index}.toml") }
 }
 
-/// Tells what happened in the kept run, and names the commands that repeat, explain and fix the find. `result` is `None` after an interruption.
-fn next_steps(
-    args: &HuntArgs,
-    smallest: &Find,
-    result: Option<&RunResult>,
-    directory: &NewDirectory,
-) -> String {
-    let path = directory.path().join(SMALLEST_NAME);
+/// Tells what happened in the run that is kept at `path`, and names the commands that repeat, explain and fix it. `result` is `None` after an
+/// interruption, and if the library fails.
+fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path: &Path) -> String {
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
     let repeat = format!("\nRepeat: rumormill run {path}.toml{library}\n");
-    let Some(result) = result else {
-        return format!("\nInterrupted, so a smaller fault can exist.\n{repeat}");
-    };
+    if let Some(failure) = &smallest.failure {
+        return paragraph("", &format!("In the kept scenario, {failure}.")) + &repeat;
+    }
+    let Some(result) = result else { return repeat };
     let mut text = String::new();
-    if let Some(worst) = worst(result) {
+    let anomaly = result.variants.first().and_then(|run| smallest.kept(run).anomaly);
+    // The first sentence of a result about false deaths also tells when they happened.
+    let anomaly = anomaly.filter(|anomaly| !anomaly.kind.is_death()).map(|anomaly| format!("{anomaly}."));
+    if let Some(worst) = anomaly.or_else(|| worst(result)) {
         text += &paragraph("", &format!("In the kept run, this happened: {worst}"));
     }
     text += &format!("{repeat}Why:    rumormill explain {path}{library}\n");
@@ -177,7 +183,7 @@ fn to_json(report: &HuntReport, verdict: &str, directory: &NewDirectory) -> Valu
     let mut finds = Vec::new();
     for (index, find) in report.finds.iter().enumerate() {
         finds.push(json!({
-            "invariant": invariant_name(&find.invariant),
+            "invariant": find.invariant.name(),
             "description": find.sentence,
             "nodes": find.scenario.cluster.nodes,
             "other_faults": find.others,
@@ -187,34 +193,28 @@ fn to_json(report: &HuntReport, verdict: &str, directory: &NewDirectory) -> Valu
     let rarely_broken = report
         .rarely_broken
         .iter()
-        .map(|(invariant, runs)| json!({"invariant": invariant_name(invariant), "runs": runs}));
+        .map(|(invariant, runs)| json!({"invariant": invariant.name(), "runs": runs}));
     json!({
         "verdict": verdict,
         "finds": finds,
-        "kept_invariants": report.kept.iter().map(invariant_name).collect::<Value>(),
+        "kept_invariants": report.kept.iter().map(Invariant::name).collect::<Value>(),
         "rarely_broken": rarely_broken.collect::<Value>(),
+        "broken_run": report.broken_run.as_ref().map(|_| directory.path().join(format!("{BROKEN_NAME}.toml")).to_string_lossy().into_owned()),
+        "untried": report.unfinished.as_ref().map(|unfinished| &unfinished.untried),
+        "needed_seconds": report.unfinished.as_ref().map(|unfinished| unfinished.needs.as_secs_f64().ceil()),
         "tested": {"runs": report.tested.runs, "faults": report.tested.faults, "kinds": report.tested.kinds},
     })
 }
 
-/// The value of --invariants or --require that names an invariant.
-fn invariant_name(invariant: &Invariant) -> String {
-    if let Invariant::Limit(limit) = invariant {
-        return limit.to_string();
-    }
-    let usual =
-        Invariant::USUAL.into_iter().find(|(_, usual)| discriminant(usual) == discriminant(invariant));
-    usual.map_or_else(|| invariant.to_string(), |(name, _)| name.to_owned())
-}
-
-/// Simulates a find again, and keeps its result. Returns `None` after an interruption.
+/// Simulates a find again, and keeps its result under this name. Returns `None` after an interruption, and if the library fails.
 fn keep(
     find: &Find,
+    name: &str,
     directory: &NewDirectory,
     registry: &Registry,
     monitor: &mut Monitor,
 ) -> Result<Option<RunResult>, Error> {
-    if interruption::is_requested() {
+    if interruption::is_requested() || find.failure.is_some() {
         return Ok(None);
     }
     let experiment = rumormill_sim::simulated(find.scenario.clone(), registry)?;
@@ -224,21 +224,24 @@ fn keep(
         return Ok(None);
     }
     let (result, records) = outcome?;
-    let home = directory.staging.within(SMALLEST_NAME)?;
+    let home = directory.staging.within(name)?;
     save::save(&home, &experiment.scenario_toml(), &result, &records)?.files?;
+    if let Some(run) = result.variants.first() {
+        home.write(KeptFind::NAME, find.kept(run).json().as_bytes())?;
+    }
     Ok(Some(result))
 }
 
 /// The invariants that the user named, or all, and the limits of the user.
 fn invariants(args: &HuntArgs) -> Result<Vec<Invariant>, Error> {
-    let mut invariants = if args.invariants.is_empty() { Invariant::defaults() } else { Vec::new() };
-    for name in &args.invariants {
-        let Some((_, invariant)) = Invariant::USUAL.into_iter().find(|(known, _)| known == name) else {
-            let known = Invariant::USUAL.map(|(known, _)| known).join(", ");
-            return Err(Error::BadInput(format!("--invariants {name}: use some of {known}")));
-        };
-        invariants.push(invariant);
+    if let Some(name) =
+        args.invariants.iter().find(|name| Invariant::USUAL.iter().all(|(known, _)| known != name))
+    {
+        let known = Invariant::USUAL.map(|(known, _)| known).join(", ");
+        return Err(Error::BadInput(format!("--invariants {name}: use some of {known}")));
     }
+    let mut invariants = Invariant::defaults();
+    invariants.retain(|invariant| args.invariants.is_empty() || args.invariants.contains(&invariant.name()));
     invariants.extend(limits(&args.require, false)?.into_iter().map(Invariant::Limit));
     Ok(invariants)
 }

@@ -56,3 +56,20 @@ pub(crate) fn run(home: &Path, scenario: &str, options: &[&str]) -> Value {
 pub(crate) fn count(value: &Value) -> u64 {
     value.as_u64().unwrap_or_else(|| panic!("a count: {value}"))
 }
+
+/// The standard output of a command that ends with this exit code, as one line.
+pub(crate) fn words(command: &mut Command, code: i32) -> String {
+    let output = command.output().expect("the binary runs");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(code), "{text}{}", String::from_utf8_lossy(&output.stderr));
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Simulates a scenario, keeps its result in `out`, and returns the output as one line.
+pub(crate) fn simulate(home: &Path, scenario: &str, options: &str) -> String {
+    fs::write(home.join("scenario.toml"), scenario).expect("writable");
+    words(
+        &mut command(home, &format!("run scenario.toml --on sim --quiet --overwrite --out out {options}")),
+        0,
+    )
+}

@@ -1,0 +1,130 @@
+//! Decides whether an attempt breaks an invariant more often than chance explains.
+
+use rumormill_metrics::statistics::fisher;
+
+use crate::{
+    attempt::Attempt,
+    laboratory::{Halt, Laboratory, Seeds},
+};
+
+/// The number of seeds behind each statement.
+pub(crate) const SEEDS: u64 = 20;
+
+/// The number of seeds that are enough for an attempt that nearly always breaks an invariant.
+pub(crate) const FEW_SEEDS: u64 = 5;
+
+/// The number of seeds for an attempt that rarely breaks an invariant.
+pub(crate) const MANY_SEEDS: u64 = 100;
+
+/// If so few runs would break an invariant as often by chance, the attempt is the cause.
+pub(crate) const SIGNIFICANCE_LEVEL: f64 = 0.05;
+
+/// With a larger probability, more runs are unlikely to show that the attempt is the cause.
+const HOPELESS_P_VALUE: f64 = 0.3;
+
+/// How many runs a test may take.
+#[derive(Clone, Copy)]
+pub(crate) enum Effort {
+    /// Most attempts that break nothing end after a few runs.
+    Usual,
+    /// The test does not end after a few runs, because a rate of a quarter often has no hit in them.
+    Patient,
+    /// The test has [`MANY_SEEDS`] runs.
+    Thorough,
+}
+
+/// How often runs broke an invariant.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct BreakRate {
+    /// The number of runs that broke it.
+    pub(crate) hits: u64,
+    /// The number of all runs.
+    pub(crate) runs: u64,
+}
+
+impl BreakRate {
+    pub(crate) const fn add(&mut self, other: Self) {
+        self.hits += other.hits;
+        self.runs += other.runs;
+    }
+
+    /// The probability that chance explains the difference between two rates (Fisher's exact test).
+    pub(crate) fn fisher(self, other: Self) -> f64 {
+        fisher((self.hits, self.runs), (other.hits, other.runs))
+    }
+}
+
+/// Counts runs. Each item says whether its run broke the invariant.
+impl FromIterator<bool> for BreakRate {
+    fn from_iter<I: IntoIterator<Item = bool>>(runs: I) -> Self {
+        let mut rate = Self::default();
+        for is_broken in runs {
+            rate.add(Self { hits: u64::from(is_broken), runs: 1 });
+        }
+        rate
+    }
+}
+
+impl Laboratory<'_> {
+    /// Whether an attempt breaks an invariant in significantly more runs than its baseline does, and again with new seeds.
+    pub(crate) fn proves(
+        &mut self,
+        attempt: &Attempt,
+        invariant: usize,
+        effort: Effort,
+    ) -> Result<bool, Halt> {
+        let counts: &[u64] = match effort {
+            Effort::Usual => &[FEW_SEEDS, SEEDS, 3 * SEEDS],
+            Effort::Patient => &[SEEDS, 3 * SEEDS],
+            Effort::Thorough => &[MANY_SEEDS],
+        };
+        Ok(self.confirms(attempt, invariant, Seeds::Search, counts)?
+            && self.confirms(attempt, invariant, Seeds::Check, counts)?)
+    }
+
+    /// Tests an attempt with one of these numbers of runs after the other, until it is clear whether it breaks an invariant.
+    pub(crate) fn confirms(
+        &mut self,
+        attempt: &Attempt,
+        invariant: usize,
+        seeds: Seeds,
+        counts: &[u64],
+    ) -> Result<bool, Halt> {
+        for &count in counts {
+            self.test(std::slice::from_ref(attempt), seeds, count)?;
+            let rate = self.hits(attempt, invariant, seeds);
+            // Other seeds have chosen the attempt, so a few runs without a hit do not refute it.
+            let is_chosen = seeds == Seeds::Check && count < SEEDS;
+            if rate.hits == 0 && !is_chosen {
+                return Ok(false);
+            }
+            let baseline = match attempt.baseline() {
+                Some(baseline) => {
+                    self.test(std::slice::from_ref(&baseline), seeds, count)?;
+                    self.hits(&baseline, invariant, seeds)
+                }
+                // A cluster without faults should never break.
+                None => BreakRate { hits: 0, runs: rate.runs },
+            };
+            let is_more = rate.hits * baseline.runs > baseline.hits * rate.runs;
+            let chance = if is_more { rate.fisher(baseline) } else { 1.0 };
+            if chance < SIGNIFICANCE_LEVEL {
+                return Ok(true);
+            }
+            if count >= SEEDS && chance > HOPELESS_P_VALUE {
+                break;
+            }
+        }
+        Ok(false)
+    }
+
+    /// Runs an attempt with seeds that decide nothing. If none of them breaks the invariant, it takes more.
+    pub(crate) fn measure_rate(&mut self, attempt: &Attempt, invariant: usize) -> Result<(), Halt> {
+        let attempts = std::slice::from_ref(attempt);
+        self.test(attempts, Seeds::Rate, SEEDS)?;
+        if self.hits(attempt, invariant, Seeds::Rate).hits == 0 {
+            self.test(attempts, Seeds::Rate, MANY_SEEDS)?;
+        }
+        Ok(())
+    }
+}
