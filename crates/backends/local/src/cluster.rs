@@ -101,6 +101,7 @@ impl LocalCluster {
         let host = addresses.first().map_or(spec.network.ip.loopback(), SocketAddr::ip);
         let watch = KernelWatch::begin(host, book.iter().copied().collect());
         let epoch = Instant::now();
+        let transport = transport(spec.idle_timeout, spec.links.ack_delay);
         let context = Arc::new(ClusterContext {
             boot_goal: spec.boot_goal,
             network: Arc::new(spec.network),
@@ -109,7 +110,7 @@ impl LocalCluster {
                 seed: spec.seed,
                 make: spec.make,
                 links: spec.links,
-                transport: transport(spec.idle_timeout),
+                transport,
                 epoch,
                 endpoint: EndpointConfig::default(),
                 credentials: Box::new(move |node| credentials[node.index() - first.index()].clone()),

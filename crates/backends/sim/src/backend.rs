@@ -154,7 +154,7 @@ fn quic_template(
             (endpoint, real::identify, make)
         }
     };
-    let transport = transport(idle_timeout(&links));
+    let transport = transport(idle_timeout(&links), links.ack_delay);
     let epoch = Instant::now();
     Ok(QuicTemplate { seed, make, links, transport, epoch, endpoint, credentials, identify, book })
 }

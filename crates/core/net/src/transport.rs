@@ -7,10 +7,10 @@ use std::{
 };
 
 use quinn_proto::{
-    ClientConfig, ConnectionId, ConnectionIdGenerator, EndpointConfig, IdleTimeout, NoneTokenStore,
-    ServerConfig, TransportConfig, VarInt, crypto,
+    AckFrequencyConfig, ClientConfig, ConnectionId, ConnectionIdGenerator, EndpointConfig, IdleTimeout,
+    NoneTokenStore, ServerConfig, TransportConfig, VarInt, crypto,
 };
-use rumormill_protocol::{Purpose, stream};
+use rumormill_protocol::{LinkConfig, Purpose, stream};
 
 /// Maximum UDP payload that is sent or accepted. It is the minimum that QUIC requires, so that no path MTU
 /// discovery is needed.
@@ -26,11 +26,11 @@ const STREAMS: u32 = 1;
 /// The transport settings of all connections. All hosts of a process share them.
 ///
 /// A connection without incoming packets is closed after `idle`. This must be longer than any pause of the
-/// protocol, because there are no keep-alive packets.
+/// protocol, because there are no keep-alive packets. `ack_delay` is [`LinkConfig::ack_delay`].
 ///
 /// # Panics
 /// If `idle` is longer than 2⁶² ms.
-pub fn transport(idle: Duration) -> Arc<TransportConfig> {
+pub fn transport(idle: Duration, ack_delay: Duration) -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
     config
         .max_concurrent_bidi_streams(VarInt::from_u32(0))
@@ -48,6 +48,12 @@ pub fn transport(idle: Duration) -> Arc<TransportConfig> {
         .datagram_send_buffer_size(DATAGRAM_BUFFER_BYTES)
         // Sends one UDP datagram per call, so that our packet counters agree with those of the kernel.
         .enable_segmentation_offload(false);
+    if ack_delay != LinkConfig::DEFAULT_ACK_DELAY {
+        // quinn has no setting for its own delay. So each end asks its peer, with the extension ACK_FREQUENCY.
+        let mut request = AckFrequencyConfig::default();
+        request.max_ack_delay(Some(ack_delay));
+        config.ack_frequency_config(Some(request));
+    }
     Arc::new(config)
 }
 

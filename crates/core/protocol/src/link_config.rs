@@ -45,6 +45,9 @@ pub struct LinkConfig {
     /// Maximum number of peers with a connection, a dial or waiting messages. Beyond it, dials fail and
     /// messages are dropped.
     pub peers: usize,
+    /// The longest time that a QUIC peer may delay an acknowledgement, from 1 to 25 ms. A sender waits this long before it repeats a lost
+    /// packet. A shorter time repairs losses sooner, and needs more packets with only an acknowledgement.
+    pub ack_delay: Duration,
 }
 
 impl Default for LinkConfig {
@@ -62,11 +65,15 @@ impl Default for LinkConfig {
             waiting_messages: 256,
             waiting_bytes: BACKLOG_BYTES,
             peers: 4_096,
+            ack_delay: Self::DEFAULT_ACK_DELAY,
         }
     }
 }
 
 impl LinkConfig {
+    /// QUIC's default of `max_ack_delay` (RFC 9000, section 18.2).
+    pub const DEFAULT_ACK_DELAY: Duration = Duration::from_millis(25);
+
     /// Connections that a node needs in addition to its usual ones, for closing and duplicate connections.
     pub const SPARE_CONNECTIONS: usize = 64;
 

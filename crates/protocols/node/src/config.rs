@@ -6,16 +6,20 @@ use rumormill_protocol::choices;
 
 use crate::pool::Pool;
 
+/// Replaces log10 n in the length of a suspicion that partners have confirmed. With the defaults, a node then survives a pause of 7 s.
+const CONFIRMED_SCALE: f64 = 1.55;
+
 /// The configuration of a node. All nodes of a variant have the same.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
-    /// The time between two probes (SWIM's T').
+    /// The time between two probes (SWIM's T'). While all partners answer, a node with partners probes in every second period.
     pub protocol_period: Duration,
     /// The time without an ack after which a node asks helpers. It is shorter than `protocol_period`.
     pub probe_timeout: Duration,
     /// The number of helpers, which ping a silent member for this node (SWIM's k).
     pub indirect_probes: usize,
-    /// The shortest suspicion lasts `suspicion_mult` · max(1, log10 n) · `protocol_period`.
+    /// SWIM's suspicion lasts `suspicion_mult` · max(1, log10 n) · `protocol_period`. A suspicion that the partners of a member have
+    /// confirmed lasts `suspicion_mult` · 1.55 · `protocol_period`.
     pub suspicion_mult: f64,
     /// The parts of Lifeguard that are in use.
     pub lifeguard: Lifeguard,
@@ -31,6 +35,10 @@ pub struct Config {
     pub partners: usize,
     /// A node dials one new partner in this time, on average.
     pub rotate_every: Duration,
+    /// The number of children that a node takes in the tree of writes. The root takes one more, because it has no parent.
+    pub children: usize,
+    /// After a short burst, writes leave over a link of the tree at most once in this time.
+    pub batch_interval: Duration,
     /// The choice of peers.
     pub peers: Peers,
     /// The way in which writes spread.
@@ -49,10 +57,25 @@ pub struct Config {
 }
 
 impl Config {
-    /// The shortest time from a suspicion to a death among `members`.
+    /// The length of a suspicion in SWIM, among `members`. The suspicion and its refutation cross the cluster in this time.
     pub fn suspicion_timeout(&self, members: usize) -> Duration {
         let scale = (members.max(1) as f64).log10().max(1.0);
         self.protocol_period.mul_f64(self.suspicion_mult * scale)
+    }
+
+    /// The shortest time from a suspicion to a death among `members`. If the partners of a member decide, it does not grow with the
+    /// cluster: each of them has a connection over which the member can refute.
+    pub fn shortest_suspicion(&self, members: usize) -> Duration {
+        if self.partners_decide() {
+            self.protocol_period.mul_f64(self.suspicion_mult * CONFIRMED_SCALE)
+        } else {
+            self.suspicion_timeout(members)
+        }
+    }
+
+    /// Whether only the partners of a member can confirm a suspicion of it.
+    pub(crate) fn partners_decide(&self) -> bool {
+        self.is_sticky() && self.lifeguard.suspicion
     }
 
     /// The number of times that one node sends an update, in a cluster of `members` nodes.
@@ -75,6 +98,11 @@ impl Config {
 
     pub(crate) fn has_tree(&self) -> bool {
         self.dissemination == Dissemination::Tree
+    }
+
+    /// Whether writes travel along the tree. Full state and digests do not use it.
+    pub(crate) fn uses_tree(&self) -> bool {
+        self.has_tree() && self.carries_deltas()
     }
 
     pub(crate) fn carries_deltas(&self) -> bool {

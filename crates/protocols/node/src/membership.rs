@@ -11,13 +11,14 @@ mod table;
 mod tests;
 mod updates;
 
+use rand::RngExt;
 use rumormill_protocol::{Event, NodeId, Output, Status, Time};
 
 pub use self::state::MemberState;
 use self::{
     detector::{Health, Isolation, Prober, Suspicions, suspicion_timeouts},
     overlay::ProbeOrder,
-    updates::{Budget, LinkQueue, Piggyback},
+    updates::{Flood, LinkQueue, Piggyback},
 };
 pub(crate) use self::{members::Members, reconnect::Reconnect, state::state_hash};
 use crate::{
@@ -33,6 +34,8 @@ pub(crate) struct Membership {
     probe_order: ProbeOrder,
     prober: Prober,
     next_period: Time,
+    /// Counts the protocol periods in which a node with partners could probe, from a random number.
+    periods: u32,
     health: Health,
     /// The last time that this node woke much later than planned.
     woke_late_at: Time,
@@ -42,9 +45,9 @@ pub(crate) struct Membership {
     regained_at: Option<Time>,
     /// Updates for partners.
     link_queue: LinkQueue,
+    flood: Flood,
     /// Updates for uniform peers.
     piggyback: Piggyback,
-    budget: Budget,
     /// Members that left or restarted. The node tells the elections about them, because such a member has lost the leadership.
     ended: Vec<NodeId>,
 }
@@ -70,6 +73,9 @@ impl Membership {
         self.end_isolation(cx.now);
         cx.members.merge(cx.start.me, MemberState::first_of_generation(cx.start.generation));
         self.next_period = cx.now + cx.random_part_of(NodePart::Membership, cx.config.protocol_period);
+        if cx.config.is_sticky() {
+            self.periods = cx.random[NodePart::Membership].random();
+        }
     }
 
     /// Marks this node as left. Returns the update for others.
@@ -102,52 +108,55 @@ impl Membership {
         self.accuse_openly(cx, peer);
     }
 
+    /// A dial failed. While no member is dead, the likely cause is a machine that is busy with handshakes. Otherwise the peer may have
+    /// crashed together with all its earlier partners, and only its new ones can find that out.
+    pub(crate) fn handle_failed_dial(&mut self, cx: &mut Context, peer: NodeId) {
+        if !cx.reconnect.is_empty() {
+            cx.partners.mark_unreachable(peer);
+        }
+    }
+
     /// Applies the updates that a peer sent.
     pub(crate) fn apply_updates(&mut self, cx: &mut Context, from: NodeId, updates: &[Update]) {
         if updates.is_empty() {
             return;
         }
         let source = Source::from_peer(cx, from);
-        let mut passes_on = false;
         for update in updates {
             cx.learn_address(update);
             // Check for doubts only if the death is new. Most reported deaths are known already.
             let is_new_death = update.state.status() == Status::Dead
                 && update.member != cx.start.me
                 && cx.members.state(update.member).is_member();
-            if is_new_death && self.doubts_death(cx, from, update.member) {
-                self.apply_table(cx, from, update.member, update.state);
+            if is_new_death && let Some(term) = self.doubt_death(cx, from, update.member) {
+                self.apply_doubted_death(cx, from, *update, term);
             } else {
-                passes_on |= self.apply_update(cx, source, *update);
+                self.apply_update(cx, source, *update);
             }
-        }
-        if passes_on {
-            self.schedule_updates(cx);
         }
     }
 
     /// Applies an update from a peer, or one of this node's own (`None`).
     fn apply(&mut self, cx: &mut Context, from: Option<NodeId>, update: Update) {
         let source = from.map_or(Source::default(), |from| Source::from_peer(cx, from));
-        if self.apply_update(cx, source, update) {
-            self.schedule_updates(cx);
-        }
+        self.apply_update(cx, source, update);
     }
 
-    /// Applies an update. Returns whether this node passes it on.
-    fn apply_update(&mut self, cx: &mut Context, source: Source, update: Update) -> bool {
+    /// Applies an update, and passes it on if it is new.
+    fn apply_update(&mut self, cx: &mut Context, source: Source, update: Update) {
         let Update { member, state, accuser, .. } = update;
         if member == cx.start.me {
             return self.handle_own_state(cx, source, state);
         }
         if let Some(accuser) = accuser.filter(|_| is_among_partners(cx, state)) {
-            self.handle_accusation(cx, member, state, accuser);
-            return false;
+            return self.handle_accusation(cx, member, state, accuser);
         }
         let Some(before) = cx.members.merge(member, state) else {
             self.link_queue.record_duplicate(member, state, source.link);
-            let confirms = accuser.is_some_and(|by| self.suspicions.confirm(cx.now, member, state, by));
-            return confirms && self.pass_on(cx, update, source);
+            if accuser.is_some_and(|by| self.suspicions.confirm(cx.now, member, state, by)) {
+                self.pass_on(cx, update, source);
+            }
+            return;
         };
         let was_accused = self.accused(cx, member, before).is_some();
         cx.members_divergence.record_change(cx.now);
@@ -163,7 +172,7 @@ impl Membership {
         match state.status() {
             // Until now only partners knew the suspicion. The member needs time to refute it by way of others.
             Status::Suspect if was_accused && before.with(Status::Suspect) == state => {
-                self.suspicions.restart(cx.now, member);
+                self.suspicions.publish(cx.now, member);
             }
             Status::Suspect => {
                 if before.status() != Status::Suspect && !was_accused {
@@ -188,11 +197,13 @@ impl Membership {
         follow(cx, member, before, state);
         // An isolated node does not queue its verdicts for others. They are probably wrong, and would leave as soon as a connection
         // returns.
-        !(is_own_verdict && self.is_isolated(cx)) && self.pass_on(cx, update, source)
+        if !(is_own_verdict && self.is_isolated(cx)) {
+            self.pass_on(cx, update, source);
+        }
     }
 
-    /// Another node says something about this node. Returns whether this node spreads an answer.
-    fn handle_own_state(&mut self, cx: &mut Context, source: Source, state: MemberState) -> bool {
+    /// Another node says something about this node.
+    fn handle_own_state(&mut self, cx: &mut Context, source: Source, state: MemberState) {
         if let Some(from) = source.from.filter(|_| state.is_doubtful()) {
             // If each declares the other dead, a cut separated them. Uniform peers then exchange Hellos again. Partners have a new
             // connection and do so anyway.
@@ -202,12 +213,12 @@ impl Membership {
             }
             self.regain_contact(cx, from);
         }
-        self.refute(cx, state)
+        self.refute(cx, state);
     }
 
     /// Refutes what others say about this node: a higher incarnation replaces it. A node that repeats an old state has not received
-    /// the last refutation, so this node spreads it again. Returns whether there is anything to spread.
-    fn refute(&mut self, cx: &mut Context, reported: MemberState) -> bool {
+    /// the last refutation, so this node spreads it again.
+    fn refute(&mut self, cx: &mut Context, reported: MemberState) {
         let me = cx.start.me;
         let mut mine = cx.members.state(me);
         if reported > mine {
@@ -218,29 +229,28 @@ impl Membership {
                 self.health.worsen(1);
             }
         } else if reported == mine || reported.status() == Status::Alive {
-            return false;
+            return;
         }
         self.enqueue(cx, Update::new(me, mine), Source::default());
-        true
     }
 
-    /// Adds an update to those that this node spreads. Returns whether it does: a node that joins learns only what others know.
-    fn pass_on(&mut self, cx: &Context, update: Update, source: Source) -> bool {
-        let passes_on = cx.stage == Stage::Running;
-        if passes_on {
+    /// Adds an update to those that this node spreads. A node that joins spreads nothing, because it learns only what others know.
+    fn pass_on(&mut self, cx: &mut Context, update: Update, source: Source) {
+        if cx.stage == Stage::Running {
             self.enqueue(cx, update, source);
         }
-        passes_on
     }
 
-    fn enqueue(&mut self, cx: &Context, update: Update, source: Source) {
-        if update.state.is_refutation() {
-            // A refutation must not wait for the budget: it has to arrive before the suspicion runs out anywhere.
-            self.budget.allow(cx.now, cx.config.protocol_period);
-        }
+    fn enqueue(&mut self, cx: &mut Context, update: Update, source: Source) {
         match cx.config.peers {
-            Peers::Sticky => self.link_queue.push(update, source.link),
-            Peers::Uniform => self.piggyback.push(update, source.from),
+            Peers::Sticky => {
+                self.link_queue.push(update, source.link);
+                self.flood.add(update.state);
+            }
+            Peers::Uniform => {
+                self.piggyback.push(update, source.from);
+                cx.schedule_gossip(cx.now);
+            }
         }
     }
 

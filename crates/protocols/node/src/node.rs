@@ -6,6 +6,7 @@ mod divergence;
 mod gossip;
 mod greeting;
 mod links;
+mod naming;
 mod spec;
 mod stall;
 #[cfg(test)]
@@ -110,11 +111,16 @@ impl Protocol for Node {
                     self.finish_members(from);
                 }
             }
+            Body::Names { known, answer } => self.handle_names(from, known, answer),
             Body::AskDigest => self.replication.handle_digest_request(cx, from),
             Body::Digest(digest) => self.replication.handle_digest(cx, from, &digest),
+            Body::Versions(digest) => self.replication.handle_versions(cx, from, &digest),
             Body::Want { eager, after } => self.replication.handle_want(cx, from, eager, &after),
             Body::Delta { complete, entries } => self.replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => self.replication.handle_rumors(cx, from, &entries),
+            Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),
+            Body::AskReceipt => cx.send(from, Channel::Stream, Cause::Announce, Body::Receipt),
+            Body::Receipt => self.replication.handle_receipt(cx, from),
             Body::Have(dots) => self.replication.handle_have(cx, from, &dots),
             Body::Graft => self.replication.handle_graft(cx, from),
             Body::Prune => self.replication.leave_tree(cx, from),
@@ -149,7 +155,10 @@ impl Protocol for Node {
                 self.replication.request_next(cx);
             }
             // A failed dial does not show that the peer is dead. The failure detector finds that out.
-            LinkEvent::DialFailed => self.replication.owe_nothing(peer),
+            LinkEvent::DialFailed => {
+                self.replication.owe_nothing(peer);
+                self.membership.handle_failed_dial(cx, peer);
+            }
         }
         self.wake_at = self.next_deadline();
     }
@@ -302,7 +311,11 @@ impl Node {
         while let Some(member) = self.membership.pop_ended() {
             self.quorum.lose_leader(&mut self.cx, member);
         }
-        self.membership.send_along_tree(&mut self.cx);
+        if self.membership.next_flood(&self.cx).is_some_and(|at| at <= self.cx.now)
+            && self.cx.stall.may_gossip()
+        {
+            self.flood();
+        }
     }
 
     fn answer_ping(&mut self, from: NodeId, seq: u16, again: bool) {
@@ -325,8 +338,11 @@ impl Node {
         for peer in &changes.disconnect {
             self.membership.accuse_openly(cx, *peer);
         }
+        // A living parent stays until the next wave, although it is no partner. Any other one would get too many children.
         for peer in &changes.disconnect {
-            self.replication.replace_parent(cx, *peer);
+            if cx.members.status(*peer) != Status::Alive {
+                self.replication.replace_parent(cx, *peer);
+            }
         }
         for peer in changes.connect {
             cx.output(Output::Connect(peer));
@@ -337,6 +353,14 @@ impl Node {
         for peer in cx.connected_partners() {
             if cx.partners.handle_link_up(peer, cx.now) {
                 cx.output(Output::Connect(peer));
+            }
+        }
+        // A connection that has outlasted a cut has no new Hello. Its ends have missed updates while they were no partners.
+        for peer in changes.added {
+            if self.cx.links.has_greeted(peer)
+                && self.membership.is_fresh(&self.cx, peer, self.cx.refutation_timeout())
+            {
+                self.send_members(peer);
             }
         }
     }

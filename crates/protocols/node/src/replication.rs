@@ -6,10 +6,13 @@ mod catch_up;
 mod cursor;
 mod local_writes;
 mod missing;
+mod outbox;
 mod push;
 mod recent;
+mod repair;
 pub(crate) mod store;
 mod tree;
+mod waves;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -23,6 +26,7 @@ use self::{
     cursor::Cursor,
     local_writes::LocalWrites,
     missing::Missing,
+    outbox::Outbox,
     recent::RumorWindow,
     store::{BootState, NodeStore, StatePage},
     tree::Tree,
@@ -50,6 +54,9 @@ pub(crate) struct Replication {
     rounds: usize,
     /// The position of each connected peer in the log.
     cursors: PeerMap<Cursor>,
+    /// With a tree: the values that wait for connected peers, and the time of the next batch.
+    outboxes: PeerMap<Box<Outbox>>,
+    next_batch: Option<Time>,
     /// Peers that receive writes after the next Hello.
     peers_awaiting_writes: BTreeSet<NodeId>,
     missing: Missing,
@@ -100,6 +107,7 @@ impl Replication {
     fn forget_peer(&mut self, peer: NodeId, link: LinkSet) {
         self.forget_link(link);
         self.catch_up.forget(peer);
+        self.outboxes.remove(peer);
         if self.cursors.remove(peer).is_some() {
             self.peers_awaiting_writes.remove(&peer);
         }
@@ -116,6 +124,10 @@ impl Replication {
         self.received += entries.len() as u64;
         for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             let applied = self.store.apply(run);
+            if let Some(newest) = applied.iter().rposition(|new| *new) {
+                self.missing.record_arrival(cx.now, run[newest].dot, from);
+            }
+            self.unqueue(from, &[run[run.len() - 1].dot]);
             for (entry, new) in run.iter().zip(applied) {
                 self.record_arrival(cx, from, entry.dot, new);
             }
@@ -200,7 +212,7 @@ impl Replication {
             }
             StateTransfer::Digest { .. } => {
                 for digest in batches::shared_digests(&self.store) {
-                    cx.send(peer, Channel::Stream, Cause::Digest, digest);
+                    cx.send(peer, Channel::Stream, Cause::Digest, Body::Digest(digest));
                 }
             }
             StateTransfer::Delta => self.exchange_deltas(cx, peer),
@@ -226,4 +238,9 @@ fn request_timeout(cx: &Context) -> Duration {
 fn recent_since(cx: &Context) -> Time {
     let rounds = cx.config.rounds(cx.members.count()) as u32;
     Time(cx.now.nanos().saturating_sub((cx.config.gossip_interval * rounds).as_nanos() as u64))
+}
+
+/// About the longest time that a write takes along the tree: 2 · log2 N hops, each half of a round trip.
+fn tree_crossing_time(cx: &Context) -> Duration {
+    cx.round_trip * cx.members.count().max(1).ilog2()
 }

@@ -15,13 +15,13 @@ settings! {
     pub struct NodeSettings {
         /// How state travels.
         state: StateMode = StateMode::Delta, StateMode::RANGE, Cluster;
-        /// Time between two probes by one node.
+        /// Time between two probes by one node. While all partners answer, a node with partners probes in every second period.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// How long a probe waits for its answer before other nodes are asked to probe too.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of other nodes that are asked to probe a node that does not answer.
         indirect_probes: usize = 3, Range::whole(0, 32);
-        /// Length of a suspicion: suspicion_mult × log10(nodes) × protocol_period, with log10(nodes) at least 1.
+        /// Length of a suspicion: suspicion_mult × log10(nodes) × protocol_period, with log10(nodes) at least 1. If partners confirm it, 1.55 replaces log10(nodes).
         suspicion_mult: f64 = 4.0, MULTIPLIER;
         /// With Lifeguard's suspicion, a suspicion that no other node confirms lasts this many times as long.
         suspicion_max_mult: f64 = 6.0, MULTIPLIER;
@@ -37,6 +37,13 @@ settings! {
         dissemination: DisseminationMode = DisseminationMode::Auto, DisseminationMode::RANGE;
         /// Number of partners of a node; an even number.
         partners: usize = 8, Range::whole(2, 64);
+        /// Number of children of a node in the tree of writes. More children make the tree faster, and the busiest uplink fuller.
+        children: usize = 3, Range::whole(2, 64);
+        /// Under load, the time between two batches of writes over a link of the tree. The first writes after a quiet time do not wait.
+        batch_interval: Duration = Duration::from_millis(20), Range::Duration {
+            least: Duration::ZERO,
+            most: Duration::from_secs(1),
+        };
         /// Whether partners lie in the node's own zone, all but two. Each node knows the zone of each member.
         zone_aware: bool = false, Range::Flag;
         /// Average time after which a node dials one new partner, in place of an old one.
@@ -173,6 +180,8 @@ impl From<&NodeSettings> for Config {
             fanout: node.fanout,
             partners: node.partners,
             rotate_every: node.rotate_every,
+            children: node.children,
+            batch_interval: node.batch_interval,
             peers: node.kind_of_peers(),
             dissemination: node.dissemination(),
             state: match node.state {

@@ -35,8 +35,6 @@ pub(super) const HANDSHAKE_DONE: FlightSize = FlightSize { packets: 1, bytes: 34
 /// The refusal of a connection.
 pub(super) const CONNECTION_REFUSED: FlightSize = FlightSize { packets: 1, bytes: 49 };
 
-/// Maximum delay of an acknowledgement for a single packet (RFC 9000, default of max_ack_delay).
-pub(super) const ACK_DELAY: Duration = Duration::from_millis(25);
 /// Time until the client repeats its first flight: three times QUIC's initial round trip of 333 ms (RFC 9002,
 /// section 6.2.2).
 pub(super) const INITIAL_TIMEOUT: Duration = Duration::from_millis(999);
@@ -83,6 +81,11 @@ pub(super) const fn stream_packets(offset: u64, bytes: usize, ack_frame: usize) 
     FlightSize { packets, bytes: bytes + ack_frame + packets * (PACKET_OVERHEAD_BYTES + header) }
 }
 
+/// Maximum number of times that a timeout is doubled.
+pub(super) const BACK_OFF_MAX: u32 = 6;
+/// A short probe timeout is doubled more often, until it has this length.
+const BACK_OFF_UNTIL: Duration = Duration::from_millis(1_792);
+
 /// QUIC's timeouts between two nodes.
 #[derive(Clone, Debug)]
 pub(super) struct QuicTimeouts {
@@ -98,7 +101,7 @@ pub(super) struct QuicTimeouts {
 }
 
 impl QuicTimeouts {
-    pub(super) fn for_path(path: Path) -> Self {
+    pub(super) fn for_path(path: Path, ack_delay: Duration) -> Self {
         const GRANULARITY: Duration = Duration::from_millis(1);
         let round_trip = 2 * path.latency;
         let mean = round_trip + path.jitter;
@@ -106,10 +109,17 @@ impl QuicTimeouts {
         let variation = (4 * path.jitter / 3).max(GRANULARITY);
         Self {
             round_trip,
-            ack_round_trip: mean + ACK_DELAY,
-            bundling: mean + ACK_DELAY + GRANULARITY,
-            probe_timeout: mean + variation + ACK_DELAY,
+            ack_round_trip: mean + ack_delay,
+            bundling: mean + ack_delay + GRANULARITY,
+            probe_timeout: mean + variation + ack_delay,
         }
+    }
+
+    /// The time until a sender tries again after this number of failed retransmissions. QUIC doubles it without a limit, but sends
+    /// again as soon as any acknowledgement arrives. The limit stands for these acknowledgements.
+    pub(super) fn backed_off(&self, failures: u32) -> Duration {
+        let longest = (self.probe_timeout * (1 << BACK_OFF_MAX)).max(BACK_OFF_UNTIL);
+        (self.probe_timeout * (1 << failures.min(2 * BACK_OFF_MAX))).min(longest)
     }
 }
 

@@ -1,9 +1,12 @@
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use rumormill_net::PACKETS_UNDER_WAY_MAX;
 use rumormill_protocol::{Channel, NodeId, Time};
 
-use super::cost::{self, ACK_DELAY, QuicTimeouts};
+use super::cost::{self, QuicTimeouts};
 use crate::{
     connections::{ConnectionEnd, OutgoingMessage, Stage},
     simulated::FlightSize,
@@ -63,6 +66,8 @@ struct Acks {
     sent_at: Time,
     /// Time of the last sent acknowledgement.
     acked_at: Time,
+    /// Time of the last [`FlightContent::Ack`](super::flight::FlightContent::Ack).
+    sign_of_life_at: Time,
 }
 
 /// A stream that waits for the retransmission of lost data.
@@ -113,7 +118,15 @@ impl<M> ConnectionEnd for End<M> {
             received_before: 0,
             expected: 1,
             early: BTreeMap::new(),
-            acks: Acks { arrived: 0, owed: 0, owed_since: now, heard_at: now, sent_at: now, acked_at: now },
+            acks: Acks {
+                arrived: 0,
+                owed: 0,
+                owed_since: now,
+                heard_at: now,
+                sent_at: now,
+                acked_at: now,
+                sign_of_life_at: now,
+            },
         }
     }
 
@@ -144,10 +157,10 @@ impl<M> End<M> {
 
     /// Records received packets that need an acknowledgement. If earlier ones have been acknowledged by a
     /// separate packet in the meantime, returns its size.
-    pub(super) fn record_received(&mut self, now: Time, packets: u32) -> Option<usize> {
-        let before = self.overdue_ack_bytes(now);
+    pub(super) fn record_received(&mut self, now: Time, packets: u32, ack_delay: Duration) -> Option<usize> {
+        let before = self.overdue_ack_bytes(now, ack_delay);
         if before.is_some() {
-            self.record_separate_ack();
+            self.record_separate_ack(ack_delay);
         }
         if self.acks.owed == 0 {
             self.acks.owed_since = now;
@@ -162,17 +175,29 @@ impl<M> End<M> {
         self.acks.owed >= 2
     }
 
+    /// Whether the next acknowledgement must really travel. The idle timeout would otherwise end a connection that is used in only one
+    /// direction. The peer survives the loss of two such acknowledgements.
+    pub(super) fn owes_sign_of_life(&self, now: Time, idle_timeout: Duration) -> bool {
+        self.acks.owed > 0 && now.since(self.acks.sent_at.max(self.acks.sign_of_life_at)) > idle_timeout / 4
+    }
+
+    /// Like [`send_separate_ack`](Self::send_separate_ack), for an acknowledgement that travels.
+    pub(super) fn send_sign_of_life(&mut self, now: Time) -> usize {
+        self.acks.sign_of_life_at = now;
+        self.send_separate_ack(now)
+    }
+
     /// The size of the separate acknowledgement packet that was due by `now`, because nothing else was sent
     /// in time.
-    pub(super) fn overdue_ack_bytes(&self, now: Time) -> Option<usize> {
-        let is_overdue = self.acks.owed > 0 && now.since(self.acks.owed_since) > ACK_DELAY;
-        is_overdue.then(|| cost::ack_packet(self.acks.arrived, ACK_DELAY))
+    pub(super) fn overdue_ack_bytes(&self, now: Time, ack_delay: Duration) -> Option<usize> {
+        let is_overdue = self.acks.owed > 0 && now.since(self.acks.owed_since) > ack_delay;
+        is_overdue.then(|| cost::ack_packet(self.acks.arrived, ack_delay))
     }
 
     /// Records that the overdue acknowledgement was sent separately.
-    pub(super) fn record_separate_ack(&mut self) {
+    pub(super) fn record_separate_ack(&mut self, ack_delay: Duration) {
         self.acks.owed = 0;
-        self.acks.acked_at = self.acks.owed_since + ACK_DELAY;
+        self.acks.acked_at = self.acks.owed_since + ack_delay;
     }
 
     /// Acknowledges all received packets in a separate packet. Returns its size.
@@ -272,11 +297,11 @@ impl OutgoingMessage {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use rumormill_net::NetworkConfig;
 
     use super::*;
+
+    const ACK_DELAY: Duration = rumormill_protocol::LinkConfig::DEFAULT_ACK_DELAY;
 
     const NOW: Time = Time(1_000_000_000);
 
@@ -325,18 +350,22 @@ mod tests {
     #[test]
     fn one_packet_is_acknowledged_after_the_delay_and_a_second_one_immediately() {
         let mut end = end();
-        assert_eq!(end.record_received(NOW, 1), None);
+        assert_eq!(end.record_received(NOW, 1, ACK_DELAY), None);
         assert!(!end.acknowledges_now());
         let later = NOW + ACK_DELAY + Duration::from_millis(1);
-        assert_eq!(end.overdue_ack_bytes(NOW + ACK_DELAY), None);
+        assert_eq!(end.overdue_ack_bytes(NOW + ACK_DELAY, ACK_DELAY), None);
         // 26 bytes of packet overhead, and 6 bytes of ACK frame: type, packet number, 25 ms in two bytes,
         // number of ranges, first range.
-        assert_eq!(end.record_received(later, 1), Some(26 + 6), "the first was acknowledged separately");
-        assert_eq!(end.record_received(later, 1), None);
+        assert_eq!(
+            end.record_received(later, 1, ACK_DELAY),
+            Some(26 + 6),
+            "the first was acknowledged separately"
+        );
+        assert_eq!(end.record_received(later, 1, ACK_DELAY), None);
         assert!(end.acknowledges_now());
         end.record_activity(later);
         assert_eq!(end.send_separate_ack(later), 26 + 5);
-        assert_eq!(end.overdue_ack_bytes(later + 2 * ACK_DELAY), None);
+        assert_eq!(end.overdue_ack_bytes(later + 2 * ACK_DELAY, ACK_DELAY), None);
     }
 
     #[test]
@@ -344,11 +373,12 @@ mod tests {
         let ms = Duration::from_millis;
         let timeouts = QuicTimeouts::for_path(
             NetworkConfig { latency: ms(1), ..NetworkConfig::default() }.path(NodeId(0), NodeId(1)),
+            ACK_DELAY,
         );
         let mut end = end();
         let mut now = NOW + ms(100);
         end.record_activity(now);
-        assert_eq!(end.record_received(now, 1), None);
+        assert_eq!(end.record_received(now, 1, ACK_DELAY), None);
         assert_eq!(end.take_ack_frame(now, &timeouts), 5, "at once");
         end.record_sent(now);
         now += ms(27);
@@ -356,7 +386,7 @@ mod tests {
         now += ms(100);
         assert_eq!(end.take_ack_frame(now, &timeouts), 6, "the peer's acknowledgement arrived 100 ms ago");
         end.record_activity(now);
-        assert_eq!(end.record_received(now, 2), None);
+        assert_eq!(end.record_received(now, 2, ACK_DELAY), None);
         assert_eq!(end.take_ack_frame(now, &timeouts), 5, "two packets are acknowledged immediately");
     }
 }

@@ -36,6 +36,8 @@ pub(super) enum FlightContent {
         delayed: Duration,
         messages: Vec<BoxedMessage>,
     },
+    /// Only an acknowledgement. Most of them are counted and not simulated. This one keeps a connection from being idle.
+    Ack,
     /// The receiver's downlink or CPU had no room for a flight. Its sender gets the stream messages back.
     Lost(LostFlight),
     /// The sender has closed the connection.
@@ -64,7 +66,7 @@ impl FlightContent {
             Self::Welcome => cost::SERVER_HANDSHAKE.packets,
             Self::Data { packets: 0, .. } => cost::CLIENT_HANDSHAKE.packets,
             Self::Data { packets, .. } => *packets as usize,
-            Self::Refusal | Self::Close | Self::Unknown => 1,
+            Self::Ack | Self::Refusal | Self::Close | Self::Unknown => 1,
             Self::Lost(_) => 0,
         }
     }

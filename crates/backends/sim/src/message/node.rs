@@ -5,14 +5,13 @@ use rumormill_net::{CloseReason, Generation, NetworkConfig, TrafficCounters};
 use rumormill_protocol::{BoxedMessage, DelayQueue, Event, LinkConfig, MakeNode, NodeId, Time};
 
 use super::{
-    cost::{self, QuicTimeouts},
+    cost::{self, BACK_OFF_MAX, QuicTimeouts},
     end::{Arrived, End},
     flight::{FlightContent, LostFlight, MessageFlight},
-    sending::BACK_OFF_MAX,
 };
 use crate::{
     connection_id::ConnectionId,
-    connections::{ConnectedNode, ConnectionModel, Control, OutgoingMessage, Stage},
+    connections::{ConnectedNode, ConnectionEnd, ConnectionModel, Control, OutgoingMessage, Stage},
     shortcut::{Shortcut, ShortcutCounters},
     simulated::{FlightSize, Load, Outbox, Simulated},
 };
@@ -46,9 +45,10 @@ impl Template {
         idle_timeout: Duration,
         network: NetworkConfig,
     ) -> Self {
+        let for_path = |path| QuicTimeouts::for_path(path, links.ack_delay);
         let timeouts = match &network.zones {
-            Some(zones) => zones.paths().iter().copied().map(QuicTimeouts::for_path).collect(),
-            None => vec![QuicTimeouts::for_path(network.path(NodeId(0), NodeId(0)))],
+            Some(zones) => zones.paths().iter().copied().map(for_path).collect(),
+            None => vec![for_path(network.path(NodeId(0), NodeId(0)))],
         };
         let links = Arc::new(links);
         let network = Arc::new(network);
@@ -160,7 +160,9 @@ impl ConnectionModel for QuicMessages {
 
     /// The overdue acknowledgements of an end still count.
     fn handle_ended(node: &mut MessageNode, now: Time, end: &End<BoxedMessage>) {
-        node.transport.acks.extend(end.overdue_ack_bytes(now).map(|bytes| (end.peer, bytes)));
+        node.transport
+            .acks
+            .extend(end.overdue_ack_bytes(now, node.model.links.ack_delay).map(|bytes| (end.peer, bytes)));
     }
 
     fn expire(node: &mut MessageNode, now: Time) {
@@ -172,7 +174,7 @@ impl ConnectionModel for QuicMessages {
 
     fn add_traffic_to(node: &MessageNode, now: Time, sent: &mut TrafficCounters) {
         for end in node.ends.values() {
-            if let Some(bytes) = end.overdue_ack_bytes(now) {
+            if let Some(bytes) = end.overdue_ack_bytes(now, node.model.links.ack_delay) {
                 node.model.count_ack(sent, end.peer, bytes);
             }
         }
@@ -240,6 +242,11 @@ impl Simulated for MessageNode {
                     self.wake_by(now + self.model.idle_timeout);
                 }
             }
+            FlightContent::Ack => {
+                if let Some(end) = self.ends.get_mut(&connection_id) {
+                    end.record_activity(now);
+                }
+            }
             FlightContent::Lost(mut flight) => {
                 flight.delayed += self.model.timeouts(self.me, from).round_trip;
                 // QUIC sends less after each loss. So the flight waits for 0, 1, 3, 7, … times the longest queue.
@@ -300,8 +307,10 @@ impl MessageNode {
             }
             Arrived::Messages(messages) => messages,
         };
-        self.transport.acks.extend(end.record_received(now, packets).map(|bytes| (peer, bytes)));
-        if end.acknowledges_now() {
+        self.transport
+            .acks
+            .extend(end.record_received(now, packets, self.model.links.ack_delay).map(|bytes| (peer, bytes)));
+        if end.acknowledges_now() || end.owes_sign_of_life(now, self.model.idle_timeout) {
             self.transport.dirty.push(connection_id);
         }
         if !messages.is_empty() {

@@ -15,9 +15,6 @@ use crate::{
     simulated::{FlightSize, Load, Outbox, Undelivered},
 };
 
-/// Maximum number of times that the retransmission timeout is doubled.
-pub(super) const BACK_OFF_MAX: u32 = 6;
-
 /// Messages that are sent together. Datagrams are first.
 struct Flush {
     /// The messages, with datagrams first.
@@ -94,8 +91,7 @@ impl MessageNode {
         if let Err(Undelivered { flight, .. }) = sent
             && let FlightContent::Data { messages, .. } = flight.content
         {
-            let timeout = self.model.timeouts(self.me, end.peer).probe_timeout;
-            let wait = timeout * (1 << failures.min(BACK_OFF_MAX));
+            let wait = self.model.timeouts(self.me, end.peer).backed_off(failures);
             let failures = failures + 1;
             let flight = LostFlight { load, sequence, messages, failures, delayed };
             self.repeat_after(now, wait, connection_id, flight);
@@ -166,8 +162,9 @@ impl MessageNode {
             return;
         };
         let mut flush = Flush::from_messages(std::mem::take(&mut end.outgoing));
-        if let Some(bytes) = end.overdue_ack_bytes(now) {
-            end.record_separate_ack();
+        let ack_delay = self.model.links.ack_delay;
+        if let Some(bytes) = end.overdue_ack_bytes(now, ack_delay) {
+            end.record_separate_ack(ack_delay);
             self.transport.acks.push((end.peer, bytes));
         }
         if end.stall.is_some() {
@@ -189,7 +186,19 @@ impl MessageNode {
     ) {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         if flush.is_empty() {
-            if end.acknowledges_now() {
+            if end.owes_sign_of_life(now, self.model.idle_timeout) {
+                let bytes = end.send_sign_of_life(now);
+                self.traffic_counters.packets += 1;
+                self.traffic_counters.quic_bytes += bytes as u64;
+                self.traffic_counters.ack_bytes += bytes as u64;
+                // Nobody repeats a lost acknowledgement.
+                let _ = outbox.send(
+                    end.peer,
+                    1,
+                    bytes,
+                    MessageFlight { connection_id, content: FlightContent::Ack },
+                );
+            } else if end.acknowledges_now() {
                 self.transport.acks.push((end.peer, end.send_separate_ack(now)));
             }
             return;
@@ -315,9 +324,8 @@ impl MessageNode {
             Ok(()) => messages.extend(stall.queued),
             Err(Undelivered { lost, flight, .. }) => {
                 let FlightContent::Data { messages, .. } = flight.content else { return true };
-                stall.failures = (stall.failures + 1).min(BACK_OFF_MAX);
-                stall.again_at =
-                    now + self.model.timeouts(self.me, end.peer).probe_timeout * (1 << stall.failures);
+                stall.failures += 1;
+                stall.again_at = now + self.model.timeouts(self.me, end.peer).backed_off(stall.failures);
                 stall.lost = FlightSize { packets: lost, bytes: bytes / packets * lost };
                 stall.messages = messages;
                 let again_at = stall.again_at;

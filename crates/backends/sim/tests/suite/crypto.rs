@@ -35,7 +35,7 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
         seed,
         make: make_nodes::<Node>(Arc::default()),
         links: LinkConfig::default(),
-        transport: transport(Duration::from_secs(30)),
+        transport: transport(Duration::from_secs(30), LinkConfig::DEFAULT_ACK_DELAY),
         epoch: Instant::now(),
         endpoint: match crypto {
             Crypto::Null => null::endpoint_config(),

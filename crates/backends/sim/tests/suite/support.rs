@@ -65,7 +65,7 @@ impl Plan {
                     seed,
                     make,
                     links,
-                    transport: transport(idle_timeout),
+                    transport: transport(idle_timeout, links.ack_delay),
                     epoch: Instant::now(),
                     endpoint: null::endpoint_config(),
                     credentials: Box::new(null::credentials),

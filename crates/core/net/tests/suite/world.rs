@@ -106,7 +106,7 @@ impl World {
             seed,
             make: make_nodes::<Scripted>(configs),
             links: links.clone(),
-            transport: transport(IDLE),
+            transport: transport(IDLE, LinkConfig::DEFAULT_ACK_DELAY),
             epoch: Instant::now(),
             endpoint: crypto.endpoint,
             credentials: crypto.credentials,

@@ -1,6 +1,7 @@
 //! Failure detection: SWIM with the extensions of Lifeguard.
 
 mod accusation;
+mod confirmation;
 mod contact;
 mod health;
 mod isolation;
@@ -11,3 +12,7 @@ mod swim;
 pub(super) use self::{
     health::Health, isolation::Isolation, probe::Prober, suspicion::Suspicions, swim::suspicion_timeouts,
 };
+
+/// While all partners answer, a node probes once in this many protocol periods. Its partners do the same, so the node takes part in one
+/// probe in each period.
+pub(crate) const PERIODS_PER_PROBE: u32 = 2;

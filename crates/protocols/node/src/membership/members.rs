@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc};
 
-use rumormill_protocol::{NodeId, Status};
+use rumormill_protocol::{NodeId, Status, mix};
 
 use super::{
     addresses::{Addresses, index_after_roster},
@@ -28,6 +28,10 @@ pub(crate) struct Members {
     hash: u64,
     /// Hash of the generations of all members that ever restarted. 0 if there are none.
     generations: u64,
+    /// All nodes with a smaller number are known.
+    known_prefix: u32,
+    /// Hash of the known nodes after these.
+    known_rest: u64,
 }
 
 impl Members {
@@ -44,6 +48,7 @@ impl Members {
             self.count = roster;
             self.electorate = roster;
             self.hash = boot.members_hash;
+            self.known_prefix = roster as u32;
         } else {
             for contact in &boot.warm.roster {
                 self.merge(contact.id, MemberState::first_of_generation(0));
@@ -76,6 +81,9 @@ impl Members {
 
     fn replace(&mut self, member: NodeId, before: MemberState, after: MemberState) {
         self.table.set(member, after);
+        if before == MemberState::UNKNOWN {
+            self.record_new(member);
+        }
         self.count = self.count + usize::from(after.is_member()) - usize::from(before.is_member());
         self.electorate = self.electorate + usize::from(may_vote(after)) - usize::from(may_vote(before));
         self.generations = self
@@ -84,6 +92,24 @@ impl Members {
             .wrapping_add(generation_hash(member, after));
         self.hash =
             self.hash.wrapping_sub(state_hash(member, before)).wrapping_add(state_hash(member, after));
+    }
+
+    fn record_new(&mut self, member: NodeId) {
+        self.known_rest = self.known_rest.wrapping_add(mix(u64::from(member.0)));
+        while self.state(NodeId(self.known_prefix)) != MemberState::UNKNOWN {
+            self.known_rest = self.known_rest.wrapping_sub(mix(u64::from(self.known_prefix)));
+            self.known_prefix += 1;
+        }
+    }
+
+    /// A hash of the set of all nodes that were ever members. Two nodes with equal hashes can name these members by their ranks.
+    pub(crate) const fn known_hash(&self) -> u64 {
+        mix2(self.known_prefix as u64, self.known_rest)
+    }
+
+    /// The number of known nodes whose rank is their number.
+    pub(crate) const fn ranked(&self) -> u32 {
+        self.known_prefix
     }
 
     pub(crate) fn state(&self, member: NodeId) -> MemberState {

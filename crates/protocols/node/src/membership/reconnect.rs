@@ -64,6 +64,10 @@ impl Reconnect {
         Some(self.since[index].0)
     }
 
+    pub(in crate::membership) const fn is_empty(&self) -> bool {
+        self.since.is_empty()
+    }
+
     /// At most `count` dead members at random.
     pub(crate) fn sample(&self, count: usize, random: &mut Random) -> Vec<NodeId> {
         IndexedRandom::sample(self.since.as_slice(), random, count).map(|(member, _)| *member).collect()

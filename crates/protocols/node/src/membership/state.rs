@@ -84,11 +84,6 @@ impl MemberState {
         matches!(self.status(), Status::Suspect | Status::Dead)
     }
 
-    /// Whether the member has refuted a suspicion or its death.
-    pub(crate) fn is_refutation(self) -> bool {
-        self.status() == Status::Alive && self != Self::first_of_generation(self.generation())
-    }
-
     /// Whether the member belongs to the cluster: it is alive or suspect.
     pub const fn is_member(self) -> bool {
         matches!(self.status(), Status::Alive | Status::Suspect)

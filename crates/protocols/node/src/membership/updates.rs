@@ -1,36 +1,28 @@
 //! The dissemination of membership updates: once to each partner, and to random peers inside other messages.
 
-mod budget;
+mod flood;
 mod link_queue;
 mod piggyback;
 
-use rumormill_protocol::{Cause, Channel, NodeId, Status};
+use rumormill_protocol::{Cause, Channel, NodeId, Status, Time};
 
-use self::budget::Cost;
-pub(super) use self::{budget::Budget, link_queue::LinkQueue, piggyback::Piggyback};
+pub(super) use self::{flood::Flood, link_queue::LinkQueue, piggyback::Piggyback};
 use crate::{
     membership::{MemberState, Membership},
-    node::{Context, LinkSet, Stage},
-    wire::{Body, Names, Update},
+    node::{Context, LinkSet, NodePart, Stage},
+    wire::{Body, Update},
 };
 
 /// The number of updates that fit into a datagram to a peer. Full names and addresses take more space.
 fn updates_per_message(cx: &Context, to: NodeId) -> usize {
-    match cx.links.names(to) {
-        Names::Roster(_) if cx.members.moved_members().next().is_none() => 160,
-        _ => 40,
-    }
+    let needs_no_addresses = cx.links.common_roster(to) > 0 && cx.members.moved_members().next().is_none();
+    if needs_no_addresses { 160 } else { 40 }
 }
 
 impl Membership {
     /// Whether any updates wait to be sent.
     pub(crate) fn has_updates(&self) -> bool {
         !(self.link_queue.is_empty() && self.piggyback.is_empty())
-    }
-
-    /// The connections over which some update has not been sent.
-    pub(crate) fn lagging_mask(&self) -> LinkSet {
-        self.link_queue.lagging_mask()
     }
 
     /// Forgets what was sent over a connection that ended.
@@ -61,21 +53,23 @@ impl Membership {
         updates
     }
 
-    /// Sends a connected partner all updates that it has not received. The stream delivers them reliably.
-    pub(crate) fn send_updates(&mut self, cx: &mut Context, to: NodeId) {
+    /// Sends a connected partner all updates that it has not received. The stream delivers them reliably. Returns whether there were any.
+    pub(crate) fn send_updates(&mut self, cx: &mut Context, to: NodeId) -> bool {
         // Without a bit, the node cannot remember what it sent, and would never finish.
         if self.link_queue.is_empty() || cx.links.bit(to) == 0 {
-            return;
+            return false;
         }
         let link = cx.links.bit(to);
         let updates_max = updates_per_message(cx, to);
+        let mut has_sent = false;
         loop {
             let mut updates = self.link_queue.take_for(link, updates_max);
             if updates.is_empty() {
-                return;
+                return has_sent;
             }
             add_addresses(cx, to, &mut updates);
             cx.send(to, Channel::Stream, Cause::News, Body::Updates(updates));
+            has_sent = true;
         }
     }
 
@@ -84,39 +78,20 @@ impl Membership {
         if !self.link_queue.is_empty() {
             self.link_queue.settle(cx.partners.iter().fold(0, |all, peer| all | cx.links.bit(peer)));
         }
-    }
-
-    /// Pays for one message to one partner that carries only updates. Returns false if the budget does not suffice.
-    pub(crate) fn try_spend_budget(&mut self, cx: &Context) -> bool {
-        self.budget.try_spend(cx.now, cx.config.protocol_period, Cost::Partner)
-    }
-
-    /// Sends updates along the eager links of the tree immediately, as far as the budget allows. All eager links together cost half a
-    /// message. Other partners receive the updates with the next message that they get anyway.
-    pub(crate) fn send_along_tree(&mut self, cx: &mut Context) {
-        let period = cx.config.protocol_period;
-        let eager = cx.links.eager_mask();
-        if eager == 0 || self.link_queue.is_empty() || self.budget.next(period, Cost::Tree) > cx.now {
-            return;
-        }
-        let lacking = eager & self.lagging_mask();
-        if lacking != 0 && self.budget.try_spend(cx.now, period, Cost::Tree) {
-            let peers: Vec<NodeId> = cx.links.peers_of(lacking).collect();
-            for peer in peers {
-                self.send_updates(cx, peer);
-            }
-            self.drop_sent_updates(cx);
+        if self.link_queue.is_empty() {
+            self.flood.cancel();
         }
     }
 
-    /// Schedules a gossip round for updates alone. Among partners the budget limits these rounds.
-    pub(crate) fn schedule_updates(&self, cx: &mut Context) {
-        let mut not_before = cx.now;
-        if cx.config.is_sticky() {
-            let cost = if cx.links.eager_mask() == 0 { Cost::Partner } else { Cost::Tree };
-            not_before = not_before.max(self.budget.next(cx.config.protocol_period, cost));
-        }
-        cx.schedule_gossip(not_before);
+    /// The time at which this node sends its updates to all partners. It can be in the past.
+    #[inline]
+    pub(crate) fn next_flood(&self, cx: &Context) -> Option<Time> {
+        if self.link_queue.is_empty() { None } else { self.flood.deadline(cx.config.protocol_period) }
+    }
+
+    /// Pays for a flood. The caller sends each partner its updates.
+    pub(crate) fn start_flood(&mut self, cx: &mut Context) {
+        self.flood.start(cx.now, cx.config.protocol_period, &mut cx.random[NodePart::Membership]);
     }
 
     /// Sends a member the suspicion of it, if there is a connection.
@@ -128,15 +103,14 @@ impl Membership {
 
     /// Sends a member the suspicion of it. A member without a connection is dialled.
     pub(super) fn notify_accused(&self, cx: &mut Context, member: NodeId, state: MemberState) {
-        let accusation = cx.update(cx.links.names(member), member, state);
+        let accusation = cx.update(member, member, state);
         cx.send(member, Channel::Stream, Cause::News, Body::Updates(vec![accusation]));
     }
 }
 
 /// Adds the addresses that the receiver may not know.
 pub(super) fn add_addresses(cx: &Context, to: NodeId, updates: &mut [Update]) {
-    let names = cx.links.names(to);
     for update in updates {
-        update.address = cx.update(names, update.member, update.state).address;
+        update.address = cx.update(to, update.member, update.state).address;
     }
 }

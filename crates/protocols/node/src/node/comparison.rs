@@ -57,12 +57,17 @@ impl Node {
             // Without new writes the peer notices the difference too, and requests what it lacks. Otherwise it may not.
             let cx = &mut self.cx;
             let requests = cx.state_divergence.is_alone(cx.now, state_every(cx));
-            self.replication.doubt(from, requests);
             if requests {
                 cx.state_divergence.record_request(cx.now);
             }
+            if cx.config.uses_tree() {
+                // The difference may consist of writes that are on their way. So both nodes only announce what they have.
+                self.replication.announce_versions(cx, from);
+            } else {
+                self.replication.doubt(from, requests);
+            }
         }
-        if writes_differ || members_differ {
+        if writes_differ && !self.cx.config.uses_tree() || members_differ {
             self.cx.send_hello(from, false);
         }
     }
@@ -86,7 +91,9 @@ impl Node {
         allows_recent_only
             && !joins
             && !was_apart
-            && (theirs == self.cx.summary.state || !self.record_state_mismatch())
+            && (self.cx.config.uses_tree()
+                || theirs == self.cx.summary.state
+                || !self.record_state_mismatch())
     }
 
     /// Records that a peer's member table differs. Returns whether gossip will not repair that.

@@ -201,9 +201,9 @@ impl Context {
         StateChecksum { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }
     }
 
-    /// The state of a member as a message names it: with the member's address if the receiver may not know it.
-    pub(crate) fn update(&self, names: Names, member: NodeId, state: MemberState) -> Update {
-        let in_roster = matches!(names, Names::Roster(length) if member.0 < length);
+    /// The state of a member as a message to `to` names it: with the member's address if the receiver may not know it.
+    pub(crate) fn update(&self, to: NodeId, member: NodeId, state: MemberState) -> Update {
+        let in_roster = member.0 < self.links.common_roster(to);
         let address = match member {
             _ if in_roster && !self.members.has_moved(member) || !state.is_member() => None,
             _ if member == self.start.me => Some(self.start.address),
@@ -250,8 +250,13 @@ impl Context {
     }
 
     /// The shortest time from a suspicion to a death, in a cluster of the present size.
-    pub(crate) fn suspicion_timeout(&self) -> Duration {
-        self.config.suspicion_timeout(self.members.count())
+    pub(crate) fn shortest_suspicion(&self) -> Duration {
+        self.config.shortest_suspicion(self.members.count())
+    }
+
+    /// The time that a member gets for a refutation that must cross the cluster.
+    pub(crate) fn refutation_timeout(&self) -> Duration {
+        self.config.suspicion_timeout(self.members.count()).max(self.shortest_suspicion())
     }
 
     /// Schedules a gossip round at the next multiple of the gossip interval after `from`, plus this node's phase.

@@ -27,39 +27,41 @@ impl Node {
         self.cx.stall.record_gossip_round();
     }
 
-    /// Sends updates to `fanout` partners that lack any. The rounds continue until no partner lacks anything.
+    /// Sends all partners the membership updates that they lack. Announcements ride along, so a tree that lost a node is repaired soon.
+    pub(super) fn flood(&mut self) {
+        self.claim_bits();
+        self.membership.start_flood(&mut self.cx);
+        for peer in self.cx.connected_partners() {
+            if self.membership.send_updates(&mut self.cx, peer) {
+                self.replication.send_writes(&mut self.cx, peer);
+            }
+        }
+        self.membership.drop_sent_updates(&self.cx);
+        self.cx.stall.record_gossip_round();
+    }
+
+    /// Sends writes to `fanout` partners that lack any. The rounds continue until no partner lacks anything.
     fn gossip_with_partners(&mut self) {
+        self.claim_bits();
+        let mut waiting = self.cx.connected_partners();
+        waiting.retain(|peer| self.replication.has_writes_for(&self.cx, *peer));
+        waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
+        if waiting.len() > self.cx.config.fanout {
+            self.cx.schedule_gossip(self.cx.now);
+        }
+        for peer in waiting.into_iter().take(self.cx.config.fanout) {
+            self.send_pending(peer);
+        }
+    }
+
+    /// Gives each partner a bit, with which the node remembers what it sent.
+    fn claim_bits(&mut self) {
         for peer in self.cx.partners.iter() {
             let claim = self.cx.links.claim_bit(peer, |other| self.cx.partners.contains(other));
             if let BitClaim::Reassigned(bit) = claim {
                 self.replication.forget_link(bit);
                 self.membership.forget_link(bit);
             }
-        }
-        self.membership.send_along_tree(&mut self.cx);
-        let lagging_mask = self.membership.lagging_mask();
-        let eager_mask = self.cx.links.eager_mask();
-        // If there is a tree, partners outside it receive updates with the next message that they get anyway.
-        let recipient_mask = if eager_mask == 0 { lagging_mask } else { lagging_mask & eager_mask };
-        let mut waiting = self.cx.connected_partners();
-        waiting.retain(|peer| {
-            self.cx.links.bit(*peer) & recipient_mask != 0 || self.replication.has_writes_for(&self.cx, *peer)
-        });
-        waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
-        let mut deferred = waiting.split_off(waiting.len().min(self.cx.config.fanout));
-        for peer in waiting {
-            if self.replication.has_writes_for(&self.cx, peer) || self.membership.try_spend_budget(&self.cx) {
-                self.membership.send_updates(&mut self.cx, peer);
-                self.replication.send_writes(&mut self.cx, peer);
-            } else {
-                deferred.push(peer);
-            }
-        }
-        self.membership.drop_sent_updates(&self.cx);
-        if deferred.iter().any(|peer| self.replication.has_writes_for(&self.cx, *peer)) {
-            self.cx.schedule_gossip(self.cx.now);
-        } else if !deferred.is_empty() {
-            self.membership.schedule_updates(&mut self.cx);
         }
     }
 
@@ -125,6 +127,7 @@ impl Node {
 
     /// Tells all connected peers that this node leaves the cluster.
     pub(super) fn leave(&mut self) {
+        self.replication.send_all_backlogs(&mut self.cx);
         let goodbye = self.membership.leave(&mut self.cx);
         for peer in self.cx.links.peers().collect::<Vec<_>>() {
             self.cx.send(peer, Channel::Stream, Cause::Leave, Body::Updates(vec![goodbye]));

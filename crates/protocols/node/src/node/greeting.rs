@@ -8,7 +8,7 @@ use crate::{
     membership::MemberState,
     node::{Node, SEED_GRACE, Stage},
     util::limits::MEMBERS_PER_MESSAGE,
-    wire::{Body, Hello, Names, Update},
+    wire::{Body, Hello, Update},
 };
 
 impl Node {
@@ -27,6 +27,10 @@ impl Node {
             }
             let equal_at = (mine.state == theirs.state).then_some(log_end);
             self.replication.greet(&mut self.cx, from, equal_at, recent_only);
+            // Both ends see that the tables are equal, and one offer is enough.
+            if mine.members == theirs.members && self.cx.start.me < from {
+                self.offer_names(from);
+            }
         }
         if theirs.settled != self.cx.summary.settled {
             self.quorum.send_chosen(&mut self.cx, from);
@@ -35,13 +39,9 @@ impl Node {
     }
 
     /// Sends the whole member table. Members of a common roster need no names.
-    fn send_members(&mut self, to: NodeId) {
+    pub(super) fn send_members(&mut self, to: NodeId) {
         self.cx.links.take_table_hash(to);
-        let names = self.cx.links.names(to);
-        let common = match names {
-            Names::Roster(length) => length,
-            Names::Full => 0,
-        };
+        let common = self.cx.links.common_roster(to);
         let members = &self.cx.members;
         let end = common.min(members.numbers());
         let dense = (0..end).step_by(MEMBERS_PER_MESSAGE).map(|first| {
@@ -51,8 +51,7 @@ impl Node {
         let moved = members.moved_members().filter(|member| member.0 < common);
         let others =
             moved.map(|member| (member, members.state(member))).chain(members.known_from(NodeId(common)));
-        let others: Vec<Update> =
-            others.map(|(member, state)| self.cx.update(names, member, state)).collect();
+        let others: Vec<Update> = others.map(|(member, state)| self.cx.update(to, member, state)).collect();
         let named = others.chunks(MEMBERS_PER_MESSAGE).map(|updates| {
             let updates = updates.to_vec();
             Body::Members { first: 0, more: true, dense: Vec::new(), updates }

@@ -16,15 +16,16 @@ pub(crate) struct PeerLinks {
     links: PeerMap<Link>,
     /// Bits of open connections.
     used_mask: LinkSet,
-    /// Bits of the eager links.
-    eager_mask: LinkSet,
 }
 
 #[derive(Debug)]
 struct Link {
     /// The bit of this connection. 0 if all bits are in use; the node then cannot remember what it sent to the peer.
     bit: LinkSet,
-    names: Names,
+    /// The length of the roster, if both ends have the same. They know the addresses of its members.
+    common_roster: u32,
+    /// The number of members with short names.
+    named: u32,
     /// The last Hello to the peer and the length of the log at that time, until the peer's Hello arrives.
     pending_hello: Option<Box<(Hello, u64)>>,
     role: LinkRole,
@@ -70,7 +71,8 @@ impl PeerLinks {
         let replaced = self.close(peer);
         let link = Link {
             bit: 0,
-            names: Names::Full,
+            common_roster: 0,
+            named: 0,
             pending_hello: None,
             role: LinkRole::Undecided,
             table_hash: None,
@@ -85,7 +87,6 @@ impl PeerLinks {
     pub(in crate::node) fn close(&mut self, peer: NodeId) -> LinkSet {
         let bit = self.links.remove(peer).map_or(0, |link| link.bit);
         self.used_mask &= !bit;
-        self.eager_mask &= !bit;
         bit
     }
 
@@ -112,7 +113,6 @@ impl PeerLinks {
         let Some(link) = self.links.get_mut(peer) else { return BitClaim::Unchanged };
         link.bit = bit;
         self.used_mask |= bit;
-        self.update_eager_mask();
         claim
     }
 
@@ -138,14 +138,29 @@ impl PeerLinks {
         self.links.get(peer).map_or(0, |link| link.bit)
     }
 
-    /// The peers of a set of connections.
-    pub(crate) fn peers_of(&self, set: LinkSet) -> impl Iterator<Item = NodeId> + '_ {
-        self.links.iter().filter(move |(_, link)| link.bit & set != 0).map(|(peer, _)| peer)
-    }
-
     /// How messages to a peer name members.
     pub(crate) fn names(&self, peer: NodeId) -> Names {
-        self.links.get(peer).map_or(Names::Full, |link| link.names)
+        match self.named(peer) {
+            0 => Names::Full,
+            named => Names::Roster(named),
+        }
+    }
+
+    /// The number of members that have short names in messages to a peer.
+    pub(crate) fn named(&self, peer: NodeId) -> u32 {
+        self.links.get(peer).map_or(0, |link| link.named)
+    }
+
+    /// Both ends of a connection have agreed on short names for this number of members.
+    pub(in crate::node) fn set_named(&mut self, peer: NodeId, named: u32) {
+        if let Some(link) = self.links.get_mut(peer) {
+            link.named = named;
+        }
+    }
+
+    /// The length of the roster that a peer has too. 0 if it has another one, or none.
+    pub(crate) fn common_roster(&self, peer: NodeId) -> u32 {
+        self.links.get(peer).map_or(0, |link| link.common_roster)
     }
 
     /// The role of a link in the tree. Without a connection it is lazy.
@@ -156,18 +171,7 @@ impl PeerLinks {
     pub(crate) fn set_role(&mut self, peer: NodeId, role: LinkRole) {
         if let Some(link) = self.links.get_mut(peer) {
             link.role = role;
-            self.update_eager_mask();
         }
-    }
-
-    /// The eager links. Empty while there is no tree.
-    pub(crate) const fn eager_mask(&self) -> LinkSet {
-        self.eager_mask
-    }
-
-    fn update_eager_mask(&mut self) {
-        let eager = self.links.iter().filter(|(_, link)| link.role == LinkRole::Eager);
-        self.eager_mask = eager.fold(0, |set, (_, link)| set | link.bit);
     }
 
     /// Whether both ends have exchanged their latest Hello.
@@ -193,11 +197,9 @@ impl PeerLinks {
         let link = self.links.get_mut(peer)?;
         let (mine, log_end) = *link.pending_hello.take()?;
         link.table_hash = Some(theirs.members);
-        link.names = match roster_len {
-            0 => Names::Full,
-            _ if mine.roster != theirs.roster => Names::Full,
-            length => Names::Roster(u32::try_from(length).unwrap_or(u32::MAX)),
-        };
+        link.common_roster =
+            if mine.roster == theirs.roster { u32::try_from(roster_len).unwrap_or(u32::MAX) } else { 0 };
+        link.named = link.named.max(link.common_roster);
         Some((mine, log_end))
     }
 

@@ -1,14 +1,19 @@
 //! Describes the node to the benchmark: its configuration, its connections, and estimates of its resources. docs/design/METHOD.md lists the
 //! constants.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
     ClusterShape, Footprint, LinkConfig, PacketRates, ProtocolSpec, StateExchange, Unsupported,
     connections_kept,
 };
 
-use crate::{Config, DisseminationMode, Node, NodeSettings, Peers, StateMode};
+use crate::{
+    Config, DisseminationMode, Node, NodeSettings, Peers, StateMode, membership::detector::PERIODS_PER_PROBE,
+};
+
+/// The longest time that partners delay an acknowledgement of QUIC. A lost packet waits for it, and so does each write behind it.
+const ACK_DELAY: Duration = Duration::from_millis(2);
 
 /// Packets per node for each probe.
 const PACKETS_PER_PROBE: f64 = 3.1;
@@ -37,7 +42,10 @@ impl ProtocolSpec for Node {
     fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         Ok(match node.kind_of_peers() {
             // A node probes its partners in turn.
-            Peers::Sticky => LinkConfig::with_pauses(node.partners as u32 * node.protocol_period),
+            Peers::Sticky => LinkConfig {
+                ack_delay: ACK_DELAY,
+                ..LinkConfig::with_pauses(node.partners as u32 * PERIODS_PER_PROBE * node.protocol_period)
+            },
             Peers::Uniform => LinkConfig::to_anybody(cluster.nodes_ever),
         })
     }
@@ -56,7 +64,8 @@ impl ProtocolSpec for Node {
 }
 
 fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
-    let probes_per_second = 1.0 / node.protocol_period.as_secs_f64();
+    let periods_per_probe = if node.kind_of_peers() == Peers::Sticky { PERIODS_PER_PROBE } else { 1 };
+    let probes_per_second = 1.0 / (periods_per_probe * node.protocol_period).as_secs_f64();
     // Writes that are flushed together for a partner share packets.
     let flushes_per_second = node.partners as f64 / node.gossip_interval.as_secs_f64();
     let writes_per_second = cluster.writes_per_second;

@@ -6,7 +6,9 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, Start, Time, WarmBoot, generator};
+use rumormill_protocol::{
+    Cause, Channel, Contact, Dot, Event, NodeId, Output, Start, Time, WarmBoot, generator,
+};
 
 use super::{Context, NodePart, Stage};
 use crate::{
@@ -68,6 +70,9 @@ impl Node {
             Body::Delta { complete, entries } => replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => replication.handle_rumors(cx, from, &entries),
             Body::Have(dots) => replication.handle_have(cx, from, &dots),
+            Body::Run { after, entries } => replication.handle_run(cx, from, after, &entries),
+            Body::AskReceipt => cx.send(from, Channel::Stream, Cause::Announce, Body::Receipt),
+            Body::Receipt => replication.handle_receipt(cx, from),
             Body::Graft => replication.handle_graft(cx, from),
             Body::Prune => replication.leave_tree(cx, from),
             Body::Wave(wave) => replication.handle_wave(cx, from, wave),
@@ -82,7 +87,8 @@ impl Node {
         cx.now = now;
         replication.request_next(cx);
         replication.request_missing(cx);
-        replication.settle_tree(cx);
+        replication.advance_tree(cx);
+        replication.send_batches(cx);
         cx.connected_partners().into_iter().for_each(|peer| replication.send_writes(cx, peer));
     }
 

@@ -16,6 +16,8 @@ enum Timer {
     /// Start a protocol period.
     Period,
     Gossip,
+    /// Send writes that waited for a batch.
+    Batch,
     /// Send the whole state, a digest or periodic deltas.
     Exchange,
     /// Request missing writes from the next peer.
@@ -26,20 +28,23 @@ enum Timer {
     LocalWrites,
     /// Request announced writes that did not arrive.
     Missing,
-    /// The tree of a new wave is complete.
+    /// Stop waiting for a parent, or for the tree of a new wave.
     Tree,
     Pull,
     Election,
     Consensus,
+    /// Send membership updates to all partners.
+    Flood,
 }
 
 impl Timer {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 16] = [
         Self::Partners,
         Self::Suspicion,
         Self::Probe,
         Self::Period,
         Self::Gossip,
+        Self::Batch,
         Self::Exchange,
         Self::CatchUp,
         Self::Seeds,
@@ -49,6 +54,7 @@ impl Timer {
         Self::Pull,
         Self::Election,
         Self::Consensus,
+        Self::Flood,
     ];
 
     /// Whether this timer waits while the operating system accepts no packets. Suspicions and leases run out although the node cannot send.
@@ -70,6 +76,8 @@ impl Node {
             Timer::Probe => self.membership.next_probe_step(),
             Timer::Period => Some(self.membership.next_period()),
             Timer::Gossip => self.cx.next_gossip,
+            Timer::Batch => self.replication.next_batch(),
+            Timer::Flood => self.membership.next_flood(&self.cx).map(|at| at.max(self.cx.now)),
             Timer::Exchange => self.next_exchange,
             Timer::CatchUp => self.replication.next_source(),
             Timer::Seeds => self.release_seeds,
@@ -117,12 +125,14 @@ impl Node {
             Timer::Probe => self.membership.continue_probes(cx),
             Timer::Period => self.begin_period(),
             Timer::Gossip => self.gossip(),
+            Timer::Batch => self.replication.send_batches(cx),
+            Timer::Flood => self.flood(),
             Timer::Exchange => self.exchange(),
             Timer::CatchUp => self.replication.request_next(cx),
             Timer::Seeds => self.release_seeds(),
             Timer::LocalWrites => self.replication.end_recall(cx),
             Timer::Missing => self.replication.request_missing(cx),
-            Timer::Tree => self.replication.settle_tree(cx),
+            Timer::Tree => self.replication.advance_tree(cx),
             Timer::Pull => self.pull(),
             Timer::Election => self.quorum.run_election(cx),
             Timer::Consensus => self.quorum.run_consensus(cx),
@@ -143,11 +153,14 @@ impl Node {
     fn begin_period(&mut self) {
         self.membership.begin_period(&self.cx);
         self.ping_seeds();
-        if let Some(probed) = self.membership.probe(&mut self.cx)
-            && self.cx.config.is_sticky()
-        {
-            self.send_pending(probed);
+        if let Some(probed) = self.membership.probe(&mut self.cx) {
+            self.offer_names(probed);
+            if self.cx.config.is_sticky() {
+                self.send_pending(probed);
+            }
         }
+        self.membership.check_suspects(&mut self.cx);
+        self.membership.check_recently_dead(&mut self.cx);
         self.membership.ping_dead(&mut self.cx);
     }
 }

@@ -45,6 +45,18 @@ impl AppliedLog {
         }
     }
 
+    /// A peer announced these writes, ascending. So it has them, and the earlier ones of their writers.
+    pub(crate) fn record_announced(&mut self, dots: &[Dot], source: LinkSet) {
+        for (known, links) in
+            self.writes.iter_mut().rev().take(LOOK_BACK).filter(|(_, links)| *links & source == 0)
+        {
+            let next = dots.get(dots.partition_point(|dot| dot < known));
+            if next.is_some_and(|dot| dot.writer == known.writer) {
+                *links |= source;
+            }
+        }
+    }
+
     /// The write at a position, unless `reader` has it. From now on the reader has it.
     pub(crate) fn deliver_to(&mut self, position: u64, reader: LinkSet) -> Option<Dot> {
         let index = usize::try_from(position.checked_sub(self.first)?).ok()?;

@@ -5,7 +5,7 @@ use rumormill_protocol::{Entry, NodeId};
 use super::store::{NodeStore, VersionList};
 use crate::{
     util::limits::{CHUNK_BYTES, DIGEST_WRITERS},
-    wire::{Body, Digest},
+    wire::Digest,
 };
 
 /// The writes of these writers that are newer than these versions, in batches of about [`CHUNK_BYTES`].
@@ -26,7 +26,7 @@ pub(super) fn writes_after(versions: &[(NodeId, u64)], store: &NodeStore) -> Vec
 }
 
 /// This node's digest, in parts that together cover all writers.
-pub(super) fn digests(store: &NodeStore) -> Vec<Body> {
+pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
     let versions: Vec<(NodeId, u64)> = store.versions().collect();
     let mut parts = Vec::new();
     let mut first = 0;
@@ -34,7 +34,7 @@ pub(super) fn digests(store: &NodeStore) -> Vec<Body> {
     loop {
         let (part, more) = rest.split_at(rest.len().min(DIGEST_WRITERS as usize));
         let end = more.first().map_or(u32::MAX, |(writer, _)| writer.0);
-        parts.push(Body::Digest(Digest { first, end, versions: part.to_vec().into() }));
+        parts.push(Digest { first, end, versions: part.to_vec().into() });
         if more.is_empty() {
             return parts;
         }
@@ -44,14 +44,14 @@ pub(super) fn digests(store: &NodeStore) -> Vec<Body> {
 }
 
 /// This node's digest, as in [`digests`]. If one part suffices, it refers to the state in memory instead of copying it.
-pub(super) fn shared_digests(store: &NodeStore) -> Vec<Body> {
+pub(super) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
     let state = store.state();
     let boot = state.boot().map_or(0, |boot| boot.writer_numbers());
     // The sum can be too high, because it includes writer numbers without writes. Then the digest is copied without need.
     if boot + state.changed_logs(NodeId(0), NodeId(u32::MAX)).len() > DIGEST_WRITERS as usize {
         return digests(store);
     }
-    vec![Body::Digest(Digest { first: 0, end: u32::MAX, versions: VersionList::all_of(state.clone()) })]
+    vec![Digest { first: 0, end: u32::MAX, versions: VersionList::all_of(state.clone()) }]
 }
 
 /// The approximate length of a write on the wire.

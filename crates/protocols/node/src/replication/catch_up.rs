@@ -44,9 +44,14 @@ impl CatchUp {
         position < self.last
     }
 
+    /// Whether a peer is sending all that this node lacks.
+    pub(super) fn is_running(&self, now: Time) -> bool {
+        self.source.is_some_and(|(_, until)| until > now)
+    }
+
     /// The next source, unless one is sending.
     fn start_next_source(&mut self, now: Time, timeout: Duration) -> Option<NodeId> {
-        if self.source.is_some_and(|(_, until)| until > now) {
+        if self.is_running(now) {
             return None;
         }
         let next = self.waiting.pop_front();
@@ -80,7 +85,7 @@ impl Replication {
     pub(crate) fn request_next(&mut self, cx: &mut Context) {
         if let Some(source) = self.catch_up.start_next_source(cx.now, request_timeout(cx)) {
             for digest in digests(&self.store) {
-                cx.send(source, Channel::Stream, Cause::Digest, digest);
+                cx.send(source, Channel::Stream, Cause::Digest, Body::Digest(digest));
             }
         }
     }
@@ -89,6 +94,9 @@ impl Replication {
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
         self.apply(cx, from, entries);
         self.catch_up.last = self.log.end();
+        if let Some(cursor) = self.cursors.get_mut(from) {
+            cursor.repaired_at = Some(cx.now);
+        }
         if complete {
             self.catch_up.finish_source(from);
             self.request_next(cx);
@@ -127,6 +135,9 @@ impl Replication {
         let Some(requests) = self.record_digest_part(from, theirs.first == 0, theirs.is_last()) else {
             return;
         };
+        if cx.config.uses_tree() {
+            return self.queue_repairs(cx, from, &lacking_there, theirs.is_last());
+        }
         let mut batches = writes_after(&lacking_there, &self.store);
         // The last part gets an answer even if nothing is missing. The peer then knows that it has everything.
         let last = batches.pop().or_else(|| theirs.is_last().then(Vec::new));
@@ -154,7 +165,7 @@ impl Replication {
     }
 
     /// The writers whose versions may differ, ascending, with this node's version and the peer's.
-    fn compare_versions(&self, theirs: &Digest) -> Vec<(NodeId, u64, u64)> {
+    pub(super) fn compare_versions(&self, theirs: &Digest) -> Vec<(NodeId, u64, u64)> {
         let mine = self.store.state();
         let first = NodeId(theirs.first);
         let end = NodeId(theirs.end);

@@ -4,7 +4,9 @@
 //! log at that time. Otherwise the peer sends a digest, or it receives only recent writes. From then on the peer receives all writes after
 //! its cursor that did not come from it.
 
-use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId};
+use std::{cmp::Reverse, time::Duration};
+
+use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
 
 use super::{Replication, batches::weight, recent_since};
 use crate::{
@@ -26,7 +28,7 @@ const ANNOUNCE_BATCH: u64 = 64;
 pub(super) struct Cursor {
     /// The first write that the peer may lack. Unknown until the peer has sent a Hello or a digest.
     position: Option<u64>,
-    /// Whether the peer has all earlier writes.
+    /// Whether the peer has all earlier writes. Only peers that receive no announcements use this.
     complete: bool,
     /// The length of the log when this node answered the first part of the peer's digest.
     answered_from: u64,
@@ -35,32 +37,22 @@ pub(super) struct Cursor {
     /// Whether this node requests missing writes when the peer's digest arrives. This is necessary if the peer does not ask for this node's
     /// digest.
     requests: bool,
+    /// The last time that the peer sent writes that this node lacked.
+    pub(super) repaired_at: Option<Time>,
 }
 
 /// How a peer receives writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
-    /// With their values, in order and without gaps.
-    Delta,
-    /// With their values. The peer may lack earlier writes.
-    Rumors,
+    /// With their values.
+    Values,
     /// By announcement. The peer requests those that it lacks.
     Have,
 }
 
 impl Cursor {
-    /// Builds a message with the next writes, and returns it with its cause. After an announcement, the peer counts as incomplete.
-    fn build_message(&mut self, form: Form, entries: Vec<Entry>) -> (Cause, Body) {
-        match form {
-            Form::Delta if self.complete => (Cause::Delta, Body::Delta { complete: true, entries }),
-            Form::Delta | Form::Rumors => (Cause::Delta, Body::Rumors(entries)),
-            Form::Have => {
-                self.complete = false;
-                let mut dots: Vec<Dot> = entries.into_iter().map(|entry| entry.dot).collect();
-                dots.sort_unstable();
-                (Cause::Announce, Body::Have(dots))
-            }
-        }
+    pub(super) fn has_repaired_within(&self, now: Time, time: Duration) -> bool {
+        self.repaired_at.is_some_and(|at| now.since(at) < time)
     }
 }
 
@@ -180,19 +172,44 @@ impl Replication {
         }
         // Nodes that catch up at the same time would send each other the same old writes. So this node only announces them.
         let many = end - position >= ANNOUNCE_BATCH && self.catch_up.is_before_last(position);
-        let form = if cx.config.has_tree() && many { Form::Have } else { form(cx, to) };
-        self.send_up_to(cx, to, form, end);
+        match form(cx, to) {
+            Form::Have => self.announce_up_to(cx, to, end),
+            Form::Values if !cx.config.has_tree() => self.send_values(cx, to),
+            Form::Values if many => self.announce_up_to(cx, to, end),
+            Form::Values => {
+                self.advance(cx, to, end);
+                self.queue_pushes(cx, to, position, end);
+            }
+        }
     }
 
-    /// Announces the writes before `end` of the log to a peer.
+    /// Moves the cursor of a peer to `end`, if it is before that. Returns its previous position.
+    fn advance(&mut self, cx: &Context, peer: NodeId, end: u64) -> Option<u64> {
+        let start = self.position(cx, peer).filter(|position| *position < end)?;
+        self.cursors.get_mut(peer)?.position = Some(end);
+        Some(start)
+    }
+
+    /// Announces the writes before `end` of the log to a peer. The last write of a writer stands for its earlier ones.
     pub(super) fn announce_up_to(&mut self, cx: &mut Context, to: NodeId, end: u64) {
-        self.send_up_to(cx, to, Form::Have, end);
+        let Some(start) = self.advance(cx, to, end) else { return };
+        let link = cx.links.bit(to);
+        let mut dots: Vec<Dot> =
+            (start..end).filter_map(|position| self.log.deliver_to(position, link)).collect();
+        dots.sort_unstable_by_key(|dot| (dot.writer, Reverse(dot.counter)));
+        dots.dedup_by_key(|dot| dot.writer);
+        if !dots.is_empty() {
+            cx.send(to, Channel::Stream, Cause::Announce, Body::Have(dots));
+        }
     }
 
-    fn send_up_to(&mut self, cx: &mut Context, to: NodeId, form: Form, end: u64) {
+    /// Without a tree: sends a peer the values of all writes after its cursor.
+    fn send_values(&mut self, cx: &mut Context, to: NodeId) {
+        let end = self.log.end();
+        let Some(mut position) = self.advance(cx, to, end) else { return };
         let link = cx.links.bit(to);
-        let Some(cursor) = self.cursors.get_mut(to).filter(|_| cx.links.has_greeted(to)) else { return };
-        while let Some(mut position) = cursor.position.filter(|position| *position < end) {
+        let is_complete = self.cursors.get(to).is_some_and(|cursor| cursor.complete);
+        while position < end {
             let mut entries = Vec::new();
             let mut bytes = 0;
             while position < end && bytes < CHUNK_BYTES {
@@ -204,10 +221,10 @@ impl Replication {
                 }
                 position += 1;
             }
-            cursor.position = Some(position);
             if !entries.is_empty() {
-                let (cause, body) = cursor.build_message(form, entries);
-                cx.send(to, Channel::Stream, cause, body);
+                let body =
+                    if is_complete { Body::Delta { complete: true, entries } } else { Body::Rumors(entries) };
+                cx.send(to, Channel::Stream, Cause::Delta, body);
             }
         }
     }
@@ -239,9 +256,9 @@ impl Replication {
 /// How a peer receives writes at present.
 fn form(cx: &Context, to: NodeId) -> Form {
     match cx.config.dissemination {
-        Dissemination::Push | Dissemination::Periodic { .. } => Form::Delta,
+        Dissemination::Push | Dissemination::Periodic { .. } => Form::Values,
         Dissemination::Pull | Dissemination::PushPull => Form::Have,
-        Dissemination::Tree if is_eager(cx, to) => Form::Rumors,
+        Dissemination::Tree if is_eager(cx, to) => Form::Values,
         Dissemination::Tree => Form::Have,
     }
 }

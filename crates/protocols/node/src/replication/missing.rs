@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Dot, NodeId, Time};
 
 /// The greatest number of writers with missing writes that a node remembers. The comparison of digests finds the missing writes of further
 /// writers later.
@@ -9,46 +9,112 @@ const MAX_WRITERS: usize = 4096;
 /// For each writer, the number of peers that this node remembers as sources of its missing writes.
 const MAX_PEERS: usize = 8;
 
+/// The time after which a measured lateness counts half.
+const LATENESS_HALF_LIFE: Duration = Duration::from_secs(2);
+const LATENESS_MAX: Duration = Duration::from_secs(15);
+
 /// Announced writes that this node lacks, by writer.
 #[derive(Debug, Default)]
 pub(crate) struct Missing {
     by_writer: BTreeMap<NodeId, Writes>,
     next: Option<Time>,
+    /// The longest recent wait for an announced write that then arrived without a request, and the time of this arrival.
+    lateness: Duration,
+    lateness_at: Time,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Writes {
     /// The greatest announced counter.
     counter: u64,
-    /// The peers that announced missing writes of this writer, in the order of their announcements.
+    /// The peers that announced missing writes of this writer, in the order in which this node asks them.
     peers: Vec<NodeId>,
-    ask_at: Time,
-    /// This node's version of the writer when it set `ask_at`.
-    version: u64,
+    /// The time of the first announcement, or of the last arrival of a write of this writer.
+    since: Time,
+    check_at: Time,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// The writes may be on their way.
+    Announced,
+    /// A later write has arrived, so they are not.
+    Overtaken,
+    Requested(NodeId),
+}
+
+/// What this node can expect from a peer that has missing writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SourceState {
+    Disconnected,
+    Idle,
+    /// The peer is answering requests, so an open one will get its turn.
+    Sending,
+}
+
+/// How long a node waits for missing writes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Patience {
+    /// From an announcement to the request.
+    pub(crate) before_request: Duration,
+    /// From a request to the request to another peer.
+    pub(crate) for_answer: Duration,
 }
 
 impl Missing {
-    /// A peer has a writer's writes up to `counter`. This node has them up to `version`, and requests the rest at `ask_at` if it does
-    /// not arrive before.
-    pub(crate) fn add(&mut self, writer: NodeId, version: u64, counter: u64, peer: NodeId, ask_at: Time) {
-        if !self.by_writer.contains_key(&writer) && self.by_writer.len() >= MAX_WRITERS {
-            return;
+    /// A peer has a writer's writes up to `last`, which this node lacks. The node requests them after `delay`, unless they arrive before.
+    pub(crate) fn add_announced(&mut self, now: Time, delay: Duration, last: Dot, peer: NodeId) {
+        let Some(writes) = self.entry(now, now + delay, last.writer) else { return };
+        // Without a delay, writes come only on request. An open request does not cover a later write.
+        if last.counter > writes.counter && delay.is_zero() {
+            writes.stage = Stage::Announced;
+            writes.check_at = now;
         }
-        let missing = self.by_writer.entry(writer).or_default();
-        if missing.counter <= version {
-            // No earlier write of this writer is still missing, so start a new entry.
-            *missing = Writes { counter, peers: Vec::new(), ask_at, version };
-        } else if counter > missing.counter {
-            missing.counter = counter;
-            if ask_at < missing.ask_at {
-                missing.ask_at = ask_at;
-                missing.version = version;
-            }
+        writes.counter = writes.counter.max(last.counter);
+        if writes.peers.len() < MAX_PEERS && !writes.peers.contains(&peer) {
+            writes.peers.push(peer);
         }
-        if missing.peers.len() < MAX_PEERS && !missing.peers.contains(&peer) {
-            missing.peers.push(peer);
+        let check_at = writes.check_at;
+        self.check_by(check_at);
+    }
+
+    /// A peer sent writes up to `last`, but this node lacks earlier ones. The node requests all of them from this peer immediately.
+    pub(crate) fn add_overtaken(&mut self, now: Time, last: Dot, peer: NodeId) {
+        let Some(writes) = self.entry(now, now, last.writer) else { return };
+        writes.counter = writes.counter.max(last.counter);
+        // The answer to an open request contains all that the peer sent before it.
+        if writes.stage != Stage::Requested(peer) {
+            writes.peers.retain(|other| *other != peer);
+            writes.peers.insert(0, peer);
+            writes.peers.truncate(MAX_PEERS);
+            writes.stage = Stage::Overtaken;
+            writes.check_at = now;
+            self.check_by(now);
         }
-        self.next = Some(self.next.map_or(missing.ask_at, |next| next.min(missing.ask_at)));
+    }
+
+    /// New writes up to `last` arrived from a peer. Further ones of this writer are probably on their way.
+    pub(crate) fn record_arrival(&mut self, now: Time, last: Dot, peer: NodeId) {
+        let Some(writes) = self.by_writer.get_mut(&last.writer) else { return };
+        let waited = now.since(std::mem::replace(&mut writes.since, now));
+        let is_answer = writes.stage == Stage::Requested(peer);
+        if is_answer {
+            writes.stage = Stage::Announced;
+        }
+        if last.counter >= writes.counter {
+            self.by_writer.remove(&last.writer);
+        }
+        if !is_answer && waited > self.lateness(now) {
+            self.lateness = waited.min(LATENESS_MAX);
+            self.lateness_at = now;
+        }
+    }
+
+    /// How long announced writes took at most to arrive by themselves, in the last seconds. It grows with the backlog of the tree.
+    pub(crate) fn lateness(&self, now: Time) -> Duration {
+        let halvings = now.since(self.lateness_at).as_nanos() / LATENESS_HALF_LIFE.as_nanos();
+        self.lateness / (1 << halvings.min(31))
     }
 
     /// The next time for [`Self::take_due_requests`].
@@ -56,45 +122,59 @@ impl Missing {
         self.next
     }
 
-    /// The requests to send now: peers and writers. Each peer has `timeout` to answer. Forgets writes that have arrived, and those that no
-    /// connected peer has. If some writes of a writer arrived, more are probably under way, and get `grace_period` once more.
+    /// No request is due before `until`.
+    pub(crate) fn postpone(&mut self, until: Time) {
+        self.next = self.next.map(|next| next.max(until));
+    }
+
+    /// The requests to send now: peers and writers. Forgets the writes that no connected peer has.
     pub(crate) fn take_due_requests(
         &mut self,
         now: Time,
-        grace_period: Duration,
-        timeout: Duration,
-        version: impl Fn(NodeId) -> u64,
-        is_up: impl Fn(NodeId) -> bool,
-    ) -> Vec<(NodeId, Vec<NodeId>)> {
-        if self.next.is_none_or(|next| next > now) {
-            return Vec::new();
-        }
+        patience: Patience,
+        state_of: impl Fn(NodeId) -> SourceState,
+    ) -> BTreeMap<NodeId, Vec<NodeId>> {
         let mut requests: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
-        self.by_writer.retain(|&writer, missing| {
-            let version = version(writer);
-            if version >= missing.counter {
+        if self.next.is_none_or(|next| next > now) {
+            return requests;
+        }
+        self.by_writer.retain(|&writer, writes| {
+            if writes.check_at > now {
+                return true;
+            }
+            let waits_until = match writes.stage {
+                Stage::Announced => writes.since + patience.before_request,
+                Stage::Requested(peer) if state_of(peer) == SourceState::Sending => now + patience.for_answer,
+                Stage::Requested(_) | Stage::Overtaken => now,
+            };
+            if waits_until > now {
+                writes.check_at = waits_until;
+                return true;
+            }
+            writes.peers.retain(|peer| state_of(*peer) != SourceState::Disconnected);
+            if writes.peers.is_empty() {
                 return false;
             }
-            if missing.ask_at > now {
-                return true;
-            }
-            if version > missing.version && !grace_period.is_zero() {
-                missing.ask_at = now + grace_period;
-                missing.version = version;
-                return true;
-            }
-            while !missing.peers.is_empty() {
-                let peer = missing.peers.remove(0);
-                if is_up(peer) {
-                    requests.entry(peer).or_default().push(writer);
-                    missing.ask_at = now + timeout;
-                    return true;
-                }
-            }
-            false
+            let peer = writes.peers.remove(0);
+            requests.entry(peer).or_default().push(writer);
+            writes.stage = Stage::Requested(peer);
+            writes.check_at = now + patience.for_answer;
+            true
         });
-        self.next = self.by_writer.values().map(|missing| missing.ask_at).min();
-        requests.into_iter().collect()
+        self.next = self.by_writer.values().map(|writes| writes.check_at).min();
+        requests
+    }
+
+    fn entry(&mut self, now: Time, check_at: Time, writer: NodeId) -> Option<&mut Writes> {
+        if self.by_writer.len() >= MAX_WRITERS && !self.by_writer.contains_key(&writer) {
+            return None;
+        }
+        let new = || Writes { counter: 0, peers: Vec::new(), since: now, check_at, stage: Stage::Announced };
+        Some(self.by_writer.entry(writer).or_insert_with(new))
+    }
+
+    fn check_by(&mut self, at: Time) {
+        self.next = Some(self.next.map_or(at, |next| next.min(at)));
     }
 }
 
@@ -103,74 +183,76 @@ mod tests {
     use super::*;
 
     const WRITER: NodeId = NodeId(7);
-    const TIMEOUT: Duration = Duration::from_secs(1);
+    const DELAY: Duration = Duration::from_millis(100);
+    const PATIENCE: Patience = Patience { before_request: DELAY, for_answer: Duration::from_secs(1) };
+
+    fn at(millis: u64) -> Time {
+        Time::ZERO + Duration::from_millis(millis)
+    }
+
+    const fn dot(counter: u64) -> Dot {
+        Dot { writer: WRITER, counter }
+    }
+
+    /// The peers that the node asks at this time. Peer 2 is gone.
+    fn asked(missing: &mut Missing, millis: u64) -> Vec<u32> {
+        let state_of = |peer| if peer == NodeId(2) { SourceState::Disconnected } else { SourceState::Idle };
+        missing.take_due_requests(at(millis), PATIENCE, state_of).keys().map(|peer| peer.0).collect()
+    }
 
     #[test]
     fn the_node_asks_one_peer_at_a_time_and_the_next_if_there_is_no_answer() {
         let mut missing = Missing::default();
-        missing.add(WRITER, 2, 3, NodeId(1), Time(10));
-        missing.add(WRITER, 2, 5, NodeId(2), Time(12));
-        missing.add(WRITER, 2, 4, NodeId(3), Time(8));
-        let lacking = |_| 2;
-        let up = |peer| peer != NodeId(2);
-        assert!(missing.take_due_requests(Time(9), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
-        assert_eq!(
-            missing.take_due_requests(Time(10), Duration::ZERO, TIMEOUT, lacking, up),
-            [(NodeId(1), vec![WRITER])]
-        );
-        let again = missing.next_deadline().expect("the peer may not answer");
-        assert!(missing.take_due_requests(Time(11), Duration::ZERO, TIMEOUT, lacking, up).is_empty());
-        assert_eq!(
-            missing.take_due_requests(again, Duration::ZERO, TIMEOUT, lacking, up),
-            [(NodeId(3), vec![WRITER])],
-            "2 is gone"
-        );
-        assert!(
-            missing.take_due_requests(again + TIMEOUT, Duration::ZERO, TIMEOUT, lacking, up).is_empty(),
-            "nobody is left"
-        );
-        assert_eq!(missing.next_deadline(), None);
+        for (peer, counter) in [(1, 3), (2, 5), (3, 4)] {
+            missing.add_announced(at(0), DELAY, dot(counter), NodeId(peer));
+        }
+        let asked = [99, 100, 1_099, 1_100, 2_100].map(|millis| asked(&mut missing, millis));
+        assert_eq!(asked, [vec![], vec![1], vec![], vec![3], vec![]]);
+        assert_eq!(missing.next_deadline(), None, "nobody is left");
     }
 
     #[test]
-    fn the_node_does_not_request_writes_that_have_arrived() {
+    fn a_write_that_arrives_by_itself_is_not_requested_and_shows_the_lateness() {
         let mut missing = Missing::default();
-        missing.add(WRITER, 2, 3, NodeId(1), Time(10));
-        assert!(missing.take_due_requests(Time(10), Duration::ZERO, TIMEOUT, |_| 3, |_| true).is_empty());
+        missing.add_announced(at(0), DELAY, dot(3), NodeId(1));
+        missing.record_arrival(at(80), dot(3), NodeId(5));
+        assert_eq!(asked(&mut missing, 100), []);
         assert_eq!(missing.next_deadline(), None);
+        let lateness_ms = [80, 2_080, 60_000].map(|millis| missing.lateness(at(millis)).as_millis());
+        assert_eq!(lateness_ms, [80, 40, 0]);
     }
 
     #[test]
     fn the_node_does_not_request_writes_that_are_under_way_from_a_busy_writer() {
         let mut missing = Missing::default();
-        let up = |_| true;
-        let grace_period = Duration::from_millis(100);
-        let at = |ms| Time(ms * 1_000_000);
-        // Each write is announced 60 ms before it arrives.
-        for counter in 1_u64..100 {
-            let now = at(10 * counter);
-            let version = counter.saturating_sub(6);
-            missing.add(WRITER, version, counter, NodeId(1), now + grace_period);
-            assert!(
-                missing.take_due_requests(now, grace_period, TIMEOUT, |_| version, up).is_empty(),
-                "at {counter}"
-            );
+        // Each write is announced 160 ms before it arrives, and the first one is on time.
+        missing.add_announced(at(0), DELAY, dot(16), NodeId(1));
+        for counter in 1..100 {
+            missing.add_announced(at(10 * counter), DELAY, dot(counter + 16), NodeId(1));
+            missing.record_arrival(at(10 * counter), dot(counter), NodeId(5));
+            assert_eq!(asked(&mut missing, 10 * counter), [], "at {counter}");
         }
-        let stands = |_| 93;
-        assert!(missing.take_due_requests(at(1_100), grace_period, TIMEOUT, stands, up).is_empty());
-        assert_eq!(
-            missing.take_due_requests(at(1_200), grace_period, TIMEOUT, stands, up),
-            [(NodeId(1), vec![WRITER])],
-            "no more came"
-        );
+        assert_eq!(asked(&mut missing, 1_089), []);
+        assert_eq!(asked(&mut missing, 1_090), [1], "no more came");
+    }
+
+    #[test]
+    fn a_gap_is_requested_immediately_and_once_from_the_peer_that_showed_it() {
+        let mut missing = Missing::default();
+        missing.add_announced(at(0), DELAY, dot(3), NodeId(1));
+        missing.add_overtaken(at(10), dot(4), NodeId(5));
+        assert_eq!(asked(&mut missing, 10), [5]);
+        missing.add_overtaken(at(11), dot(5), NodeId(5));
+        assert_eq!(asked(&mut missing, 11), []);
     }
 
     #[test]
     fn the_lists_are_bounded() {
         let mut missing = Missing::default();
         for number in 0..2 * MAX_WRITERS as u32 {
-            missing.add(NodeId(number), 0, 1, NodeId(1), Time(1));
-            missing.add(WRITER, 0, 1, NodeId(number), Time(1));
+            missing.add_announced(at(0), DELAY, Dot { writer: NodeId(number), counter: 1 }, NodeId(1));
+            missing.add_announced(at(0), DELAY, dot(1), NodeId(number));
+            missing.add_overtaken(at(0), dot(1), NodeId(number));
         }
         assert_eq!(missing.by_writer.len(), MAX_WRITERS);
         assert_eq!(missing.by_writer[&WRITER].peers.len(), MAX_PEERS);

@@ -26,6 +26,9 @@ use crate::{
 /// The greatest number of keys of one writer. The node ignores writes to further keys.
 const MAX_KEYS: usize = 1 << 16;
 
+/// Up to this number of writes in a run, nodes with a pool apply them one by one. Other nodes probably take the same steps.
+const SHARED_STEPS_MAX: usize = 3;
+
 /// The state of a node. All nodes of a process use one copy of the logs of a warm boot. A node has its own copy of a log only after a
 /// change. With a pool, nodes with the same changed log use one copy too.
 #[derive(Debug, Default)]
@@ -59,6 +62,35 @@ impl NodeStore {
         if writer.index() >= MAX_MEMBERS || run.iter().all(|entry| entry.dot.counter <= before) {
             return vec![false; run.len()];
         }
+        // A sweep changes more than the log.
+        let is_shared_step =
+            self.pool.is_some() && run.len() <= SHARED_STEPS_MAX && !run.iter().any(sweep::is_sweep);
+        if is_shared_step {
+            return run.iter().map(|write| self.apply_shared(write)).collect();
+        }
+        self.apply_by_copy(writer, run)
+    }
+
+    /// Applies one write. The first node of a process builds the new log, and the others take it over.
+    fn apply_shared(&mut self, write: &Entry) -> bool {
+        let writer = write.dot.writer;
+        let old = self.state.changed_log(writer).cloned();
+        if let Some(old) = &old
+            && let Some(next) = old.after(write)
+        {
+            self.replace(writer, old.version(), next);
+            return true;
+        }
+        let is_new = write.dot.counter > self.version(writer)
+            && self.apply_by_copy(writer, std::slice::from_ref(write)) == [true];
+        if is_new && let Some((old, next)) = old.zip(self.state.changed_log(writer)) {
+            old.set_next(next);
+        }
+        is_new
+    }
+
+    fn apply_by_copy(&mut self, writer: NodeId, run: &[Entry]) -> Vec<bool> {
+        let before = self.version(writer);
         let mut log = LogBuilder::new(self.log(writer), run.len());
         let mut version = before;
         let mut has_swept = false;

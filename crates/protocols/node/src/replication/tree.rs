@@ -2,11 +2,14 @@ use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::util::PeerMap;
+use crate::util::{PeerMap, earliest};
 
 /// A new wave starts after this time and this number of writes. A wave takes one small message over each link.
 const WAVE_INTERVAL: Duration = Duration::from_secs(30);
 const WRITES_PER_WAVE: u64 = 64;
+
+/// The time between two waves while writes are late. The backlogs of the old tree and the requests in the new one would send values twice.
+const CONGESTED_WAVE_INTERVAL: Duration = Duration::from_secs(120);
 
 /// The first member starts the waves. Each of the next members waits this much longer, and starts one if none came.
 const ROOT_STAGGER: Duration = Duration::from_secs(1);
@@ -17,8 +20,9 @@ const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of members, from the first one on, that start a wave when it is due.
 pub(crate) const ROOT_CANDIDATES: usize = 8;
 
-/// A message that builds the tree. A member sends it over all its links, and each node passes it on when it arrives first. The links of
-/// the first arrivals are the shortest paths to the root, and form a spanning tree, as in 802.1D.
+/// A message that builds the tree. A member sends it over all its links, and each node passes it on once it has a parent. A node offers
+/// only some of its partners to become its children, and each node takes the first offer. So the tree has short paths to the root, as
+/// in 802.1D, but no node sends a write more than a few times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wave {
     /// Counts the waves. After the greatest number it starts again at 0.
@@ -27,6 +31,8 @@ pub struct Wave {
     pub root: NodeId,
     /// The number of links from the root to the sender.
     pub distance: u32,
+    /// Whether the sender has room for the receiver as a child.
+    pub offers: bool,
 }
 
 impl Wave {
@@ -40,14 +46,29 @@ impl Wave {
     }
 }
 
+/// A wave that has arrived, and in whose tree this node has no parent yet.
+#[derive(Debug)]
+struct NextWave {
+    wave: Wave,
+    /// The distances of the peers that sent it.
+    distances: PeerMap<u32>,
+    /// The first peer that has room for this node.
+    offered_by: Option<NodeId>,
+    /// The time at which this node takes a parent, even without an offer.
+    due_at: Time,
+}
+
 /// The position of this node in the tree of the latest wave.
 #[derive(Debug, Default)]
 pub(crate) struct Tree {
     wave: Option<Wave>,
+    next: Option<NextWave>,
     /// The next node on the way to the root.
     parent: Option<NodeId>,
     /// Peers whose parent is this node.
     children: Vec<NodeId>,
+    /// Peers for which this node keeps room, until they take it or show that they have another parent.
+    offered: Vec<NodeId>,
     /// Peers from which this node requested a missing write, and peers that requested one from this node. Their links replace one that is
     /// gone.
     backups: Vec<NodeId>,
@@ -69,49 +90,87 @@ impl Tree {
     }
 
     /// Whether the member with this rank must start a wave. `writes` is the present number of writes. The first call starts the timer.
-    pub(crate) fn poll_wave_due(&mut self, now: Time, writes: u64, rank: usize) -> bool {
+    pub(crate) fn poll_wave_due(&mut self, now: Time, writes: u64, rank: usize, is_congested: bool) -> bool {
         let since = *self.since.get_or_insert(now);
+        if self.next.is_some() {
+            return false;
+        }
         if self.wave.is_none() {
             return now >= since + ROOT_STAGGER * rank as u32;
         }
         // A wave arrives before the write that caused it, so other nodes count one less.
         let enough = writes.saturating_sub(self.writes) >= WRITES_PER_WAVE + 2 * rank as u64;
-        enough && now >= since + WAVE_INTERVAL + ROOT_STAGGER * rank as u32
+        let interval = if is_congested { CONGESTED_WAVE_INTERVAL } else { WAVE_INTERVAL };
+        enough && now >= since + interval + ROOT_STAGGER * rank as u32
     }
 
     /// Whether this node has had no parent for so long that it must start a wave, whatever its rank.
     pub(crate) fn needs_wave(&self, now: Time) -> bool {
-        self.is_adrift() && self.since.is_some_and(|since| now >= since + ORPHAN_TIMEOUT)
+        self.is_adrift()
+            && self.next.is_none()
+            && self.since.is_some_and(|since| now >= since + ORPHAN_TIMEOUT)
     }
 
     /// Starts a wave, which builds a new tree with this node as its root. `writes` is the present number of writes.
-    pub(crate) fn begin(&mut self, now: Time, settles: Duration, writes: u64, me: NodeId) -> Wave {
+    pub(crate) fn begin(&mut self, now: Time, settles: Duration, writes: u64, me: NodeId) {
         let epoch = self.wave.map_or(0, |last| last.epoch.wrapping_add(1));
-        let wave = Wave { epoch, root: me, distance: 0 };
-        self.enter(now, settles, writes, wave, None);
-        wave
+        self.enter(now, settles, writes, Wave { epoch, root: me, distance: 0, offers: false }, None);
     }
 
-    /// A wave arrived from a peer. Returns the wave for all other peers if it is new.
-    pub(crate) fn receive(
-        &mut self,
-        now: Time,
-        settles: Duration,
-        writes: u64,
-        from: NodeId,
-        theirs: Wave,
-    ) -> Option<Wave> {
-        let mine = self.wave.as_ref();
-        if mine.is_some_and(|mine| mine.is_same(&theirs)) {
+    /// A wave arrived from a peer. If it is new, this node waits for an offer for at most `patience`. Returns whether the peer has
+    /// declined this node's own offer.
+    pub(crate) fn receive(&mut self, now: Time, patience: Duration, from: NodeId, theirs: Wave) -> bool {
+        if self.wave.is_some_and(|mine| mine.is_same(&theirs)) {
             self.distances.insert(from, theirs.distance);
+            return self.withdraw_offer(from);
         }
-        if mine.is_some_and(|mine| !theirs.replaces(mine)) {
-            return None;
+        let latest = self.next.as_ref().map(|next| next.wave).or(self.wave);
+        if latest.is_none_or(|latest| theirs.replaces(&latest)) {
+            self.next = Some(NextWave {
+                wave: theirs,
+                distances: PeerMap::new(),
+                offered_by: None,
+                due_at: now + patience,
+            });
         }
-        let wave = Wave { distance: theirs.distance.saturating_add(1), ..theirs };
-        self.enter(now, settles, writes, wave, Some(from));
-        self.distances.insert(from, theirs.distance);
-        Some(wave)
+        if let Some(next) = self.next.as_mut().filter(|next| next.wave.is_same(&theirs)) {
+            next.distances.insert(from, theirs.distance);
+            if theirs.offers {
+                next.offered_by = Some(from);
+                next.due_at = now;
+            }
+        }
+        false
+    }
+
+    /// Enters the tree of a new wave, if there is an offer or the wait for one has ended. Returns the parent.
+    pub(crate) fn poll_parent(&mut self, now: Time, settles: Duration, writes: u64) -> Option<NodeId> {
+        let next = self.next.take_if(|next| next.due_at <= now)?;
+        let senders = next.distances.iter();
+        let (parent, distance) =
+            senders.min_by_key(|(peer, distance)| (Some(*peer) != next.offered_by, **distance))?;
+        let wave = Wave { distance: distance.saturating_add(1), offers: false, ..next.wave };
+        self.enter(now, settles, writes, wave, Some(parent));
+        self.distances = next.distances;
+        Some(parent)
+    }
+
+    /// Keeps room for a peer, if it may still need a parent and this node has fewer than `children_max` children. Returns whether it does.
+    pub(crate) fn try_offer(&mut self, peer: NodeId, children_max: usize) -> bool {
+        let is_root = self.wave.is_some_and(|wave| wave.distance == 0);
+        let has_room = self.children.len() + self.offered.len() < children_max + usize::from(is_root);
+        let has_answered = self.distances.contains(peer) || self.contains(peer);
+        let offers = has_room && !has_answered && !self.offered.contains(&peer);
+        if offers {
+            self.offered.push(peer);
+        }
+        offers
+    }
+
+    /// Returns whether there was an offer to this peer.
+    fn withdraw_offer(&mut self, peer: NodeId) -> bool {
+        let index = self.offered.iter().position(|offered| *offered == peer);
+        index.map(|index| self.offered.swap_remove(index)).is_some()
     }
 
     fn enter(&mut self, now: Time, settles: Duration, writes: u64, wave: Wave, parent: Option<NodeId>) {
@@ -125,9 +184,14 @@ impl Tree {
         };
     }
 
-    /// The time at which the links of the previous tree become lazy.
-    pub(crate) const fn deadline(&self) -> Option<Time> {
-        self.settles_at
+    /// The next time for [`Self::poll_parent`] or [`Self::poll_settled`].
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        earliest([self.settles_at, self.next.as_ref().map(|next| next.due_at)])
+    }
+
+    /// Whether the links of the previous tree still carry writes.
+    pub(crate) const fn is_settling(&self) -> bool {
+        self.settles_at.is_some()
     }
 
     /// Whether the links of the previous tree become lazy now. Returns true once.
@@ -147,6 +211,7 @@ impl Tree {
             self.parent = None;
         }
         self.backups.retain(|backup| *backup != peer);
+        self.withdraw_offer(peer);
         if !self.contains(peer) {
             self.children.push(peer);
         }
@@ -159,7 +224,7 @@ impl Tree {
         }
     }
 
-    /// A peer sent only known writes. Returns whether to prune its link. If so, no other link is pruned for the time `settles`: one write
+    /// A peer sent mostly known writes. Returns whether to prune its link. If so, no other link is pruned for the time `settles`: one write
     /// may be late over the first link, and another write over the second.
     pub(crate) fn try_prune(&mut self, now: Time, settles: Duration, peer: NodeId) -> bool {
         let is_link = self.parent == Some(peer) || self.children.contains(&peer);
@@ -186,6 +251,10 @@ impl Tree {
     /// The connection with a peer ended, so its distance is unknown.
     pub(crate) fn forget(&mut self, peer: NodeId) {
         self.distances.remove(peer);
+        self.withdraw_offer(peer);
+        if let Some(next) = &mut self.next {
+            next.distances.remove(peer);
+        }
     }
 
     /// Whether the node has no parent and is not the root.
@@ -213,16 +282,21 @@ mod tests {
         Time::ZERO + Duration::from_millis(millis)
     }
 
+    const PATIENCE: Duration = Duration::from_millis(200);
+
+    /// A wave without an offer.
     fn wave(epoch: u64, root: u32, distance: u32) -> Wave {
-        Wave { epoch, root: NodeId(root), distance }
+        Wave { epoch, root: NodeId(root), distance, offers: false }
     }
 
+    /// Receives a wave with an offer. Returns this node's own wave if it has entered a new tree.
     fn receive(tree: &mut Tree, from: u32, theirs: Wave) -> Option<Wave> {
-        tree.receive(at(0), SETTLES, 0, NodeId(from), theirs)
+        tree.receive(at(0), PATIENCE, NodeId(from), Wave { offers: true, ..theirs });
+        tree.poll_parent(at(0), SETTLES, 0).and(tree.wave())
     }
 
     #[test]
-    fn the_first_arrival_counts_until_a_later_wave_comes() {
+    fn the_first_offer_counts_until_a_later_wave_comes() {
         let mut tree = Tree::default();
         assert_eq!(receive(&mut tree, 5, wave(3, 1, 2)), Some(wave(3, 1, 3)));
         assert_eq!(receive(&mut tree, 6, wave(3, 1, 1)), None);
@@ -231,6 +305,27 @@ mod tests {
         assert_eq!(receive(&mut tree, 6, wave(2, 0, 1)), None, "an earlier wave");
         assert_eq!(receive(&mut tree, 6, wave(3, 0, 1)), Some(wave(3, 0, 2)));
         assert!(tree.contains(NodeId(6)) && !tree.contains(NodeId(5)));
+    }
+
+    #[test]
+    fn a_node_without_an_offer_takes_the_nearest_peer_in_the_end() {
+        let mut tree = Tree::default();
+        tree.receive(at(0), PATIENCE, NodeId(5), wave(0, 1, 3));
+        tree.receive(at(50), PATIENCE, NodeId(6), wave(0, 1, 2));
+        assert_eq!(tree.deadline(), Some(at(200)));
+        assert_eq!(tree.poll_parent(at(199), SETTLES, 0), None);
+        assert_eq!(tree.poll_parent(at(200), SETTLES, 0), Some(NodeId(6)));
+    }
+
+    #[test]
+    fn a_declined_offer_makes_room_for_the_next_one() {
+        let mut tree = Tree::default();
+        receive(&mut tree, 9, wave(0, 9, 0));
+        let offer_all = |tree: &mut Tree| [1, 2, 3, 4].map(|peer| tree.try_offer(NodeId(peer), 2));
+        assert_eq!(offer_all(&mut tree), [true, true, false, false]);
+        tree.adopt(NodeId(0), NodeId(1));
+        assert!(tree.receive(at(0), PATIENCE, NodeId(2), wave(0, 9, 1)));
+        assert_eq!(offer_all(&mut tree), [false, false, true, false]);
     }
 
     #[test]
@@ -252,20 +347,26 @@ mod tests {
     fn the_first_member_starts_a_wave_and_the_next_one_steps_in() {
         let mut tree = Tree::default();
         assert!(
-            tree.poll_wave_due(at(0), 1, 0)
-                && !tree.poll_wave_due(at(0), 1, 1)
-                && tree.poll_wave_due(at(1000), 1, 1)
+            tree.poll_wave_due(at(0), 1, 0, false)
+                && !tree.poll_wave_due(at(0), 1, 1, false)
+                && tree.poll_wave_due(at(1000), 1, 1, false)
         );
-        assert_eq!(tree.begin(at(1000), SETTLES, 1, NodeId(7)), wave(0, 7, 0));
+        tree.begin(at(1000), SETTLES, 1, NodeId(7));
+        assert_eq!(tree.wave(), Some(wave(0, 7, 0)));
         assert!(!tree.is_adrift() && !tree.poll_settled(at(1249)) && tree.poll_settled(at(1250)));
         let next = at(1000) + WAVE_INTERVAL;
-        assert!(!tree.poll_wave_due(at(1250), 100, 0) && !tree.poll_wave_due(next, WRITES_PER_WAVE, 0));
         assert!(
-            tree.poll_wave_due(next, 1 + WRITES_PER_WAVE, 0)
-                && !tree.poll_wave_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1)
+            !tree.poll_wave_due(at(1250), 100, 0, false)
+                && !tree.poll_wave_due(next, WRITES_PER_WAVE, 0, false)
         );
-        assert!(tree.poll_wave_due(next + ROOT_STAGGER, 3 + WRITES_PER_WAVE, 1));
-        assert_eq!(tree.begin(next, SETTLES, 1 + WRITES_PER_WAVE, NodeId(7)).epoch, 1);
+        assert!(
+            tree.poll_wave_due(next, 1 + WRITES_PER_WAVE, 0, false)
+                && !tree.poll_wave_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1, false)
+        );
+        assert!(tree.poll_wave_due(next + ROOT_STAGGER, 3 + WRITES_PER_WAVE, 1, false));
+        assert!(!tree.poll_wave_due(next, 1 + WRITES_PER_WAVE, 0, true), "writes are late");
+        tree.begin(next, SETTLES, 1 + WRITES_PER_WAVE, NodeId(7));
+        assert_eq!(tree.wave(), Some(wave(1, 7, 0)));
     }
 
     #[test]
@@ -301,7 +402,8 @@ mod tests {
     fn epochs_wrap() {
         let mut tree = Tree::default();
         receive(&mut tree, 5, wave(u64::MAX, 1, u32::MAX));
-        assert_eq!(tree.begin(at(0), SETTLES, 0, NodeId(1)).epoch, 0);
+        tree.begin(at(0), SETTLES, 0, NodeId(1));
+        assert_eq!(tree.wave(), Some(wave(0, 1, 0)));
         assert_eq!(receive(&mut tree, 5, wave(u64::MAX, 0, 0)), None, "an earlier wave");
     }
 }

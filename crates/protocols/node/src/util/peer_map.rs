@@ -38,6 +38,17 @@ impl<T> PeerMap<T> {
         }
     }
 
+    pub(crate) fn get_or_insert_default(&mut self, peer: NodeId) -> &mut T
+    where
+        T: Default,
+    {
+        let index = self.index(peer).unwrap_or_else(|index| {
+            self.insert(peer, T::default());
+            index
+        });
+        &mut self.values[index]
+    }
+
     pub(crate) fn remove(&mut self, peer: NodeId) -> Option<T> {
         let index = self.index(peer).ok()?;
         self.peers.remove(index);

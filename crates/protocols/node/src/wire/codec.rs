@@ -93,6 +93,11 @@ mod kind {
     pub(super) const ELECTION: u8 = 19;
     pub(super) const PROPOSAL: u8 = 20;
     pub(super) const WANT: u8 = 14;
+    pub(super) const NAMES: u8 = 13;
+    pub(super) const VERSIONS: u8 = 15;
+    pub(super) const RUN: u8 = 22;
+    pub(super) const ASK_RECEIPT: u8 = 23;
+    pub(super) const RECEIPT: u8 = 24;
 }
 
 const fn kind_of(body: &Body) -> u8 {
@@ -117,6 +122,11 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Election(_) => kind::ELECTION,
         Body::Proposal(_) => kind::PROPOSAL,
         Body::Want { .. } => kind::WANT,
+        Body::Names { .. } => kind::NAMES,
+        Body::Versions(_) => kind::VERSIONS,
+        Body::Run { .. } => kind::RUN,
+        Body::AskReceipt => kind::ASK_RECEIPT,
+        Body::Receipt => kind::RECEIPT,
     }
 }
 
@@ -206,7 +216,12 @@ mod tests {
             Body::Graft,
             Body::Want { eager: true, after: vec![(NodeId(1), 0), (NodeId(700), u64::MAX)] },
             Body::Prune,
-            Body::Wave(Wave { epoch: 1 << 40, root: NodeId(700), distance: 9 }),
+            Body::Wave(Wave { epoch: 1 << 40, root: NodeId(700), distance: u32::MAX, offers: true }),
+            Body::Names { known: u64::MAX, answer: true },
+            Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
+            Body::Run { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
+            Body::AskReceipt,
+            Body::Receipt,
             Body::Rumors(vec![
                 Entry { tag: Tag::new(true, Vec::new()), ..entry(1, 10, b"") },
                 Entry {

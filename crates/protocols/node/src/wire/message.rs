@@ -82,10 +82,19 @@ pub enum Body {
         /// Members outside the common roster, and members whose address has changed.
         updates: Vec<Update>,
     },
+    /// Offers short names for all known members, or accepts such an offer.
+    Names {
+        /// Hash of the set of members that the sender knows. The receiver ignores the message unless it knows the same set.
+        known: u64,
+        /// Whether this accepts an offer.
+        answer: bool,
+    },
     /// Asks for the receiver's digest, because the sender does not know what the receiver lacks.
     AskDigest,
     /// The versions of a range of writers.
     Digest(Digest),
+    /// Announces the versions of a range of writers. The receiver requests what it lacks, unless that arrives along the tree.
+    Versions(Digest),
     /// Writes that the receiver lacks, in the order in which the sender applied them.
     Delta {
         /// Whether the receiver now has all that the sender has.
@@ -95,6 +104,17 @@ pub enum Body {
     },
     /// Writes that the sender passes on to everyone, in the order in which it applied them. The receiver may lack earlier ones.
     Rumors(Vec<Entry>),
+    /// Writes of one writer with gaps between their counters. Later writes have replaced those in the gaps.
+    Run {
+        /// The counter of the writer's last write before these that the sender holds. The receiver needs it first.
+        after: u64,
+        /// The writes, ascending.
+        entries: Vec<Entry>,
+    },
+    /// Asks for a receipt.
+    AskReceipt,
+    /// Confirms that the sender has received all messages before the receiver's oldest open [`AskReceipt`](Self::AskReceipt).
+    Receipt,
     /// Announces writes, ascending. The receiver requests those that it lacks.
     Have(Vec<Dot>),
     /// Makes the receiver the sender's parent in the tree: it sends new writes immediately from now on.

@@ -7,7 +7,7 @@ use rumormill_protocol::{Entry, MAX_KEY_BYTES, NodeId, WIRE_ID_BYTES, varint_len
 pub enum Names {
     /// By their 16-byte identities.
     Full,
-    /// Members of the roster by their numbers, and others by their identities. Both ends have the same roster of this length.
+    /// The first members by their numbers, and others by their identities. Both ends have agreed on a list of this length.
     Roster(u32),
 }
 

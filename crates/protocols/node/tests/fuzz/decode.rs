@@ -7,7 +7,7 @@ pub(crate) fn decode(bytes: &[u8]) {
     let Ok(message) = Message::decode(bytes) else { return };
     for names in [Names::Full, Names::Roster(100)] {
         // With a roster, a digest needs its writers in the order of their numbers. Random input has no order.
-        if names != Names::Full && matches!(message.body, Body::Digest(_)) {
+        if names != Names::Full && matches!(message.body, Body::Digest(_) | Body::Versions(_)) {
             continue;
         }
         for compression in [Compression::None, Compression::Zstd] {

@@ -5,7 +5,7 @@ use std::{
 };
 
 use rumormill_node::{
-    Body, Compression, Config, Dissemination, Hello, Message, Names, Node, Peers, StateTransfer,
+    Body, Compression, Config, Dissemination, Hello, Message, Names, Node, Peers, StateTransfer, Wave,
 };
 use rumormill_protocol::{
     Command, Contact, Dot, Entry, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output, Protocol, Reader, Start, Tag,
@@ -103,6 +103,9 @@ impl Rig {
                 let body = match body {
                     Body::Hello(meet) => Body::Hello(Hello { answer: true, ..meet }),
                     Body::Ping { seq, .. } => Body::Ack { seq, updates: Vec::new() },
+                    Body::Names { known, .. } => Body::Names { known, answer: true },
+                    Body::AskReceipt => Body::Receipt,
+                    Body::Wave(wave) => Body::Wave(Wave { epoch: wave.epoch.wrapping_add(1), ..wave }),
                     other => other,
                 };
                 self.hear(peer, body);
@@ -185,8 +188,8 @@ fn things(body: &Body) -> usize {
         }
         Body::Updates(updates) => updates.len(),
         Body::Members { dense, updates, .. } => dense.len() + updates.len(),
-        Body::Digest(digest) => digest.versions.iter().count(),
-        Body::Delta { entries, .. } | Body::Rumors(entries) => entries.len(),
+        Body::Digest(digest) | Body::Versions(digest) => digest.versions.iter().count(),
+        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => entries.len(),
         Body::FullState(part) => part.entries().count(),
         Body::Have(dots) => dots.len(),
         Body::Want { after, .. } => after.len(),

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
+use super::suspicion::published_length;
 use crate::{
     membership::Membership,
     node::{Context, Liveness},
 };
 
-/// Both ends of a connection probe each other once in as many protocol periods as they have partners. A peer that is silent for
+/// A connection has a probe about once in as many protocol periods as a node has partners. A peer that is silent for
 /// this many periods longer was out of reach.
 const LATE_PERIODS: u32 = 2;
 
@@ -38,7 +39,7 @@ impl Membership {
     }
 
     /// Whether a cut between this node and `peer` may have ended less than `term` ago.
-    fn is_fresh(&self, cx: &Context, peer: NodeId, term: Duration) -> bool {
+    pub(crate) fn is_fresh(&self, cx: &Context, peer: NodeId, term: Duration) -> bool {
         self.regained_at.is_some_and(|at| cx.now.since(at) < term)
             && Self::contact(cx, peer).is_none_or(|contact| cx.now.since(contact.since) < term)
     }
@@ -59,24 +60,32 @@ impl Membership {
         let silence = cx.now.since(std::mem::replace(&mut contact.heard_at, cx.now));
         // The first condition is seldom true. It saves the logarithm in the second one.
         if silence >= cx.config.protocol_period * (cx.config.partners as u32 + LATE_PERIODS)
-            && silence >= cx.suspicion_timeout()
+            && silence >= cx.shortest_suspicion()
         {
             self.regain_contact(cx, peer);
         }
     }
 
-    /// Whether the death of `member` that `peer` reports may be a verdict from the other side of a cut. Then it counts as a
-    /// suspicion, which the member can refute.
-    pub(in crate::membership) fn doubts_death(&self, cx: &Context, peer: NodeId, member: NodeId) -> bool {
-        let term = cx.suspicion_timeout();
+    /// Decides whether the death of `member` that `peer` reports may be a verdict from the other side of a cut. Then it counts as a
+    /// suspicion, which the member can refute. Returns the length of this suspicion.
+    pub(in crate::membership) fn doubt_death(
+        &self,
+        cx: &Context,
+        peer: NodeId,
+        member: NodeId,
+    ) -> Option<Duration> {
+        let shortest = cx.shortest_suspicion();
         // A dead member was silent for at least as long as a suspicion lasts.
-        let was_heard = Self::last_heard_at(cx, member).is_some_and(|heard| cx.now.since(heard) < term);
-        was_heard
+        let was_heard = Self::last_heard_at(cx, member).is_some_and(|heard| cx.now.since(heard) < shortest);
+        let follows_a_cut = was_heard
             || self.distrusts(cx, peer)
-            || self.is_fresh(cx, peer, term)
-            || self.isolation.doubts(cx.now, peer, term)
-            || self.misses_partners(cx)
-            || self.is_sudden(cx, member, term)
+            || self.is_fresh(cx, peer, shortest)
+            || self.isolation.doubts(cx.now, peer, cx.refutation_timeout())
+            || self.is_sudden(cx, member, shortest);
+        if follows_a_cut {
+            return Some(cx.refutation_timeout());
+        }
+        self.misses_partners(cx).then(|| published_length(shortest))
     }
 
     /// Whether this node suspects several partners. Then a cut is more likely than as many crashes.
@@ -85,11 +94,11 @@ impl Membership {
             && cx.partners.iter().filter(|partner| self.distrusts(cx, *partner)).nth(1).is_some()
     }
 
-    /// Whether a death comes too soon after the suspicion. Uniform peers receive a suspicion long before it runs out, unless it
+    /// Whether a death comes too soon after the suspicion. Nodes receive a suspicion long before it runs out, unless it
     /// was raised on the other side of a cut.
     fn is_sudden(&self, cx: &Context, member: NodeId, term: Duration) -> bool {
-        !cx.config.is_sticky()
-            && self.suspicions.started_at(member).is_none_or(|since| cx.now.since(since) < term / 2)
+        let was_refuted = cx.config.is_sticky() && !self.suspects(cx, member);
+        was_refuted || self.suspicions.started_at(member).is_none_or(|since| cx.now.since(since) < term / 2)
     }
 
     /// Whether this node suspects a peer or has declared it dead.

@@ -60,7 +60,7 @@ impl Membership {
     pub(in crate::membership) fn is_isolated(&self, cx: &Context) -> bool {
         let silence = cx.now.since(self.isolation.heard);
         silence >= cx.config.protocol_period * SILENT_PERIODS
-            && silence >= cx.suspicion_timeout()
+            && silence >= cx.shortest_suspicion()
             && !cx.stall.is_blocked()
     }
 
@@ -104,7 +104,7 @@ impl Membership {
     /// get more time to refute, and this node doubts reported deaths for a while. A member that was cut off alone has told nobody of any
     /// deaths.
     pub(in crate::membership) fn record_return(&mut self, cx: &Context, member: NodeId) {
-        let term = cx.suspicion_timeout();
+        let term = cx.refutation_timeout();
         let before = self.isolation.returned_members.replace((member, cx.now));
         if before.is_none_or(|(other, at)| other == member || cx.now.since(at) > term) {
             return;
@@ -115,9 +115,7 @@ impl Membership {
         self.isolation.doubts_until = cx.now + term;
     }
 
-    /// Applies what a member table says, or a death that this node doubts. After a cut each side holds the other for dead. So a death
-    /// counts as a suspicion, which the member can refute. The reporter has waited for the end of a suspicion already. The new one
-    /// therefore lasts only as long as in SWIM.
+    /// Applies what a member table says. After a cut, each side has declared the other one dead. So this node doubts each death.
     pub(crate) fn apply_table(
         &mut self,
         cx: &mut Context,
@@ -125,13 +123,28 @@ impl Membership {
         member: NodeId,
         reported: MemberState,
     ) {
-        if !cx.members.state(member).is_member() || reported.status() != Status::Dead {
-            return self.apply(cx, Some(from), Update::new(member, reported));
+        let update = Update::new(member, reported);
+        if cx.members.state(member).is_member() && reported.status() == Status::Dead {
+            self.apply_doubted_death(cx, from, update, cx.refutation_timeout());
+        } else {
+            self.apply(cx, Some(from), update);
         }
-        let suspect = reported.with(Status::Suspect);
+    }
+
+    /// Applies a reported death as a suspicion, which the member can refute. The reporter has waited for the end of a suspicion already.
+    /// The new one therefore lasts at most `term`, even without confirmations.
+    pub(in crate::membership) fn apply_doubted_death(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        death: Update,
+        term: Duration,
+    ) {
+        let member = death.member;
+        let suspect = death.state.with(Status::Suspect);
         let is_news = suspect > cx.members.state(member);
         self.apply(cx, Some(from), Update::new(member, suspect));
-        self.suspicions.cap_duration(cx.now, member, suspect, cx.suspicion_timeout());
+        self.suspicions.cap_duration(cx.now, member, suspect, term);
         // The member may be on this side, and all its partners on the other. Then only a node of this side can tell it.
         let share = (DOUBTING_NODES / cx.members.count() as f64).min(1.0);
         if is_news && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(share) {

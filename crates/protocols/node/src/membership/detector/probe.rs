@@ -10,6 +10,9 @@ const MAX_RELAYS: usize = 64;
 /// Sequence numbers stay below this limit, so that with a flag they take at most two bytes.
 const SEQ_LIMIT: u16 = 1 << 13;
 
+/// The number of a ping that belongs to no probe. Its ack only shows that the peer lives.
+pub(super) const UNNUMBERED: u16 = SEQ_LIMIT;
+
 /// The present probe of this node, and its probes for others.
 #[derive(Debug, Default)]
 pub(crate) struct Prober {

@@ -31,6 +31,8 @@ struct Suspicion {
     confirmations_needed: u8,
     /// Whether this node has planned to probe the member because of the suspicion.
     checked: bool,
+    /// Whether this node has sent the member its last ping.
+    has_last_ping: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,12 +60,12 @@ impl Timeouts {
     }
 
     /// Lifeguard: confirmations shorten the suspicion. A cluster with too few members to confirm it uses plain SWIM.
-    pub(crate) fn until_confirmed(min: Duration, max_mult: f64, members: usize) -> Self {
+    pub(crate) fn until_confirmed(min: Duration, max: Duration, members: usize) -> Self {
         // Subtract the suspect and this node, which cannot confirm the suspicion.
         if members.saturating_sub(2) < CONFIRMATIONS {
             return Self::fixed(min);
         }
-        Self { min, max: min.mul_f64(max_mult), confirmations_needed: CONFIRMATIONS }
+        Self { min, max, confirmations_needed: CONFIRMATIONS }
     }
 
     /// The same suspicion if at most `confirmations` can arrive.
@@ -82,6 +84,11 @@ fn length(min: Duration, max: Duration, confirmations: usize, enough: usize) -> 
     max.saturating_sub(max.saturating_sub(min).mul_f64(share)).max(min)
 }
 
+/// The part of the shortest suspicion for which all nodes know it. The partners of the member know it earlier.
+pub(super) fn published_length(shortest: Duration) -> Duration {
+    shortest * 3 / 4
+}
+
 impl Suspicions {
     /// Starts a suspicion.
     pub(crate) fn raise(
@@ -98,6 +105,7 @@ impl Suspicions {
             accused_by: 0,
             confirmations_needed: term.confirmations_needed.min(CONFIRMATIONS) as u8,
             checked: false,
+            has_last_ping: false,
         };
         if let Some(accuser) = accuser {
             suspicion.add_accuser(accuser);
@@ -118,9 +126,10 @@ impl Suspicions {
         accuser: NodeId,
     ) -> bool {
         let Some(suspicion) = self.open.get_mut(member) else { return false };
-        let full =
-            suspicion.accused_by > suspicion.confirmations_needed || suspicion.confirmations_needed == 0;
-        if suspicion.suspected_as != suspected_as || full || suspicion.accusers().contains(&accuser) {
+        if suspicion.suspected_as != suspected_as
+            || suspicion.is_confirmed()
+            || suspicion.accusers().contains(&accuser)
+        {
             return false;
         }
         suspicion.add_accuser(accuser);
@@ -159,6 +168,16 @@ impl Suspicions {
         self.open.get(member).is_some_and(|suspicion| suspicion.suspected_as == suspected_as)
     }
 
+    /// The accusers of this suspicion, while further confirmations would shorten it.
+    pub(crate) fn accusers_if_unconfirmed(
+        &self,
+        member: NodeId,
+        suspected_as: MemberState,
+    ) -> Option<&[NodeId]> {
+        let suspicion = self.open.get(member).filter(|suspicion| suspicion.suspected_as == suspected_as)?;
+        (!suspicion.is_confirmed()).then(|| suspicion.accusers())
+    }
+
     /// The start of the suspicion of a member.
     pub(crate) fn started_at(&self, member: NodeId) -> Option<Time> {
         self.clocks.get(member).map(|clock| clock.since)
@@ -188,6 +207,25 @@ impl Suspicions {
         self.next
     }
 
+    /// The suspect that [`pop`](Self::pop) would return.
+    pub(crate) fn peek(&self, now: Time) -> Option<NodeId> {
+        self.ends.peek().filter(|Reverse((end, _))| *end <= now).map(|Reverse((_, member))| *member)
+    }
+
+    /// Extends a suspicion until `end`, so that the member can answer a last ping. Returns true only once for each suspicion.
+    pub(crate) fn claim_last_ping(&mut self, member: NodeId, end: Time) -> bool {
+        let Some((suspicion, clock)) = self.open.get_mut(member).zip(self.clocks.get_mut(member)) else {
+            return false;
+        };
+        if std::mem::replace(&mut suspicion.has_last_ping, true) {
+            return false;
+        }
+        clock.end = end;
+        self.ends.push(Reverse((end, member)));
+        self.drop_stale_deadlines();
+        true
+    }
+
     /// Removes a suspicion that has run out. Returns the suspect, its state at that time, and the start of the suspicion.
     pub(crate) fn pop(&mut self, now: Time) -> Option<(NodeId, MemberState, Time)> {
         if self.next()? > now {
@@ -200,11 +238,12 @@ impl Suspicions {
         Some((member, suspicion.suspected_as, clock.since))
     }
 
-    /// Restarts the clock of a suspicion. It then lasts at least its shortest length, even if others confirm it.
-    pub(crate) fn restart(&mut self, now: Time, member: NodeId) {
+    /// A suspicion becomes known to all nodes. From now on, it lasts at least its [`published_length`], even if others confirm it.
+    pub(crate) fn publish(&mut self, now: Time, member: NodeId) {
         if let Some(clock) = self.clocks.get_mut(member) {
-            clock.since = now;
-            clock.end = clock.end.max(now + clock.min);
+            let counted = now.since(clock.since).min(clock.min - published_length(clock.min));
+            clock.since = Time(now.nanos() - counted.as_nanos() as u64);
+            clock.end = clock.end.max(clock.since + clock.min);
             self.ends.push(Reverse((clock.end, member)));
             self.drop_stale_deadlines();
         }
@@ -242,6 +281,10 @@ impl Suspicion {
         self.accused_by += 1;
     }
 
+    const fn is_confirmed(&self) -> bool {
+        self.accused_by > self.confirmations_needed || self.confirmations_needed == 0
+    }
+
     fn accusers(&self) -> &[NodeId] {
         &self.accusers[..self.accused_by as usize]
     }
@@ -265,7 +308,7 @@ mod tests {
     }
 
     fn term() -> Timeouts {
-        Timeouts::until_confirmed(Duration::from_secs(10), 6.0, 100)
+        Timeouts::until_confirmed(Duration::from_secs(10), Duration::from_secs(60), 100)
     }
 
     /// Computed by hand from the paper's formula. With Min 10 s, Max 60 s and K = 3, log(2)/log(4) = 1/2 and
@@ -353,7 +396,7 @@ mod tests {
     #[test]
     fn with_too_few_members_to_confirm_it_a_suspicion_lasts_as_in_swim() {
         let least = Duration::from_secs(10);
-        assert_eq!(Timeouts::until_confirmed(least, 6.0, 4), Timeouts::fixed(least));
-        assert_eq!(Timeouts::until_confirmed(least, 6.0, 5).max, Duration::from_secs(60));
+        assert_eq!(Timeouts::until_confirmed(least, 6 * least, 4), Timeouts::fixed(least));
+        assert_eq!(Timeouts::until_confirmed(least, 6 * least, 5).max, Duration::from_secs(60));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{Cause, Channel, NodeId, Output, Status, Time};
 
-use super::{health::nack_timeout, probe::Answered, suspicion::Timeouts};
+use super::{PERIODS_PER_PROBE, health::nack_timeout, probe::Answered, suspicion::Timeouts};
 use crate::{
     config::Peers,
     membership::Membership,
@@ -81,10 +81,15 @@ impl Membership {
         }
         // A partner that others suspect comes first. This node has a connection with it and can check.
         let suspected = cx.partners.iter().find(|peer| self.suspicions.claim_check(cx.start.me, *peer));
-        if let Some(peer) = suspected {
-            cx.partners.probe_next(peer);
+        self.periods = self.periods.wrapping_add(1);
+        let is_due = suspected.is_some()
+            || self.periods.is_multiple_of(PERIODS_PER_PROBE)
+            || self.suspicions.next().is_some() && cx.partners.iter().any(|peer| self.suspects(cx, peer));
+        if !is_due {
+            return None;
         }
-        cx.partners.choose_probe_target(cx.now)
+        let heard_at = |peer| cx.links.contact(peer).map(|contact| contact.heard_at);
+        cx.partners.choose_probe_target(cx.now, suspected, heard_at)
     }
 
     /// Tells a dead member now and then that it counts as dead. If it was only cut off, it refutes that and returns.
@@ -198,7 +203,15 @@ impl Membership {
 
     /// Declares members dead whose suspicions have run out.
     pub(crate) fn expire_suspicions(&mut self, cx: &mut Context) {
-        while let Some((member, suspected_as, since)) = self.suspicions.pop(cx.now) {
+        if cx.stall.is_blocked() && cx.config.partners_decide() {
+            // Refutations may wait among the blocked packets.
+            return self.suspicions.postpone(cx.now, cx.config.protocol_period);
+        }
+        while let Some(member) = self.suspicions.peek(cx.now) {
+            if self.send_last_ping(cx, member) {
+                continue;
+            }
+            let Some((member, suspected_as, since)) = self.suspicions.pop(cx.now) else { return };
             let state = cx.members.state(member);
             if !state.is_member() || state.with(Status::Suspect) != suspected_as {
                 continue;
@@ -247,11 +260,13 @@ fn may_help(cx: &Context, suspect: NodeId, helper: NodeId) -> bool {
 
 /// The length of a new suspicion of a member.
 pub(in crate::membership) fn suspicion_timeouts(cx: &Context, member: NodeId) -> Timeouts {
-    let timeout_min = cx.suspicion_timeout();
+    let min = cx.shortest_suspicion();
     if !cx.config.lifeguard.suspicion {
-        return Timeouts::fixed(timeout_min);
+        return Timeouts::fixed(min);
     }
-    let term = Timeouts::until_confirmed(timeout_min, cx.config.suspicion_max_mult, cx.members.count());
+    let members = cx.members.count();
+    let max = cx.config.suspicion_timeout(members).mul_f64(cx.config.suspicion_max_mult).max(min);
+    let term = Timeouts::until_confirmed(min, max, members);
     // Among sticky peers, a member's partners confirm suspicions to each other. Other nodes receive no confirmations.
     if cx.partners.contains(member) {
         return term.with_at_most(cx.partners_of(member).len().saturating_sub(1));

@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, time::Duration};
 
-use rand::{RngExt, seq::SliceRandom};
+use rand::RngExt;
 use rumormill_protocol::{NodeId, Random, Time};
 
 use super::rings::{Neighbours, Rings};
@@ -45,9 +45,6 @@ pub(crate) struct Partners {
     next_dial: Option<Time>,
     /// Whether each partner was connected at some time.
     all_were_up: bool,
-    /// The partners in the order of their probes. A new one enters at a random place.
-    order: Vec<NodeId>,
-    next_in_order: usize,
     /// This node's next move on each ring.
     own_moves: Vec<Time>,
     /// The time to compute the partners again.
@@ -63,11 +60,18 @@ struct Partner {
     /// The time to dial, if no connection comes up before. `None` once the node has dialled.
     dial_at: Option<Time>,
     was_up: bool,
+    /// Whether a dial has failed, so that a probe need not wait for the connection.
+    is_unreachable: bool,
+    probed_at: Time,
+    /// A random number. It orders partners that were silent equally long.
+    turn: u16,
 }
 
 /// The connections to open and to close.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
+    /// All new partners. This node dials only some of them.
+    pub(crate) added: Vec<NodeId>,
     pub(crate) connect: Vec<NodeId>,
     pub(crate) disconnect: Vec<NodeId>,
 }
@@ -80,8 +84,6 @@ impl Partners {
             wanted: PeerMap::new(),
             next_dial: None,
             all_were_up: true,
-            order: Vec::new(),
-            next_in_order: 0,
             own_moves: Vec::new(),
             next_reading: None,
             last_reading: None,
@@ -113,7 +115,6 @@ impl Partners {
             }
             keep
         });
-        self.order.retain(|peer| wanted.contains(peer));
         for &peer in &wanted {
             if self.wanted.contains(peer) {
                 continue;
@@ -129,13 +130,17 @@ impl Partners {
             if mine {
                 changes.connect.push(peer);
             }
+            changes.added.push(peer);
             let dial_at = (!mine).then_some(now + DIAL_GRACE);
-            self.wanted.insert(peer, Partner { since: now, dial_at, was_up: false });
-            let index = random.random_range(0..=self.order.len());
-            self.order.insert(index, peer);
-        }
-        if moved.is_empty() {
-            self.order.shuffle(random);
+            let partner = Partner {
+                since: now,
+                dial_at,
+                was_up: false,
+                is_unreachable: false,
+                probed_at: Time::ZERO,
+                turn: random.random(),
+            };
+            self.wanted.insert(peer, partner);
         }
         self.mark_changed();
         let rings = &self.rings;
@@ -228,37 +233,34 @@ impl Partners {
         self.wanted.peers()
     }
 
-    /// Advances to the next partner to probe. `None` while the first connections come up.
-    pub(crate) fn choose_probe_target(&mut self, now: Time) -> Option<NodeId> {
+    /// Chooses the partner to probe: `first`, or else the one that was neither heard nor probed for the longest time. A probe shows both
+    /// ends that the other one lives, so a link needs only one. `None` while the first connections come up.
+    pub(crate) fn choose_probe_target(
+        &mut self,
+        now: Time,
+        first: Option<NodeId>,
+        heard_at: impl Fn(NodeId) -> Option<Time>,
+    ) -> Option<NodeId> {
         self.hold.take_if(|end| now >= *end || self.all_were_up);
         if self.hold.is_some() {
             return None;
         }
         let settle = SETTLE_MAX.min(self.rings.stay() / SETTLE_DIVISOR);
-        for _ in 0..self.order.len() {
-            let peer = self.order[self.next_in_order % self.order.len()];
-            self.next_in_order = (self.next_in_order + 1) % self.order.len();
-            if self.all_were_up {
-                return Some(peer);
-            }
-            let partner = self.wanted.get(peer)?;
-            if partner.was_up || now.since(partner.since) >= settle {
-                return Some(peer);
-            }
-        }
-        None
+        let ready = self.wanted.iter_mut().filter(|(_, partner)| {
+            partner.was_up || partner.is_unreachable || now.since(partner.since) >= settle
+        });
+        let (peer, partner) = ready.min_by_key(|(peer, partner)| {
+            let silent_since = partner.probed_at.max(heard_at(*peer).unwrap_or(Time::ZERO));
+            (Some(*peer) != first, silent_since, partner.turn)
+        })?;
+        partner.probed_at = now;
+        Some(peer)
     }
 
-    /// Makes a partner the next one to probe. The order of the other partners stays the same.
-    pub(crate) fn probe_next(&mut self, peer: NodeId) {
-        let Some(at) = self.order.iter().position(|partner| *partner == peer) else { return };
-        let next = self.next_in_order % self.order.len();
-        if at >= next {
-            self.order[next..=at].rotate_right(1);
-            self.next_in_order = next;
-        } else {
-            self.order[at..next].rotate_left(1);
-            self.next_in_order = next - 1;
+    /// A dial failed. If the peer is a new partner, the node probes it without waiting for a connection.
+    pub(crate) fn mark_unreachable(&mut self, peer: NodeId) {
+        if let Some(partner) = self.wanted.get_mut(peer) {
+            partner.is_unreachable = true;
         }
     }
 

@@ -107,11 +107,6 @@ impl LinkQueue {
         }
     }
 
-    /// The connections that lack an update.
-    pub(crate) fn lagging_mask(&self) -> LinkSet {
-        self.sent.iter().fold(0, |behind, sent| behind | !sent)
-    }
-
     /// Takes at most `most` updates that this connection lacks, the oldest first.
     pub(crate) fn take_for(&mut self, link: LinkSet, most: usize) -> Vec<Update> {
         let lacking = self.sent.iter().filter(|sent| **sent & link == 0).count();
@@ -176,13 +171,12 @@ mod tests {
         queue.record_duplicate(NodeId(2), MemberState::alive(9), 0b10);
         assert_eq!(queue.take_for(0b10, 1), [update(1, 1)], "the oldest first");
         assert_eq!(queue.take_for(0b10, 9), [update(2, 1)]);
-        assert_eq!(queue.lagging_mask() & 0b11, 0b01);
         queue.settle(0b11);
         assert_eq!(queue.waiting.len(), 1, "an update that all have is dropped");
         queue.record_duplicate(NodeId(2), MemberState::alive(1), 0b01);
-        assert_eq!(queue.lagging_mask() & 0b01, 0);
+        assert_eq!(queue.take_for(0b01, 9), []);
         queue.forget(0b10);
-        assert_eq!(queue.lagging_mask() & 0b10, 0b10, "a new connection has not received it");
+        assert_eq!(queue.take_for(0b10, 9), [update(2, 1)], "a new connection has not received it");
         queue.settle(0b01);
         assert!(queue.is_empty());
     }

@@ -38,6 +38,11 @@ impl Snapshot {
         }
     }
 
+    /// The log of a writer, if it has changed since the warm boot.
+    pub(crate) fn changed_log(&self, writer: NodeId) -> Option<&Arc<WriterLog>> {
+        self.index(writer).ok().map(|index| &self.changed[index].1)
+    }
+
     /// A write, unless a later one has replaced it.
     pub(crate) fn entry(&self, dot: Dot) -> Option<&Entry> {
         let log = self.log(dot.writer);

@@ -176,7 +176,7 @@ impl StatePage {
     ) -> Option<usize> {
         let boot = self.boot()?;
         let unchanged = self.boot_page()?;
-        if names != Names::Roster(unchanged.roster) {
+        if !unchanged.has_short_names(names) {
             return None;
         }
         let mut bytes = 0;
@@ -226,6 +226,8 @@ pub(crate) struct BootPage {
     /// The length of all names if members of the roster have short ones.
     short_names: usize,
     roster: u32,
+    /// Whether the page names a member outside the roster.
+    has_outsiders: bool,
     /// The compressed length of the message with short names.
     compressed_bytes: OnceLock<usize>,
 }
@@ -248,6 +250,8 @@ impl BootPage {
             last.full_names += FULL_NAME_BYTES + mentioned_bytes(Names::Full, log);
             let short = Names::Roster(roster);
             last.short_names += name_bytes(short, writer) + mentioned_bytes(short, log);
+            let mut mentioned = log.iter().flat_map(|entry| entry.tag.context());
+            last.has_outsiders |= writer.0 >= roster || mentioned.any(|dot| dot.writer.0 >= roster);
         }
         pages
     }
@@ -262,6 +266,7 @@ impl BootPage {
             full_names: 0,
             short_names: 0,
             roster: 0,
+            has_outsiders: false,
             compressed_bytes: OnceLock::new(),
         }
     }
@@ -270,8 +275,13 @@ impl BootPage {
     fn name_bytes(&self, names: Names) -> Option<usize> {
         match names {
             Names::Full => Some(self.full_names),
-            Names::Roster(length) => (length == self.roster).then_some(self.short_names),
+            Names::Roster(_) => self.has_short_names(names).then_some(self.short_names),
         }
+    }
+
+    /// Whether these names are those of the roster for all members in the page.
+    fn has_short_names(&self, names: Names) -> bool {
+        matches!(names, Names::Roster(length) if length == self.roster || length > self.roster && !self.has_outsiders)
     }
 }
 

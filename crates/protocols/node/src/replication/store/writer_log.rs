@@ -1,4 +1,8 @@
-use std::{collections::BTreeMap, ops::Deref, sync::OnceLock};
+use std::{
+    collections::BTreeMap,
+    ops::Deref,
+    sync::{Arc, Mutex, OnceLock, PoisonError, Weak},
+};
 
 use rumormill_protocol::{Entry, Key, NodeId, varint_len};
 
@@ -13,13 +17,32 @@ pub(crate) struct WriterLog {
     /// The number of members in the contexts of its writes.
     mentions: usize,
     compressed_bytes: OnceLock<usize>,
+    /// This log after one more write, if a node of this process holds that. The next node with the same write then copies nothing.
+    next: Mutex<Weak<Self>>,
 }
 
 impl WriterLog {
     pub(crate) fn new(entries: Vec<Entry>) -> Self {
         let bytes = run_bytes(&entries);
         let mentions = mentions(&entries);
-        Self { bytes, mentions, entries: entries.into(), compressed_bytes: OnceLock::new() }
+        Self {
+            bytes,
+            mentions,
+            entries: entries.into(),
+            compressed_bytes: OnceLock::new(),
+            next: Mutex::default(),
+        }
+    }
+
+    /// This log after `write`, if it is known.
+    pub(crate) fn after(&self, write: &Entry) -> Option<Arc<Self>> {
+        let next = self.next.lock().unwrap_or_else(PoisonError::into_inner).upgrade()?;
+        (next.last() == Some(write)).then_some(next)
+    }
+
+    /// Remembers the log that one more write makes of this one.
+    pub(crate) fn set_next(&self, next: &Arc<Self>) {
+        *self.next.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(next);
     }
 
     /// The length on the wire without member names.

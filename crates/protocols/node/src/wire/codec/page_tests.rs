@@ -137,7 +137,12 @@ fn the_examples_are_what_is_written() {
                 },
             },
         }),
-        Body::Wave(Wave { epoch: 7, root: NodeId(1), distance: 3 }),
+        Body::Wave(Wave { epoch: 7, root: NodeId(1), distance: 3, offers: true }),
+        Body::Names { known: 300, answer: true },
+        Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
+        Body::Run { after: 6, entries: vec![entry(9)] },
+        Body::AskReceipt,
+        Body::Receipt,
     ];
     let mut written: BTreeMap<u8, Vec<Vec<u8>>> = BTreeMap::new();
     for body in bodies {

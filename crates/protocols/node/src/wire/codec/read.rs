@@ -64,11 +64,14 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::HAVE => Body::Have(dots(&mut reader)?),
         kind::GRAFT => Body::Graft,
         kind::PRUNE => Body::Prune,
-        kind::WAVE => Body::Wave(Wave {
-            epoch: reader.varint()?,
-            root: name(&mut reader)?,
-            distance: reader.varint_u32()?,
-        }),
+        kind::WAVE => Body::Wave(wave(&mut reader)?),
+        kind::NAMES => {
+            Body::Names { known: u64::from_le_bytes(reader.array()?), answer: reader.varint()? & 1 == 1 }
+        }
+        kind::VERSIONS => Body::Versions(digest(&mut reader)?),
+        kind::RUN => Body::Run { after: reader.varint()?, entries: entries(&mut reader)? },
+        kind::ASK_RECEIPT => Body::AskReceipt,
+        kind::RECEIPT => Body::Receipt,
         kind::ELECTION => Body::Election(quorum::election(&mut reader)?),
         kind::PROPOSAL => Body::Proposal(quorum::proposal(&mut reader)?),
         kind::FULL_STATE => Body::FullState(entries(&mut reader)?.into()),
@@ -77,6 +80,14 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
     };
     reader.finish()?;
     Ok(body)
+}
+
+fn wave(reader: &mut Reader<'_>) -> Result<Wave, DecodeError> {
+    let epoch = reader.varint()?;
+    let root = name(reader)?;
+    let number = reader.varint()?;
+    let distance = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
+    Ok(Wave { epoch, root, distance, offers: number & 1 == 1 })
 }
 
 fn seq(reader: &mut Reader<'_>) -> Result<u16, DecodeError> {

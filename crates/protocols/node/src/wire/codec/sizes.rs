@@ -45,7 +45,8 @@ fn body_bytes(message: &Message) -> usize {
     if let Body::FullState(part) = &message.body {
         return part.bytes(message.names);
     }
-    if let Body::Digest(Digest { first, end, versions }) = &message.body
+    if let Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) =
+        &message.body
         && let Some(bytes) = versions.bytes(message.names)
     {
         return varint_len(u64::from(*first)) + varint_len(u64::from(*end)) + bytes;
@@ -55,7 +56,9 @@ fn body_bytes(message: &Message) -> usize {
 
 fn compressed_bytes(message: &Message, payload: usize) -> usize {
     match &message.body {
-        Body::Delta { entries, .. } | Body::Rumors(entries) if entries.len() == 1 => {
+        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. }
+            if entries.len() == 1 =>
+        {
             payload - saved_bytes(&entries[0]).min(payload - 1)
         }
         Body::FullState(part) => {
@@ -66,7 +69,7 @@ fn compressed_bytes(message: &Message, payload: usize) -> usize {
             );
             about.map_or_else(|| measure_by_encoding(message), |bytes| bytes.clamp(1, payload))
         }
-        Body::Digest(Digest { first, end, versions }) => {
+        Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) => {
             let about = versions.compressed_bytes(message.names, |versions| {
                 let body = Body::Digest(Digest { first: *first, end: *end, versions });
                 measure_by_encoding(&Message { body, ..*message })

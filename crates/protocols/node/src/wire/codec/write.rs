@@ -48,13 +48,20 @@ impl<S: Sink> Writer<'_, S> {
                 }
                 self.put_updates(updates);
             }
-            Body::AskDigest => {}
-            Body::Digest(digest) => self.put_digest(digest),
+            Body::Names { known, answer } => {
+                self.out.put(&known.to_le_bytes());
+                self.put_number(u64::from(*answer));
+            }
+            Body::Digest(digest) | Body::Versions(digest) => self.put_digest(digest),
             Body::Delta { complete, entries } => {
                 self.put_number(u64::from(*complete));
                 self.put_entries(entries);
             }
             Body::Rumors(entries) => self.put_entries(entries),
+            Body::Run { after, entries } => {
+                self.put_number(*after);
+                self.put_entries(entries);
+            }
             Body::Have(dots) => {
                 for run in dots.chunk_by(|previous, next| {
                     previous.writer == next.writer && previous.counter <= next.counter
@@ -69,11 +76,11 @@ impl<S: Sink> Writer<'_, S> {
                     self.put_number(*version);
                 }
             }
-            Body::Graft | Body::Prune => {}
+            Body::AskDigest | Body::Graft | Body::Prune | Body::AskReceipt | Body::Receipt => {}
             Body::Wave(wave) => {
                 self.put_number(wave.epoch);
                 self.put_name(wave.root);
-                self.put_number(u64::from(wave.distance));
+                self.put_number((u64::from(wave.distance) << 1) | u64::from(wave.offers));
             }
             Body::FullState(part) => {
                 for run in part.runs() {

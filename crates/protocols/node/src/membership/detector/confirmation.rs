@@ -1,0 +1,97 @@
+//! The partners of a suspect check it at the same time.
+//!
+//! A node makes one probe after the other, and waits longer for each if many fail. After a mass crash, confirmations would wait for these
+//! probes. So a node pings all its suspected partners in each period, and confirms the suspicion of those that stay silent.
+
+use std::time::Duration;
+
+use rumormill_protocol::{Cause, Channel, NodeId, Status};
+
+use super::probe::UNNUMBERED;
+use crate::{membership::Membership, node::Context};
+
+/// The number of protocol periods for which a suspect must be silent before a partner confirms the suspicion. It has missed a ping by then.
+const SILENT_PERIODS: u32 = 2;
+
+/// The number of protocol periods after a late wake-up in which a node confirms nothing.
+const RECOVERY_PERIODS: u32 = 3;
+
+/// The shortest time that a suspect has to answer its last ping.
+const LAST_PING_WAIT_MIN: Duration = Duration::from_millis(10);
+
+impl Membership {
+    /// Pings each suspected partner. The ping tells it of the suspicion, and does not wait for the stream's back-off after an outage.
+    pub(crate) fn check_suspects(&mut self, cx: &mut Context) {
+        if self.suspicions.next().is_none() || !cx.config.partners_decide() {
+            return;
+        }
+        for peer in cx.connected_partners() {
+            if self.suspects(cx, peer) {
+                self.ping(cx, peer, Channel::Datagram, UNNUMBERED, Cause::Probe);
+                if self.has_stayed_silent(cx, peer) {
+                    self.confirm(cx, peer);
+                }
+            }
+        }
+    }
+
+    /// Pings a connected suspect just before the verdict, and extends the suspicion for the answer. Returns whether it did. An outage
+    /// may have ended since the last period, and the member would then be declared dead although it is reachable.
+    pub(super) fn send_last_ping(&mut self, cx: &mut Context, member: NodeId) -> bool {
+        let wait = (3 * cx.round_trip).max(LAST_PING_WAIT_MIN).min(cx.config.probe_timeout);
+        let sends = cx.config.partners_decide()
+            && cx.links.is_up(member)
+            && self.suspects(cx, member)
+            && self.suspicions.claim_last_ping(member, cx.now + wait);
+        if sends {
+            self.ping(cx, member, Channel::Datagram, UNNUMBERED, Cause::Probe);
+        }
+        sends
+    }
+
+    /// Pings each dead member whose connection has not ended. After a short outage, it then refutes its death within one period.
+    pub(crate) fn check_recently_dead(&mut self, cx: &mut Context) {
+        if cx.reconnect.is_empty() || !cx.config.is_sticky() {
+            return;
+        }
+        let dead: Vec<NodeId> =
+            cx.links.peers().filter(|peer| cx.members.status(*peer) == Status::Dead).collect();
+        for peer in dead {
+            self.ping(cx, peer, Channel::Datagram, UNNUMBERED, Cause::Reconnect);
+        }
+    }
+
+    /// Whether this node suspects a member, openly or among the partners of the member.
+    pub(super) fn suspects(&self, cx: &Context, member: NodeId) -> bool {
+        cx.members.status(member) == Status::Suspect || self.accused_as(cx, member).is_some()
+    }
+
+    /// Whether a suspect has sent nothing since the suspicion began, although this node could have received it.
+    fn has_stayed_silent(&self, cx: &Context, member: NodeId) -> bool {
+        let period = cx.config.protocol_period;
+        let Some(since) = self.suspicions.started_at(member) else { return false };
+        Self::last_heard_at(cx, member).is_some_and(|heard_at| heard_at < since)
+            && cx.now.since(since) >= SILENT_PERIODS * period
+            && cx.now.since(self.woke_late_at) >= RECOVERY_PERIODS * period
+            && !cx.stall.is_blocked()
+    }
+
+    /// Confirms a suspicion. If another node agrees, the suspected partners of the member count as confirmations too, because they
+    /// cannot send any (the implicit alerts of Rapid, ATC 2018, section 4.2).
+    fn confirm(&mut self, cx: &mut Context, member: NodeId) {
+        let suspect = cx.members.state(member).with(Status::Suspect);
+        let me = cx.start.me;
+        let Some(accusers) = self.suspicions.accusers_if_unconfirmed(member, suspect) else { return };
+        if !accusers.contains(&me) {
+            self.accuse(cx, member);
+        }
+        if self.suspicions.accusers_if_unconfirmed(member, suspect).is_some_and(|accusers| accusers.len() > 1)
+        {
+            for partner in cx.partners_of(member) {
+                if cx.members.status(partner) == Status::Suspect {
+                    self.suspicions.confirm(cx.now, member, suspect, partner);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,102 @@
+use std::time::Duration;
+
+use rand::RngExt;
+use rumormill_protocol::{Random, Status, Time};
+
+use crate::{membership::MemberState, util::TokenBucket};
+
+/// Limits the floods of a long trouble. Its capacity lasts for the suspicions and the deaths of one mass crash. All in protocol periods.
+const SUSTAINED: Limit = Limit { capacity: 20.0, cost: 0.7 };
+/// Spaces the floods of a burst, so that each of them carries several updates.
+const PEAK: Limit = Limit { capacity: 0.45, cost: 0.15 };
+/// The cost of a flood without urgent updates, in protocol periods.
+const ROUTINE_COST: f64 = 1.0;
+
+#[derive(Clone, Copy)]
+struct Limit {
+    capacity: f64,
+    cost: f64,
+}
+
+/// Decides when a node sends its updates to all partners.
+///
+/// A single update crosses the cluster immediately. Two token buckets limit the floods, so many updates together cost no more messages
+/// than a few. Probes and acks carry updates without a token.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Flood {
+    sustained: TokenBucket,
+    peak: TokenBucket,
+    /// The most urgent update since the last flood.
+    waiting: Option<Urgency>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    /// A member joins or leaves. The flood leaves half of the tokens for urgent ones.
+    Routine,
+    /// A suspicion, a death or a refutation. A restart refutes the death of the earlier generation.
+    Urgent,
+}
+
+impl Flood {
+    /// An update with this state waits for the partners.
+    pub(crate) fn add(&mut self, state: MemberState) {
+        let is_routine = state == MemberState::first_of_generation(0) || state.status() == Status::Left;
+        self.waiting = self.waiting.max(Some(if is_routine { Urgency::Routine } else { Urgency::Urgent }));
+    }
+
+    /// The time of the next flood. It can be in the past.
+    pub(crate) fn deadline(&self, period: Duration) -> Option<Time> {
+        let ready_at = |bucket: TokenBucket, limit: Limit| {
+            bucket.ready_at(period.mul_f64(limit.capacity), period.mul_f64(limit.cost))
+        };
+        Some(match self.waiting? {
+            Urgency::Routine => {
+                ready_at(self.sustained, Limit { cost: SUSTAINED.capacity / 2.0, ..SUSTAINED })
+            }
+            Urgency::Urgent => ready_at(self.sustained, SUSTAINED).max(ready_at(self.peak, PEAK)),
+        })
+    }
+
+    /// Pays for a flood that leaves now. The price varies at random. All nodes see the same updates, so their buckets would otherwise
+    /// regain tokens at the same moments, and an update would wait for a whole token at each hop.
+    pub(crate) fn start(&mut self, now: Time, period: Duration, random: &mut Random) {
+        let is_urgent = self.waiting.take() == Some(Urgency::Urgent);
+        let cost = if is_urgent { SUSTAINED.cost } else { ROUTINE_COST };
+        let unit = period.mul_f64(random.random_range(0.5..1.5));
+        self.sustained.spend(now, unit.mul_f64(cost));
+        if is_urgent {
+            self.peak.spend(now, unit.mul_f64(PEAK.cost));
+        }
+    }
+
+    /// All partners have received the updates in other messages.
+    pub(crate) const fn cancel(&mut self) {
+        self.waiting = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PERIOD: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn joins_leave_tokens_for_a_suspicion() {
+        let now = Time::ZERO + 100 * PERIOD;
+        let joined = MemberState::first_of_generation(0);
+        let mut flood = Flood::default();
+        let mut random = rumormill_protocol::generator(1);
+        let is_due = |flood: &Flood, now| flood.deadline(PERIOD).is_some_and(|at| at <= now);
+        flood.add(joined);
+        assert!(is_due(&flood, now));
+        while is_due(&flood, now) {
+            flood.start(now, PERIOD, &mut random);
+            assert_eq!(flood.deadline(PERIOD), None);
+            flood.add(joined);
+        }
+        flood.add(joined.with(Status::Suspect));
+        assert!(is_due(&flood, now + PERIOD / 4));
+    }
+}

@@ -1,0 +1,138 @@
+//! Flow control for the values that a node of the tree sends.
+//!
+//! Writes wait in a backlog for each peer. They leave in batches, as far as the peer's window allows. So an overloaded cluster falls
+//! behind, but sends each value once, and its probes still arrive in time.
+
+mod backlog;
+mod window;
+
+use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
+
+use self::{
+    backlog::{Backlog, Reason},
+    window::Window,
+};
+use super::Replication;
+use crate::{
+    node::Context,
+    util::{TokenBucket, earliest, limits::CHUNK_BYTES},
+    wire::Body,
+};
+
+/// The number of batches that leave immediately after a quiet time.
+const BATCH_BURST: u32 = 4;
+
+/// The values that wait for one peer, and the limits for them.
+#[derive(Debug, Default)]
+pub(super) struct Outbox {
+    backlog: Backlog,
+    window: Window,
+    batches: TokenBucket,
+    /// The time of the last batch. Messages of the same moment share its packets, so they need no token.
+    batch_at: Option<Time>,
+}
+
+impl Replication {
+    /// Queues the writes of the log for an eager link, up to the position `end`.
+    pub(super) fn queue_pushes(&mut self, cx: &mut Context, to: NodeId, start: u64, end: u64) {
+        let link = cx.links.bit(to);
+        for position in start..end {
+            if let Some(dot) = self.log.deliver_to(position, link) {
+                self.outbox(to).backlog.add(dot, Reason::Push);
+            }
+        }
+        self.send_backlog(cx, to);
+    }
+
+    /// Queues the writes of these writers that are newer than these versions. With `completes`, the peer then has all that this node has.
+    pub(super) fn queue_repairs(
+        &mut self,
+        cx: &mut Context,
+        to: NodeId,
+        versions: &[(NodeId, u64)],
+        completes: bool,
+    ) {
+        if !cx.links.is_up(to) {
+            return;
+        }
+        for &(writer, version) in versions {
+            if version < self.store.version(writer) {
+                self.outbox(to).backlog.add(Dot { writer, counter: version + 1 }, Reason::Repair);
+            }
+        }
+        if completes {
+            self.outbox(to).backlog.complete();
+        }
+        self.send_backlog(cx, to);
+    }
+
+    /// A peer has shown that it has these writes, so they need not wait for it.
+    pub(super) fn unqueue(&mut self, peer: NodeId, dots: &[Dot]) {
+        if let Some(outbox) = self.outboxes.get_mut(peer).filter(|outbox| !outbox.backlog.is_empty()) {
+            for dot in dots {
+                outbox.backlog.skip(*dot);
+            }
+        }
+    }
+
+    pub(crate) fn handle_receipt(&mut self, cx: &mut Context, from: NodeId) {
+        if let Some(outbox) = self.outboxes.get_mut(from) {
+            outbox.window.handle_receipt(cx.now);
+            self.send_backlog(cx, from);
+        }
+    }
+
+    /// The time at which writes have waited long enough for a batch.
+    #[inline]
+    pub(crate) const fn next_batch(&self) -> Option<Time> {
+        self.next_batch
+    }
+
+    pub(crate) fn send_batches(&mut self, cx: &mut Context) {
+        self.next_batch = None;
+        for peer in self.outboxes.peers().collect::<Vec<_>>() {
+            self.send_backlog(cx, peer);
+        }
+    }
+
+    /// Sends all waiting writes without any limit, because this node leaves.
+    pub(crate) fn send_all_backlogs(&mut self, cx: &mut Context) {
+        for (peer, outbox) in self.outboxes.iter_mut() {
+            while let Some((body, _)) = outbox.backlog.pop(&self.store, CHUNK_BYTES) {
+                cx.send(peer, Channel::Stream, Cause::Delta, body);
+            }
+        }
+    }
+
+    /// Sends a peer as much of its backlog as the limits allow.
+    fn send_backlog(&mut self, cx: &mut Context, to: NodeId) {
+        let Some(outbox) = self.outboxes.get_mut(to) else { return };
+        let interval = cx.config.batch_interval;
+        loop {
+            // A window that has shrunk can need a receipt before anything is sent.
+            if outbox.window.poll_request(cx.now) {
+                cx.send(to, Channel::Stream, Cause::Announce, Body::AskReceipt);
+            }
+            if outbox.backlog.is_empty() || !outbox.window.is_open() {
+                return;
+            }
+            if outbox.batch_at != Some(cx.now) && !outbox.backlog.has_repairs() {
+                let ready_at = outbox.batches.ready_at(BATCH_BURST * interval, interval);
+                if ready_at > cx.now {
+                    self.next_batch = earliest([self.next_batch, Some(ready_at)]);
+                    return;
+                }
+                outbox.batches.spend(cx.now, interval);
+                outbox.batch_at = Some(cx.now);
+            }
+            let push_bytes = outbox.window.receipt_bytes().min(CHUNK_BYTES);
+            let Some((body, bytes)) = outbox.backlog.pop(&self.store, push_bytes) else { return };
+            cx.send(to, Channel::Stream, Cause::Delta, body);
+            outbox.window.record_sent(bytes);
+        }
+    }
+
+    fn outbox(&mut self, peer: NodeId) -> &mut Outbox {
+        self.outboxes.get_or_insert_default(peer)
+    }
+}

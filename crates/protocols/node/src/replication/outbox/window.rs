@@ -1,0 +1,139 @@
+use std::{collections::VecDeque, time::Duration};
+
+use rumormill_protocol::Time;
+
+/// The time that writes may add to a round trip while they wait in queues (the target of LEDBAT, RFC 6817). A probe waits at most about
+/// as long behind them.
+const QUEUE_DELAY: Duration = Duration::from_millis(100);
+
+const INITIAL_BYTES: usize = 32 * 1024;
+/// The smallest window. Each link also gets this much more than its rate needs, so links that share an uplink get equal rates.
+const BASE_BYTES: usize = 4 * 1024;
+/// The greatest window. It is far below the backlog at which a connection is closed.
+const MAX_BYTES: usize = 4 << 20;
+
+/// The number of receipts for one window.
+const RECEIPTS: usize = 4;
+
+/// Limits the bytes that are on their way to a peer, so that they do not fill the queue of a link.
+///
+/// The congestion control of QUIC reacts only when a queue overflows. Probes would then wait for a second, and live nodes would be
+/// suspected. So the sender asks for receipts, and sets the window from their delay, as FAST TCP does (Jin, Wei, Low, INFOCOM 2004).
+#[derive(Debug)]
+pub(super) struct Window {
+    size_bytes: usize,
+    /// Bytes that no receipt has confirmed.
+    unconfirmed_bytes: usize,
+    /// The part of them that was sent after the last request.
+    unrequested_bytes: usize,
+    /// The open requests for receipts, the oldest first.
+    requests: VecDeque<Request>,
+    round_trip_min: Duration,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Request {
+    sent_at: Time,
+    /// The bytes that the receipt confirms.
+    bytes: usize,
+    /// All unconfirmed bytes at the time of the request.
+    in_flight_bytes: usize,
+}
+
+impl Default for Window {
+    fn default() -> Self {
+        Self {
+            size_bytes: INITIAL_BYTES,
+            unconfirmed_bytes: 0,
+            unrequested_bytes: 0,
+            requests: VecDeque::new(),
+            round_trip_min: Duration::MAX,
+        }
+    }
+}
+
+impl Window {
+    /// Whether another message may leave. It can be longer than the rest of the window.
+    pub(super) const fn is_open(&self) -> bool {
+        self.unconfirmed_bytes < self.size_bytes
+    }
+
+    /// The bytes between two requests for a receipt.
+    pub(super) const fn receipt_bytes(&self) -> usize {
+        self.size_bytes / RECEIPTS
+    }
+
+    pub(super) const fn record_sent(&mut self, bytes: usize) {
+        self.unconfirmed_bytes += bytes;
+        self.unrequested_bytes += bytes;
+    }
+
+    /// Returns whether the sender must ask for a receipt now, and records the request.
+    pub(super) fn poll_request(&mut self, now: Time) -> bool {
+        if self.unrequested_bytes < self.receipt_bytes() {
+            return false;
+        }
+        let bytes = std::mem::take(&mut self.unrequested_bytes);
+        self.requests.push_back(Request { sent_at: now, bytes, in_flight_bytes: self.unconfirmed_bytes });
+        true
+    }
+
+    /// The receipt for the oldest request arrived.
+    pub(super) fn handle_receipt(&mut self, now: Time) {
+        let Some(request) = self.requests.pop_front() else { return };
+        self.unconfirmed_bytes -= request.bytes;
+        let round_trip = now.since(request.sent_at).max(Duration::from_nanos(1));
+        self.round_trip_min = self.round_trip_min.min(round_trip);
+        let target = self.round_trip_min + QUEUE_DELAY;
+        let growth = target.div_duration_f64(round_trip).min(2.0);
+        let needed = BASE_BYTES + (request.in_flight_bytes as f64 * growth) as usize;
+        // A sender with few writes does not use its window. That is no reason to shrink it.
+        let size = if round_trip <= target { needed.max(self.size_bytes) } else { needed };
+        self.size_bytes = size.min(MAX_BYTES);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends as much as the window allows over a link for 30 s. Returns the share of its rate that is used, and the last wait in its queue.
+    fn saturate(bytes_per_second: f64, round_trip: Duration) -> (f64, Duration) {
+        let mut window = Window::default();
+        let mut receipts = VecDeque::new();
+        let mut now = Time::ZERO;
+        let mut free_at = now;
+        let mut busy = Duration::ZERO;
+        while now < Time::ZERO + Duration::from_secs(30) {
+            loop {
+                if window.poll_request(now) {
+                    receipts.push_back(free_at.max(now) + round_trip);
+                }
+                if !window.is_open() {
+                    break;
+                }
+                window.record_sent(1_000);
+                let sending = Duration::from_secs_f64(1_000.0 / bytes_per_second);
+                free_at = free_at.max(now) + sending;
+                busy += sending;
+            }
+            now = receipts.pop_front().expect("a closed window waits for a receipt");
+            window.handle_receipt(now);
+        }
+        (busy.div_duration_f64(free_at.since(Time::ZERO)), free_at.since(now))
+    }
+
+    #[test]
+    fn a_window_fills_a_link_and_keeps_its_queue_short() {
+        for megabits in [1.0, 10.0, 100.0] {
+            for round_trip_ms in [2, 100] {
+                let (used, queue) = saturate(megabits * 125_000.0, Duration::from_millis(round_trip_ms));
+                assert!(used > 0.95, "{megabits} Mbit/s, {round_trip_ms} ms: {used}");
+                assert!(
+                    queue < Duration::from_millis(250),
+                    "{megabits} Mbit/s, {round_trip_ms} ms: {queue:?}"
+                );
+            }
+        }
+    }
+}
