@@ -29,7 +29,7 @@ use crate::{
     config::Config,
     membership::Membership,
     quorum::Quorum,
-    replication::{LocalWrite, Replication, store::BootState},
+    replication::{LocalWrite, Replication, send_receipt, store::BootState},
     wire::{Body, Message},
 };
 
@@ -119,8 +119,8 @@ impl Protocol for Node {
             Body::Delta { complete, entries } => self.replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => self.replication.handle_rumors(cx, from, &entries),
             Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),
-            Body::AskReceipt => cx.send(from, Channel::Stream, Cause::Announce, Body::Receipt),
-            Body::Receipt => self.replication.handle_receipt(cx, from),
+            Body::AskReceipt => send_receipt(cx, from),
+            Body::Receipt { arrived_at_us } => self.replication.handle_receipt(cx, from, arrived_at_us),
             Body::Have(dots) => self.replication.handle_have(cx, from, &dots),
             Body::Graft => self.replication.handle_graft(cx, from),
             Body::Prune => self.replication.leave_tree(cx, from),

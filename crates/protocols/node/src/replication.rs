@@ -18,7 +18,6 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Dot, Entry, Event, NodeId, Time};
 
-pub(crate) use self::local_writes::LocalWrite;
 pub use self::tree::Wave;
 use self::{
     applied_log::AppliedLog,
@@ -31,6 +30,7 @@ use self::{
     store::{BootState, NodeStore, StatePage},
     tree::Tree,
 };
+pub(crate) use self::{local_writes::LocalWrite, outbox::send_receipt};
 use crate::{
     config::StateTransfer,
     node::{Context, LinkSet, NodePart},

@@ -6,14 +6,12 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_protocol::{
-    Cause, Channel, Contact, Dot, Event, NodeId, Output, Start, Time, WarmBoot, generator,
-};
+use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, Start, Time, WarmBoot, generator};
 
 use super::{Context, NodePart, Stage};
 use crate::{
     config::{Config, Dissemination},
-    replication::{LocalWrite, Replication, store::BootState},
+    replication::{LocalWrite, Replication, send_receipt, store::BootState},
     wire::Body,
 };
 
@@ -71,8 +69,8 @@ impl Node {
             Body::Rumors(entries) => replication.handle_rumors(cx, from, &entries),
             Body::Have(dots) => replication.handle_have(cx, from, &dots),
             Body::Run { after, entries } => replication.handle_run(cx, from, after, &entries),
-            Body::AskReceipt => cx.send(from, Channel::Stream, Cause::Announce, Body::Receipt),
-            Body::Receipt => replication.handle_receipt(cx, from),
+            Body::AskReceipt => send_receipt(cx, from),
+            Body::Receipt { arrived_at_us } => replication.handle_receipt(cx, from, arrived_at_us),
             Body::Graft => replication.handle_graft(cx, from),
             Body::Prune => replication.leave_tree(cx, from),
             Body::Wave(wave) => replication.handle_wave(cx, from, wave),

@@ -10,12 +10,15 @@ use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
 
 use self::{
     backlog::{Backlog, Reason},
-    window::Window,
+    window::{Window, clock_us},
 };
 use super::Replication;
 use crate::{
     node::Context,
-    util::{TokenBucket, earliest, limits::CHUNK_BYTES},
+    util::{
+        TokenBucket, earliest,
+        limits::{CHUNK_BYTES, DIGEST_WRITERS},
+    },
     wire::Body,
 };
 
@@ -30,6 +33,11 @@ pub(super) struct Outbox {
     batches: TokenBucket,
     /// The time of the last batch. Messages of the same moment share its packets, so they need no token.
     batch_at: Option<Time>,
+}
+
+/// Answers a peer that asks for a receipt.
+pub(crate) fn send_receipt(cx: &mut Context, to: NodeId) {
+    cx.send(to, Channel::Stream, Cause::Announce, Body::Receipt { arrived_at_us: clock_us(cx.now) });
 }
 
 impl Replication {
@@ -66,6 +74,16 @@ impl Replication {
         self.send_backlog(cx, to);
     }
 
+    /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links, so this node only announces them.
+    pub(super) fn announce_backlog(&mut self, cx: &mut Context, to: NodeId) {
+        let Some(outbox) = self.outboxes.get_mut(to) else { return };
+        let last_write = |writer| Dot { writer, counter: self.store.version(writer) };
+        let dots: Vec<Dot> = outbox.backlog.take_pushes().into_iter().map(last_write).collect();
+        for dots in dots.chunks(DIGEST_WRITERS as usize) {
+            cx.send(to, Channel::Stream, Cause::Announce, Body::Have(dots.to_vec()));
+        }
+    }
+
     /// A peer has shown that it has these writes, so they need not wait for it.
     pub(super) fn unqueue(&mut self, peer: NodeId, dots: &[Dot]) {
         if let Some(outbox) = self.outboxes.get_mut(peer).filter(|outbox| !outbox.backlog.is_empty()) {
@@ -75,9 +93,9 @@ impl Replication {
         }
     }
 
-    pub(crate) fn handle_receipt(&mut self, cx: &mut Context, from: NodeId) {
+    pub(crate) fn handle_receipt(&mut self, cx: &mut Context, from: NodeId, arrived_at_us: u32) {
         if let Some(outbox) = self.outboxes.get_mut(from) {
-            outbox.window.handle_receipt(cx.now);
+            outbox.window.handle_receipt(cx.now, arrived_at_us);
             self.send_backlog(cx, from);
         }
     }

@@ -159,7 +159,7 @@ impl Tree {
     pub(crate) fn try_offer(&mut self, peer: NodeId, children_max: usize) -> bool {
         let is_root = self.wave.is_some_and(|wave| wave.distance == 0);
         let has_room = self.children.len() + self.offered.len() < children_max + usize::from(is_root);
-        let has_answered = self.distances.contains(peer) || self.contains(peer);
+        let has_answered = self.has_entered(peer) || self.contains(peer);
         let offers = has_room && !has_answered && !self.offered.contains(&peer);
         if offers {
             self.offered.push(peer);
@@ -187,6 +187,16 @@ impl Tree {
     /// The next time for [`Self::poll_parent`] or [`Self::poll_settled`].
     pub(crate) fn deadline(&self) -> Option<Time> {
         earliest([self.settles_at, self.next.as_ref().map(|next| next.due_at)])
+    }
+
+    /// Whether a peer has shown that it has a parent in this tree. The children of this node do not show it.
+    pub(crate) fn has_entered(&self, peer: NodeId) -> bool {
+        self.distances.contains(peer)
+    }
+
+    /// Further links become lazy at this time, unless that is planned already.
+    pub(crate) fn settle_again(&mut self, at: Time) {
+        self.settles_at.get_or_insert(at);
     }
 
     /// Whether the links of the previous tree still carry writes.

@@ -18,6 +18,9 @@ use crate::{
 /// The shortest time for which the links of the previous tree stay eager after a new wave. Writes under way arrive over them.
 const SETTLE_TIME_MIN: Duration = Duration::from_millis(250);
 
+/// A node that has no offer after this time takes a parent without room. The time covers the queues of a busy cluster.
+const OFFER_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// The tree counts as congested if writes arrive this much later than their announcements.
 const CONGESTED_LATENESS: Duration = Duration::from_millis(500);
 
@@ -46,8 +49,12 @@ impl Replication {
         if !cx.config.has_tree() || !cx.links.is_up(from) {
             return;
         }
-        let patience = tree_crossing_time(cx).max(SETTLE_TIME_MIN);
-        let has_declined = self.tree.get_or_insert_default().receive(cx.now, patience, from, theirs);
+        let tree = self.tree.get_or_insert_default();
+        let has_declined = tree.receive(cx.now, OFFER_TIMEOUT + tree_crossing_time(cx), from, theirs);
+        if cx.links.role(from) != LinkRole::Lazy && tree.has_entered(from) && !tree.contains(from) {
+            // The link has carried the writes of the previous tree for this peer until now.
+            tree.settle_again(cx.now + settle_time(cx));
+        }
         if has_declined {
             for peer in shuffled_partners(cx) {
                 if let Some(offer) = self.wave_for(cx, peer).filter(|wave| wave.offers) {
@@ -71,8 +78,19 @@ impl Replication {
             self.graft(cx, parent);
             self.pass_wave_on(cx, Some(parent));
         } else if tree.poll_settled(cx.now) {
-            for peer in cx.links.peers().collect::<Vec<_>>() {
-                cx.links.set_role(peer, if tree.contains(peer) { LinkRole::Eager } else { LinkRole::Lazy });
+            self.settle(cx);
+        }
+    }
+
+    /// Makes the links outside the tree lazy. A partner that still waits for an offer keeps its link.
+    fn settle(&mut self, cx: &mut Context) {
+        for peer in cx.links.peers().collect::<Vec<_>>() {
+            let Some(tree) = &self.tree else { return };
+            if tree.contains(peer) {
+                cx.links.set_role(peer, LinkRole::Eager);
+            } else if tree.has_entered(peer) || !cx.partners.contains(peer) {
+                cx.links.set_role(peer, LinkRole::Lazy);
+                self.announce_backlog(cx, peer);
             }
         }
     }
@@ -114,6 +132,7 @@ impl Replication {
         if tree.wave().is_some() {
             cx.links.set_role(peer, LinkRole::Lazy);
             tree.remove(peer);
+            self.announce_backlog(cx, peer);
             self.find_parent(cx);
         }
     }
@@ -133,6 +152,7 @@ impl Replication {
     pub(super) fn prune(&mut self, cx: &mut Context, peer: NodeId) {
         cx.links.set_role(peer, LinkRole::Lazy);
         cx.send(peer, Channel::Stream, Cause::Announce, Body::Prune);
+        self.announce_backlog(cx, peer);
     }
 
     /// If this node has no parent, it chooses one among its partners.
@@ -181,7 +201,8 @@ fn shuffled_partners(cx: &mut Context) -> Vec<NodeId> {
     partners
 }
 
-/// The time from a wave until the links outside its tree become lazy. All partners find a parent in this time, and writes under way arrive.
+/// The time from a wave until the links outside its tree become lazy. Children answer within one round trip. Writes under way arrive in the
+/// second one.
 pub(super) fn settle_time(cx: &Context) -> Duration {
-    (2 * cx.round_trip + tree_crossing_time(cx)).max(SETTLE_TIME_MIN)
+    (2 * cx.round_trip).max(SETTLE_TIME_MIN)
 }

@@ -126,7 +126,7 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Versions(_) => kind::VERSIONS,
         Body::Run { .. } => kind::RUN,
         Body::AskReceipt => kind::ASK_RECEIPT,
-        Body::Receipt => kind::RECEIPT,
+        Body::Receipt { .. } => kind::RECEIPT,
     }
 }
 
@@ -221,7 +221,7 @@ mod tests {
             Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
             Body::Run { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
             Body::AskReceipt,
-            Body::Receipt,
+            Body::Receipt { arrived_at_us: u32::MAX },
             Body::Rumors(vec![
                 Entry { tag: Tag::new(true, Vec::new()), ..entry(1, 10, b"") },
                 Entry {

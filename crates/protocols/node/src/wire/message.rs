@@ -114,7 +114,10 @@ pub enum Body {
     /// Asks for a receipt.
     AskReceipt,
     /// Confirms that the sender has received all messages before the receiver's oldest open [`AskReceipt`](Self::AskReceipt).
-    Receipt,
+    Receipt {
+        /// The arrival of the request on the sender's clock, in microseconds. After the greatest number it starts again at 0.
+        arrived_at_us: u32,
+    },
     /// Announces writes, ascending. The receiver requests those that it lacks.
     Have(Vec<Dot>),
     /// Makes the receiver the sender's parent in the tree: it sends new writes immediately from now on.

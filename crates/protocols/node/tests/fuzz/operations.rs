@@ -104,7 +104,7 @@ impl Rig {
                     Body::Hello(meet) => Body::Hello(Hello { answer: true, ..meet }),
                     Body::Ping { seq, .. } => Body::Ack { seq, updates: Vec::new() },
                     Body::Names { known, .. } => Body::Names { known, answer: true },
-                    Body::AskReceipt => Body::Receipt,
+                    Body::AskReceipt => Body::Receipt { arrived_at_us: peer.0 << 20 },
                     Body::Wave(wave) => Body::Wave(Wave { epoch: wave.epoch.wrapping_add(1), ..wave }),
                     other => other,
                 };

@@ -8,6 +8,9 @@ use crate::{
     wire::Body,
 };
 
+/// The bytes of one writer's pushes before the next writer has its turn. A write waits for one round of all writers at each hop.
+const TURN_BYTES: usize = 512;
+
 /// The writes that wait for one peer. The backlog holds one counter for each writer, and reads the values from the store when they leave.
 /// So it cannot overflow, and a write that is replaced while it waits is never sent.
 #[derive(Debug, Default)]
@@ -55,6 +58,15 @@ impl Backlog {
         if let Some(pending) = self.pending.get_mut(&last.writer) {
             pending.first = pending.first.max(last.counter.saturating_add(1));
         }
+    }
+
+    /// Removes all pushed writes. Returns their writers, ascending.
+    pub(super) fn take_pushes(&mut self) -> Vec<NodeId> {
+        let pushed = self.pending.iter().filter(|(_, pending)| pending.reason == Reason::Push);
+        let writers = pushed.map(|(writer, _)| *writer).collect();
+        self.pending.retain(|_, pending| pending.reason == Reason::Repair);
+        self.order.retain(|writer| self.pending.contains_key(writer));
+        writers
     }
 
     /// After the present repairs, the peer has all that this node has.
@@ -108,7 +120,7 @@ impl Backlog {
             let (earlier, run) = log.split_at(log.partition_point(|entry| entry.dot.counter < first));
             let after = earlier.last().map_or(0, |entry| entry.dot.counter);
             if run.last().is_none_or(|last| last.dot.counter - after == run.len() as u64) {
-                self.take_front(store, bytes_max, batch);
+                self.take_front(store, bytes_max.min(batch.bytes + TURN_BYTES), batch);
             } else if batch.entries.is_empty() {
                 // The writes that replace those in the gaps belong in the same message.
                 self.take_front(store, CHUNK_BYTES, batch);

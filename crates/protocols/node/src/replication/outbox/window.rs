@@ -2,7 +2,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::Time;
 
-/// The time that writes may add to a round trip while they wait in queues (the target of LEDBAT, RFC 6817). A probe waits at most about
+/// The time that writes may wait in queues on their way to a peer (the target of LEDBAT, RFC 6817). A probe waits at most about
 /// as long behind them.
 const QUEUE_DELAY: Duration = Duration::from_millis(100);
 
@@ -29,6 +29,8 @@ pub(super) struct Window {
     /// The open requests for receipts, the oldest first.
     requests: VecDeque<Request>,
     round_trip_min: Duration,
+    /// The smallest difference between the peer's clock at an arrival and this node's clock at the request.
+    one_way_min_us: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +50,7 @@ impl Default for Window {
             unrequested_bytes: 0,
             requests: VecDeque::new(),
             round_trip_min: Duration::MAX,
+            one_way_min_us: None,
         }
     }
 }
@@ -70,7 +73,9 @@ impl Window {
 
     /// Returns whether the sender must ask for a receipt now, and records the request.
     pub(super) fn poll_request(&mut self, now: Time) -> bool {
-        if self.unrequested_bytes < self.receipt_bytes() {
+        // The first request leaves before any values, so it measures the path without their queue.
+        let is_first = self.one_way_min_us.is_none() && self.requests.is_empty();
+        if self.unrequested_bytes < self.receipt_bytes() && !is_first {
             return false;
         }
         let bytes = std::mem::take(&mut self.unrequested_bytes);
@@ -78,19 +83,37 @@ impl Window {
         true
     }
 
-    /// The receipt for the oldest request arrived.
-    pub(super) fn handle_receipt(&mut self, now: Time) {
+    /// The receipt for the oldest request arrived. `arrived_at_us` is on the peer's clock.
+    pub(super) fn handle_receipt(&mut self, now: Time, arrived_at_us: u32) {
         let Some(request) = self.requests.pop_front() else { return };
         self.unconfirmed_bytes -= request.bytes;
         let round_trip = now.since(request.sent_at).max(Duration::from_nanos(1));
         self.round_trip_min = self.round_trip_min.min(round_trip);
-        let target = self.round_trip_min + QUEUE_DELAY;
-        let growth = target.div_duration_f64(round_trip).min(2.0);
+        // Only the way to the peer counts. Otherwise a link to a busy peer would get no share of this node's uplink. The round trip limits
+        // the error of a clock that runs fast.
+        let one_way_us = arrived_at_us.wrapping_sub(clock_us(request.sent_at));
+        let queued = self.queue_delay(one_way_us).min(round_trip - self.round_trip_min);
+        let forward = self.round_trip_min + queued;
+        let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(2.0);
         let needed = BASE_BYTES + (request.in_flight_bytes as f64 * growth) as usize;
         // A sender with few writes does not use its window. That is no reason to shrink it.
-        let size = if round_trip <= target { needed.max(self.size_bytes) } else { needed };
+        let size = if queued <= QUEUE_DELAY { needed.max(self.size_bytes) } else { needed };
         self.size_bytes = size.min(MAX_BYTES);
     }
+
+    /// The time by which a request was slower than the fastest one. The offset between both clocks cancels out.
+    fn queue_delay(&mut self, one_way_us: u32) -> Duration {
+        let min_us = self.one_way_min_us.get_or_insert(one_way_us);
+        if (one_way_us.wrapping_sub(*min_us) as i32).is_negative() {
+            *min_us = one_way_us;
+        }
+        Duration::from_micros(one_way_us.wrapping_sub(*min_us).into())
+    }
+}
+
+/// A time as receipts name it.
+pub(super) const fn clock_us(time: Time) -> u32 {
+    (time.nanos() / 1_000) as u32
 }
 
 #[cfg(test)]
@@ -118,7 +141,7 @@ mod tests {
                 busy += sending;
             }
             now = receipts.pop_front().expect("a closed window waits for a receipt");
-            window.handle_receipt(now);
+            window.handle_receipt(now, clock_us(now).wrapping_sub(123_456_789));
         }
         (busy.div_duration_f64(free_at.since(Time::ZERO)), free_at.since(now))
     }

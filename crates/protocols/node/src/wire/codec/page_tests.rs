@@ -142,7 +142,7 @@ fn the_examples_are_what_is_written() {
         Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
         Body::Run { after: 6, entries: vec![entry(9)] },
         Body::AskReceipt,
-        Body::Receipt,
+        Body::Receipt { arrived_at_us: 300 },
     ];
     let mut written: BTreeMap<u8, Vec<Vec<u8>>> = BTreeMap::new();
     for body in bodies {

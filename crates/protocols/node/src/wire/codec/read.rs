@@ -71,7 +71,7 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::VERSIONS => Body::Versions(digest(&mut reader)?),
         kind::RUN => Body::Run { after: reader.varint()?, entries: entries(&mut reader)? },
         kind::ASK_RECEIPT => Body::AskReceipt,
-        kind::RECEIPT => Body::Receipt,
+        kind::RECEIPT => Body::Receipt { arrived_at_us: u32::from_le_bytes(reader.array()?) },
         kind::ELECTION => Body::Election(quorum::election(&mut reader)?),
         kind::PROPOSAL => Body::Proposal(quorum::proposal(&mut reader)?),
         kind::FULL_STATE => Body::FullState(entries(&mut reader)?.into()),

@@ -76,7 +76,8 @@ impl<S: Sink> Writer<'_, S> {
                     self.put_number(*version);
                 }
             }
-            Body::AskDigest | Body::Graft | Body::Prune | Body::AskReceipt | Body::Receipt => {}
+            Body::AskDigest | Body::Graft | Body::Prune | Body::AskReceipt => {}
+            Body::Receipt { arrived_at_us } => self.out.put(&arrived_at_us.to_le_bytes()),
             Body::Wave(wave) => {
                 self.put_number(wave.epoch);
                 self.put_name(wave.root);

@@ -273,7 +273,8 @@ impl World {
 
     fn carry(&mut self, from: NodeId, to: NodeId, channel: Channel, message: Message) {
         self.meets += usize::from(matches!(message.body, Body::Hello(_)));
-        if let Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } = &message.body {
+        if let Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } = &message.body
+        {
             self.values += entries.len();
         }
         let body = if self.typed {
