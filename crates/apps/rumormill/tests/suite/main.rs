@@ -23,6 +23,7 @@ mod limits;
 mod load;
 mod main_table;
 mod overwrite;
+mod own_node;
 mod profiles;
 mod programs;
 mod protocols;

@@ -12,6 +12,8 @@ const MAX_PEERS: usize = 8;
 /// The time after which a measured lateness counts half.
 const LATENESS_HALF_LIFE: Duration = Duration::from_secs(2);
 const LATENESS_MAX: Duration = Duration::from_secs(15);
+/// The tree counts as congested if writes arrive this much later than their announcements.
+const CONGESTED_LATENESS: Duration = Duration::from_millis(500);
 
 /// Announced writes that this node lacks, by writer.
 #[derive(Debug, Default)]
@@ -115,6 +117,10 @@ impl Missing {
     pub(crate) fn lateness(&self, now: Time) -> Duration {
         let halvings = now.since(self.lateness_at).as_nanos() / LATENESS_HALF_LIFE.as_nanos();
         self.lateness / (1 << halvings.min(31))
+    }
+
+    pub(crate) fn is_congested(&self, now: Time) -> bool {
+        self.lateness(now) >= CONGESTED_LATENESS
     }
 
     /// The next time for [`Self::take_due_requests`].

@@ -86,7 +86,8 @@ impl Replication {
             Some(_) => SourceState::Idle,
         };
         for (peer, writers) in self.missing.take_due_requests(cx.now, patience, state_of) {
-            let eager = cx.config.has_tree();
+            // In a congested tree, late writes are more likely than a lost link. Another link would add to the load.
+            let eager = cx.config.has_tree() && !self.missing.is_congested(cx.now);
             if eager {
                 self.add_backup(cx, peer);
             }

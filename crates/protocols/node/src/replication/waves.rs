@@ -21,9 +21,6 @@ const SETTLE_TIME_MIN: Duration = Duration::from_millis(250);
 /// A node that has no offer after this time takes a parent without room. The time covers the queues of a busy cluster.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The tree counts as congested if writes arrive this much later than their announcements.
-const CONGESTED_LATENESS: Duration = Duration::from_millis(500);
-
 impl Replication {
     /// Starts a wave if there are writes and it is this node's turn.
     pub(super) fn start_wave_if_due(&mut self, cx: &mut Context) {
@@ -34,7 +31,7 @@ impl Replication {
         let writes = self.log.end();
         let tree = self.tree.get_or_insert_default();
         let is_due = tree.poll_wave_due(cx.now, writes, 0, false) && {
-            let is_congested = self.missing.lateness(cx.now) >= CONGESTED_LATENESS;
+            let is_congested = self.missing.is_congested(cx.now);
             let rank = cx.members.iter().take(ROOT_CANDIDATES).position(|member| member == me);
             rank.is_some_and(|rank| tree.poll_wave_due(cx.now, writes, rank, is_congested))
         };

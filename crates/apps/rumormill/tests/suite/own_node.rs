@@ -1,0 +1,89 @@
+//! Our own node keeps the limits that its design promises, in small simulated clusters.
+
+use serde_json::Value;
+
+use crate::support::{count, run};
+
+fn measure(scenario: &str) -> Value {
+    run(tempfile::tempdir().expect("a temporary directory").path(), scenario, &[])
+}
+
+fn mean_bandwidth(variant: &Value) -> f64 {
+    variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a number")
+}
+
+#[test]
+fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
+    for nodes in [3, 30, 300] {
+        let mut scenario = format!("cluster.nodes = {nodes}\nphases.measure = '200s'\n");
+        for round in 0..10 {
+            let at_ms = round * 20_137;
+            scenario += &format!("[[fault]]\nat = '{at_ms}ms'\nkind = 'pause'\nnodes = 1\nfor = '7s'\n");
+        }
+        assert_eq!(count(&measure(&scenario)["detection"]["false_positives"]), 0, "{nodes} nodes");
+    }
+    for nodes in [50, 500] {
+        let crashes = "[[fault]]\nat = '0s'\nkind = 'crash'\nnodes = 15\nover = '60s'";
+        let variant = measure(&format!("cluster.nodes = {nodes}\nphases.measure = '80s'\n{crashes}"));
+        let median_us = count(&variant["detection"]["all_dead_us"]["p50"]);
+        assert!((7_000_000..9_000_000).contains(&median_us), "{nodes} nodes: {median_us} µs");
+    }
+}
+
+#[test]
+fn an_overloaded_cluster_suspects_nobody_and_catches_up() {
+    // An uplink carries 125 values per second, and an inner node of the tree sends each value three times.
+    let variant = measure(
+        "cluster = { nodes = 20, keys_per_node = 200 }
+        network.rate = '1mbit'
+        workload = { writes_per_second = 80, write_bytes = 1000 }
+        phases = { measure = '20s', cool_down = '60s' }",
+    );
+    assert!(count(&variant["convergence"]["t100_us"]["p50"]) > 5_000_000, "the cluster is overloaded");
+    assert_eq!(count(&variant["detection"]["false_suspicions"]), 0);
+    assert_eq!(count(&variant["transport"]["crowded_out"]), 0, "no queue overflows");
+    assert_eq!(count(&variant["convergence"]["unconverged_writes"]), 0);
+}
+
+#[test]
+fn no_node_sends_a_write_much_more_than_three_times() {
+    let variant = measure(
+        "cluster.nodes = 100
+        workload = { writes_per_second = 20, write_bytes = 4000 }
+        phases.measure = '10s'",
+    );
+    let busiest = variant["bandwidth"]["wire_bytes_per_node_per_second"]["max"].as_f64().expect("a number");
+    assert!(busiest < 3.5 * 20.0 * 4_000.0, "{busiest} B/s");
+}
+
+#[test]
+fn batches_need_fewer_packets_under_load_and_delay_no_single_write() {
+    let with = |rate: u32, interval: &str| {
+        measure(&format!(
+            "cluster.nodes = 20
+            node.batch_interval = '{interval}'
+            workload = {{ writes_per_second = {rate}, write_bytes = 64 }}
+            phases = {{ warm_up = '2s', measure = '5s' }}"
+        ))
+    };
+    let packets = |variant: Value| count(&variant["transport"]["packets_sent"]);
+    assert!(3 * packets(with(500, "20ms")) < packets(with(500, "0s")));
+    let slowest = |variant: Value| count(&variant["convergence"]["t100_us"]["max"]);
+    assert_eq!(slowest(with(5, "20ms")), slowest(with(5, "0s")));
+}
+
+#[test]
+fn digests_of_nodes_that_have_joined_are_as_short_as_after_a_warm_boot() {
+    let bandwidth = |boot: &str| {
+        mean_bandwidth(&measure(&format!(
+            "cluster = {{ nodes = 100, boot = '{boot}' }}
+            node.state = 'digest'
+            workload.writes_per_second = 1
+            phases = {{ warm_up = '30s', measure = '30s' }}"
+        )))
+    };
+    let joined = bandwidth("join");
+    let warm = bandwidth("warm");
+    // Full names would add 16 bytes for each of 100 writers.
+    assert!(joined < 1.5 * warm && joined < 1_600.0, "{joined} and {warm} B/s");
+}
