@@ -63,7 +63,7 @@ pub use settings::{
     Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Phases,
     RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
 };
-pub use shipped::{FOUND, LEAGUE, LIBRARIES, PAPERS, REAL_NODES, THROUGHPUT};
+pub use shipped::PAPERS;
 pub use stages::WriteStage;
 pub use topology::topologies;
 pub use trace::Move;

@@ -19,24 +19,3 @@ pub const PAPERS: [(&str, &str); 18] = [
     ("waku-degree", include_str!("../../../../scenarios/papers/waku-degree.toml")),
     ("waku-latency", include_str!("../../../../scenarios/papers/waku-latency.toml")),
 ];
-
-/// The scenario files of the league table, with their names.
-pub const LEAGUE: [(&str, &str); 5] = [
-    ("quiet", include_str!("../../../../scenarios/league/quiet.toml")),
-    ("crash", include_str!("../../../../scenarios/league/crash.toml")),
-    ("loss", include_str!("../../../../scenarios/league/loss.toml")),
-    ("zones", include_str!("../../../../scenarios/league/zones.toml")),
-    ("large", include_str!("../../../../scenarios/league/large.toml")),
-];
-
-/// The scenario of the load test in the league table.
-pub const THROUGHPUT: &str = include_str!("../../../../scenarios/league/throughput.toml");
-
-/// The end of the page with the league table. It compares simulated nodes with real ones.
-pub const REAL_NODES: &str = include_str!("../../../../scenarios/league/real-nodes.md");
-
-/// The libraries whose own code `rumormill reproduce found` tests.
-pub const FOUND: &str = include_str!("../../../../scenarios/league/found.toml");
-
-/// The libraries of the league table, with their settings.
-pub const LIBRARIES: &str = include_str!("../../../../scenarios/league/libraries.toml");
