@@ -57,7 +57,7 @@ impl Timer {
         Self::Flood,
     ];
 
-    /// Whether this timer waits while the operating system accepts no packets. Suspicions and leases run out although the node cannot send.
+    /// Whether this timer waits while the operating system accepts no packets. Suspicions and leases decide that themselves.
     const fn is_held(self, stall: StallDetector) -> bool {
         match self {
             Self::Suspicion | Self::Election | Self::Consensus => false,

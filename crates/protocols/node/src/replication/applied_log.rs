@@ -37,6 +37,11 @@ impl AppliedLog {
         (self.first..=self.end()).contains(&position)
     }
 
+    /// The earliest position for a new reader. The log keeps it until it has grown by half its capacity.
+    pub(crate) fn earliest_start(&self) -> u64 {
+        self.end().saturating_sub(CAPACITY as u64 / 2)
+    }
+
     /// A write arrived again, so its sender has it.
     pub(crate) fn record_duplicate(&mut self, dot: Dot, source: LinkSet) {
         let mut recent = self.writes.iter_mut().rev().take(LOOK_BACK);

@@ -92,9 +92,10 @@ impl Replication {
 
     /// Missing writes arrived. With `complete`, this node now has all that the peer has.
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
+        let end_before = self.log.end();
         self.apply(cx, from, entries);
         self.catch_up.last = self.log.end();
-        if let Some(cursor) = self.cursors.get_mut(from) {
+        if let Some(cursor) = self.cursors.get_mut(from).filter(|_| self.log.end() > end_before) {
             cursor.repaired_at = Some(cx.now);
         }
         if complete {

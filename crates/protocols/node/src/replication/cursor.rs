@@ -60,7 +60,8 @@ impl Replication {
     /// Both ends of a connection have sent their Hellos. If the states are equal, `equal_at` is the length of the log at that time. A
     /// peer with another state receives the recent writes, or sends its digest.
     pub(crate) fn greet(&mut self, cx: &mut Context, peer: NodeId, equal_at: Option<u64>, recent_only: bool) {
-        let recent = recent_only.then(|| self.recent.begin(recent_since(cx), self.log.end()));
+        let recent = recent_only
+            .then(|| self.recent.begin(recent_since(cx), self.log.end()).max(self.log.earliest_start()));
         let Some(cursor) = self.cursors.get_mut(peer) else { return };
         if cx.config.has_exchanges() {
             // A later Hello leaves the cursor where it is. An unknown position waits for the next exchange.

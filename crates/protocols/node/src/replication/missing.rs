@@ -15,6 +15,9 @@ const LATENESS_MAX: Duration = Duration::from_secs(15);
 /// The tree counts as congested if writes arrive this much later than their announcements.
 const CONGESTED_LATENESS: Duration = Duration::from_millis(500);
 
+/// The longest time without progress for which a request waits behind other answers of its peer.
+const ANSWER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+
 /// Announced writes that this node lacks, by writer.
 #[derive(Debug, Default)]
 pub(crate) struct Missing {
@@ -67,7 +70,7 @@ pub(crate) struct Patience {
 impl Missing {
     /// A peer has a writer's writes up to `last`, which this node lacks. The node requests them after `delay`, unless they arrive before.
     pub(crate) fn add_announced(&mut self, now: Time, delay: Duration, last: Dot, peer: NodeId) {
-        let Some(writes) = self.entry(now, now + delay, last.writer) else { return };
+        let Some(writes) = self.entry(now, now + delay.min(LATENESS_HALF_LIFE), last.writer) else { return };
         // Without a delay, writes come only on request. An open request does not cover a later write.
         if last.counter > writes.counter && delay.is_zero() {
             writes.stage = Stage::Announced;
@@ -99,15 +102,20 @@ impl Missing {
     /// New writes up to `last` arrived from a peer. Further ones of this writer are probably on their way.
     pub(crate) fn record_arrival(&mut self, now: Time, last: Dot, peer: NodeId) {
         let Some(writes) = self.by_writer.get_mut(&last.writer) else { return };
-        let waited = now.since(std::mem::replace(&mut writes.since, now));
-        let is_answer = writes.stage == Stage::Requested(peer);
-        if is_answer {
+        writes.since = now;
+        if writes.stage == Stage::Requested(peer) {
             writes.stage = Stage::Announced;
         }
         if last.counter >= writes.counter {
             self.by_writer.remove(&last.writer);
         }
-        if !is_answer && waited > self.lateness(now) {
+    }
+
+    /// A new write of this writer arrives along the tree. Call it before [`record_arrival`](Self::record_arrival).
+    pub(crate) fn measure_lateness(&mut self, now: Time, writer: NodeId) {
+        let Some(writes) = self.by_writer.get(&writer) else { return };
+        let waited = now.since(writes.since);
+        if waited > self.lateness(now) {
             self.lateness = waited.min(LATENESS_MAX);
             self.lateness_at = now;
         }
@@ -150,11 +158,14 @@ impl Missing {
             }
             let waits_until = match writes.stage {
                 Stage::Announced => writes.since + patience.before_request,
-                Stage::Requested(peer) if state_of(peer) == SourceState::Sending => now + patience.for_answer,
+                Stage::Requested(peer) if state_of(peer) == SourceState::Sending => {
+                    writes.since + ANSWER_TIMEOUT_MAX
+                }
                 Stage::Requested(_) | Stage::Overtaken => now,
             };
             if waits_until > now {
-                writes.check_at = waits_until;
+                // The patience shrinks with the lateness.
+                writes.check_at = waits_until.min(now + LATENESS_HALF_LIFE);
                 return true;
             }
             writes.peers.retain(|peer| state_of(*peer) != SourceState::Disconnected);
@@ -221,8 +232,9 @@ mod tests {
     fn a_write_that_arrives_by_itself_is_not_requested_and_shows_the_lateness() {
         let mut missing = Missing::default();
         missing.add_announced(at(0), DELAY, dot(3), NodeId(1));
+        missing.measure_lateness(at(80), WRITER);
         missing.record_arrival(at(80), dot(3), NodeId(5));
-        assert_eq!(asked(&mut missing, 100), []);
+        assert!(asked(&mut missing, 100).is_empty());
         assert_eq!(missing.next_deadline(), None);
         let lateness_ms = [80, 2_080, 60_000].map(|millis| missing.lateness(at(millis)).as_millis());
         assert_eq!(lateness_ms, [80, 40, 0]);
@@ -236,9 +248,9 @@ mod tests {
         for counter in 1..100 {
             missing.add_announced(at(10 * counter), DELAY, dot(counter + 16), NodeId(1));
             missing.record_arrival(at(10 * counter), dot(counter), NodeId(5));
-            assert_eq!(asked(&mut missing, 10 * counter), [], "at {counter}");
+            assert!(asked(&mut missing, 10 * counter).is_empty(), "at {counter}");
         }
-        assert_eq!(asked(&mut missing, 1_089), []);
+        assert!(asked(&mut missing, 1_089).is_empty());
         assert_eq!(asked(&mut missing, 1_090), [1], "no more came");
     }
 
@@ -249,7 +261,7 @@ mod tests {
         missing.add_overtaken(at(10), dot(4), NodeId(5));
         assert_eq!(asked(&mut missing, 10), [5]);
         missing.add_overtaken(at(11), dot(5), NodeId(5));
-        assert_eq!(asked(&mut missing, 11), []);
+        assert!(asked(&mut missing, 11).is_empty());
     }
 
     #[test]

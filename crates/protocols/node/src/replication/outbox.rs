@@ -6,7 +6,7 @@
 mod backlog;
 mod window;
 
-use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
+use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, Dot, NodeId, Time};
 
 use self::{
     backlog::{Backlog, Reason},
@@ -75,10 +75,12 @@ impl Replication {
     }
 
     /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links, so this node only announces them.
+    /// Its own writes still leave, because no other node may have them.
     pub(super) fn announce_backlog(&mut self, cx: &mut Context, to: NodeId) {
         let Some(outbox) = self.outboxes.get_mut(to) else { return };
         let last_write = |writer| Dot { writer, counter: self.store.version(writer) };
-        let dots: Vec<Dot> = outbox.backlog.take_pushes().into_iter().map(last_write).collect();
+        let dots: Vec<Dot> =
+            outbox.backlog.take_pushes_except(cx.start.me).into_iter().map(last_write).collect();
         for dots in dots.chunks(DIGEST_WRITERS as usize) {
             cx.send(to, Channel::Stream, Cause::Announce, Body::Have(dots.to_vec()));
         }
@@ -113,11 +115,16 @@ impl Replication {
         }
     }
 
-    /// Sends all waiting writes without any limit, because this node leaves.
+    /// Sends the waiting writes without regard to windows and batches, because this node leaves.
     pub(crate) fn send_all_backlogs(&mut self, cx: &mut Context) {
         for (peer, outbox) in self.outboxes.iter_mut() {
-            while let Some((body, _)) = outbox.backlog.pop(&self.store, CHUNK_BYTES) {
+            // A connection that overflows would lose all of them.
+            let mut sent_bytes = 0;
+            while sent_bytes < BACKLOG_BYTES / 2
+                && let Some((body, bytes)) = outbox.backlog.pop(&self.store, CHUNK_BYTES)
+            {
                 cx.send(peer, Channel::Stream, Cause::Delta, body);
+                sent_bytes += bytes;
             }
         }
     }

@@ -1,6 +1,6 @@
 //! How writes spread: along a tree (Plumtree; Leitão, Pereira, Rodrigues, SRDS 2007), by rumors, or by announcements.
 //!
-//! Nodes of the tree send each write immediately over the eager links. Over the lazy links they only announce it. A node that lacks an
+//! Nodes of the tree send each write over the eager links. Over the lazy links they only announce it. A node that lacks an
 //! announced write requests it, which also repairs the tree. So each node receives the value of a write about once.
 
 use rumormill_protocol::{Entry, NodeId};
@@ -53,6 +53,9 @@ impl Replication {
             let version = self.store.version(run[0].dot.writer);
             known += run.iter().filter(|entry| entry.dot.counter <= version).count();
             let (applied, rest) = run.split_at(usable(version, run));
+            if let Some(new) = applied.last().filter(|last| last.dot.counter > version) {
+                self.missing.measure_lateness(cx.now, new.dot.writer);
+            }
             self.apply(cx, from, applied);
             if let Some(last) =
                 rest.last().filter(|last| last.dot.counter > self.store.version(last.dot.writer))

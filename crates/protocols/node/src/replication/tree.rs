@@ -79,6 +79,8 @@ pub(crate) struct Tree {
     /// The time of the last wave, or of the first write before any wave, and the number of writes at that time.
     since: Option<Time>,
     writes: u64,
+    /// Whether this node has replaced its parent with a peer that can be its own descendant.
+    may_have_cycle: bool,
     /// No link counts as redundant before this time.
     keeps_until: Option<Time>,
 }
@@ -104,9 +106,9 @@ impl Tree {
         enough && now >= since + interval + ROOT_STAGGER * rank as u32
     }
 
-    /// Whether this node has had no parent for so long that it must start a wave, whatever its rank.
+    /// Whether this node has had no safe parent for so long that it must start a wave, whatever its rank.
     pub(crate) fn needs_wave(&self, now: Time) -> bool {
-        self.is_adrift()
+        (self.is_adrift() || self.may_have_cycle)
             && self.next.is_none()
             && self.since.is_some_and(|since| now >= since + ORPHAN_TIMEOUT)
     }
@@ -276,7 +278,10 @@ impl Tree {
     pub(crate) fn choose_parent(&mut self, may: impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let children = &self.children;
         let others = self.distances.iter().filter(|(peer, _)| !children.contains(peer) && may(*peer));
-        self.parent = others.min_by_key(|(peer, distance)| (**distance, *peer)).map(|(peer, _)| peer);
+        let nearest = others.min_by_key(|(peer, distance)| (**distance, *peer));
+        self.parent = nearest.map(|(peer, _)| peer);
+        let grandchildren = self.wave.map_or(0, |wave| wave.distance.saturating_add(2));
+        self.may_have_cycle = nearest.is_some_and(|(_, distance)| *distance >= grandchildren);
         self.backups.retain(|backup| Some(*backup) != self.parent);
         self.parent
     }

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// A connection has a probe about once in as many protocol periods as a node has partners. A peer that is silent for
-/// this many periods longer was out of reach.
+/// this many periods longer may have been out of reach. A needless doubt does no harm, because other partners report the same death.
 const LATE_PERIODS: u32 = 2;
 
 impl Membership {

@@ -7,7 +7,7 @@ use crate::util::earliest;
 /// Limit for the simultaneous probes on behalf of other nodes. Beyond it, the oldest one is forgotten.
 const MAX_RELAYS: usize = 64;
 
-/// Sequence numbers stay below this limit, so that with a flag they take at most two bytes.
+/// The numbers of probes stay below this limit, so that with a flag they take at most two bytes.
 const SEQ_LIMIT: u16 = 1 << 13;
 
 /// The number of a ping that belongs to no probe. Its ack only shows that the peer lives.

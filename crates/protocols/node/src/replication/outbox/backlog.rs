@@ -60,11 +60,14 @@ impl Backlog {
         }
     }
 
-    /// Removes all pushed writes. Returns their writers, ascending.
-    pub(super) fn take_pushes(&mut self) -> Vec<NodeId> {
-        let pushed = self.pending.iter().filter(|(_, pending)| pending.reason == Reason::Push);
-        let writers = pushed.map(|(writer, _)| *writer).collect();
-        self.pending.retain(|_, pending| pending.reason == Reason::Repair);
+    /// Removes the pushed writes of all writers but one. Returns these writers, ascending.
+    pub(super) fn take_pushes_except(&mut self, kept: NodeId) -> Vec<NodeId> {
+        let mut writers = Vec::new();
+        self.pending.retain(|writer, pending| {
+            let stays = pending.reason == Reason::Repair || *writer == kept;
+            writers.extend((!stays).then_some(*writer));
+            stays
+        });
         self.order.retain(|writer| self.pending.contains_key(writer));
         writers
     }

@@ -12,6 +12,9 @@ const BASE_BYTES: usize = 4 * 1024;
 /// The greatest window. It is far below the backlog at which a connection is closed.
 const MAX_BYTES: usize = 4 << 20;
 
+/// If a delay outlasts a very small window for this time, the path has become slower. The delay then does not count as a queue.
+const SLOWER_PATH_AFTER: Duration = Duration::from_secs(10);
+
 /// The number of receipts for one window.
 const RECEIPTS: usize = 4;
 
@@ -31,6 +34,8 @@ pub(super) struct Window {
     round_trip_min: Duration,
     /// The smallest difference between the peer's clock at an arrival and this node's clock at the request.
     one_way_min_us: Option<u32>,
+    /// The time since which the window has been nearly as small as possible.
+    small_since: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +56,7 @@ impl Default for Window {
             requests: VecDeque::new(),
             round_trip_min: Duration::MAX,
             one_way_min_us: None,
+            small_since: None,
         }
     }
 }
@@ -99,6 +105,13 @@ impl Window {
         // A sender with few writes does not use its window. That is no reason to shrink it.
         let size = if queued <= QUEUE_DELAY { needed.max(self.size_bytes) } else { needed };
         self.size_bytes = size.min(MAX_BYTES);
+        if self.size_bytes >= 3 * BASE_BYTES {
+            self.small_since = None;
+        } else if now.since(*self.small_since.get_or_insert(now)) >= SLOWER_PATH_AFTER {
+            self.round_trip_min = round_trip;
+            self.one_way_min_us = Some(one_way_us);
+            self.small_since = None;
+        }
     }
 
     /// The time by which a request was slower than the fastest one. The offset between both clocks cancels out.
