@@ -53,6 +53,7 @@ impl Plan {
         let config = Arc::new(Config { pool, ..self.node.clone() });
         let links = LinkConfig::default();
         let idle_timeout = Duration::from_secs(30);
+        let ack_delay = links.ack_delay;
         let book = (0..nodes as u32).map(|number| address(network.ip, NodeId(number))).collect();
         let make = make_nodes::<Node>(config);
         let threads = Threads::Exactly(shards);
@@ -65,7 +66,7 @@ impl Plan {
                     seed,
                     make,
                     links,
-                    transport: transport(idle_timeout, links.ack_delay),
+                    transport: transport(idle_timeout, ack_delay),
                     epoch: Instant::now(),
                     endpoint: null::endpoint_config(),
                     credentials: Box::new(null::credentials),
