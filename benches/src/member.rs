@@ -139,10 +139,10 @@ mod tests {
     const ROTATE_EVERY: Duration = Duration::from_secs(1_000_000);
 
     #[test]
-    fn an_idle_member_sends_one_probe_a_period_and_passes_its_writes_on_to_all_partners() {
+    fn an_idle_member_sends_one_probe_in_two_periods_and_passes_its_writes_on_to_all_partners() {
         let mut member = BenchNode::warm(100, ROTATE_EVERY);
         for _ in 0..50 {
-            assert_eq!(member.tick(), 1, "one probe, which is answered");
+            assert_eq!(member.tick() + member.tick(), 1, "one probe, which is answered");
         }
         // At most eight partners, and fewer if a member is a neighbour on two rings. The node also sends the
         // probe of

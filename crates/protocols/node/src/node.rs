@@ -79,7 +79,7 @@ impl Protocol for Node {
         }
         let cx = &mut self.cx;
         self.membership.compensate_late_wake(cx, self.wake_at);
-        self.membership.record_message_from(cx, from);
+        self.membership.record_message(cx, from, &message.body);
         match message.body {
             Body::Ping { seq, again, checksum, updates } => {
                 self.membership.apply_updates(cx, from, &updates);

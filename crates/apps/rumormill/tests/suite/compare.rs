@@ -105,9 +105,9 @@ fn deltas_converge_like_full_state_because_they_have_its_schedule() {
     assert!(convergence_us(tree) < 20e3);
     // 100 nodes have 8 values of 128 B each.
     assert!(is_near(bandwidth(full), 102_400.0, 0.15), "{}", bandwidth(full));
-    // A write crosses each of the 4 links per node about once.
+    // A write crosses each of the 4 links per node about once, unless a later write replaces it first.
     let copies = 1.0 + number(&delta["bandwidth"]["duplicates_per_write"]);
-    assert!((3.5..4.5).contains(&copies), "{copies}");
+    assert!((3.25..4.5).contains(&copies), "{copies}");
 }
 
 #[test]

@@ -57,9 +57,10 @@ fn packets_that_wait_for_the_uplink_count_when_they_leave() {
 /// The queue of a downlink has room for 256 KiB, so a node loses packets and the result warns.
 #[test]
 fn a_full_downlink_loses_packets_and_is_reported() {
+    // Our own node slows down before a queue overflows.
     for (protocol, options) in [
-        ("rumormill", ["--fidelity", "quic"]),
-        ("rumormill", ["--fidelity", "message"]),
+        ("all-to-all", ["--fidelity", "quic"]),
+        ("all-to-all", ["--fidelity", "message"]),
         ("gossipsub", ["--shards", "1"]),
     ] {
         let variant = overloaded(r#"down = "1mbit""#, protocol, &options);

@@ -32,12 +32,13 @@ fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
 
 #[test]
 fn an_overloaded_cluster_suspects_nobody_and_catches_up() {
-    // An uplink carries 125 values per second, and an inner node of the tree sends each value three times.
+    // An uplink carries 250 values per second, and an inner node of the tree sends each value three times.
     let variant = measure(
-        "cluster = { nodes = 20, keys_per_node = 200 }
-        network.rate = '1mbit'
-        workload = { writes_per_second = 80, write_bytes = 1000 }
-        phases = { measure = '20s', cool_down = '60s' }",
+        "cluster = { nodes = 20, keys_per_node = 400 }
+        network.rate = '2mbit'
+        workload = { writes_per_second = 5, write_bytes = 1000 }
+        stage = [{ duration = '20s', writes_per_second = 160 }]
+        phases.cool_down = '60s'",
     );
     assert!(count(&variant["convergence"]["t100_us"]["p50"]) > 5_000_000, "the cluster is overloaded");
     assert_eq!(count(&variant["detection"]["false_suspicions"]), 0);

@@ -71,7 +71,7 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
 }
 
 #[test]
-fn all_to_all_checks_all_pairs_and_gossip_one_peer_per_node() {
+fn all_to_all_checks_all_pairs_and_gossip_one_link_for_two_nodes() {
     let checks = |nodes: &str, protocol: &str| {
         let run = ["run", "--preset", "idle", "--seconds", "10", "--nodes", nodes, "--protocol", protocol];
         variants(&run)[0]["checks_per_period"].as_f64().expect("a number")
@@ -79,7 +79,8 @@ fn all_to_all_checks_all_pairs_and_gossip_one_peer_per_node() {
     assert_eq!(checks("100", "all-to-all"), 100.0 * 99.0);
     assert_eq!(checks("40", "all-to-all"), 40.0 * 39.0);
     assert_eq!(checks("40", "central"), 39.0);
-    assert_eq!(checks("40", "rumormill"), 40.0);
+    // One probe serves both ends of a link.
+    assert_eq!(checks("40", "rumormill"), 40.0 / 2.0);
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn all_nodes_notice_a_crash_and_a_restart_at_the_same_or_a_new_address() {
         let cluster = cluster.as_mut();
         live(cluster, 3.0);
         act(cluster, 5, Action::Crash);
-        // Detection takes a protocol period, a probe, a suspicion of 5 s and the spread of the news.
+        // Detection takes a protocol period, a probe, a suspicion of 6.2 s and the spread of the news.
         let events = live(cluster, 14.0);
         assert_eq!(deaths_of(&events, 5), 15, "{fidelity:?}");
         assert!(events.iter().all(|timed| timed.node != NodeId(5)), "a dead node does nothing");
@@ -43,7 +43,7 @@ fn all_nodes_notice_a_crash_and_a_restart_at_the_same_or_a_new_address() {
         assert_eq!(
             [0, 1, 5].map(|member| deaths_of(&events, member)),
             [14, 14, 0],
-            "{fidelity:?}, {moves} moves"
+            "{fidelity:?}, {moves} moves: {events:?}"
         );
     }
 }
@@ -163,7 +163,7 @@ fn a_partitioned_node_is_declared_dead_and_recovers() {
     }
 }
 
-/// A node sends one probe per protocol period of its own clock.
+/// A node sends one probe in two protocol periods of its own clock.
 #[test]
 fn the_number_of_probes_follows_the_speed_of_the_clock() {
     for fidelity in BOTH {
@@ -181,7 +181,7 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
         let events = live(cluster, 20.0);
         let probes: Vec<u64> =
             checks(cluster).iter().zip(&before).map(|(after, before)| after - before).collect();
-        for (node, expected) in [20, 40, 10, 2, 25, 20, 20, 20].into_iter().enumerate() {
+        for (node, expected) in [10, 20, 5, 1, 12, 10, 10, 10].into_iter().enumerate() {
             assert!(probes[node].abs_diff(expected) <= 1, "{fidelity:?}: {probes:?}");
         }
         // A node with a slow clock does not answer later.
@@ -191,7 +191,7 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
         let before = checks(cluster);
         live(cluster, 20.0);
         let right =
-            checks(cluster).iter().zip(&before).all(|(after, before)| (after - before).abs_diff(20) <= 1);
+            checks(cluster).iter().zip(&before).all(|(after, before)| (after - before).abs_diff(10) <= 1);
         assert!(right, "{fidelity:?}: all clocks must be right again");
     }
 }

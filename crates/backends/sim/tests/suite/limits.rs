@@ -16,8 +16,8 @@ fn limits(scenario: &Scenario, backend: BackendKind) -> LinkConfig {
 
 #[test]
 fn connections_stay_open_between_two_probes() {
-    // With the preset "wan", a node probes each of its 8 partners once in 40 s.
-    for (preset, linger) in [("lan", LinkConfig::default().linger), ("wan", Duration::from_secs(80))] {
+    // With the preset "wan", a node probes each of its 8 partners at least once in 80 s.
+    for (preset, linger) in [("lan", Duration::from_secs(32)), ("wan", Duration::from_secs(160))] {
         let mut builder = registry().builder();
         builder.set(&format!("node.preset={preset}")).expect("a valid setting");
         let scenario = builder.finish().expect("a valid scenario");

@@ -23,8 +23,11 @@ fn sentence(subject: &str, variant: &VariantResult) -> Option<String> {
     // A cluster that has collapsed delivers too few writes to show a trend.
     let utilization = &variant.utilization;
     let mut resources = [utilization.uplink, utilization.downlink, utilization.cpu].into_iter().flatten();
-    let has_collapsed =
-        throughput.arrived_share < COLLAPSED_SHARE && resources.any(|busiest| busiest.share > FULL_SHARE);
+    // One that catches up after the measured phase can hide the trend too, because its last writes have the links to themselves.
+    let is_behind = throughput.arrived_share < COLLAPSED_SHARE
+        || throughput.delivered_per_second
+            < COLLAPSED_SHARE * (1.0 - throughput.skipped_share) * throughput.offered_per_second;
+    let has_collapsed = is_behind && resources.any(|busiest| busiest.share > FULL_SHARE);
     if throughput.has_kept_up(measured_seconds) && !has_collapsed {
         return None;
     }

@@ -64,8 +64,8 @@ impl ProtocolSpec for Node {
 }
 
 fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
-    let periods_per_probe = if node.kind_of_peers() == Peers::Sticky { PERIODS_PER_PROBE } else { 1 };
-    let probes_per_second = 1.0 / (periods_per_probe * node.protocol_period).as_secs_f64();
+    // Partners probe less often while all of them answer. The machine must also suffice while they do not.
+    let probes_per_second = 1.0 / node.protocol_period.as_secs_f64();
     // Writes that are flushed together for a partner share packets.
     let flushes_per_second = node.partners as f64 / node.gossip_interval.as_secs_f64();
     let writes_per_second = cluster.writes_per_second;

@@ -89,7 +89,7 @@ fn a_helper_reports_a_missing_ack_after_four_fifths_of_its_time() {
 #[test]
 fn a_node_without_acks_and_nacks_probes_less_often() {
     for (lifeguard, periods) in [(Lifeguard::ALL, [1, 5, 9]), (Lifeguard::OFF, [1, 1, 1])] {
-        let mut node = node(lifeguard);
+        let mut node = node_of(Config { lifeguard, peers: Peers::Uniform, ..Config::default() });
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
         let mut probes = Vec::new();
         for (at, output) in say_until(&mut node, ms(20_000)) {
@@ -198,12 +198,12 @@ fn a_suspicion_lasts_until_enough_others_confirm_it() {
         };
         emitted.iter().find(died).map(|(at, _)| at.since(Time::ZERO).as_millis()).expect("it dies")
     };
-    // With eight members, Min = 4 · 1 s, whatever SWIM receives, and Max = 6 · Min.
+    // With eight members, SWIM's suspicion lasts 4 · 1 s, and Max is 6 times that. Partners need Min = 1.55 · 4 s, and 10 ms for a last ping.
     assert_eq!(death(&[2], Lifeguard::OFF), 4_000);
-    assert_eq!(death(&[2, 3, 4, 5], Lifeguard::ALL), 4_000);
+    assert_eq!(death(&[2, 3, 4, 5], Lifeguard::ALL), 6_210);
     let confirmed_twice = death(&[2, 3, 3, 2], Lifeguard { probe: false, ..Lifeguard::ALL });
-    // 24 − 20 · log 2 / log 4 = 14 s. With its own suspicion as a third one, if that comes early, 24 − 20 · log 3 / log 4 = 8.15 s.
-    assert!((8_150..=14_000).contains(&confirmed_twice), "{confirmed_twice}");
+    // 24 − 17.8 · log 2 / log 4 = 15.1 s. With its own suspicion as a third one, 24 − 17.8 · log 3 / log 4 = 9.89 s.
+    assert!((9_890..=15_110).contains(&confirmed_twice), "{confirmed_twice}");
 }
 
 #[test]
@@ -306,32 +306,29 @@ fn a_node_dials_a_uniform_peer_one_period_before_its_probe() {
 }
 
 #[test]
-fn many_updates_take_few_messages_of_their_own_and_ride_on_probes() {
+fn many_updates_take_few_floods() {
     let mut node = node(Lifeguard::ALL);
     (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
-    let is_news = |output: &Output<Message>| {
-        matches!(output, Output::Send { message: Message { body: Body::Updates(_), .. }, .. })
+    let is_flood = |outputs: &[Output<Message>]| {
+        let news = outputs.iter().filter(|output| {
+            matches!(output, Output::Send { message: Message { body: Body::Updates(updates), .. }, .. } if updates.iter().any(|update| update.member == NodeId(7) && update.accuser.is_none()))
+        });
+        news.count() > 2
     };
-    let is_probe = |output: &Output<Message>| {
-        matches!(output, Output::Send { message: Message { body: Body::Ping { .. }, .. }, .. })
-    };
-    let mut own = 0;
-    let mut riding = 0;
-    // For 20 s a peer sends every 100 ms that the member has restarted.
-    for at in (100..20_000).step_by(100) {
-        let standing = MemberState::first_of_generation(at as u32 / 100);
-        let news = vec![Update { member: NodeId(7), state: standing, accuser: None, address: None }];
-        hear(&mut node, ms(at), 1, Body::Updates(news));
-        while let Some(due) = node.poll_timeout().filter(|due| *due < ms(at + 100)) {
+    let mut floods = 0;
+    // For 20 s a peer sends every 20 ms that the member has restarted.
+    for at in (20..20_000).step_by(20) {
+        let state = MemberState::first_of_generation(at as u32 / 20);
+        let emitted = hear(&mut node, ms(at), 1, Body::Updates(vec![Update::new(NodeId(7), state)]));
+        assert!(at > 20 || is_flood(&emitted), "the first update leaves immediately");
+        floods += usize::from(is_flood(&emitted));
+        while let Some(due) = node.poll_timeout().filter(|due| *due < ms(at + 20)) {
             node.handle_timeout(due);
-            let emitted = outputs(&mut node);
-            let news = emitted.iter().filter(|output| is_news(output)).count();
-            *(if emitted.iter().any(is_probe) { &mut riding } else { &mut own }) += news;
+            floods += usize::from(is_flood(&outputs(&mut node)));
         }
     }
-    // At most two messages together, and one in each period of 1 s. A fanout of 3 every 100 ms would allow 600.
-    assert!((20..=22).contains(&own), "{own} messages of their own, {riding} beside probes");
-    assert!(riding >= 15, "{own} messages of their own, {riding} beside probes");
+    // The bucket holds 20 s, and regains 20 s. A flood costs 0.7 s on average, so there are 57 instead of 1,000.
+    assert!((50..=65).contains(&floods), "{floods}");
 }
 
 #[test]

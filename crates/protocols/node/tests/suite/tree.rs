@@ -78,21 +78,22 @@ fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
 
 #[test]
 fn writes_that_are_under_way_together_use_one_shallow_tree() {
-    let config = Config { dissemination: Dissemination::Tree, ..Config::default() };
+    let config =
+        Config { dissemination: Dissemination::Tree, batch_interval: Duration::ZERO, ..Config::default() };
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
-    // A hop takes 5 ms, and a write about 30.
+    // A hop takes 5 ms, and a write about 45.
     let interval = Duration::from_millis(10);
     stream(&mut world, 500, interval);
     let (took, copies) = stream(&mut world, 500, interval);
     assert!(copies < 1.15, "{copies}");
-    // In a tree with seven branches at each inner node, two leaves are 2 · log7 100 = 4.7 hops apart.
-    assert!(took[250] <= Duration::from_millis(40), "{took:?}");
+    // In a tree with three branches at each inner node, two leaves are 2 · log3 100 = 8.4 hops apart.
+    assert!(took[250] <= Duration::from_millis(50), "{took:?}");
     assert!(took[450] <= Duration::from_millis(60), "{took:?}");
 }
 
 #[test]
-fn a_tree_stays_as_shallow_as_the_overlay_while_partners_change() {
+fn a_tree_stays_shallow_while_partners_change() {
     let rotate_every = Duration::from_secs(60);
     let config = Config { dissemination: Dissemination::Tree, rotate_every, ..Config::default() };
     let mut world = World::warm(NODES, &config);
@@ -101,9 +102,8 @@ fn a_tree_stays_as_shallow_as_the_overlay_while_partners_change() {
     stream(&mut world, 2_700, Duration::from_millis(100));
     let (took, copies) = stream(&mut world, 300, Duration::from_millis(100));
     assert!(copies < 1.1, "{copies}");
-    // Among 100 nodes with eight partners each, two nodes are at most 4 hops of 5 ms apart. Along the shortest paths to one root
-    // they are at most 8 hops apart.
-    assert!(took[270] <= Duration::from_millis(40), "{took:?}");
+    // A tree of 100 nodes with three children each has at least 4 levels. With two more, its nodes are at most 12 hops of 5 ms apart.
+    assert!(took[270] <= Duration::from_millis(60), "{took:?}");
     assert!(took.iter().all(|took| *took < Duration::from_millis(500)), "{took:?}");
 }
 

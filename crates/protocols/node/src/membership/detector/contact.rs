@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
-use super::suspicion::published_length;
+use super::{probe::UNNUMBERED, suspicion::published_length};
 use crate::{
     membership::Membership,
     node::{Context, Liveness},
+    wire::Body,
 };
 
 /// A connection has a probe about once in as many protocol periods as a node has partners. A peer that is silent for
@@ -54,8 +55,12 @@ impl Membership {
     }
 
     /// A message came from `peer`.
-    pub(crate) fn record_message_from(&mut self, cx: &mut Context, peer: NodeId) {
+    pub(crate) fn record_message(&mut self, cx: &mut Context, peer: NodeId, body: &Body) {
         self.record_contact(cx);
+        // A node that receives nothing suspects all partners, and pings them in each period. That must not keep it alive.
+        if matches!(body, Body::Ping { seq: UNNUMBERED, .. }) {
+            return;
+        }
         let Some(contact) = cx.links.contact_mut(peer) else { return };
         let silence = cx.now.since(std::mem::replace(&mut contact.heard_at, cx.now));
         // The first condition is seldom true. It saves the logarithm in the second one.
