@@ -148,7 +148,10 @@ mod tests {
         // probe of
         // this second.
         assert!((6..=9).contains(&member.write(10)));
-        member.tick();
+        // The last probe must be recent, and each partner must have the writes.
+        for _ in 0..4 {
+            member.tick();
+        }
         let (partner, probe) = member.last_probe().expect("someone is probed");
         assert_eq!(member.hear(partner, probe), 1, "the answer");
     }

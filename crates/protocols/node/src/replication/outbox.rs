@@ -10,7 +10,7 @@ use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, Dot, NodeId, Time};
 
 use self::{
     backlog::{Backlog, Reason},
-    window::{Window, clock_us},
+    window::{Uplink, Window, clock_us},
 };
 use super::Replication;
 use crate::{
@@ -96,8 +96,9 @@ impl Replication {
     }
 
     pub(crate) fn handle_receipt(&mut self, cx: &mut Context, from: NodeId, arrived_at_us: u32) {
+        let uplink = Uplink::new(cx.now, self.outboxes.iter().map(|(_, outbox)| &outbox.window));
         if let Some(outbox) = self.outboxes.get_mut(from) {
-            outbox.window.handle_receipt(cx.now, arrived_at_us);
+            outbox.window.handle_receipt(cx.now, arrived_at_us, uplink);
             self.send_backlog(cx, from);
         }
     }
@@ -150,8 +151,8 @@ impl Replication {
                 outbox.batches.spend(cx.now, interval);
                 outbox.batch_at = Some(cx.now);
             }
-            let push_bytes = outbox.window.receipt_bytes().min(CHUNK_BYTES);
-            let Some((body, bytes)) = outbox.backlog.pop(&self.store, push_bytes) else { return };
+            let bytes_max = outbox.window.receipt_bytes().min(CHUNK_BYTES);
+            let Some((body, bytes)) = outbox.backlog.pop(&self.store, bytes_max) else { return };
             cx.send(to, Channel::Stream, Cause::Delta, body);
             outbox.window.record_sent(bytes);
         }

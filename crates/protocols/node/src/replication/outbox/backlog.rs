@@ -86,22 +86,23 @@ impl Backlog {
         self.repairs > 0 || self.owes_completion
     }
 
-    /// Takes the next message, and returns it with its approximate length. Pushed writes fill about `push_bytes`, and repairs
-    /// [`CHUNK_BYTES`].
-    pub(super) fn pop(&mut self, store: &NodeStore, push_bytes: usize) -> Option<(Body, usize)> {
+    /// Takes the next message, and returns it with its approximate length. It has about `bytes_max`. The answer to a digest has
+    /// [`CHUNK_BYTES`], so that its receiver sees many old writes together and does not push them on.
+    pub(super) fn pop(&mut self, store: &NodeStore, bytes_max: usize) -> Option<(Body, usize)> {
         loop {
             let is_complete = self.owes_completion && self.repairs == 0;
             let reason = if is_complete { Reason::Repair } else { self.front()?.1.reason };
             let mut batch = Batch::default();
             let body = match reason {
-                Reason::Push => match self.fill_with_pushes(store, push_bytes, &mut batch) {
+                Reason::Push => match self.fill_with_pushes(store, bytes_max, &mut batch) {
                     _ if batch.entries.is_empty() => continue,
                     Some(after) => Body::Run { after, entries: batch.entries },
                     None => Body::Rumors(batch.entries),
                 },
                 Reason::Repair => {
-                    while batch.bytes < CHUNK_BYTES && self.front_has(Reason::Repair) {
-                        self.take_front(store, CHUNK_BYTES, &mut batch);
+                    let bytes_max = if self.owes_completion { CHUNK_BYTES } else { bytes_max };
+                    while batch.bytes < bytes_max && self.front_has(Reason::Repair) {
+                        self.take_front(store, bytes_max, &mut batch);
                     }
                     let complete = self.repairs == 0 && std::mem::take(&mut self.owes_completion);
                     if batch.entries.is_empty() && !complete {
