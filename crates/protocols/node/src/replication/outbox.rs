@@ -10,7 +10,7 @@ use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, Dot, NodeId, Time};
 
 use self::{
     backlog::{Backlog, Reason},
-    window::{Uplink, Window, clock_us},
+    window::{Window, clock_us},
 };
 use super::Replication;
 use crate::{
@@ -96,9 +96,9 @@ impl Replication {
     }
 
     pub(crate) fn handle_receipt(&mut self, cx: &mut Context, from: NodeId, arrived_at_us: u32) {
-        let uplink = Uplink::new(cx.now, self.outboxes.iter().map(|(_, outbox)| &outbox.window));
+        let is_busy = self.outboxes.iter().any(|(_, outbox)| outbox.window.is_busy());
         if let Some(outbox) = self.outboxes.get_mut(from) {
-            outbox.window.handle_receipt(cx.now, arrived_at_us, uplink);
+            outbox.window.handle_receipt(cx.now, arrived_at_us, is_busy);
             self.send_backlog(cx, from);
         }
     }

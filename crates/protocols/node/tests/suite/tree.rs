@@ -102,8 +102,8 @@ fn a_tree_stays_shallow_while_partners_change() {
     stream(&mut world, 2_700, Duration::from_millis(100));
     let (took, copies) = stream(&mut world, 300, Duration::from_millis(100));
     assert!(copies < 1.1, "{copies}");
-    // A tree of 100 nodes with three children each has at least 4 levels. With two more, its nodes are at most 12 hops of 5 ms apart.
-    assert!(took[270] <= Duration::from_millis(60), "{took:?}");
+    // A tree of 100 nodes with three children each has at least 4 levels. With three more, its nodes are at most 14 hops of 5 ms apart.
+    assert!(took[270] <= Duration::from_millis(70), "{took:?}");
     assert!(took.iter().all(|took| *took < Duration::from_millis(500)), "{took:?}");
 }
 

@@ -126,8 +126,9 @@ impl Backlog {
             if run.last().is_none_or(|last| last.dot.counter - after == run.len() as u64) {
                 self.take_front(store, bytes_max.min(batch.bytes + TURN_BYTES), batch);
             } else if batch.entries.is_empty() {
-                // The writes that replace those in the gaps belong in the same message.
-                self.take_front(store, CHUNK_BYTES, batch);
+                // The writes that replace those in the gaps belong in the same message. Only a long backlog is divided, because probes
+                // would wait behind it.
+                self.take_front(store, (2 * bytes_max).min(CHUNK_BYTES), batch);
                 return Some(after);
             } else {
                 break;

@@ -17,9 +17,6 @@ const MAX_BYTES: usize = 4 << 20;
 /// If a delay outlasts the small windows of all links for this time, the path has become slower. The delay then does not count as a queue.
 const SLOWER_PATH_AFTER: Duration = Duration::from_secs(10);
 
-/// The time for which a measured queue counts as present.
-const RECENT: Duration = Duration::from_secs(1);
-
 /// The number of receipts for one window.
 const RECEIPTS: usize = 4;
 
@@ -41,31 +38,6 @@ pub(super) struct Window {
     one_way_min_us: Option<u32>,
     /// The time since which the window has been nearly as small as possible.
     small_since: Option<Time>,
-    /// The time of the last receipt, and how long its request waited in queues.
-    last_queued: Option<(Time, Duration)>,
-}
-
-/// What the windows of all links show about the uplink that they share.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Uplink {
-    /// Whether any link has enough bytes on their way to cause a queue.
-    is_busy: bool,
-    /// The wait in queues that all recently used links have seen.
-    queued: Duration,
-}
-
-impl Uplink {
-    pub(super) fn new<'a>(now: Time, windows: impl Iterator<Item = &'a Window>) -> Self {
-        let mut is_busy = false;
-        let mut shortest: Option<Duration> = None;
-        for window in windows {
-            is_busy |= window.unconfirmed_bytes >= SMALL_BYTES;
-            if let Some((_, queued)) = window.last_queued.filter(|(at, _)| now.since(*at) < RECENT) {
-                shortest = Some(shortest.map_or(queued, |shortest| shortest.min(queued)));
-            }
-        }
-        Self { is_busy, queued: shortest.unwrap_or_default() }
-    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -87,7 +59,6 @@ impl Default for Window {
             round_trip_min: Duration::MAX,
             one_way_min_us: None,
             small_since: None,
-            last_queued: None,
         }
     }
 }
@@ -96,6 +67,11 @@ impl Window {
     /// Whether another message may leave. It can be longer than the rest of the window.
     pub(super) const fn is_open(&self) -> bool {
         self.unconfirmed_bytes < self.size_bytes
+    }
+
+    /// Whether this link can be the cause of a queue at the sender's uplink.
+    pub(super) const fn is_busy(&self) -> bool {
+        self.unconfirmed_bytes >= SMALL_BYTES
     }
 
     /// The bytes between two requests for a receipt.
@@ -120,30 +96,24 @@ impl Window {
         true
     }
 
-    /// The receipt for the oldest request arrived. `arrived_at_us` is on the peer's clock.
-    pub(super) fn handle_receipt(&mut self, now: Time, arrived_at_us: u32, uplink: Uplink) {
+    /// The receipt for the oldest request arrived. `arrived_at_us` is on the peer's clock. `is_sender_busy` tells whether any link of
+    /// this node [`is_busy`](Self::is_busy).
+    pub(super) fn handle_receipt(&mut self, now: Time, arrived_at_us: u32, is_sender_busy: bool) {
         let Some(request) = self.requests.pop_front() else { return };
         self.unconfirmed_bytes -= request.bytes;
         let round_trip = now.since(request.sent_at).max(Duration::from_nanos(1));
         let one_way_us = arrived_at_us.wrapping_sub(clock_us(request.sent_at));
-        if self.one_way_min_us.is_none() {
-            // A new link must not take the queue of the older ones for the delay of its path. Each new link would lengthen the queue.
-            let queued = uplink.queued.min(round_trip);
-            self.one_way_min_us = Some(one_way_us.wrapping_sub(queued.as_micros() as u32));
-            self.round_trip_min = (round_trip - queued).max(Duration::from_nanos(1));
-        }
         self.round_trip_min = self.round_trip_min.min(round_trip);
         // Only the way to the peer counts. Otherwise a link to a busy peer would get no share of this node's uplink. The round trip limits
         // the error of a clock that runs fast.
         let queued = self.queue_delay(one_way_us).min(round_trip - self.round_trip_min);
-        self.last_queued = Some((now, queued));
         let forward = self.round_trip_min + queued;
         let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(2.0);
         let needed = BASE_BYTES + (request.in_flight_bytes as f64 * growth) as usize;
         // A sender with few writes does not use its window. That is no reason to shrink it.
         let size = if queued <= QUEUE_DELAY { needed.max(self.size_bytes) } else { needed };
         self.size_bytes = size.min(MAX_BYTES);
-        if self.size_bytes >= SMALL_BYTES || uplink.is_busy {
+        if self.size_bytes >= SMALL_BYTES || is_sender_busy {
             self.small_since = None;
         } else if now.since(*self.small_since.get_or_insert(now)) >= SLOWER_PATH_AFTER {
             self.round_trip_min = round_trip;
@@ -192,11 +162,7 @@ mod tests {
                 busy += sending;
             }
             now = receipts.pop_front().expect("a closed window waits for a receipt");
-            window.handle_receipt(
-                now,
-                clock_us(now).wrapping_sub(123_456_789),
-                Uplink::new(now, [&window].into_iter()),
-            );
+            window.handle_receipt(now, clock_us(now).wrapping_sub(123_456_789), window.is_busy());
         }
         (busy.div_duration_f64(free_at.since(Time::ZERO)), free_at.since(now))
     }
