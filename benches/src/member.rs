@@ -148,7 +148,7 @@ mod tests {
         // probe of
         // this second.
         assert!((6..=9).contains(&member.write(10)));
-        // The last probe must be recent, and each partner must have the writes.
+        // The node passes on writes until each partner has them, and then probes again.
         for _ in 0..4 {
             member.tick();
         }

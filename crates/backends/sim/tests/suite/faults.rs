@@ -43,7 +43,7 @@ fn all_nodes_notice_a_crash_and_a_restart_at_the_same_or_a_new_address() {
         assert_eq!(
             [0, 1, 5].map(|member| deaths_of(&events, member)),
             [14, 14, 0],
-            "{fidelity:?}, {moves} moves: {events:?}"
+            "{fidelity:?}, {moves} moves"
         );
     }
 }

@@ -123,6 +123,11 @@ impl Prober {
         Some(*probe)
     }
 
+    /// Ends the present probe without a verdict, if its target needs none.
+    pub(crate) fn cancel_if(&mut self, needs_none: impl Fn(NodeId) -> bool) {
+        self.current.take_if(|probe| needs_none(probe.target));
+    }
+
     /// Whether the present probe may still receive an ack.
     pub(crate) fn is_waiting(&self, now: Time) -> bool {
         self.current.is_some_and(|probe| now < probe.fails_at)

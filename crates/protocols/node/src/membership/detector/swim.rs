@@ -31,6 +31,10 @@ impl Membership {
     /// Judges the last probe and starts the next one. Returns the member that it pings. Poor health lengthens a probe, which then lasts
     /// for several periods, as in memberlist.
     pub(crate) fn probe(&mut self, cx: &mut Context) -> Option<NodeId> {
+        if cx.config.is_sticky() {
+            // No helper answers for a dead member. Without any answer, this node would take itself for isolated.
+            self.prober.cancel_if(|target| !cx.members.state(target).is_member());
+        }
         if self.prober.is_waiting(cx.now) {
             return None;
         }
@@ -89,7 +93,7 @@ impl Membership {
             return None;
         }
         let heard_at = |peer| cx.links.contact(peer).map(|contact| contact.heard_at);
-        cx.partners.choose_probe_target(cx.now, suspected, heard_at)
+        cx.partners.choose_probe_target(cx.now, &cx.members, suspected, heard_at)
     }
 
     /// Tells a dead member now and then that it counts as dead. If it was only cut off, it refutes that and returns.

@@ -238,6 +238,7 @@ impl Partners {
     pub(crate) fn choose_probe_target(
         &mut self,
         now: Time,
+        members: &Members,
         first: Option<NodeId>,
         heard_at: impl Fn(NodeId) -> Option<Time>,
     ) -> Option<NodeId> {
@@ -246,8 +247,9 @@ impl Partners {
             return None;
         }
         let settle = SETTLE_MAX.min(self.rings.stay() / SETTLE_DIVISOR);
-        let ready = self.wanted.iter_mut().filter(|(_, partner)| {
-            partner.was_up || partner.is_unreachable || now.since(partner.since) >= settle
+        let ready = self.wanted.iter_mut().filter(|(peer, partner)| {
+            let is_settled = partner.was_up || partner.is_unreachable || now.since(partner.since) >= settle;
+            is_settled && members.state(*peer).is_member()
         });
         let (peer, partner) = ready.min_by_key(|(peer, partner)| {
             let silent_since = partner.probed_at.max(heard_at(*peer).unwrap_or(Time::ZERO));
