@@ -43,6 +43,8 @@ pub(crate) struct Membership {
     isolation: Isolation,
     /// The last time that this node reached a partner again.
     regained_at: Option<Time>,
+    /// The last time that this node asked silent peers whether a cut has ended.
+    witnesses_pinged_at: Option<Time>,
     /// Updates for partners.
     link_queue: LinkQueue,
     flood: Flood,

@@ -49,7 +49,7 @@ enum Stage {
     Requested(NodeId),
 }
 
-/// What this node can expect from a peer that has missing writes.
+/// The state of a peer that has missing writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SourceState {
     Disconnected,

@@ -19,6 +19,9 @@ const RECOVERY_PERIODS: u32 = 3;
 /// The shortest time that a suspect has to answer its last ping.
 const LAST_PING_WAIT_MIN: Duration = Duration::from_millis(10);
 
+/// The number of silent peers that a node pings to learn whether a cut has ended.
+const WITNESSES: usize = 3;
+
 impl Membership {
     /// Pings each suspected partner. The ping tells it of the suspicion, and does not wait for the stream's back-off after an outage.
     pub(crate) fn check_suspects(&mut self, cx: &mut Context) {
@@ -35,18 +38,33 @@ impl Membership {
         }
     }
 
-    /// Pings a connected suspect just before the verdict, and extends the suspicion for the answer. Returns whether it did. An outage
-    /// may have ended since the last period, and the member would then be declared dead although it is reachable.
+    /// Pings a suspect just before the verdict, and extends the suspicion for the answer. Returns whether it did. An outage may have ended
+    /// since the last period, and the member would then be declared dead although it is reachable. Without a connection to the suspect,
+    /// this node pings other silent peers, whose answers would show the end of the outage.
     pub(super) fn send_last_ping(&mut self, cx: &mut Context, member: NodeId) -> bool {
-        let wait = (3 * cx.round_trip).max(LAST_PING_WAIT_MIN).min(cx.config.probe_timeout);
-        let sends = cx.config.partners_decide()
-            && cx.links.is_up(member)
-            && self.suspects(cx, member)
-            && self.suspicions.claim_last_ping(member, cx.now + wait);
-        if sends {
-            self.ping(cx, member, Channel::Datagram, UNNUMBERED, Cause::Probe);
+        if !cx.config.partners_decide() || !self.suspects(cx, member) {
+            return false;
         }
-        sends
+        let targets = if cx.links.is_up(member) { vec![member] } else { self.witnesses(cx) };
+        let wait = (3 * cx.round_trip).max(LAST_PING_WAIT_MIN).min(cx.config.probe_timeout);
+        if targets.is_empty() || !self.suspicions.claim_last_ping(member, cx.now + wait) {
+            return false;
+        }
+        // Many suspicions can end together.
+        let has_asked = !cx.links.is_up(member) && self.witnesses_pinged_at.replace(cx.now) == Some(cx.now);
+        if !has_asked {
+            for target in targets {
+                self.ping(cx, target, Channel::Datagram, UNNUMBERED, Cause::Probe);
+            }
+        }
+        true
+    }
+
+    /// Some connected peers that this node suspects or has declared dead. Empty unless there are several, which points to a cut.
+    pub(super) fn witnesses(&self, cx: &Context) -> Vec<NodeId> {
+        let silent: Vec<NodeId> =
+            cx.links.peers().filter(|peer| self.distrusts(cx, *peer)).take(WITNESSES).collect();
+        if silent.len() > 1 { silent } else { Vec::new() }
     }
 
     /// Pings each dead member whose connection has not ended. After a short outage, it then refutes its death within one period.

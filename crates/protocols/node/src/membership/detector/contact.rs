@@ -68,6 +68,9 @@ impl Membership {
             && silence >= cx.shortest_suspicion()
         {
             self.regain_contact(cx, peer);
+            if cx.config.partners_decide() && self.distrusts(cx, peer) && !self.witnesses(cx).is_empty() {
+                self.record_end_of_cut(cx);
+            }
         }
     }
 
@@ -107,7 +110,7 @@ impl Membership {
     }
 
     /// Whether this node suspects a peer or has declared it dead.
-    fn distrusts(&self, cx: &Context, peer: NodeId) -> bool {
+    pub(super) fn distrusts(&self, cx: &Context, peer: NodeId) -> bool {
         cx.members.state(peer).is_doubtful() || self.accused_as(cx, peer).is_some()
     }
 }

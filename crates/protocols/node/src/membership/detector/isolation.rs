@@ -100,15 +100,20 @@ impl Membership {
         }
     }
 
-    /// A member refuted its death. If another member did so shortly before, a cut probably separated a group of nodes. All suspects then
-    /// get more time to refute, and this node doubts reported deaths for a while. A member that was cut off alone has told nobody of any
-    /// deaths.
+    /// A member refuted its death. If another member did so shortly before, a cut probably separated a group of nodes.
+    /// A member that was cut off alone has told nobody of any deaths.
     pub(in crate::membership) fn record_return(&mut self, cx: &Context, member: NodeId) {
         let term = cx.refutation_timeout();
         let before = self.isolation.returned_members.replace((member, cx.now));
         if before.is_none_or(|(other, at)| other == member || cx.now.since(at) > term) {
             return;
         }
+        self.record_end_of_cut(cx);
+    }
+
+    /// A cut has probably ended. All suspects get more time to refute, and this node doubts reported deaths for a while.
+    pub(super) fn record_end_of_cut(&mut self, cx: &Context) {
+        let term = cx.refutation_timeout();
         if cx.now >= self.isolation.doubts_until {
             self.suspicions.postpone(cx.now, term);
         }

@@ -59,7 +59,7 @@ impl Flood {
     }
 
     /// Pays for a flood that leaves now. The price varies at random. All nodes see the same updates, so their buckets would otherwise
-    /// regain tokens at the same moments, and an update would wait for a whole token at each hop.
+    /// regain tokens at the same moments. An update would then wait for a whole token at each hop.
     pub(crate) fn start(&mut self, now: Time, period: Duration, random: &mut Random) {
         let is_urgent = self.waiting.take() == Some(Urgency::Urgent);
         let cost = if is_urgent { SUSTAINED.cost } else { ROUTINE_COST };
