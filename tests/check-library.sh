@@ -12,6 +12,9 @@ home=$(mktemp -d)
 trap 'rm -rf "$home"' EXIT
 
 main() {
+    local hang
+    silent_hang &
+    hang=$!
     repeatable Python "python3 examples/library/heartbeat.py"
     if command -v node >/dev/null; then
         repeatable JavaScript "node examples/library/heartbeat.js"
@@ -28,6 +31,17 @@ main() {
     else
         memberlist
     fi
+    wait "$hang"
+}
+
+# A library that stops answering is a find of `hunt`. rumormill waits twice for a minute, so this runs beside the other checks.
+silent_hang() {
+    local code=0
+    # shellcheck disable=SC2016 # The shell of the library expands these variables.
+    echo 'echo lacks dead; while read -r what time rest; do case $what in pause) exec sleep 600 ;; run) echo "at $time" ;; esac; done' \
+        >"$home/hangs.sh"
+    "$rumormill" hunt --library "sh $home/hangs.sh" --nodes 3 --faults pause --budget 10m --quiet --out "$home/hang" >"$home/hang.txt" || code=$?
+    ((code == 1)) && grep 'the library hangs' "$home/hang.txt" && grep -q 'kind = "pause"' "$home/hang/smallest.toml"
 }
 
 # repeatable LANGUAGE COMMAND: runs a library twice.

@@ -43,7 +43,9 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anoma
         steps.add_opinion(seen, echo);
     }
     narrate_gap(steps, seen, member, causes[0].at);
-    narrate_followers(steps, seen, member, death);
+    // The node of the anomaly can have learned of the death from another one.
+    let earliest = causes.iter().copied().find(|cause| cause.event == death.event);
+    narrate_followers(steps, seen, member, earliest.unwrap_or(death));
     if matches!(anomaly.kind, AnomalyKind::DeathByPartition | AnomalyKind::Split) {
         narrate_other_side(steps, seen, member, first);
     }

@@ -99,7 +99,9 @@ pub(crate) fn causes(
     let mut search = CauseSearch { seen, anomaly, span, trials };
     let others = search.unrelated_losses();
     let all = others.len();
-    let similar = Frequency { hits: search.trials.find_similar_runs(others)?, runs: all };
+    let hits = search.trials.find_similar_runs(others)?;
+    // Runs that did not finish give no rate.
+    let similar = if search.trials.is_short { Frequency::default() } else { Frequency { hits, runs: all } };
     let faults = search.prove_faults()?;
     let mut causes = search.prove_statistically(faults.clone())?;
     // If few similar runs have the anomaly, a single run without it proves nothing.

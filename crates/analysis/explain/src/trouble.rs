@@ -142,6 +142,12 @@ impl<'a> Trouble<'a> {
     /// Compares the trouble of a run with another seed.
     pub(crate) fn likeness(&self, seen: &RecordedRun, metrics: &VariantResult) -> Likeness {
         let kind = self.anomaly.kind;
+        // Another seed has other random writes, so its slowest one counts.
+        if kind == AnomalyKind::SlowestWrite && !self.is_fixed_write {
+            let slowest = Duration::from_micros(metrics.convergence.pairs_us.max);
+            let is_as_long = !halves(Some(slowest), self.reached.took);
+            return Likeness { has_kind: is_as_long, is_similar: is_as_long };
+        }
         if matches!(
             kind,
             AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing | AnomalyKind::ShardUnserved

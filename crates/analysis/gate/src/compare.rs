@@ -97,7 +97,10 @@ impl Gate {
         if self.hunt {
             let faults::ComparedFaults { worse, obstacle } = faults::compare(self, &old, &new, &home, began)?;
             findings.broken.extend(worse);
-            findings.obstacle = findings.obstacle.or(obstacle);
+            findings.obstacle = match (findings.obstacle, obstacle) {
+                (Some(first), Some(second)) => Some(format!("{first} Also, {second}")),
+                (first, second) => first.or(second),
+            };
         }
         drop(copies);
         finish(self, &findings, &old, &new, &home)

@@ -19,8 +19,9 @@ pub(crate) const MANY_SEEDS: u64 = 100;
 /// If so few runs would break an invariant as often by chance, the attempt is the cause.
 pub(crate) const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
-/// With a larger probability, more runs are unlikely to show that the attempt is the cause.
-const HOPELESS_P_VALUE: f64 = 0.3;
+/// With a larger probability, more runs are unlikely to show that the attempt is the cause. Two hits in 20 runs stay below it, because a
+/// fault that breaks a quarter of all runs often has no more.
+const HOPELESS_P_VALUE: f64 = 0.5;
 
 /// How many runs a test may take.
 #[derive(Clone, Copy)]

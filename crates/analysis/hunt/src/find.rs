@@ -16,6 +16,9 @@ use crate::{
     words,
 };
 
+/// A sentence also names the longest false death if it exceeds the median by this factor.
+const OUTLIER_FACTOR: u64 = 4;
+
 /// Faults that break an invariant.
 #[derive(Clone, Debug)]
 pub struct Find {
@@ -118,8 +121,8 @@ impl Counterexample {
             attempt.checks = attempt.checks_until(at, &laboratory.traits);
         }
         if matches!(invariant, Invariant::NoFalseDeaths) {
-            let longest_us = self.broken_runs(laboratory).map(|(_, run)| run.false_death_us).max();
-            consequence += &format!(" for up to {}", units::duration_us(longest_us.unwrap_or_default()));
+            let times_us = self.broken_runs(laboratory).map(|(_, run)| run.false_death_us).collect();
+            consequence += &describe_durations(times_us);
             if let Some(hidden) = laboratory.traits.hides {
                 consequence += &format!(", and users do not find its {hidden}");
             }
@@ -180,4 +183,17 @@ impl Counterexample {
             sentence,
         })
     }
+}
+
+/// How long the false deaths of several runs last. Each time ends when the last node in reach corrects its mistake. This can be the node with
+/// the fault, long after the healthy ones.
+fn describe_durations(mut times_us: Vec<u64>) -> String {
+    times_us.sort_unstable();
+    let Some(&longest_us) = times_us.last() else { return String::new() };
+    let median_us = times_us[times_us.len() / 2];
+    let mut text = format!(" for about {}", units::duration_us(median_us));
+    if longest_us > OUTLIER_FACTOR * median_us {
+        text += &format!(" (in the worst run, some node believes it for {})", units::duration_us(longest_us));
+    }
+    text
 }

@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rumormill_harness::{Error, Registry};
-use rumormill_hunt::{Hunt, Invariant, Outcome, kinds};
+use rumormill_hunt::{Hunt, Invariant, kinds};
 use rumormill_protocol::{LIBRARY, text::list, units};
 use rumormill_sweep::SweepProgress;
 use serde::{Deserialize, Serialize};
@@ -25,9 +25,8 @@ const SMALLEST_FILE: &str = "smallest.toml";
 /// The size of the clusters.
 pub(crate) const NODES: usize = 10;
 
-/// The longest search with a simulated protocol, and with the own code of a library.
-const BUDGET: Duration = Duration::from_secs(40);
-const BUDGET_OF_OWN: Duration = Duration::from_secs(360);
+/// The longest search. The plan of a search usually ends much earlier.
+const BUDGET: Duration = Duration::from_secs(3_600);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -58,6 +57,10 @@ struct HuntedLibrary {
     /// Settings of `[node]` for its own code, if the defaults are not fair.
     #[serde(default)]
     node: Table,
+    /// The parts of its nodes that are not its own code, as sentences.
+    foreign_parts: String,
+    /// How its invariants differ from those of a library with a failure detector, as sentences.
+    other_promise: Option<String>,
     /// Why its own code and the simulated protocol break in different ways.
     reason: Option<String>,
 }
@@ -80,9 +83,12 @@ struct Weakness {
     durations: Vec<(f64, u64)>,
     /// The number of runs of the search.
     runs: usize,
-    /// Whether the search has neither a find nor a clean result.
+    /// Whether the search has come to the end of its plan.
+    #[serde(default)]
+    is_finished: bool,
+    /// Whether runs broke an invariant without a proven cause.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    is_undecided: bool,
+    has_unexplained_runs: bool,
 }
 
 /// A library with its smallest fault.
@@ -153,14 +159,11 @@ pub(crate) fn load_findings(store: &Store) -> Result<Vec<LibraryFinding>, Error>
     Ok(findings)
 }
 
-/// The names of the libraries that nothing breaks. If there are none, it names the first one.
-pub(crate) fn best(findings: &[LibraryFinding]) -> String {
-    let robust: Vec<_> = findings
-        .iter()
-        .filter(|finding| finding.answer.own.fault.is_none() && !finding.answer.own.is_undecided)
-        .collect();
-    let best = if robust.is_empty() { findings.iter().take(1).collect() } else { robust };
-    list(&best.iter().map(|finding| finding.library.name.clone()).collect::<Vec<_>>())
+/// The names of the libraries whose search was clean. Only searches with the same cluster, faults and invariants count.
+pub(crate) fn survivors(findings: &[LibraryFinding]) -> Vec<String> {
+    let clean =
+        findings.iter().filter(|finding| finding.library.is_comparable() && finding.answer.own.is_clean());
+    clean.map(|finding| finding.library.name.clone()).collect()
 }
 
 fn libraries() -> Result<Vec<HuntedLibrary>, Error> {
@@ -170,6 +173,29 @@ fn libraries() -> Result<Vec<HuntedLibrary>, Error> {
 }
 
 impl HuntedLibrary {
+    /// Whether its search has the usual size, all kinds of faults, and the usual invariants.
+    fn is_comparable(&self) -> bool {
+        self.nodes.is_none_or(|nodes| nodes == NODES)
+            && self.without.is_empty()
+            && self.other_promise.is_none()
+    }
+
+    /// A list item that tells how the library was tested.
+    fn conditions(&self) -> String {
+        let mut sentences = vec![self.foreign_parts.clone()];
+        sentences.extend(self.other_promise.clone());
+        if !self.without.is_empty() {
+            let kinds = list(&self.without);
+            sentences.push(format!(
+                "The search left out faults that the adapter cannot play as in reality: {kinds}."
+            ));
+        }
+        if !self.is_comparable() {
+            sentences.push("Its row cannot be compared with the others.".to_owned());
+        }
+        format!("- **{}**: {}\n", self.name, sentences.join(" "))
+    }
+
     /// Why this library cannot run here.
     fn unavailable_reason(&self, registry: &Registry) -> Option<String> {
         let Self { name, protocol, needs, build, .. } = self;
@@ -197,13 +223,13 @@ impl HuntedLibrary {
         progress: &mut dyn SweepProgress,
     ) -> Result<(KeptAnswer, String), Error> {
         let Some(command) = &self.command else {
-            let (own, scenario) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
+            let (own, scenario) = self.hunt(registry, &self.protocol, progress)?;
             return Ok((KeptAnswer { own, simulated: None }, scenario));
         };
         let mut with_library = registry.clone();
         with_library.extend(rumormill_external::all(std::slice::from_ref(command), &progress.interruption()));
-        let (own, scenario) = self.hunt(&with_library, LIBRARY, BUDGET_OF_OWN, progress)?;
-        let (simulated, _) = self.hunt(registry, &self.protocol, BUDGET, progress)?;
+        let (own, scenario) = self.hunt(&with_library, LIBRARY, progress)?;
+        let (simulated, _) = self.hunt(registry, &self.protocol, progress)?;
         Ok((KeptAnswer { own, simulated: Some(simulated) }, scenario))
     }
 
@@ -211,7 +237,6 @@ impl HuntedLibrary {
         &self,
         registry: &Registry,
         protocol: &str,
-        budget: Duration,
         progress: &mut dyn SweepProgress,
     ) -> Result<(Weakness, String), Error> {
         let mut conditions = registry.builder();
@@ -231,11 +256,11 @@ impl HuntedLibrary {
                 .filter(|kind| !self.without.iter().any(|name| name == kind.name()))
                 .collect(),
             invariants: Invariant::defaults(),
-            budget,
+            budget: BUDGET,
             goes_on: false,
             interrupted: progress.interruption(),
         };
-        info!(?budget, "hunting in {}", self.name);
+        info!("hunting in {}", self.name);
         let report = hunt.run(&mut |_| {});
         progress.check_interruption()?;
         let report = report?;
@@ -245,7 +270,8 @@ impl HuntedLibrary {
             fault: smallest.map(|find| find.sentence.clone()),
             durations: durations.iter().map(|row| (row.lasts.as_secs_f64(), row.hits)).collect(),
             runs: report.tested.runs,
-            is_undecided: report.outcome() == Outcome::Undecided,
+            is_finished: report.unfinished.is_none(),
+            has_unexplained_runs: !report.rarely_broken.is_empty(),
         };
         Ok((weakness, smallest.map_or_else(String::new, |find| find.file.clone())))
     }
@@ -265,17 +291,28 @@ impl LibraryFinding {
 }
 
 impl Weakness {
+    const fn is_clean(&self) -> bool {
+        self.fault.is_none() && self.is_finished && !self.has_unexplained_runs
+    }
+
     fn text(&self) -> String {
-        let Some(fault) = &self.fault else {
-            let outcome = if self.is_undecided { "Undecided after" } else { "Nothing found in" };
-            return format!("{outcome} {} runs.", units::count(self.runs as u64));
+        let runs = units::count(self.runs as u64);
+        let Some(mut text) = self.fault.clone() else {
+            return match (self.is_clean(), self.is_finished) {
+                (true, _) => format!("Clean: the whole plan broke nothing in {runs} runs."),
+                (false, true) => format!("Undecided: some of {runs} runs broke without a proven cause."),
+                (false, false) => format!("Undecided: the search ended early, after {runs} runs."),
+            };
         };
-        if self.durations.len() < 2 {
-            return fault.clone();
+        if self.durations.len() > 1 {
+            let (seconds, hits): (Vec<_>, Vec<_>) =
+                self.durations.iter().map(|(seconds, hits)| (seconds.to_string(), hits.to_string())).unzip();
+            text += &format!(" For {} s: {}.", list(&seconds), list(&hits));
         }
-        let (seconds, hits): (Vec<_>, Vec<_>) =
-            self.durations.iter().map(|(seconds, hits)| (seconds.to_string(), hits.to_string())).unzip();
-        format!("{fault} For {} s: {}.", list(&seconds), list(&hits))
+        if !self.is_finished {
+            text += " The search ended early, so a worse or smaller fault can exist.";
+        }
+        text
     }
 }
 
@@ -283,9 +320,11 @@ impl Weakness {
 pub fn section(findings: &[LibraryFinding]) -> String {
     let mut text = format!(
         "## {TITLE}\n\n\
-         `rumormill hunt` looked for the smallest fault that breaks a cluster of {NODES} nodes. Each library ran its own code in virtual \
-         time ([LIBRARY.md](../guide/LIBRARY.md)). Only the sockets were replaced. The last column has the simulated protocol of rumormill. A fault that rarely breaks a \
-         cluster can be missing, so compare the numbers of seeds. [FOUND.md](FOUND.md) explains the finds.\n\n\
+         `rumormill hunt` looked for the worst failure of a cluster of {NODES} nodes, and for the smallest fault that causes it. Each library ran \
+         its own code in virtual time ([LIBRARY.md](../guide/LIBRARY.md)). The last column has the simulated protocol of rumormill. \
+         [FOUND.md](FOUND.md) explains the finds.\n\n\
+         The rows have no order. Their failures differ, and rates from 20 seeds are rough: 9 and 14 can differ by chance. \
+         The summary names a library only if its search was clean, with the same cluster, faults and invariants as the others.\n\n\
          `rumormill reproduce found NAME` repeats a row, and tells how to build the library. `scenarios/league/found.toml` has all versions and settings.\n\n\
          | library | smallest fault with its own code | simulated |\n|---|---|---|\n"
     );
@@ -302,17 +341,9 @@ pub fn section(findings: &[LibraryFinding]) -> String {
             Some(format!("- **{}**: {}\n", library.name, library.reason.as_ref()?))
         })
         .collect();
-    let limited: Vec<_> =
-        findings.iter().filter(|LibraryFinding { library, .. }| !library.without.is_empty()).collect();
-    if !limited.is_empty() {
-        let limits = limited
-            .iter()
-            .map(|LibraryFinding { library, .. }| format!("{} ({})", library.name, list(&library.without)));
-        text += &format!(
-            "\nThe search left out kinds of faults that an adapter cannot play as in reality: {}.\n",
-            limits.collect::<Vec<_>>().join(", ")
-        );
-    }
+    text += "\nIn all rows, the network, the clock and the random numbers are those of rumormill. An adapter of rumormill starts the nodes, and \
+             reports their state. These parts also matter:\n\n";
+    text.extend(findings.iter().map(|finding| finding.library.conditions()));
     if !reasons.is_empty() {
         text += &format!("\nBoth columns can differ for these reasons:\n\n{}", reasons.concat());
     }

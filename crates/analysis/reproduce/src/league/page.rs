@@ -5,16 +5,21 @@ use rumormill_harness::{Error, Registry};
 use super::{
     Ranking,
     libraries::{encryption, libraries, settings},
-    place::{SUMMARY_HEAD, summary_row},
+    place::{SUMMARY_HEAD, summary_row, winners},
     throughput::ThroughputRanking,
 };
 use crate::{Store, found, shipped::REAL_NODES};
 
 const METHOD: &str = "\
-Each section answers one question. The best library comes first, by the size of the cluster in the table above. All libraries run in the same
-scenarios in virtual time. Values are means of three runs with 95 % confidence intervals. Clusters of 10,000 nodes ran once. A `>` marks a lower
-bound, because the run ended first. The page [PROTOCOLS.md](../reference/PROTOCOLS.md) says how the libraries are simulated. The end of this
-page compares some of them with real nodes.
+Each section answers one question. All libraries run in the same scenarios in virtual time. Values are means of three runs with 95 % confidence
+intervals. Clusters of 10,000 nodes ran once. A `>` marks a lower bound, because the run ended first.
+
+**Places.** The size of the cluster in the table above decides the places. A library beats another one only if their confidence intervals do not
+overlap. So a place can be a range, such as \"2 to 5\", and chance can explain any order within it. The first metric with different values decides.
+
+**Whose code runs.** foca and iroh-gossip run their own protocol code, with rumormill's transport. The rows of memberlist, Serf, Consul, chitchat
+and gossipsub are rumormill's models of these libraries ([PROTOCOLS.md](../reference/PROTOCOLS.md)). The end of this page compares the models
+with real nodes. Only the question about short faults runs the own code of each library.
 
 **Rules.** rumormill compares its own node with the libraries of others, and all follow the same rules. A library has its default settings,
 unless [Versions and settings](#versions-and-settings) names others. Authors can correct the settings of their library in
@@ -50,7 +55,7 @@ pub fn page(
     }
     let findings = found::load_findings(store)?;
     if !findings.is_empty() {
-        summary += &summary_row(found::TITLE, found::NODES, &found::best(&findings), None);
+        summary += &summary_row(found::TITLE, found::NODES, &winners(&found::survivors(&findings)), None);
         sections += &format!("\n{}", found::section(&findings));
     }
     let libraries = libraries()?;

@@ -152,7 +152,8 @@ impl Pauses {
                 };
                 let detection = Standing::of_metric(index, &cluster, Some(CRASH), &detection_metric());
                 let gap = gap(row.detection_seconds - row.half_survive_seconds);
-                let values = [Some(all.standing()), Some(half.standing()), detection, Some(gap)];
+                let [all, half] = [all, half].map(|bracket| Some(bracket.standing(self.step_ms)));
+                let values = [all, half, detection, Some(gap)];
                 for (quantity, value) in values.into_iter().enumerate() {
                     standings[quantity * sizes.len() + size] = value;
                 }
@@ -213,10 +214,12 @@ impl Bracket {
         self.survived_ms as f64 / 1e3
     }
 
-    fn standing(self) -> Standing {
+    /// The search has one seed, so another one can move the answer by a step.
+    fn standing(self, step_ms: NonZeroU32) -> Standing {
         let seconds = self.survived_seconds();
         let bound = if self.fatal_ms.is_none() { "> " } else { "" };
-        Standing { shown: format!("{bound}{seconds:.2} s"), is_uncertain: false, rank: -seconds, error: 0.0 }
+        let error = f64::from(step_ms.get()) / 1e3;
+        Standing { shown: format!("{bound}{seconds:.2} s"), is_uncertain: false, rank: -seconds, error }
     }
 }
 

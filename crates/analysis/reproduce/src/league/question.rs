@@ -32,7 +32,7 @@ pub(super) struct Question {
     /// The metrics that answer it. The first one decides the order, and the next one if it is equal.
     #[serde(default, rename = "figures")]
     pub(super) metrics: Vec<Metric>,
-    /// Whether libraries that do not notice dead nodes come last.
+    /// Whether libraries that do not notice dead nodes get no place, and come last.
     #[serde(default)]
     pub(super) needs_detection: bool,
     /// Whether the libraries that use QUIC run with `fidelity = "quic"`. The others keep their own transport.

@@ -1,23 +1,21 @@
 //! The answer to a question: a table of libraries, the best one first.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 
 use rumormill_metrics::{Better, Metric};
-use rumormill_protocol::{
-    text::{list, paragraph},
-    units,
-};
+use rumormill_protocol::{text::paragraph, units};
 use rumormill_report::{Index, MARK, Table, estimates::cells, markup::escape};
 
 use super::{
+    NODES_QUICK,
     libraries::LeagueLibrary,
-    place::{OwnPlace, summary_row},
+    place::{OwnPlace, Place, summary_row, winners},
     question::Question,
     runs::{BASELINE, Cell, case_of},
 };
 
-/// Shown if a library has no such metric.
-const NO_VALUE: &str = "–";
+/// Shown if a library has no such metric, or no place.
+pub(super) const NO_VALUE: &str = "–";
 
 /// The answer to a question.
 #[derive(Clone, Debug)]
@@ -25,8 +23,8 @@ pub struct Ranking {
     title: String,
     meaning: String,
     columns: Vec<Column>,
-    /// The columns that decide the order, the most important one first.
-    deciding: Vec<usize>,
+    /// The size of the clusters that decide the places.
+    nodes: usize,
     /// The best library comes first.
     entrants: Vec<Entrant>,
     /// The reasons for missing cells.
@@ -55,8 +53,9 @@ impl Column {
 pub(super) struct Entrant {
     name: String,
     is_own: bool,
-    /// Whether it comes last with any values, because it lacks what the question needs.
+    /// Whether it gets no place, because it lacks what the question needs.
     is_unfit: bool,
+    place: Option<Place>,
     /// One for each column.
     standings: Vec<Option<Standing>>,
 }
@@ -68,29 +67,24 @@ impl Entrant {
         standings: Vec<Option<Standing>>,
     ) -> Self {
         let is_unfit = question.needs_detection && !library.detects_crashes;
-        Self { name: library.name.clone(), is_own: library.is_own, is_unfit, standings }
+        Self { name: library.name.clone(), is_own: library.is_own, is_unfit, place: None, standings }
     }
 
-    /// The first of these columns in which two libraries differ.
-    fn difference(&self, other: &Self, columns: &[usize]) -> Option<usize> {
-        columns.iter().copied().find(|&column| self.compare_in(other, column).is_ne())
-    }
-
-    /// The better library is the lesser one.
-    fn compare(&self, other: &Self, columns: &[usize]) -> Ordering {
-        let by_values =
-            self.difference(other, columns).map_or(Ordering::Equal, |column| self.compare_in(other, column));
-        self.is_unfit.cmp(&other.is_unfit).then(by_values)
-    }
-
-    /// Missing values come last.
-    fn compare_in(&self, other: &Self, column: usize) -> Ordering {
-        match (&self.standings[column], &other.standings[column]) {
-            (Some(left), Some(right)) => {
-                left.is_uncertain.cmp(&right.is_uncertain).then(left.rank.total_cmp(&right.rank))
+    /// Whether this library is better by more than chance. The first of these columns with different values decides. A missing value loses.
+    fn beats(&self, other: &Self, columns: &[usize]) -> bool {
+        for &column in columns {
+            match (&self.standings[column], &other.standings[column]) {
+                (Some(own), Some(other)) if own.is_uncertain != other.is_uncertain => {
+                    return other.is_uncertain;
+                }
+                (Some(own), Some(other)) if own.rank.total_cmp(&other.rank).is_ne() => {
+                    return other.rank - own.rank >= own.error + other.error;
+                }
+                (own, other) if own.is_some() != other.is_some() => return own.is_some(),
+                _ => {}
             }
-            (left, right) => right.is_some().cmp(&left.is_some()),
         }
+        false
     }
 }
 
@@ -102,7 +96,7 @@ pub(super) struct Standing {
     pub(super) is_uncertain: bool,
     /// Lower is better.
     pub(super) rank: f64,
-    /// Half the width of the confidence interval, in the unit of `rank`. 0 without one.
+    /// How far chance can move `rank`, such as half the width of its confidence interval.
     pub(super) error: f64,
 }
 
@@ -131,7 +125,7 @@ impl Standing {
 }
 
 impl Ranking {
-    /// Orders the libraries. A library without any value gets no row.
+    /// Gives the libraries their places, and orders those with the same place by name. A library without any value gets no row.
     pub(super) fn new(
         question: &Question,
         columns: Vec<Column>,
@@ -140,15 +134,24 @@ impl Ranking {
     ) -> Self {
         entrants.retain(|entrant| entrant.standings.iter().any(Option::is_some));
         let mut deciding: Vec<_> = (0..columns.len()).filter(|&at| columns[at].priority.is_some()).collect();
-        // For each quantity, the largest size that most libraries can run comes first.
-        deciding.sort_by_key(|&at| {
+        // The largest size that most libraries can run decides. Clusters that ran only once have no confidence interval.
+        let decisive = deciding.iter().max_by_key(|&&at| {
             let values = entrants.iter().filter(|entrant| entrant.standings[at].is_some()).count();
-            (columns[at].priority, Reverse(values), Reverse(columns[at].nodes))
+            let Column { priority, nodes, .. } = columns[at];
+            (Reverse(priority), nodes <= NODES_QUICK, values, nodes)
         });
-        entrants.sort_by(|left, right| left.compare(right, &deciding));
+        let nodes = decisive.map_or(0, |&at| columns[at].nodes);
+        deciding.retain(|&at| columns[at].nodes == nodes);
+        deciding.sort_by_key(|&at| columns[at].priority);
+        let rivals: Vec<_> = entrants.iter().filter(|entrant| !entrant.is_unfit).cloned().collect();
+        for entrant in entrants.iter_mut().filter(|entrant| !entrant.is_unfit) {
+            entrant.place =
+                Some(Place::among(&*entrant, &rivals, |left, right| left.beats(right, &deciding)));
+        }
+        entrants.sort_by_cached_key(|entrant| (entrant.is_unfit, entrant.place, entrant.name.to_lowercase()));
         let title = question.title.clone();
         let meaning = question.meaning.clone();
-        Self { title, meaning, columns, deciding, entrants, left_out, chart: None }
+        Self { title, meaning, columns, nodes, entrants, left_out, chart: None }
     }
 
     /// Orders the libraries by the metrics of the question.
@@ -194,7 +197,7 @@ impl Ranking {
     /// The answer for the terminal.
     pub fn text(&self) -> String {
         let mut text = format!("{}\n\n{}", self.title, self.table().render());
-        text += &paragraph("", &format!("{} {}", self.meaning, self.remarks()));
+        text += &paragraph("", &format!("{} {}", self.meaning, self.remark()));
         for reason in &self.left_out {
             text += &paragraph("Left out: ", reason);
         }
@@ -203,12 +206,9 @@ impl Ranking {
 
     /// The row in the table of all questions.
     pub(super) fn summary_row(&self) -> String {
-        let mut best = Vec::new();
-        for entrant in self.entrants.iter().filter(|entrant| self.better_than(entrant) == 0) {
-            best.push(entrant.name.clone());
-        }
-        let nodes = self.deciding.first().map_or(0, |&column| self.columns[column].nodes);
-        summary_row(&self.title, nodes, &list(&best), self.own_place().as_ref())
+        let best = self.entrants.iter().filter(|entrant| entrant.place.is_some_and(Place::can_be_first));
+        let best: Vec<_> = best.map(|entrant| entrant.name.clone()).collect();
+        summary_row(&self.title, self.nodes, &winners(&best), self.own_place().as_ref())
     }
 
     /// The answer as a section of a Markdown page. `chart_link` leads to the file with the chart.
@@ -217,11 +217,11 @@ impl Ranking {
         if let Some(link) = chart_link.filter(|_| self.chart.is_some()) {
             text += &format!("![The values of the table as a chart]({link})\n\n");
         }
-        text + &self.table().markdown("") + &below_table(&self.remarks(), &self.left_out)
+        text + &self.table().markdown("") + &below_table(&self.remark(), &self.left_out)
     }
 
     fn table(&self) -> Table {
-        let mut titles = Vec::new();
+        let mut titles = vec!["place".to_owned()];
         for column in &self.columns {
             titles.push(format!("{}, {} nodes", column.name, units::count(column.nodes as u64)));
         }
@@ -231,38 +231,21 @@ impl Ranking {
                 Some(standing) => standing.shown.clone(),
                 None => NO_VALUE.to_owned(),
             });
-            table.row(entrant.name.clone(), cells.collect());
+            let place = entrant.place.map_or_else(|| NO_VALUE.to_owned(), |place| place.to_string());
+            table.row(entrant.name.clone(), [place].into_iter().chain(cells).collect());
         }
         table
     }
 
-    /// The number of libraries that are better than this one.
-    fn better_than(&self, entrant: &Entrant) -> usize {
-        self.entrants.iter().filter(|other| other.compare(entrant, &self.deciding).is_lt()).count()
-    }
-
     fn own_place(&self) -> Option<OwnPlace> {
         let own = self.entrants.iter().find(|entrant| entrant.is_own)?;
-        Some(OwnPlace { name: own.name.clone(), better: self.better_than(own), all: self.entrants.len() })
+        let all = self.entrants.iter().filter(|entrant| entrant.place.is_some()).count();
+        Some(OwnPlace { name: own.name.clone(), place: own.place?, all })
     }
 
-    /// Sentences about the order. They can be empty.
-    fn remarks(&self) -> String {
-        let own = self.own_place().and_then(|place| place.sentence());
-        own.into_iter().chain(self.doubt()).collect::<Vec<_>>().join(" ")
-    }
-
-    /// A sentence if chance can have decided the first place.
-    fn doubt(&self) -> Option<String> {
-        let [first, second, ..] = &self.entrants[..] else { return None };
-        let column = first.difference(second, &self.deciding)?;
-        let better = first.standings[column].as_ref()?;
-        let worse = second.standings[column].as_ref()?;
-        let overlap = (better.rank - worse.rank).abs() <= better.error + worse.error;
-        overlap.then(|| {
-            let names = format!("{} and {}", first.name, second.name);
-            format!("The confidence intervals of {names} overlap, so other seeds can change the first place.")
-        })
+    /// A sentence about the place of our own node. It can be empty.
+    fn remark(&self) -> String {
+        self.own_place().and_then(|place| place.sentence()).unwrap_or_default()
     }
 }
 

@@ -14,9 +14,9 @@ use super::{
     Selection,
     left_out::left_out,
     libraries::{LeagueLibrary, libraries},
-    place::{OwnPlace, summary_row},
+    place::{OwnPlace, Place, summary_row, winners},
     question::Question,
-    ranking::below_table,
+    ranking::{NO_VALUE, below_table},
     runs::Cell,
 };
 use crate::{
@@ -34,6 +34,9 @@ const TITLE: &str = "Which one sustains the most writes?";
 
 /// The limit of each step.
 const LIMIT: &str = "convergence-p99 <= 5s";
+
+/// The share by which another seed or another step of the search can change a rate.
+const PRECISION: f64 = 0.1;
 
 /// Protocols without gossip, which show what gossip gains or costs.
 const BASELINES: [&str; 2] = ["all-to-all", "central"];
@@ -152,11 +155,12 @@ impl ThroughputRanking {
         text
     }
 
-    /// The row in the table of all questions. It names the best library that gossips.
+    /// The row in the table of all questions. It names the best libraries that gossip.
     pub(super) fn summary_row(&self) -> String {
-        let best =
-            self.gossiping().next().map(|variant| format!("{}: {}", variant.name, variant.sustained()));
-        summary_row(TITLE, self.result.nodes as usize, &best.unwrap_or_default(), self.own_place().as_ref())
+        let best = self.gossiping().filter(|variant| self.place(variant).is_some_and(Place::can_be_first));
+        let best: Vec<_> =
+            best.map(|variant| format!("{} ({})", variant.name, variant.sustained())).collect();
+        summary_row(TITLE, self.result.nodes as usize, &winners(&best), self.own_place().as_ref())
     }
 
     /// The section of the Markdown page.
@@ -171,9 +175,15 @@ impl ThroughputRanking {
 
     fn own_place(&self) -> Option<OwnPlace> {
         let own = self.gossiping().find(|variant| Some(&variant.name) == self.own.as_ref())?;
-        let rate = own.sustained_writes_per_second;
-        let better = self.gossiping().filter(|variant| variant.sustained_writes_per_second > rate).count();
-        Some(OwnPlace { name: own.name.clone(), better, all: self.gossiping().count() })
+        Some(OwnPlace { name: own.name.clone(), place: self.place(own)?, all: self.gossiping().count() })
+    }
+
+    /// `None` for a protocol without gossip.
+    fn place(&self, variant: &VariantLoad) -> Option<Place> {
+        let rates: Vec<_> = self.gossiping().map(|variant| variant.sustained_writes_per_second).collect();
+        let beats = |left: &f64, right: &f64| left * (1.0 - PRECISION) > right * (1.0 + PRECISION);
+        let is_ranked = !BASELINES.contains(&variant.name.as_str());
+        is_ranked.then(|| Place::among(&variant.sustained_writes_per_second, &rates, beats))
     }
 
     fn remark(&self) -> Option<String> {
@@ -182,10 +192,13 @@ impl ThroughputRanking {
 
     fn table(&self) -> Table {
         let mut table = Table::new(
-            ["sustained", "limited by", "p99", "sent per node", "skipped"].map(str::to_owned).to_vec(),
+            ["place", "sustained", "limited by", "p99", "sent per node", "skipped"]
+                .map(str::to_owned)
+                .to_vec(),
         );
         for variant in &self.result.variants {
-            table.row(variant.name.clone(), cells(variant));
+            let place = self.place(variant).map_or_else(|| NO_VALUE.to_owned(), |place| place.to_string());
+            table.row(variant.name.clone(), [vec![place], cells(variant)].concat());
         }
         table
     }

@@ -38,6 +38,22 @@ fn a_pause_is_the_cause_although_a_cut_has_killed_the_same_node_before() {
     assert!(story.contains("n0 stands still → without this, no node in reach declares n0 dead"), "{story}");
 }
 
+/// A node that stands still applies no write. Other seeds have other random writes.
+#[test]
+fn a_pause_is_the_cause_of_the_slowest_of_many_writes() {
+    let scenario = r#"
+        protocol = "chitchat"
+        cluster.nodes = 4
+        workload.writes_per_second = 2
+        node.gossip_interval = "200ms"
+        node.phi_threshold = 50
+        phases = { measure = "20s", cool_down = "10s" }
+        fault = [{ at = "5s", kind = "pause", nodes = [3], for = "4s" }]
+    "#;
+    let story = story(scenario, "");
+    assert!(story.contains("took longest") && story.contains("n3 stands still → without this"), "{story}");
+}
+
 #[test]
 fn the_first_of_two_pauses_causes_the_first_death() {
     let scenario = r#"

@@ -42,7 +42,7 @@ fn a_lasting_split_comes_before_a_short_false_death_and_is_explained() {
     let text = hunt(home.path(), &format!("{options} {BUDGET}"), 1);
     let (first, also) = text.split_once("Also: ").expect(&text);
     assert!(first.contains("live nodes lose each other for good"), "{text}");
-    assert!(also.contains("declare a healthy node dead for up to "), "{text}");
+    assert!(also.contains("declare a healthy node dead for about "), "{text}");
     let kept = fs::read_to_string(home.path().join("found/smallest/find.json")).expect("a record");
     let kept: Value = serde_json::from_str(&kept).expect("JSON");
     assert_eq!([&kept["invariant"], &kept["anomaly"]["kind"]], ["agreement", "split"]);
@@ -76,6 +76,13 @@ fn a_library_that_crashes_is_a_find() {
         "{text}"
     );
     assert!(scenario.contains(r#"kind = "pause""#), "{scenario}");
+}
+
+/// A busy machine can make one run look like a hang.
+#[test]
+fn a_hang_that_does_not_repeat_is_no_find() {
+    let (text, _) = hunt_library("mkdir hung 2>/dev/null && frozen=$last");
+    assert!(text.contains("the library kept running"), "{text}");
 }
 
 #[test]

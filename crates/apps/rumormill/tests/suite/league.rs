@@ -40,7 +40,7 @@ fn refusal(home: &Path, arguments: &str) -> String {
     String::from_utf8(output.stderr).expect("text")
 }
 
-/// The cells of a library in the first table that has it.
+/// The cells of a library in the first table that has it. The first one is its place.
 fn cells<'a>(page: &'a str, library: &str) -> Vec<&'a str> {
     let start = format!("| {library} | ");
     let row = page.lines().find_map(|line| line.strip_prefix(&start)).expect("the library has a row");
@@ -89,6 +89,38 @@ fn the_page_says_if_our_node_is_not_first() {
     assert!(alone.contains("place 1 of 1") && !alone.contains("is not first"), "{alone}");
 }
 
+/// Without writes, both rows of foca run the same code. chitchat sends a digest of all members each second.
+#[test]
+fn libraries_share_their_places_unless_they_differ_by_more_than_chance() {
+    let home = home_with(LEAST);
+    let page = league(home.path(), "own.toml --markdown --protocols foca,chitchat");
+    let places = ["foca", "foca with Plumtree", "chitchat"].map(|library| cells(&page, library)[0]);
+    assert_eq!(places, ["1 to 2", "1 to 2", "3"], "{page}");
+    assert!(page.contains("| 10 | a tie of foca and foca with Plumtree |"), "{page}");
+
+    // The means of the kept runs are 10.9 s and 11.3 s, and single runs differ by more.
+    let kept = league(home.path(), &format!("mass-crash --markdown --kept {ROOT}/bench-results"));
+    assert!(
+        ["memberlist", "Serf"].iter().all(|library| cells(&kept, library)[0].starts_with("1 to ")),
+        "{kept}"
+    );
+}
+
+#[test]
+fn only_a_finished_search_with_the_usual_promise_can_win() {
+    let home = home_with(LEAST);
+    league(home.path(), "own.toml --protocols gossipsub --out kept");
+    for (library, is_finished) in [("dskit", true), ("chitchat", true), ("memberlist", false)] {
+        let directory = home.path().join("kept/found").join(library);
+        let answer = format!(r#"{{"own": {{"fault": null, "runs": 177, "is_finished": {is_finished}}}}}"#);
+        fs::create_dir_all(&directory).expect("writable");
+        fs::write(directory.join("found.json"), answer).expect("writable");
+    }
+    let page = league(home.path(), "own.toml --markdown --kept kept");
+    assert!(page.contains("(#which-one-survives-short-faults) | 10 | chitchat |"), "{page}");
+    assert!(page.contains("| Undecided: the search ended early, after 177 runs. |"), "{page}");
+}
+
 #[test]
 fn measuring_one_protocol_keeps_the_metrics_of_the_others() {
     let home = home_with(LEAST);
@@ -127,7 +159,7 @@ pauses = { count = 4, interval_ms = 15137, step_ms = 500 }
     );
     let page =
         league(home.path(), "own.toml --markdown --protocols memberlist,gossipsub --picture chart.svg");
-    let values: Vec<_> = cells(&page, "memberlist").into_iter().map(number).collect();
+    let values: Vec<_> = cells(&page, "memberlist").into_iter().skip(1).map(number).collect();
     let [all, half, detection, gap] = values[..] else { panic!("{page}") };
     assert!(4.0 <= all && all <= half && half <= detection + 2.0 && detection < 10.0, "{page}");
     assert!((detection - half - gap).abs() < 0.1, "{page}");
@@ -153,7 +185,7 @@ baseline = { figure = "convergence", label = "nearby", set = ["network.latency=1
     );
     let page = league(home.path(), "own.toml --markdown --protocols gossipsub");
     assert!(page.contains("| convergence, 10 nodes | convergence nearby, 10 nodes |"), "{page}");
-    let [far, near] = cells(&page, "gossipsub")[..] else { panic!("{page}") };
+    let [_, far, near] = cells(&page, "gossipsub")[..] else { panic!("{page}") };
     assert!(number(far) >= 50.0 && (10.0..50.0).contains(&number(near)), "{page}");
 }
 

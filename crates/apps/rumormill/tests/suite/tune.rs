@@ -90,6 +90,23 @@ fn an_incident_gets_a_longer_suspicion_and_one_page_with_both_results() {
     let mult = answer.split("suspicion_mult = ").nth(1).expect("a setting");
     let mult: usize = mult.split('.').next().unwrap_or_default().parse().expect("a number");
     assert!(mult > 4, "{answer}");
+    assert!(answer.starts_with("Change one setting: suspicion_mult = "), "{answer}");
+
+    // The text and the table have the mean of the kept results.
+    let mut deaths = Vec::new();
+    for entry in fs::read_dir(home.path().join("tuned/now")).expect("results") {
+        if let Ok(text) = fs::read(entry.expect("an entry").path().join("result.json")) {
+            let result: serde_json::Value = serde_json::from_slice(&text).expect("JSON");
+            deaths
+                .push(result["variants"][0]["detection"]["deaths_in_reach"]["nodes"].as_f64().unwrap_or(0.0));
+        }
+    }
+    let mean = deaths.iter().sum::<f64>() / deaths.len() as f64;
+    let text = answer.split_whitespace().collect::<Vec<_>>().join(" ");
+    let (_, rest) = text.split_once(" such cases, ").expect(&text);
+    let (shown, _) = rest.split_once(" per case on average").expect(&text);
+    assert!((shown.parse::<f64>().expect("a number") - mean).abs() < 0.051, "{mean}: {text}");
+    assert!(text.contains(&format!("declared dead per incident {shown} ")), "{text}");
 
     // 20 other incidents keep the limits.
     let setting = format!("--set node.suspicion_mult={mult} --require false-dead-in-reach<=0");
@@ -104,6 +121,7 @@ fn an_incident_gets_a_longer_suspicion_and_one_page_with_both_results() {
         "3 agents were cut off from the others for 6 s".to_owned(),
         format!("suspicion_mult = {mult}"),
         "instead of 4".to_owned(),
+        format!(">{shown}<"),
         "gossip_lan {".to_owned(),
         "until all agents know of a dead agent".to_owned(),
         "Restart each agent to apply them.".to_owned(),

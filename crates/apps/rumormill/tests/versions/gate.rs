@@ -59,6 +59,8 @@ pub(crate) fn run_tests() {
     the_advice_shows_the_first_mistake();
     limits_replace_the_usual_ones();
     the_same_faults_break_only_the_new_version();
+    faults_that_were_not_tried_leave_the_answer_open();
+    a_library_that_only_a_fault_crashes_is_worse();
     a_program_without_its_own_protocol_needs_a_choice();
     a_build_during_the_runs_changes_nothing();
     the_old_version_is_built_where_relative_paths_work();
@@ -162,6 +164,36 @@ fn the_same_faults_break_only_the_new_version() {
     let mut explain = Command::new("./new");
     let (code, story) = answer(explain.current_dir(home.path()).args(["explain", "found/fault-1"]));
     assert!(code == 0 && story.contains(" leaves"), "{story}");
+}
+
+fn faults_that_were_not_tried_leave_the_answer_open() {
+    let (code, text) = compare("node.bug=none", "--only bandwidth --hunt --budget 1ms");
+    let text = text.replace('\n', " ");
+    assert!(code == 3 && text.contains("were not tried") && text.contains("need about --budget "), "{text}");
+}
+
+/// The nodes of this library do nothing, and its new version crashes when a node stands still.
+fn a_library_that_only_a_fault_crashes_is_worse() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let repository = home.path().join("repository");
+    let write_library = |on_pause: &str| {
+        let cases = format!(r#"pause) {on_pause} ;; run) echo "at $time" ;;"#);
+        let script =
+            format!("echo lacks dead; while read -r what time rest; do case $what in {cases} esac; done");
+        fs::write(repository.join("nodes.sh"), script).expect("a file");
+    };
+    fs::create_dir(&repository).expect("a directory");
+    write_library(":");
+    git(&repository, "init --quiet --initial-branch main");
+    git(&repository, "add .");
+    git(&repository, "-c user.name=Test -c user.email=test@example.org commit --quiet --message First");
+    write_library("kill -FPE $$");
+    let options = "gate --base main --preset idle --nodes 3 --only bandwidth --hunt --budget 30m --out found";
+    let (code, text) = answer(rumormill(&repository, options).args(["--library", "sh nodes.sh"]));
+    let verdict = verdict(&text);
+    assert!(code == 1 && verdict.contains("stands still for 2 s, the new library crashes"), "{text}");
+    let scenario = fs::read_to_string(repository.join("found/failure.toml")).expect("a scenario");
+    assert!(scenario.contains(r#"kind = "pause""#), "{scenario}");
 }
 
 fn a_program_without_its_own_protocol_needs_a_choice() {
