@@ -23,6 +23,9 @@ pub(crate) const SIGNIFICANCE_LEVEL: f64 = 0.05;
 /// fault that breaks a quarter of all runs often has no more.
 const HOPELESS_P_VALUE: f64 = 0.5;
 
+/// An attempt that breaks a smaller share of its runs is hard to repeat and to explain.
+const RARE_SHARE: f64 = 1.0 / 6.0;
+
 /// How many runs a test may take.
 #[derive(Clone, Copy)]
 pub(crate) enum Effort {
@@ -117,6 +120,16 @@ impl Laboratory<'_> {
             }
         }
         Ok(false)
+    }
+
+    /// Whether a smaller attempt breaks an invariant often enough to replace a find. A rare one must keep half of the rate of the find.
+    pub(crate) fn can_replace(&self, smaller: &Attempt, find: &Attempt, invariant: usize) -> bool {
+        let share = |attempt| {
+            let mut rate = self.hits(attempt, invariant, Seeds::Search);
+            rate.add(self.hits(attempt, invariant, Seeds::Check));
+            rate.hits as f64 / rate.runs.max(1) as f64
+        };
+        share(smaller) >= RARE_SHARE.min(share(find) / 2.0)
     }
 
     /// Runs an attempt with seeds that decide nothing. If none of them breaks the invariant, it takes more.

@@ -100,7 +100,8 @@ impl HuntReport {
             }
             different.push(&tested.attempt.faults);
             report.tested.together = report.tested.together.max(tested.attempt.faults.len());
-            report.tested.hit = report.tested.hit.max(tested.attempt.hit());
+            // Several faults can hit the same node.
+            report.tested.hit = report.tested.hit.max(tested.attempt.hit().min(tested.attempt.nodes));
             for fault in &tested.attempt.faults {
                 report.tested.kinds.insert(fault.kind.name());
                 report.tested.longest = report.tested.longest.max(fault.ends_after().unwrap_or_default());

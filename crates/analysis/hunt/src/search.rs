@@ -370,7 +370,9 @@ impl FaultSearch<'_> {
         // If the find itself depends on chance, a smaller one is likely to be rarer still.
         let effort = if hits < runs { Effort::Patient } else { Effort::Usual };
         for attempt in attempts {
-            if self.laboratory.proves(&attempt, invariant, effort)? {
+            if self.laboratory.proves(&attempt, invariant, effort)?
+                && self.laboratory.can_replace(&attempt, &self.found[&invariant], invariant)
+            {
                 self.found.insert(invariant, attempt.clone());
                 return Ok(Some(attempt));
             }

@@ -301,7 +301,7 @@ impl Weakness {
             return match (self.is_clean(), self.is_finished) {
                 (true, _) => format!("Clean: the whole plan broke nothing in {runs} runs."),
                 (false, true) => format!("Undecided: some of {runs} runs broke without a proven cause."),
-                (false, false) => format!("Undecided: the search ended early, after {runs} runs."),
+                (false, false) => format!("Undecided: the search has not finished its plan in {runs} runs."),
             };
         };
         if self.durations.len() > 1 {
@@ -310,7 +310,7 @@ impl Weakness {
             text += &format!(" For {} s: {}.", list(&seconds), list(&hits));
         }
         if !self.is_finished {
-            text += " The search ended early, so a worse or smaller fault can exist.";
+            text += " The search has not finished its plan, so a worse or smaller fault can exist.";
         }
         text
     }

@@ -118,7 +118,7 @@ fn only_a_finished_search_with_the_usual_promise_can_win() {
     }
     let page = league(home.path(), "own.toml --markdown --kept kept");
     assert!(page.contains("(#which-one-survives-short-faults) | 10 | chitchat |"), "{page}");
-    assert!(page.contains("| Undecided: the search ended early, after 177 runs. |"), "{page}");
+    assert!(page.contains("| Undecided: the search has not finished its plan in 177 runs. |"), "{page}");
 }
 
 #[test]
