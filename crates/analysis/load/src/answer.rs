@@ -28,6 +28,7 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     notes.extend(stepper.disturbance_note());
     notes.extend(stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {reason}")));
     notes.extend(variant.warnings.iter().map(|warning| warning.text.clone()));
+    notes.extend(variant.scenario.node.product.map(rumormill_protocol::Product::omissions));
     let mut result = VariantLoad {
         name: variant.name.to_owned(),
         backend: variant.backend.name(),

@@ -13,6 +13,9 @@ pub struct Product {
     pub node: &'static str,
     /// A sentence about the nodes that gossip, if not all nodes of the product do.
     pub note: &'static str,
+    /// The parts of the product that the model lacks, and that can change an answer. Each result names them in one line, so they are few
+    /// words that continue [`omissions`](Self::omissions).
+    pub leaves_out: &'static str,
     /// The settings whose defaults differ from those of the protocol.
     pub values: &'static [(&'static str, SettingValue)],
     /// The presets that the product has, its default first.
@@ -92,12 +95,18 @@ impl Product {
         title: "",
         node: "node",
         note: "",
+        leaves_out: "",
         values: &[],
         presets: &[],
         format: FileFormat::Yaml,
         keys: &[],
         required: &[],
     };
+
+    /// The sentence that says what the model of this product leaves out.
+    pub fn omissions(&self) -> String {
+        format!("The model of {} leaves out {}.", self.title, self.leaves_out)
+    }
 
     /// The product's name for a setting. `None` if the setting is fixed.
     pub fn key(&self, setting: &str, preset: Option<&str>) -> Option<&ProductKey> {

@@ -49,6 +49,7 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
     let body = html! {
         (header(result))
         (verdict::verdict(result))
+        (verdict::omissions(crate::notes::omissions(result)))
         (histograms(variants, records))
         (answer_section(result, records))
         (verdict::warnings(result))

@@ -53,6 +53,9 @@ pub struct VariantOutline {
     /// Whether the verdict is `saturated`, but the bytes are valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_times: bool,
+    /// A sentence that says what the model leaves out, if the variant simulates a product.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leaves_out: Option<String>,
     /// The metrics, by their paths in a variant of `result.json`. Times include events that had not happened
     /// when the run ended.
     #[serde(rename = "figures")]
@@ -96,6 +99,12 @@ impl Index {
     pub fn has(&self, metric: &Metric) -> bool {
         let mut outlines = self.runs.iter().flat_map(|run| &run.variants);
         outlines.any(|outline| outline.metrics.contains_key(&metric.path))
+    }
+
+    /// One sentence for each simulated product, which says what its model leaves out.
+    pub(crate) fn omissions(&self) -> BTreeSet<&str> {
+        let outlines = self.runs.iter().flat_map(|run| &run.variants);
+        outlines.filter_map(|outline| outline.leaves_out.as_deref()).collect()
     }
 
     /// Whether one of these metrics is a lower bound in a finished run.
@@ -164,6 +173,7 @@ fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
         name: variant.name.clone(),
         verdict: variant.verdict.status,
         only_times: variant.verdict.only_times,
+        leaves_out: variant.leaves_out.clone(),
         metrics: shown,
         bounds,
         errors,

@@ -7,7 +7,7 @@ use crate::{
     comparison::{facts, machine, settings},
     markup::escape,
     metrics::{format_metric, key_metrics, sections},
-    notes::{consequence, merged_sentences},
+    notes::{consequence, merged_sentences, omissions},
     strategies::explanations,
     table::Table,
 };
@@ -23,6 +23,9 @@ pub(crate) fn write(result: &RunResult) -> String {
     } else {
         format!("Verdict: **{status}**. {}\n\n", consequence(status))
     };
+    for sentence in omissions(result) {
+        text += &format!("{}\n\n", escape(sentence));
+    }
     text += &limits(variants);
     if let Some(settings) = settings(result) {
         text += &format!("{}\n\n", escape(&settings));

@@ -43,6 +43,7 @@ pub fn matrix(index: &Index) -> String {
     };
     let mut text = paragraph("", &summarise_index(index)) + "\n" + &table.render();
     text += &paragraph("", &format!("{}{RULE} {terms}", ranges(index, &cells)));
+    text.extend(index.omissions().into_iter().map(|sentence| paragraph("", sentence)));
     text + &unfinished(&cells).map_or_else(String::new, |sentence| paragraph("", &sentence))
 }
 

@@ -52,7 +52,15 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
             notes += &paragraph(label, &sentence);
         }
     }
+    for sentence in omissions(result) {
+        notes += &paragraph("", sentence);
+    }
     notes
+}
+
+/// One sentence for each simulated product, which says what its model leaves out.
+pub(crate) fn omissions(result: &RunResult) -> BTreeSet<&str> {
+    result.variants.iter().filter_map(|variant| variant.leaves_out.as_deref()).collect()
 }
 
 /// Sentences about each variant. Equal ones appear once.

@@ -95,6 +95,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut monitor = Monitor::open(args.output.quiet)?;
     let nodes = conditions.nodes();
     let is_slow = Hunt::is_slow(&scenario, nodes);
+    let leaves_out = scenario.node.product.map(Product::omissions);
     let hunt = Hunt {
         registry,
         conditions,
@@ -118,6 +119,9 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     }
     if !args.output.json {
         output::print(&report.to_string())?;
+        if let Some(sentence) = &leaves_out {
+            output::print(&paragraph("", sentence))?;
+        }
     }
     let mut next = String::new();
     if let Some(first) = report.finds.first().or(report.broken_run.as_ref()) {
@@ -138,7 +142,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         Outcome::Undecided => ("undecided", NOT_VALID),
     };
     if args.output.json {
-        output::print_json(&to_json(&report, verdict, &directory))?;
+        output::print_json(&to_json(&report, verdict, leaves_out.as_deref(), &directory))?;
     } else {
         output::print(&next)?;
     }
@@ -179,7 +183,7 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path
 }
 
 /// The output of --json.
-fn to_json(report: &HuntReport, verdict: &str, directory: &NewDirectory) -> Value {
+fn to_json(report: &HuntReport, verdict: &str, leaves_out: Option<&str>, directory: &NewDirectory) -> Value {
     let mut finds = Vec::new();
     for (index, find) in report.finds.iter().enumerate() {
         finds.push(json!({
@@ -196,6 +200,7 @@ fn to_json(report: &HuntReport, verdict: &str, directory: &NewDirectory) -> Valu
         .map(|(invariant, runs)| json!({"invariant": invariant.name(), "runs": runs}));
     json!({
         "verdict": verdict,
+        "leaves_out": leaves_out,
         "finds": finds,
         "kept_invariants": report.kept.iter().map(Invariant::name).collect::<Value>(),
         "rarely_broken": rarely_broken.collect::<Value>(),

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use rumormill_metrics::{Level, Metric, VerdictStatus};
 use rumormill_protocol::units;
 
-use super::{chart_grid, fact_list, headline, invalid_mark, legend, page, section, verdict::status_section};
+use super::{chart_grid, fact_list, headline, invalid_mark, legend, page, section, verdict::{omissions, status_section}};
 use crate::{
     Index,
     answers::summarise_index,
@@ -21,6 +21,7 @@ pub(crate) fn write(index: &Index) -> String {
             (fact_list(&[count_with_noun(cells.len(), "cell"), count_with_noun(index.runs.len(), "run")]))
         }
         (verdict(index))
+        (omissions(index.omissions()))
         (section("Cells", "cells", table(index, &cells)))
         (charts(index, &cells))
         (footer())

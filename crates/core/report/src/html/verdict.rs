@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use maud::{Markup, html};
 use rumormill_metrics::{RunResult, VerdictStatus};
 use rumormill_protocol::printable;
@@ -13,6 +15,11 @@ pub(super) fn verdict(result: &RunResult) -> Markup {
         return section(verdict.status, "Times not valid: saturated", meaning, reasons);
     }
     status_section(verdict.status, reasons)
+}
+
+/// The sentences that say what the models of products leave out.
+pub(super) fn omissions(sentences: BTreeSet<&str>) -> Markup {
+    html! { @for sentence in sentences { p class="note" { (printable(sentence)) } } }
 }
 
 /// The broken limits of `--require`, and the warnings. Empty if there are none.

@@ -20,6 +20,7 @@ fn run(cell: &str, repetition: u64, verdict: VerdictStatus, metrics: &[(&str, f6
         name: "delta".into(),
         verdict,
         only_times: false,
+        leaves_out: None,
         metrics,
         bounds: Default::default(),
         errors: Default::default(),

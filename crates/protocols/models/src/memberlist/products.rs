@@ -15,6 +15,9 @@ const COORDINATES: ProductKey = ProductKey {
     ..ProductKey::same("coordinates", "disable_coordinates")
 };
 
+/// The ring of dskit judges its members by their heartbeats. The model shows the opinions of memberlist below the ring.
+const DSKIT_LEAVES_OUT: &str = "the ring's heartbeat timeout, and all rings except the ingester ring";
+
 const fn seconds(name: &'static str, seconds: u64) -> (&'static str, SettingValue) {
     (name, SettingValue::Duration(Duration::from_secs(seconds)))
 }
@@ -86,6 +89,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "consul",
         title: "Consul",
+        leaves_out: "Raft, health checks, and the removal of failed agents after 72 h",
         node: "agent",
         values: &[
             SERF,
@@ -116,6 +120,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "serf",
         title: "Serf",
+        leaves_out: "queries, and the removal of failed agents after 24 h",
         node: "agent",
         values: &[SERF],
         presets: &["lan", "wan", "local"],
@@ -132,6 +137,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "nomad",
         title: "Nomad",
+        leaves_out: "Raft, and the heartbeats by which servers find dead clients",
         node: "server",
         note: "Only the servers of Nomad gossip, so set `cluster.nodes` to their number.",
         values: &[
@@ -154,6 +160,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "swarm",
         title: "Docker Swarm",
+        leaves_out: "Raft, heartbeats to managers, and the bytes of service tables",
         note: "Docker Swarm has no gossip settings.",
         values: &[
             ("member_choice", SettingValue::Name(MemberChoice::Exhaustive.name())),
@@ -168,6 +175,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "loki",
         title: "Loki",
+        leaves_out: DSKIT_LEAVES_OUT,
         node: "pod",
         values: &dskit("loki-{}-????????"),
         presets: &["lan"],
@@ -177,6 +185,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "mimir",
         title: "Mimir",
+        leaves_out: DSKIT_LEAVES_OUT,
         node: "pod",
         values: &dskit("mimir-{}-????????"),
         presets: &["lan"],
@@ -186,6 +195,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "tempo",
         title: "Tempo",
+        leaves_out: DSKIT_LEAVES_OUT,
         node: "pod",
         values: &tempo(),
         presets: &["lan"],
@@ -195,6 +205,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "weaviate",
         title: "Weaviate",
+        leaves_out: "Raft, which has its own timeouts, and the metadata of members",
         values: &[("name", SettingValue::Name("weaviate-{}")), seconds("dead_node_reclaim_time", 60)],
         presets: &["lan", "wan"],
         keys: &[
@@ -211,6 +222,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "metallb",
         title: "MetalLB",
+        leaves_out: "the status of nodes in Kubernetes, and the time to move an address",
         node: "speaker",
         note: "Only the speakers of MetalLB gossip, one on each Kubernetes node.",
         values: &[("encrypt", SettingValue::Flag(true)), seconds("reconnect_interval", 60)],
@@ -244,6 +256,7 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "alertmanager",
         title: "Alertmanager",
+        leaves_out: "the traffic of silences and of the notification log",
         values: &[
             // A ULID: 10 letters of the time, of which the first ones stay the same for years, and 16 random ones.
             ("name", SettingValue::Name("01K???????????????????????")),

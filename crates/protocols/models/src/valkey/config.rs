@@ -32,6 +32,8 @@ settings! {
     }
 }
 
+const LEAVES_OUT: &str = "replication, clients, and the migration of slots and replicas";
+
 /// The keys of redis.conf and valkey.conf.
 const KEYS: &[ProductKey] = &[
     ProductKey {
@@ -51,10 +53,11 @@ const KEYS: &[ProductKey] = &[
 
 impl Settings for ValkeySettings {
     const PRODUCTS: &'static [Product] = &[
-        Product { name: "valkey", title: "Valkey", format: FileFormat::Lines, keys: KEYS, ..Product::FIXED },
+        Product { name: "valkey", title: "Valkey", leaves_out: LEAVES_OUT, format: FileFormat::Lines, keys: KEYS, ..Product::FIXED },
         Product {
             name: "redis",
             title: "Redis Cluster",
+ leaves_out: LEAVES_OUT,
             values: &[("ranks_failovers", SettingValue::Flag(false))],
             format: FileFormat::Lines,
             keys: KEYS,
