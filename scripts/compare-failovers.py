@@ -3,10 +3,11 @@
 
   scripts/compare-failovers.py redis-server --timeout 2
   scripts/compare-failovers.py valkey-server --timeout 2 --nodes 24 --dead 5
+  scripts/compare-failovers.py valkey-server --host up
 
-Each run starts a cluster in network namespaces, cuts the network of some primaries, and ends them. The logs of the others tell when a replica
-takes over, and when nodes refuse queries. Needs root, and about half a minute for each run. RUMORMILL names the binary. Otherwise
-target/release/rumormill runs.
+Each run starts a cluster in network namespaces, cuts the network of some primaries, and ends them. With `--host up`, their network stays.
+The logs of the others tell when a replica takes over, and when nodes refuse queries. Needs root, and about half a minute for each run.
+RUMORMILL names the binary. Otherwise target/release/rumormill runs.
 """
 
 import argparse
@@ -37,6 +38,7 @@ def main():
     parser.add_argument("--nodes", type=int, default=6, help="half of them are primaries")
     parser.add_argument("--dead", type=int, default=1, help="number of primaries that fail")
     parser.add_argument("--timeout", type=float, default=15, help="cluster-node-timeout in seconds")
+    parser.add_argument("--host", choices=["down", "up"], default="down", help="a host that is up refuses connections")
     parser.add_argument("--runs", type=int, default=10)
     args = parser.parse_args()
     protocol = "valkey" if "valkey" in pathlib.Path(args.server).name else "redis"
@@ -53,7 +55,7 @@ def shown(times):
 
 def simulated(args, protocol):
     """For each run, the median and the longest time without a primary, and the time in which all queries were refused."""
-    fault = f'fault=[{{at = "5s", kind = "crash", nodes = "0-{args.dead - 1}"}}]'
+    fault = f'fault=[{{at = "5s", kind = "crash", nodes = "0-{args.dead - 1}", host = "{args.host}"}}]'
     settings = [f"node.node_timeout={args.timeout}s", "phases.measure=30s", "phases.cool_down=5m", fault]
     for seed in range(1, args.runs + 1):
         with tempfile.TemporaryDirectory() as folder:
@@ -73,7 +75,7 @@ def real(args):
         cluster = Cluster(args)
         try:
             cluster.start(args)
-            yield cluster.fail(args.dead)
+            yield cluster.fail(args.dead, args.host)
         finally:
             cluster.end()
 
@@ -129,9 +131,10 @@ class Cluster:
             lines.append(f"{node + 1:040x} {address(node)}:6379@16379,,shard-id={shard + 1:040x} {myself}{role}\n")
         return "".join(lines) + f"vars currentEpoch {self.primaries} lastVoteEpoch 0\n"
 
-    def fail(self, dead):
+    def fail(self, dead, host):
         began = time.time()
-        ip(*(f"-n {self.name} link set node{node} down" for node in range(dead)))
+        if host == "down":
+            ip(*(f"-n {self.name} link set node{node} down" for node in range(dead)))
         for server in self.servers[:dead]:
             server.kill()
         while time.time() < began + LONGEST_SECONDS:

@@ -98,6 +98,7 @@ FAULT_KEYS = {
     "longest": (1.0, [0, 500, 1_200]),
     "drift": (1.0, [0.2, -0.3]),
     "reading": (0.3, ["0s", "1ms"]),
+    "host": (0.3, ["up"]),
 }
 # Only scenarios in which the cluster may not recover have these keys.
 HARD_FAULT_KEYS = {

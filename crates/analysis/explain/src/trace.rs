@@ -152,7 +152,7 @@ impl Observer for Trace {
     fn acted(&self, at: Time, node: NodeId, action: &Action) {
         let mut recorded = self.lock();
         let kind = match action {
-            Action::Crash => StartKind::Crashes,
+            Action::Crash | Action::Kill => StartKind::Crashes,
             Action::Command(Command::Leave) => StartKind::Leaves,
             Action::Command(Command::Warm(_)) => {
                 recorded.up.insert(node);

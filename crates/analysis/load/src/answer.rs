@@ -1,7 +1,7 @@
 //! Puts the steps of a variant into words.
 
 use rumormill_harness::Variant;
-use rumormill_protocol::units;
+use rumormill_protocol::{Product, units};
 use rumormill_report::load_test::{Bottleneck, LoadStep, VariantLoad, rate, size, writes_per_second};
 
 use crate::{
@@ -28,7 +28,7 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     notes.extend(stepper.disturbance_note());
     notes.extend(stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {reason}")));
     notes.extend(variant.warnings.iter().map(|warning| warning.text.clone()));
-    notes.extend(variant.scenario.node.product.map(rumormill_protocol::Product::omissions));
+    notes.extend(variant.scenario.node.product.map(Product::omissions));
     let mut result = VariantLoad {
         name: variant.name.to_owned(),
         backend: variant.backend.name(),

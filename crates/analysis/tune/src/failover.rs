@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_harness::Error;
 use rumormill_metrics::{RunResult, statistics::median};
 use rumormill_models::ValkeySettings;
-use rumormill_protocol::{text::paragraph, units};
+use rumormill_protocol::{Product, text::paragraph, units};
 use rumormill_report::{Candidate, Per, Role, Tradeoff};
 use rumormill_scenario::import::{self, SettingsChange};
 use rumormill_sweep::{Plan, Quiet, SweepProgress};
@@ -112,6 +112,7 @@ pub(crate) fn recommend(tune: &Tune<'_>, progress: &mut dyn SweepProgress) -> Re
         });
     }
     let page = Tradeoff {
+        leaves_out: scenario.node.product.map(Product::omissions),
         title: format!("Settings for {}", scenario.name),
         headline,
         lines: chosen.lines,

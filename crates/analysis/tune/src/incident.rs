@@ -83,6 +83,7 @@ pub(crate) fn recommend(
     change.node = product.map_or("", |product| product.node);
     let text = found.text(limits, &change, home.path());
     let page = Tradeoff {
+        leaves_out: before.product.map(Product::omissions),
         title: format!("Settings for {name}"),
         headline: format!(
             "{} {}",

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use rumormill_harness::Error;
-use rumormill_protocol::units;
+use rumormill_protocol::{Product, units};
 use rumormill_report::{Per, Tradeoff};
 use rumormill_scenario::import::{self, SettingsChange};
 use rumormill_sweep::SweepProgress;
@@ -66,6 +66,7 @@ pub(crate) fn recommend(
     let change = import::change(&scenario.node, &proposed, product);
     let answer = SteadyAnswer { product, fixed, search: &search, found: &found, change: &change };
     let page = Tradeoff {
+        leaves_out: scenario.node.product.map(Product::omissions),
         title: format!("Settings for {} nodes", units::count(nodes as u64)),
         headline: answer.headline(),
         lines: change.lines.clone(),

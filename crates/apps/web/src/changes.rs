@@ -91,7 +91,9 @@ impl PageUpdates {
     pub(crate) fn record_action(&mut self, at: Time, node: NodeId, action: &Action) {
         let happening = match action {
             Action::Command(Command::Warm(_) | Command::Join { .. }) => Happening::Started,
-            Action::Crash | Action::Restart { .. } | Action::Command(Command::Leave) => Happening::Stopped,
+            Action::Crash | Action::Kill | Action::Restart { .. } | Action::Command(Command::Leave) => {
+                Happening::Stopped
+            }
             _ => return,
         };
         self.pending.push((at, node, happening));

@@ -97,7 +97,7 @@ impl LocalNode {
     ) {
         match action {
             Action::Command(command) => self.handle_command(now, command, shard),
-            Action::Crash => self.crash(now, shard),
+            Action::Crash | Action::Kill => self.crash(now, shard),
             Action::Restart { moves } => {
                 self.crash(now, shard);
                 // Packets that were sent to the previous generation are discarded.

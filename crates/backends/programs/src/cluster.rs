@@ -329,8 +329,13 @@ impl ProgramCluster {
     /// Crashes a node. Its connection is cut before its program ends, so that the kernel cannot close TCP
     /// connections.
     fn crash(&mut self, id: NodeId) {
-        debug!(node = %id, "killing a program");
         self.switch.plug(id.index(), false);
+        self.kill(id);
+    }
+
+    /// Ends the program of a node. Its kernel closes its TCP connections.
+    fn kill(&mut self, id: NodeId) {
+        debug!(node = %id, "killing a program");
         self.waiting.retain(|waiting| *waiting != id);
         self.events.extend(self.suspicions.record_crash(self.now(), id));
         let node = &mut self.nodes[id.index()];
@@ -416,6 +421,7 @@ impl Cluster for ProgramCluster {
                     .map_err(|error| ClusterError::system("run a command of the recipe", error));
             }
             Action::Crash => self.crash(id),
+            Action::Kill => self.kill(id),
             Action::Restart { .. } => {
                 self.crash(id);
                 self.nodes[id.index()] = self.nodes[id.index()].next_generation(self.nodes.len());

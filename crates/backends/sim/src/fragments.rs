@@ -15,6 +15,14 @@ pub(crate) struct Fragments {
     pub(crate) missing_header_bytes: usize,
 }
 
+/// The length of each fragment but the last one, as the payload of a UDP packet with the same length.
+pub(crate) const fn full_fragment_bytes(ip: IpVersion) -> usize {
+    match ip {
+        IpVersion::V4 => V4_BYTES - UDP_HEADER_BYTES,
+        IpVersion::V6 => V6_FRAGMENT_BYTES,
+    }
+}
+
 /// Splits a datagram with a payload of this length.
 pub(crate) fn fragments(ip: IpVersion, payload: usize) -> Fragments {
     match ip {

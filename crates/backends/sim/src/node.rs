@@ -1,13 +1,16 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_harness::{Delivery, TransitTimes};
-use rumormill_net::{Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, TrafficCounters, Uplink};
+use rumormill_net::{
+    Action, Carrier, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, TrafficCounters, Uplink,
+};
 use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
 
 use crate::{
     blocked::{Blocked, PACKETS_HELD_MAX},
     cpu::Cpu,
     simulated::{Incoming, Load, Outbox, SendBuffers, SentPacket, Simulated, micros},
+    tcp,
 };
 
 /// A node with its packets. They pass the CPU and the uplink of their sender, and then the downlink and the CPU of their receiver.
@@ -26,6 +29,10 @@ pub(crate) struct SimNode<M: Simulated> {
     downlink: Option<Box<Downlink>>,
     /// `None` if packets need no time.
     cpu: Option<Box<Cpu<M::Packet>>>,
+    /// Whether the process was killed, and its host refuses connections.
+    is_killed: bool,
+    /// Number of segments that the host sent without the process.
+    resets: u64,
     /// Number of packets sent so far.
     sent: u64,
     /// Bytes of the packets that arrived while the node was up, with UDP and IP headers.
@@ -63,6 +70,8 @@ impl<M: Simulated> SimNode<M> {
             downlink: Downlink::for_node(me, &network).map(Box::new),
             cpu: Cpu::new(network.cpu_per_packet).map(Box::new),
             uplink: Uplink::new(network, me, stream(seed, Purpose::Network, Some(me))),
+            is_killed: false,
+            resets: 0,
             sent: 0,
             received_wire_bytes: 0,
             caused: VecDeque::new(),
@@ -163,6 +172,11 @@ impl<M: Simulated> SimNode<M> {
     /// Passes a packet to the node.
     fn read(&mut self, now: Time, Incoming { from, travelled, packet, .. }: Incoming<M::Packet>) {
         self.collect_events(now);
+        if self.is_killed
+            && let Some(refusal) = M::refusal(&packet, self.lifecycle.moves())
+        {
+            self.reset(now, from, refusal);
+        }
         let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
         let lost = M::delayed_by_losses(&packet);
         current.handle_packet(own_time, from, packet);
@@ -208,6 +222,7 @@ impl<M: Simulated> SimNode<M> {
         match action {
             Action::Command(command) => self.lifecycle.handle_command(now, command),
             Action::Crash => self.crash(now),
+            Action::Kill => self.kill(now),
             Action::Restart { moves } => {
                 self.crash(now);
                 self.lifecycle.restart(now, template, moves);
@@ -268,6 +283,13 @@ impl<M: Simulated> SimNode<M> {
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
         let mut snapshot = self.lifecycle.snapshot(now);
+        let counters = &mut snapshot.traffic_counters;
+        let reset_bytes = self.resets * tcp::SEGMENT_OVERHEAD_BYTES as u64;
+        counters.packets += self.resets;
+        counters.tcp_packets += self.resets;
+        counters.quic_bytes += reset_bytes;
+        counters.tcp_bytes += reset_bytes;
+        counters.tcp_overhead_bytes += reset_bytes;
         self.uplink.add_traffic_to(now, &mut snapshot.traffic_counters);
         snapshot.traffic_counters.wire_bytes_received = self.received_wire_bytes;
         snapshot.traffic_counters.downlink_drops +=
@@ -283,7 +305,31 @@ impl<M: Simulated> SimNode<M> {
         sent.add(&self.snapshot(now).traffic_counters);
     }
 
+    /// Ends the process. Its kernel closes its TCP connections.
+    fn kill(&mut self, now: Time) {
+        let resets = self.lifecycle.current().map(M::resets).unwrap_or_default();
+        self.crash(now);
+        self.is_killed = true;
+        for (to, packet) in resets {
+            self.reset(now, to, packet);
+        }
+    }
+
+    /// Sends a TCP segment from the host. The kernel does not repeat a lost one.
+    fn reset(&mut self, now: Time, to: NodeId, packet: M::Packet) {
+        let bytes = tcp::SEGMENT_OVERHEAD_BYTES;
+        self.resets += 1;
+        let fate = self.uplink.send(now, Some(to), Carrier::Tcp, bytes);
+        if let Some(arrival) = fate.copy {
+            self.released.push(SentPacket { to, arrival, packets: 0, bytes, packet: packet.clone() });
+        }
+        if let Some(arrival) = fate.arrival {
+            self.released.push(SentPacket { to, arrival, packets: 1, bytes, packet });
+        }
+    }
+
     fn crash(&mut self, now: Time) {
+        self.is_killed = false;
         self.lifecycle.crash(now);
         self.paused.clear();
         self.blocked = None;

@@ -46,6 +46,16 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
         false
     }
 
+    /// The TCP segments that close the connections of a killed process, each with its receiver.
+    fn resets(&self) -> Vec<(NodeId, Self::Packet)> {
+        Vec::new()
+    }
+
+    /// The TCP segment with which a host without the process answers a packet. The node has changed its address `moves` times.
+    fn refusal(_packet: &Self::Packet, _moves: u16) -> Option<Self::Packet> {
+        None
+    }
+
     /// The driver of nodes that keep their own time. `None` if nodes act only when they are called.
     fn driver(_template: &Self::Template) -> Option<Arc<dyn ExternalDriver>> {
         None

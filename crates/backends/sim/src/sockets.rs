@@ -17,7 +17,7 @@ use rumormill_protocol::{
 use crate::{
     Template,
     connection_id::ConnectionId,
-    fragments::{Fragments, fragments},
+    fragments::{Fragments, fragments, full_fragment_bytes},
     shortcut::{Shortcut, ShortcutCounters},
     simulated::{FlightSize, Load, Outbox, Simulated, Undelivered},
     tcp::{self, TcpTimeouts},
@@ -92,6 +92,13 @@ pub(crate) struct SocketFlight {
     tries: u32,
     delayed: Duration,
     content: FlightContent,
+}
+
+impl SocketFlight {
+    /// A single segment on a connection.
+    const fn segment(content: FlightContent) -> Self {
+        Self { packets: 1, moves: 0, tries: 0, delayed: Duration::ZERO, content }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -253,6 +260,28 @@ impl Simulated for SocketNode {
 
     fn is_for_kernel(flight: &Self::Packet) -> bool {
         !matches!(flight.content, FlightContent::Datagram(_))
+    }
+
+    fn resets(&self) -> Vec<(NodeId, Self::Packet)> {
+        if !self.stays_connected || !self.started {
+            return Vec::new();
+        }
+        // The first connection to each member is open from the start.
+        let peers = (0..self.book.len() as u32).map(NodeId).filter(|peer| *peer != self.generation.node);
+        peers.map(|peer| (peer, SocketFlight::segment(FlightContent::Reset))).collect()
+    }
+
+    fn refusal(flight: &Self::Packet, moves: u16) -> Option<Self::Packet> {
+        Some(SocketFlight::segment(match flight.content {
+            FlightContent::Hello(connection_id) if flight.moves == moves => {
+                FlightContent::Refusal(connection_id)
+            }
+            FlightContent::Request(connection_id, _) | FlightContent::Note(connection_id, _) => {
+                FlightContent::Answer(connection_id, None)
+            }
+            FlightContent::Message(..) => FlightContent::Reset,
+            _ => return None,
+        }))
     }
 
     fn handle_packet(&mut self, now: Time, from: NodeId, flight: Self::Packet) {
@@ -582,6 +611,10 @@ impl SocketNode {
         let sent = match flight.content {
             FlightContent::Welcome(..) | FlightContent::Refusal(_) | FlightContent::Reset => {
                 outbox.send_by_kernel(to, packets, bytes, flight)
+            }
+            FlightContent::Datagram(_) if packets > 1 => {
+                let full_bytes = full_fragment_bytes(self.network.ip);
+                outbox.send_over(Carrier::Fragments { full_bytes }, to, packets, bytes, flight)
             }
             FlightContent::Datagram(_) => outbox.send(to, packets, bytes, flight),
             _ => outbox.send_over(Carrier::Tcp, to, packets, bytes, flight),

@@ -50,6 +50,12 @@ pub(crate) struct StreamFlight {
     content: Content,
 }
 
+impl StreamFlight {
+    const fn close(connection_id: ConnectionId) -> Self {
+        Self { connection_id, packets: 1, bytes: tcp::SEGMENT_OVERHEAD_BYTES as u32, content: Content::Close }
+    }
+}
+
 #[derive(Clone, Debug)]
 enum Content {
     /// The client opens a connection.
@@ -148,6 +154,15 @@ impl Simulated for StreamNode {
     fn notice_of_loss(segments: Self::Packet, _load: Load) -> Option<Self::Packet> {
         let connection_id = segments.connection_id;
         Some(StreamFlight { connection_id, packets: 0, bytes: 0, content: Content::Lost(Box::new(segments)) })
+    }
+
+    fn resets(&self) -> Vec<(NodeId, Self::Packet)> {
+        self.ends.iter().map(|(connection_id, end)| (end.peer, StreamFlight::close(*connection_id))).collect()
+    }
+
+    fn refusal(segments: &Self::Packet, _moves: u16) -> Option<Self::Packet> {
+        let has_answer = !matches!(segments.content, Content::Close | Content::Lost(_));
+        has_answer.then(|| StreamFlight::close(segments.connection_id))
     }
 
     fn handle_packet(&mut self, now: Time, from: NodeId, segments: Self::Packet) {

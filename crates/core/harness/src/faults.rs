@@ -8,7 +8,7 @@ use crate::{
     boot::{entries, random_members},
     moved,
 };
-use rumormill_scenario::{Direction, FaultKind, PlannedFault, Scenario};
+use rumormill_scenario::{Direction, FaultKind, Host, PlannedFault, Scenario};
 
 /// Translates faults, joins and leaves of a scenario into actions on nodes. Faults are numbered by their
 /// index in the plan.
@@ -34,7 +34,10 @@ impl<'a> FaultInjector<'a> {
             return Vec::new();
         }
         match fault.kind {
-            FaultKind::Crash | FaultKind::Restart => action_for_each(&fault.nodes, &Action::Crash),
+            FaultKind::Crash | FaultKind::Restart => match fault.settings.host {
+                Host::Down => action_for_each(&fault.nodes, &Action::Crash),
+                Host::Up => action_for_each(&fault.nodes, &Action::Kill),
+            },
             FaultKind::Leave => action_for_each(&fault.nodes, &Action::Command(Command::Leave)),
             FaultKind::Pause | FaultKind::Block => action_for_each(&fault.nodes, &hold_action(fault)),
             FaultKind::Partition

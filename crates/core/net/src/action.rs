@@ -39,6 +39,8 @@ pub enum Action {
         /// The number of the fault.
         fault: u32,
     },
+    /// Like [`Action::Crash`], but the host stays up. Its kernel closes the node's TCP connections, and refuses new ones.
+    Kill,
     /// Adds a network fault to all packets that this node sends. It adds to the network's own conditions and
     /// to other faults. Other processes get it in another form, because the actions of a fault share a set of
     /// nodes. The skipped variant must be the last one, so that the others have the same numbers at both ends.

@@ -129,6 +129,11 @@ impl<M: NodeGeneration> Lifecycle<M> {
         self.generation.node
     }
 
+    /// The number of the node's address changes.
+    pub const fn moves(&self) -> u16 {
+        self.generation.moves
+    }
+
     /// The current generation. `None` after a crash.
     pub const fn current(&self) -> Option<&M> {
         match &self.state {

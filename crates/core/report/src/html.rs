@@ -23,6 +23,7 @@ use crate::{
     differences::differences,
     epidemic,
     metrics::{MARK, key_metrics, sections},
+    notes::omissions,
     story::story,
     strategies::explanations,
     zones,
@@ -49,7 +50,7 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
     let body = html! {
         (header(result))
         (verdict::verdict(result))
-        (verdict::omissions(crate::notes::omissions(result)))
+        (verdict::omissions(omissions(result)))
         (histograms(variants, records))
         (answer_section(result, records))
         (verdict::warnings(result))

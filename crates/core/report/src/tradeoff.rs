@@ -11,6 +11,8 @@ pub struct Tradeoff {
     pub lines: String,
     /// How to apply the lines, as a sentence. It can be empty.
     pub applied: String,
+    /// A sentence that says what the model leaves out, if it simulates a product.
+    pub leaves_out: Option<String>,
     /// The time for which false deaths are counted.
     pub per: Per,
     /// The settings with the best metrics, fastest detection first.

@@ -17,6 +17,7 @@ pub fn tradeoff_page(tradeoff: &Tradeoff) -> String {
         (section("Other settings", "alternatives", figure(&chart::tradeoff(tradeoff))))
         (section("The same as a table", "settings", table(tradeoff)))
         p { (tradeoff.applied) }
+        @if let Some(sentence) = &tradeoff.leaves_out { p class="note" { (sentence) } }
     };
     page(&tradeoff.title, body, None)
 }

@@ -233,9 +233,9 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
     }
     for (setting, nearest) in [
         ("fault=[{at=\"1s\",kynd=\"crash\",nodes=1}]", "`fault.kynd`, the nearest is `fault.kind`"),
-        ("fault=[{at=\"1s\",kind=\"crash\",count=3}]", "`fault.count`, the nearest is `fault.longest`"),
+        ("fault=[{at=\"1s\",kind=\"crash\",count=3}]", "`fault.count`, the nearest is `fault.host`"),
     ] {
-        let keys = "at, kind, nodes, between, over, for, address, reading, every, during, timing, direction, loss, delay, longest, drift";
+        let keys = "at, kind, nodes, between, over, for, host, address, reading, every, during, timing, direction, loss, delay, longest, drift";
         assert_eq!(refusal([setting]), format!("unknown key {nearest}; a fault has {keys}"));
     }
     let all = "; [network] has ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, congestion_control";

@@ -14,7 +14,7 @@ use crate::{ScenarioError, Victims, values};
 use kind::{Need, keys_of};
 
 pub(crate) use keys::{FaultKey, Takes, key, keys, kinds_with};
-pub use kind::{Direction, FaultKind, FaultSettings, FaultWords, RestartAddress, Timing, Verb};
+pub use kind::{Direction, FaultKind, FaultSettings, FaultWords, Host, RestartAddress, Timing, Verb};
 
 /// One `[[fault]]` of a scenario.
 #[derive(Clone, Debug, PartialEq)]

@@ -48,7 +48,7 @@ pub use differences::{KeyDifference, changed, differences};
 pub use effect::without_effect;
 pub use epidemic::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
 pub use error::ScenarioError;
-pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, RestartAddress, Timing, Verb};
+pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, Host, RestartAddress, Timing, Verb};
 pub use group::Group;
 pub use keys::{ScenarioKey, keys};
 pub use matrix::{Matrix, MatrixCell};

@@ -35,8 +35,8 @@ pub use gossipsub::{Gossipsub, GossipsubConfig, GossipsubSettings, Post, Rpc};
 #[cfg(feature = "iroh")]
 pub use iroh::{Iroh, IrohMessage, IrohSettings};
 pub use memberlist::{
-    Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch,
-    Tags, ZoneRoles, ZoneRouting,
+    Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Renaming,
+    Switch, Tags, ZoneRoles, ZoneRouting,
 };
 pub use timing::BaselineTiming;
 pub use valkey::{BusMessage as ValkeyMessage, ShardLayout, Valkey, ValkeyConfig, ValkeySettings};

@@ -27,6 +27,8 @@ mod products;
 mod push_pull;
 mod queue;
 mod queue_check;
+mod renaming;
+mod ring;
 mod serf;
 mod services;
 mod state;
@@ -40,10 +42,11 @@ pub use config::{
     Coordinates, MemberChoice, MemberlistConfig, MemberlistSettings, Switch, Tags, ZoneRouting,
 };
 pub use packet::MemberlistPacket;
+pub use renaming::Renaming;
 pub use zones::ZoneRoles;
 
 use address::Address;
-use config::{Packets, Services};
+use config::{Packets, RejoinWhen, Services};
 use identity::Encoding;
 use leave::Leaving;
 use member::Member;
@@ -53,6 +56,7 @@ use probe::Prober;
 use push_pull::Exchanges;
 use queue::Queue;
 use queue_check::QueueChecks;
+use ring::Ring;
 use serf::Serf;
 use services::MissingServices;
 use suspicion::Suspicion;
@@ -87,6 +91,8 @@ use user_message::UserMessages;
 /// asks the others who owns its name, and can stop. Here it goes on, as in Consul and Nomad.
 pub struct Memberlist {
     start: Start,
+    /// The member that this node is. It differs from the node after a restart with a new name.
+    me: NodeId,
     config: MemberlistSettings,
     zones: Option<Arc<ZoneRoles>>,
     /// The seeds for a node that is a member from the start and joins again later.
@@ -110,6 +116,7 @@ pub struct Memberlist {
     news: Queue,
     serf: Serf,
     user_messages: UserMessages,
+    ring: Ring,
     missing_services: MissingServices,
     queue_checks: QueueChecks,
     /// The latest addresses in [`Output::Introduce`]. Other members have their first address.
@@ -139,6 +146,8 @@ enum Stage {
 /// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
 const BYTES_PER_NODE: f64 = 15e3;
 const BYTES_PER_MEMBER: f64 = 13.0;
+/// Further memory for each member with a ring: its heartbeat, and its messages in the queue and in the network.
+const RING_BYTES_PER_MEMBER: f64 = 100.0;
 
 impl ProtocolSpec for Memberlist {
     const NAME: &'static str = "memberlist";
@@ -149,7 +158,16 @@ impl ProtocolSpec for Memberlist {
         let zones =
             has_zones.then(|| Arc::new(ZoneRoles::new(cluster.zones.clone(), settings.bridges_per_zone)));
         let seeds = if settings.rejoin_interval.is_zero() { Vec::new() } else { cluster.seed_nodes.clone() };
-        MemberlistConfig { settings: settings.clone(), zones, seeds }
+        let mut settings = settings.clone();
+        if settings.expected_members == 0 {
+            settings.expected_members = cluster.nodes;
+        }
+        let renaming = if settings.randomize_name {
+            Renaming::at_each_start(cluster.nodes_ever)
+        } else {
+            Renaming::default()
+        };
+        MemberlistConfig { settings, zones, seeds, renaming }
     }
 
     fn limits(settings: &MemberlistSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
@@ -164,8 +182,9 @@ impl ProtocolSpec for Memberlist {
     }
 
     /// A node uses UDP and TCP with each fidelity.
-    fn footprint(_: &MemberlistSettings, _: &ClusterShape) -> Footprint {
-        let footprint = Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER);
+    fn footprint(settings: &MemberlistSettings, _: &ClusterShape) -> Footprint {
+        let ring_bytes = if settings.ring_heartbeat_period.is_zero() { 0.0 } else { RING_BYTES_PER_MEMBER };
+        let footprint = Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER + ring_bytes);
         Footprint { quic_node_bytes: footprint.node_bytes, ..footprint }
     }
 }
@@ -178,11 +197,12 @@ impl Protocol for Memberlist {
 
     fn new(config: &MemberlistConfig, start: &Start, _now: Time) -> Self {
         let mut random = generator(start.seed);
-        let MemberlistConfig { settings, zones, seeds } = config;
+        let MemberlistConfig { settings, zones, seeds, renaming } = config;
         let coordinate =
             (settings.coordinates == Coordinates::On).then(|| Coordinate::new(|| random.random()));
         Self {
             start: *start,
+            me: renaming.member(start.me, start.generation),
             config: settings.clone(),
             zones: zones.clone(),
             seeds: seeds.clone(),
@@ -191,7 +211,7 @@ impl Protocol for Memberlist {
             warm: None,
             written: written_before(start.generation),
             writes_received: 0,
-            table: MemberlistTable::default(),
+            table: MemberlistTable::new(*renaming),
             suspicions: BTreeMap::new(),
             suspicions_end: Deadlines::default(),
             last_ack: Time::ZERO,
@@ -199,6 +219,7 @@ impl Protocol for Memberlist {
             news: Queue::default(),
             serf: Serf::default(),
             user_messages: UserMessages::default(),
+            ring: Ring::default(),
             missing_services: MissingServices::default(),
             queue_checks: QueueChecks::default(),
             introduced: BTreeMap::new(),
@@ -219,14 +240,16 @@ impl Protocol for Memberlist {
         let is_on_stream = packet.is_on_stream();
         for message in packet.into_messages() {
             match message {
-                MemberlistMessage::Ping { sequence, to, from } if to == self.start.me => {
+                MemberlistMessage::Ping { sequence, to, from } if to == self.me => {
                     self.answer_ping(sequence, from, is_on_stream);
                 }
                 MemberlistMessage::Ping { .. } => {}
                 MemberlistMessage::IndirectPing { sequence, target, from } => {
                     self.relay_ping(now, sequence, target, from);
                 }
-                MemberlistMessage::Ack { sequence, .. } => self.handle_ack(now, from, sequence, is_on_stream),
+                MemberlistMessage::Ack { sequence, .. } => {
+                    self.handle_ack(now, self.table.latest(from), sequence, is_on_stream)
+                }
                 MemberlistMessage::Nack { sequence } => self.prober.handle_nack(sequence),
                 MemberlistMessage::Suspect(verdict) => self.suspect(now, verdict),
                 MemberlistMessage::Alive { incarnation, node, generation } => {
@@ -245,6 +268,7 @@ impl Protocol for Memberlist {
                 }
                 MemberlistMessage::Event(event) => self.handle_event(event, true),
                 MemberlistMessage::User(content) => self.handle_user_message(content, true),
+                MemberlistMessage::Heartbeat(entry) => self.merge_entry(entry),
                 MemberlistMessage::PushPull(state) => self.handle_push_pull(now, from, &state),
             }
         }
@@ -268,6 +292,7 @@ impl Protocol for Memberlist {
         self.send_nacks(now);
         self.probe(now);
         self.exchange(now);
+        self.beat(now);
         self.gossip(now);
         self.check_queues(now);
         self.find_services(now);
@@ -279,6 +304,7 @@ impl Protocol for Memberlist {
             (Command::Warm(warm), Stage::Idle) => {
                 self.table.load(warm.roster.len(), &mut self.random);
                 self.serf.load(warm.roster.len());
+                self.load_ring(now, warm.roster.len());
                 self.written = self.written.max(warm.version(self.start.me));
                 self.warm = Some(warm);
                 self.begin(now);
@@ -292,6 +318,7 @@ impl Protocol for Memberlist {
             (Command::Join { seeds }, Stage::Idle) => {
                 self.begin(now);
                 self.introduce_myself(now);
+                self.enter_ring(now);
                 let stagger = self.config.push_pull_interval.mul_f64(self.random.random());
                 self.exchanges.begin(now, now + stagger, &self.config, &mut self.random);
                 self.exchanges.skip_first_push_pull();
@@ -334,6 +361,7 @@ impl Protocol for Memberlist {
             self.prober.ends(),
             leaving,
             self.queue_checks.next,
+            self.ring.next_heartbeat,
             self.missing_services.next(),
             sends.filter(|_| !self.is_blocked),
         ];
@@ -388,7 +416,7 @@ impl Memberlist {
     fn begin(&mut self, now: Time) {
         self.stage = Stage::Running;
         self.last_ack = now;
-        self.table.set_address(Address::with_port(self.start.me, self.start.address.port()));
+        self.table.set_address(Address::with_port(self.me, self.start.address.port()));
         self.gossip_phase = self.config.gossip_interval.mul_f64(self.random.random());
         self.prober.begin(now + self.config.probe_interval.mul_f64(self.random.random()));
     }
@@ -409,6 +437,7 @@ impl Memberlist {
         cause: Cause,
         messages: Vec<MemberlistMessage>,
     ) {
+        let to = Address::with_port(self.table.renaming.node(to.id()), to.port());
         if to.id() == self.start.me {
             return;
         }
@@ -444,16 +473,17 @@ impl Memberlist {
 }
 
 impl View for Memberlist {
-    fn status(&self, member: NodeId) -> Status {
+    fn status(&self, node: NodeId) -> Status {
+        let member = self.table.latest(node);
         if self.missing_services.are_missing(member) { Status::Dead } else { self.member(member).status() }
     }
 
-    fn life(&self, member: NodeId) -> u32 {
-        self.member(member).generation()
+    fn life(&self, node: NodeId) -> u32 {
+        self.member(self.table.latest(node)).generation()
     }
 
     fn alive(&self) -> usize {
-        self.table.up_count()
+        self.table.up_count() - self.table.old_names_up()
     }
 
     /// For other writers, only the writes of the boot count, because later ones have no order.

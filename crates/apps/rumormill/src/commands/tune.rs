@@ -102,6 +102,9 @@ pub(crate) fn run(args: &TuneArgs, registry: &Registry) -> Result<u8, Error> {
         page?;
     } else {
         output::print(&recommendation.text)?;
+        if let Some(sentence) = &recommendation.page.leaves_out {
+            output::print(&format!("\n{sentence}\n"))?;
+        }
         output::print(&format!("\nReport with other settings: {}\n", recommendation.save()?.display()))?;
     }
     Ok(if recommendation.keeps_limits { DONE } else { LIMIT_BROKEN })
@@ -127,6 +130,7 @@ fn to_json(recommendation: &Recommendation, page: Option<&Path>) -> Value {
     json!({
         "keeps_limits": recommendation.keeps_limits,
         "summary": tradeoff.headline,
+        "leaves_out": tradeoff.leaves_out,
         "configuration": tradeoff.lines,
         "false_deaths_per": match tradeoff.per {
             Per::Hour => "hour",

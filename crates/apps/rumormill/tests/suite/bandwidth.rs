@@ -87,6 +87,23 @@ fn a_run_has_the_name_of_its_product_and_shows_three_histograms() {
 }
 
 #[test]
+fn a_result_for_a_product_says_in_one_line_what_it_leaves_out() {
+    let registry = rumormill::standard_registry();
+    for product in registry.protocols().products() {
+        let sentence = product.omissions();
+        assert!(!product.leaves_out.is_empty() && sentence.len() <= 100, "{sentence}");
+    }
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let (text, variant, _) = run(home.path(), "--preset idle --protocol consul");
+    let sentence = variant["leaves_out"].as_str().expect("a sentence");
+    assert!(sentence.contains("Raft") && text.lines().any(|line| line == sentence), "{text}");
+    let page = fs::read_to_string(home.path().join("out/report.html")).expect("the report exists");
+    assert!(page.contains(sentence));
+    let (text, variant, _) = run(home.path(), "--preset idle --protocol memberlist");
+    assert!(variant["leaves_out"].is_null() && !text.contains("leaves out"), "{text}");
+}
+
+#[test]
 fn handshakes_count_as_first_contacts_if_nodes_keep_all_connections() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let output = Command::new(BINARY)

@@ -137,6 +137,7 @@ mod tests {
             Action::Command(Command::Propose { slot: 4, value: [9].as_slice().into() }),
             Action::Command(Command::Delete { number: 8, key: "@h".into() }),
             Action::Crash,
+            Action::Kill,
             Action::Restart { moves: 1 },
             Action::Pause,
             Action::Resume,

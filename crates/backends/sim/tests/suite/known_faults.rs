@@ -9,7 +9,7 @@ fn measure(protocol: &str, fault: &str) -> VariantResult {
     measure_with(protocol, fault, &[])
 }
 
-fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
+pub(crate) fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     let fault = format!("fault=[{{at = \"5s\", {fault}}}]");
@@ -91,9 +91,10 @@ fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
         ("loki", "node.rejoin_interval=0s", false),
         ("swarm", "node.rejoin_interval=0s", true),
         ("weaviate", "node.rejoin_interval=0s", false),
+        ("weaviate", "node.rejoin_interval=30s", true),
         ("metallb", "node.rejoin_interval=0s", true),
     ] {
-        let settings = ["phases.measure=6m", "phases.cool_down=2m", rejoin];
+        let settings = ["phases.measure=6m", "phases.cool_down=2m", "node.ring_heartbeat_period=0s", rejoin];
         let variant = measure_with(protocol, r#"kind = "partition", for = "5m", nodes = 6"#, &settings);
         assert_eq!(variant.faults[0].healed_us.is_some(), heals, "{protocol}, {rejoin}");
     }

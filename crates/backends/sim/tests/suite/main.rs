@@ -12,6 +12,7 @@ mod gossipsub;
 mod known_faults;
 mod limits;
 mod memory;
+mod products;
 mod shards;
 mod simulated;
 mod sockets;

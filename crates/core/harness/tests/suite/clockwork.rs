@@ -226,7 +226,7 @@ impl Cluster for Clockwork {
         let others = self.others(node);
         match action {
             Action::Command(command) => self.command(node, command),
-            Action::Crash => {
+            Action::Crash | Action::Kill => {
                 self.crashed.insert(node, self.now());
                 self.to_come.retain(|event| event.node != node);
                 self.silent.retain(|(observer, _), _| *observer != node);

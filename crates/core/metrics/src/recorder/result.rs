@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, Product, Time};
 
 use super::Recorder;
 use crate::{
@@ -98,7 +98,7 @@ impl Recorder<'_> {
             name: ending.name.clone(),
             protocol: ending.protocol.clone(),
             follows: traits.follows.map(str::to_owned),
-            leaves_out: scenario.node.product.map(rumormill_protocol::Product::omissions),
+            leaves_out: scenario.node.product.map(Product::omissions),
             hides: traits.hides.map(str::to_owned),
             ip: scenario.network.ip,
             nodes: scenario.cluster.nodes as u64,

@@ -77,6 +77,11 @@ pub struct Fate {
 pub enum Carrier {
     /// UDP, also below QUIC.
     Udp,
+    /// The IP fragments of one UDP datagram.
+    Fragments {
+        /// The length of each fragment but the last one, as a UDP payload.
+        full_bytes: usize,
+    },
     /// TCP.
     Tcp,
 }
@@ -221,8 +226,15 @@ impl Uplink {
         let mut last = None;
         let mut lost = 0;
         for number in 0..packets {
-            // The last packet also has the remainder of the division.
-            let size = bytes / packets + if number + 1 == packets { bytes % packets } else { 0 };
+            let size = match carrier {
+                Carrier::Fragments { full_bytes } => {
+                    bytes.saturating_sub(number * full_bytes).min(full_bytes)
+                }
+                // The last packet also has the remainder of the division.
+                Carrier::Udp | Carrier::Tcp => {
+                    bytes / packets + if number + 1 == packets { bytes % packets } else { 0 }
+                }
+            };
             let fate = self.send(now, to, carrier, size);
             if fate.arrival.is_none() {
                 lost += 1;
@@ -394,7 +406,7 @@ impl Uplink {
         let mut lost = loss > 0.0 && route_bursts.unwrap_or(&mut self.bursts).next(&mut self.random);
         for impairment in self.impairments.values().filter(|impairment| impairment.affects(to)) {
             lost |= chance(impairment.loss, &mut self.random);
-            lost |= carrier == Carrier::Udp && impairment.udp_bytes_max.is_some_and(|most| bytes > most);
+            lost |= carrier != Carrier::Tcp && impairment.udp_bytes_max.is_some_and(|most| bytes > most);
         }
         lost
     }

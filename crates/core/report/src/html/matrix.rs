@@ -4,7 +4,10 @@ use maud::{Markup, html};
 use rumormill_metrics::{Level, Metric, VerdictStatus};
 use rumormill_protocol::units;
 
-use super::{chart_grid, fact_list, headline, invalid_mark, legend, page, section, verdict::{omissions, status_section}};
+use super::{
+    chart_grid, fact_list, headline, invalid_mark, legend, page, section,
+    verdict::{omissions, status_section},
+};
 use crate::{
     Index,
     answers::summarise_index,

@@ -152,6 +152,7 @@ fn the_page_of_tune_marks_the_current_and_the_proposed_settings() {
         role,
     };
     let page = tradeoff_page(&Tradeoff {
+        leaves_out: None,
         title: "Settings".into(),
         headline: "Change one setting.".into(),
         lines: "gossip_lan {\n  suspicion_mult = 14\n}\n".into(),

@@ -111,7 +111,7 @@ impl FaultKind {
             Self::Crash => &FaultSpec {
                 target: FaultTarget::Life,
                 drops: Drops::Nothing,
-                keys: &[],
+                keys: &[("host", Optional)],
                 words: FaultWords {
                     past: "crashed",
                     begins: Verb { one: "crashes", many: "crash" },
@@ -127,7 +127,7 @@ impl FaultKind {
             Self::Restart => &FaultSpec {
                 target: FaultTarget::Life,
                 drops: Drops::Nothing,
-                keys: &[("for", Need::Default("1s")), ("address", Optional)],
+                keys: &[("for", Need::Default("1s")), ("host", Optional), ("address", Optional)],
                 words: FaultWords {
                     past: "were down",
                     begins: Verb { one: "crashes", many: "crash" },
@@ -337,6 +337,8 @@ pub(super) const fn duration(least: Duration, most: Duration) -> Range {
 settings! {
     /// The settings of a fault that only some kinds have.
     pub struct FaultSettings {
+        /// State of the host while its node is down.
+        host: Host = Host::Down, Host::RANGE;
         /// Address of the nodes after a restart.
         address: RestartAddress = RestartAddress::Same, RestartAddress::RANGE;
         /// Time that a released node needs for each packet that waited. Only used in virtual time.
@@ -358,6 +360,16 @@ settings! {
         longest: usize = 0, Range::whole(0, 65_535);
         /// Relative speed difference of the clocks: 0.1 means 1.1 s per second, and -0.5 means 0.5 s per second.
         drift: f64 = 0.0, Range::number(-0.9, 1.0);
+    }
+}
+
+choices! {
+    /// The state of a host whose node has crashed.
+    pub enum Host {
+        /// The host is silent, as after a power failure.
+        Down = "down",
+        /// Only the process ends, as after `kill -9`. The host closes its TCP connections and refuses new ones. UDP and QUIC get no answer.
+        Up = "up",
     }
 }
 

@@ -45,7 +45,9 @@ fn assert_taken(cases: &[(&str, &str, &str, &str, &str)]) {
     for (protocol, name, text, expected, remark) in cases {
         let Outcome { settings, report, .. } = read(protocol, name, text);
         assert_eq!(settings, *expected, "{text}\n{report}");
-        assert!(report.contains(remark) && !report.contains("Warning"), "{text}\n{report}");
+        // Few of these files have the variables with which Weaviate joins again.
+        let has_warning = report.replace("Warning: Weaviate joins again", "").contains("Warning");
+        assert!(report.contains(remark) && !has_warning, "{text}\n{report}");
     }
 }
 
@@ -257,6 +259,29 @@ fn a_probe_timeout_above_the_interval_is_accepted_with_a_warning() {
     assert!(builder.warnings()[0].starts_with("probe_timeout is 2s, longer than probe_interval of 1s."));
     builder.set("node.probe_interval=4s").expect("a valid setting");
     assert!(builder.warnings().is_empty());
+}
+
+#[test]
+fn files_set_the_ring_the_names_and_the_joins_of_products() {
+    let lifecycler = "ingester:\n  lifecycler:\n    heartbeat_period: 15s\n    num_tokens: 512\n";
+    let ring = "ring_heartbeat_period=15s ring_tokens=512";
+    let both = "CLUSTER_JOIN=a\nRAFT_BOOTSTRAP_EXPECT=1\n";
+    assert_taken(&[
+        ("loki", "a.yaml", lifecycler, ring, "line 4"),
+        (
+            "mimir",
+            "a.yaml",
+            "ingester:\n  ring:\n    heartbeat_period: 2m",
+            "ring_heartbeat_period=120s",
+            "line 3",
+        ),
+        ("loki", "a.yaml", "memberlist:\n  randomize_node_name: false", "randomize_name=false", "line 2"),
+        ("alertmanager", "a.sh", "alertmanager --cluster.peer-name=a", "randomize_name=false", "line 1"),
+        ("weaviate", "a.env", both, "expected_members=1", "line 2"),
+    ]);
+    assert!(printed("loki", lifecycler, &[]).ends_with(lifecycler));
+    assert!(!read("weaviate", "a.env", both).report.contains("Warning"));
+    assert!(read("weaviate", "a.env", "CLUSTER_JOIN=a").report.contains("only with RAFT_BOOTSTRAP_EXPECT"));
 }
 
 #[test]

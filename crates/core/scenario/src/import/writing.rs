@@ -265,10 +265,17 @@ fn yaml(tables: &Map<String, Json>) -> String {
     let mut text = String::new();
     for (name, table) in tables {
         text += &format!("{name}:\n");
+        let mut open_table = None;
         for (key, value) in table.as_object().into_iter().flatten() {
             // A dotted key becomes a nested YAML table.
-            let key = key.replace('.', ":\n    ");
-            text += &format!("  {key}: {}\n", unquoted(value));
+            let (inner, key) =
+                key.split_once('.').map_or((None, key.as_str()), |(inner, key)| (Some(inner), key));
+            if let Some(inner) = inner.filter(|_| inner != open_table) {
+                text += &format!("  {inner}:\n");
+            }
+            open_table = inner;
+            let indent = if inner.is_some() { "    " } else { "  " };
+            text += &format!("{indent}{key}: {}\n", unquoted(value));
         }
     }
     text

@@ -5,7 +5,7 @@ use rumormill_protocol::{
     settings,
 };
 
-use super::{names, products::PRODUCTS, serf, user_message, zones::ZoneRoles};
+use super::{names, products::PRODUCTS, renaming::Renaming, ring, serf, user_message, zones::ZoneRoles};
 
 /// An interval, or 0 for never.
 const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(24 * 60 * 60) };
@@ -58,6 +58,15 @@ settings! {
         reconnect_interval: Duration = Duration::ZERO, PAUSE;
         /// Time between two joins of a node through its seed nodes, which can heal a split cluster. With 0s, a node joins only at its start.
         rejoin_interval: Duration = Duration::ZERO, PAUSE;
+        /// When a node joins again after `rejoin_interval`.
+        rejoin_when: RejoinWhen = RejoinWhen::Always, RejoinWhen::RANGE;
+        /// Members are missing for `rejoin_when` while a node has fewer live ones, including itself. 0 means `cluster.nodes`.
+        expected_members: usize = 0, Range::whole(0, 1_000_000);
+        /// Time between two heartbeats of a node in the ring of Grafana's dskit. Each heartbeat goes to all nodes, with all tokens of its
+        /// node. With 0s there is no ring, and a large simulation is much faster.
+        ring_heartbeat_period: Duration = Duration::ZERO, PAUSE, Cluster;
+        /// Number of tokens of each node in the ring. Each token adds 5 bytes to a heartbeat.
+        ring_tokens: usize = 128, Range::whole(0, ring::TOKENS_MAX as u64), Cluster;
         /// Whether acks carry network coordinates.
         coordinates: Coordinates = Coordinates::Off, Coordinates::RANGE;
         /// Whether messages are encrypted, as with Consul's key `encrypt`. It adds 29 bytes to each datagram.
@@ -73,6 +82,9 @@ settings! {
         /// Pattern of the members' names. `{}` is the number of the node, and each `?` is a letter or digit that looks random. It needs `{}`
         /// or at least four `?`. The default with the protocol name "nomad" is `n{}.global`, and "alertmanager" has names of 26 letters.
         name: &'static str = names::NUMBERED, Range::Text { most: 128 }, Cluster;
+        /// Whether a node draws a new name at each start. Others accept it immediately, also at a new address. The old name stays behind,
+        /// and is declared dead.
+        randomize_name: bool = false, Range::Flag, Cluster;
         /// Whether gossip and push/pulls stay inside zones, as in Grafana's dskit. Probes always go to all zones, and carry news as well.
         zone_routing: ZoneRouting = ZoneRouting::Off, ZoneRouting::RANGE;
         /// Number of members of each zone that connect it with the other zones, if `zone_routing` is on. These are the members with the
@@ -88,6 +100,16 @@ choices! {
         On = "on",
         /// As in programs that use memberlist without Serf.
         Off = "off",
+    }
+}
+
+choices! {
+    /// When a node joins again through its seed nodes.
+    pub enum RejoinWhen {
+        /// After each interval. Source: Grafana's dskit.
+        Always = "always",
+        /// Only while it has fewer than `expected_members`. Source: Weaviate, pull request 10698.
+        Missing = "missing",
     }
 }
 
@@ -275,6 +297,8 @@ pub struct MemberlistConfig {
     pub zones: Option<Arc<ZoneRoles>>,
     /// The seeds that a node uses with `rejoin_interval` if it is a member from the start.
     pub seeds: Vec<NodeId>,
+    /// The members that nodes become when they restart.
+    pub renaming: Renaming,
 }
 
 impl From<MemberlistSettings> for MemberlistConfig {

@@ -50,6 +50,10 @@ impl Memberlist {
             let times = transmissions(mult, self.table.up_count());
             room = self.user_messages.queue.take(room, PART_BYTES, times, messages);
         }
+        if !self.ring.queue.is_empty() {
+            let times = transmissions(mult, self.table.up_count());
+            room = self.ring.queue.take(room, PART_BYTES, times, messages);
+        }
         if !self.serf.has_news() {
             return;
         }
@@ -60,7 +64,10 @@ impl Memberlist {
     }
 
     fn has_news(&self) -> bool {
-        !self.news.is_empty() || self.serf.has_news() || !self.user_messages.queue.is_empty()
+        !self.news.is_empty()
+            || self.serf.has_news()
+            || !self.user_messages.queue.is_empty()
+            || !self.ring.queue.is_empty()
     }
 
     /// Does a round of gossip if one is due.

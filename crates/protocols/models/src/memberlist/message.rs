@@ -13,6 +13,7 @@ use super::{
         read_u32,
     },
     names::{number, put_name, read_name},
+    ring::{self, RingEntry},
     state::PushPull,
     user_message::{self, UserMessage},
 };
@@ -59,6 +60,8 @@ pub(super) enum MemberlistMessage {
     Event(Arc<UserEvent>),
     /// A write without Serf.
     User(Arc<UserMessage>),
+    /// dskit: the entry of an ingester in the ring.
+    Heartbeat(RingEntry),
     /// The complete table, which is sent over TCP.
     PushPull(Arc<PushPull>),
 }
@@ -210,6 +213,7 @@ impl MemberlistMessage {
             Self::Suspect(_) | Self::Alive { .. } | Self::Dead(_) | Self::Join { .. } => Cause::News,
             Self::Leave { .. } => Cause::Leave,
             Self::Event(_) | Self::User(_) => Cause::Delta,
+            Self::Heartbeat(_) => Cause::Heartbeat,
             Self::PushPull(_) => Cause::Members,
         }
     }
@@ -289,6 +293,10 @@ impl MemberlistMessage {
             Self::User(message) => {
                 out.put(&[kind::USER]);
                 message.put(out);
+            }
+            Self::Heartbeat(entry) => {
+                out.put(&[kind::USER]);
+                ring::put_entries(out, &[*entry]);
             }
             Self::PushPull(state) => state.put(out, encoding),
         }

@@ -105,7 +105,11 @@ impl MemberlistPacket {
     }
 
     fn may_compress(&self) -> bool {
+        // LZW makes random tokens longer, so memberlist sends such a packet as it is.
+        let has_tokens =
+            self.messages.iter().any(|message| matches!(message, MemberlistMessage::Heartbeat(_)));
         self.form.compress
+            && !has_tokens
             && (self.is_on_stream()
                 || self.messages.len() > 1
                 || self.messages.iter().any(MemberlistMessage::is_compressible))
@@ -216,7 +220,7 @@ impl Wire for MemberlistPacket {
         Sizes { payload: body.payload + header_bytes, compressed: body.compressed + header_bytes }
     }
 
-    /// Reads only messages with default names. Simulated nodes exchange their messages without encoding them, so only tests need this.
+    /// Reads only messages with default names and without a ring. Simulated nodes exchange their messages without encoding them, so only tests need this.
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let seal = match bytes {
             [kind::ENCRYPTED, 0, ..] => SEAL_BYTES,

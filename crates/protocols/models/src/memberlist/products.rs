@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue};
 
-use super::config::{CONSUL_WAN, MemberChoice, Packets, Services, Tags};
+use super::config::{CONSUL_WAN, MemberChoice, Packets, RejoinWhen, Services, Tags};
 
 /// The setting of products whose agents run Serf.
 const SERF: (&str, SettingValue) = ("serf", SettingValue::Flag(true));
@@ -22,29 +22,47 @@ const fn seconds(name: &'static str, seconds: u64) -> (&'static str, SettingValu
     (name, SettingValue::Duration(Duration::from_secs(seconds)))
 }
 
-/// The settings that Grafana's dskit fixes in Loki, Mimir and Tempo, and the names of the pods.
-const fn dskit(name: &'static str) -> [(&'static str, SettingValue); 4] {
+/// The setting of products that draw a new name at each start.
+const RANDOM_NAME: (&str, SettingValue) = ("randomize_name", SettingValue::Flag(true));
+
+/// The settings of Grafana's dskit in Loki, Mimir and Tempo, with the names of the pods and the heartbeats of the ingesters.
+const fn dskit(name: &'static str, heartbeat_seconds: u64) -> [(&'static str, SettingValue); 6] {
     [
         ("packets", SettingValue::Name(Packets::Tcp.name())),
         seconds("probe_interval", 5),
         seconds("probe_timeout", 2),
         ("name", SettingValue::Name(name)),
+        RANDOM_NAME,
+        seconds("ring_heartbeat_period", heartbeat_seconds),
     ]
 }
 
 /// Tempo sets four more defaults.
-const fn tempo() -> [(&'static str, SettingValue); 8] {
-    let common = dskit("tempo-{}-????????");
-    [
-        common[0],
-        common[1],
-        common[2],
-        common[3],
+const TEMPO: [(&str, SettingValue); 10] = joined(&[
+    &dskit("tempo-{}-????????", 5),
+    &[
         ("retransmit_mult", SettingValue::Whole(2)),
         ("gossip_nodes", SettingValue::Whole(2)),
         seconds("gossip_interval", 1),
         ("compress", SettingValue::Flag(false)),
-    ]
+    ],
+]);
+
+/// Joins lists with `N` items in all.
+const fn joined<T: Copy, const N: usize>(lists: &[&[T]]) -> [T; N] {
+    let mut all = [lists[0][0]; N];
+    let (mut list, mut filled) = (0, 0);
+    while list < lists.len() {
+        let mut index = 0;
+        while index < lists[list].len() {
+            all[filled + index] = lists[list][index];
+            index += 1;
+        }
+        filled += index;
+        list += 1;
+    }
+    assert!(filled == N, "the lists have fewer items");
+    all
 }
 
 /// dskit adds eight random letters to each name.
@@ -52,7 +70,7 @@ const fn name_of_pod(path: &'static str) -> ProductKey {
     ProductKey { notation: Notation::Name { region: None, suffix: "-????????" }, ..ProductKey::name(path) }
 }
 
-/// The settings of dskit that users can change: first the keys of the file, then the options.
+/// The settings of dskit in the configuration file.
 const DSKIT_KEYS: &[ProductKey] = &[
     ProductKey::same("gossip_nodes", "memberlist.gossip_nodes"),
     ProductKey::same("gossip_interval", "memberlist.gossip_interval"),
@@ -67,6 +85,11 @@ const DSKIT_KEYS: &[ProductKey] = &[
         ..ProductKey::same("zone_routing", "memberlist.zone_aware_routing.enabled")
     },
     name_of_pod("memberlist.node_name"),
+    ProductKey::same("randomize_name", "memberlist.randomize_node_name"),
+];
+
+/// The same settings as options. Tempo lacks them.
+const DSKIT_OPTIONS: &[ProductKey] = &[
     ProductKey::same("gossip_nodes", "-memberlist.gossip-nodes"),
     ProductKey::same("gossip_interval", "-memberlist.gossip-interval"),
     ProductKey::same("gossip_to_the_dead_time", "-memberlist.gossip-to-dead-nodes-time"),
@@ -80,10 +103,40 @@ const DSKIT_KEYS: &[ProductKey] = &[
         ..ProductKey::same("zone_routing", "-memberlist.zone-aware-routing.enabled")
     },
     name_of_pod("-memberlist.nodename"),
+    ProductKey::same("randomize_name", "-memberlist.randomize-node-name"),
 ];
 
-/// The number of keys of the file in [`DSKIT_KEYS`]. Tempo has no options for them.
-const IN_FILE: usize = DSKIT_KEYS.len() / 2;
+/// The ring of the ingesters in the files of Loki and Tempo.
+const LIFECYCLER_KEYS: &[ProductKey] = &[
+    ProductKey::same("ring_heartbeat_period", "ingester.lifecycler.heartbeat_period"),
+    ProductKey::same("ring_tokens", "ingester.lifecycler.num_tokens"),
+];
+
+// Options come last, because they win over the file.
+const LOKI_KEYS: [ProductKey; 26] = joined(&[
+    DSKIT_KEYS,
+    LIFECYCLER_KEYS,
+    DSKIT_OPTIONS,
+    &[
+        ProductKey::same("ring_heartbeat_period", "-ingester.heartbeat-period"),
+        ProductKey::same("ring_tokens", "-ingester.num-tokens"),
+    ],
+]);
+
+const MIMIR_KEYS: [ProductKey; 26] = joined(&[
+    DSKIT_KEYS,
+    &[
+        ProductKey::same("ring_heartbeat_period", "ingester.ring.heartbeat_period"),
+        ProductKey::same("ring_tokens", "ingester.ring.num_tokens"),
+    ],
+    DSKIT_OPTIONS,
+    &[
+        ProductKey::same("ring_heartbeat_period", "-ingester.ring.heartbeat-period"),
+        ProductKey::same("ring_tokens", "-ingester.ring.num-tokens"),
+    ],
+]);
+
+const TEMPO_KEYS: [ProductKey; 13] = joined(&[DSKIT_KEYS, LIFECYCLER_KEYS]);
 
 pub(super) const PRODUCTS: &[Product] = &[
     Product {
@@ -166,6 +219,7 @@ pub(super) const PRODUCTS: &[Product] = &[
             ("member_choice", SettingValue::Name(MemberChoice::Exhaustive.name())),
             ("encrypt", SettingValue::Flag(true)),
             ("name", SettingValue::Name("????????????")),
+            RANDOM_NAME,
             seconds("reconnect_interval", 1),
             ("services", SettingValue::Name(Services::Hidden.name())),
         ],
@@ -177,9 +231,9 @@ pub(super) const PRODUCTS: &[Product] = &[
         title: "Loki",
         leaves_out: DSKIT_LEAVES_OUT,
         node: "pod",
-        values: &dskit("loki-{}-????????"),
+        values: &dskit("loki-{}-????????", 5),
         presets: &["lan"],
-        keys: DSKIT_KEYS,
+        keys: &LOKI_KEYS,
         ..Product::FIXED
     },
     Product {
@@ -187,9 +241,9 @@ pub(super) const PRODUCTS: &[Product] = &[
         title: "Mimir",
         leaves_out: DSKIT_LEAVES_OUT,
         node: "pod",
-        values: &dskit("mimir-{}-????????"),
+        values: &dskit("mimir-{}-????????", 15),
         presets: &["lan"],
-        keys: DSKIT_KEYS,
+        keys: &MIMIR_KEYS,
         ..Product::FIXED
     },
     Product {
@@ -197,16 +251,22 @@ pub(super) const PRODUCTS: &[Product] = &[
         title: "Tempo",
         leaves_out: DSKIT_LEAVES_OUT,
         node: "pod",
-        values: &tempo(),
+        values: &TEMPO,
         presets: &["lan"],
-        keys: DSKIT_KEYS.split_at(IN_FILE).0,
+        keys: &TEMPO_KEYS,
         ..Product::FIXED
     },
     Product {
         name: "weaviate",
         title: "Weaviate",
         leaves_out: "Raft, which has its own timeouts, and the metadata of members",
-        values: &[("name", SettingValue::Name("weaviate-{}")), seconds("dead_node_reclaim_time", 60)],
+        values: &[
+            ("name", SettingValue::Name("weaviate-{}")),
+            seconds("dead_node_reclaim_time", 60),
+            // Weaviate's Helm chart sets the two variables that this needs.
+            seconds("rejoin_interval", 30),
+            ("rejoin_when", SettingValue::Name(RejoinWhen::Missing.name())),
+        ],
         presets: &["lan", "wan"],
         keys: &[
             ProductKey::selects("preset", "wan", "CLUSTER_ADVERTISE_ADDR", "ADDRESS"),
@@ -215,6 +275,8 @@ pub(super) const PRODUCTS: &[Product] = &[
             ProductKey::selects("dead_node_reclaim_time", "1s", "MEMBERLIST_FAST_FAILURE_DETECTION", "true"),
             ProductKey::selects("suspicion_mult", "1", "FAST_FAILURE_DETECTION", "true"),
             ProductKey::selects("dead_node_reclaim_time", "1s", "FAST_FAILURE_DETECTION", "true"),
+            ProductKey::selects("rejoin_interval", "30s", "CLUSTER_JOIN", "ADDRESS"),
+            ProductKey::same("expected_members", "RAFT_BOOTSTRAP_EXPECT"),
             ProductKey::name("CLUSTER_HOSTNAME"),
         ],
         ..Product::FIXED
@@ -260,6 +322,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         values: &[
             // A ULID: 10 letters of the time, of which the first ones stay the same for years, and 16 random ones.
             ("name", SettingValue::Name("01K???????????????????????")),
+            RANDOM_NAME,
             seconds("push_pull_interval", 60),
             seconds("reconnect_interval", 10),
         ],
@@ -270,6 +333,7 @@ pub(super) const PRODUCTS: &[Product] = &[
             ProductKey::same("probe_timeout", "--cluster.probe-timeout"),
             ProductKey::same("push_pull_interval", "--cluster.pushpull-interval"),
             ProductKey::same("reconnect_interval", "--cluster.reconnect-interval"),
+            ProductKey::selects("randomize_name", "false", "--cluster.peer-name", "NAME"),
         ],
         ..Product::FIXED
     },

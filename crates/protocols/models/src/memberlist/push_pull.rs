@@ -8,11 +8,12 @@ use rand::RngExt;
 use rumormill_protocol::{Cause, Contact, NodeId, Random, Time};
 
 use super::{
-    Memberlist, MemberlistSettings, Services,
+    Memberlist, MemberlistSettings, RejoinWhen, Services,
     address::Address,
     member::State,
     message::{Accusation, MemberlistMessage},
     packet::PacketTransport,
+    renaming::Endpoint,
     state::{ListedMember, PushPull, UserState},
 };
 
@@ -36,7 +37,7 @@ pub(super) struct Exchanges {
     /// `None` if the node never joins again.
     rejoin_at: Option<Time>,
     /// The peers that have not answered.
-    open: BTreeMap<NodeId, PushPullPurpose>,
+    open: BTreeMap<Endpoint, PushPullPurpose>,
     /// The peers that this node has answered, with the time and the peer's generation. If two nodes ask each other at the same time, each
     /// takes the question of the other for the answer. Without this list, they would then answer each other's answers forever.
     answered: BTreeMap<NodeId, (Time, Option<u32>)>,
@@ -103,7 +104,8 @@ impl Memberlist {
 
     fn ask_next_seed(&mut self, now: Time) {
         while let Some(seed) = self.exchanges.unasked.pop_front() {
-            if seed.id() != self.start.me && !self.exchanges.open.contains_key(&seed.id()) {
+            let endpoint = self.table.renaming.endpoint(seed);
+            if seed.id() != self.start.me && !self.exchanges.open.contains_key(&endpoint) {
                 return self.start_push_pull(seed, PushPullPurpose::Join);
             }
         }
@@ -138,7 +140,10 @@ impl Memberlist {
         }
         if self.exchanges.rejoin_at.is_some_and(|at| at <= now) {
             self.exchanges.rejoin_at = Some(now + self.config.rejoin_interval);
-            self.ask_seeds(now);
+            let lacks_members = self.table.up_count() < self.config.expected_members;
+            if self.config.rejoin_when == RejoinWhen::Always || lacks_members {
+                self.ask_seeds(now);
+            }
         }
     }
 
@@ -168,10 +173,11 @@ impl Memberlist {
     }
 
     fn start_push_pull(&mut self, peer: Address, purpose: PushPullPurpose) {
-        if self.exchanges.open.contains_key(&peer.id()) {
+        let endpoint @ (node, _) = self.table.renaming.endpoint(peer);
+        if node == self.start.me || self.exchanges.open.contains_key(&endpoint) {
             return;
         }
-        self.exchanges.open.insert(peer.id(), purpose);
+        self.exchanges.open.insert(endpoint, purpose);
         let cause = match purpose {
             PushPullPurpose::Join => Cause::Meet,
             PushPullPurpose::Regular => Cause::Members,
@@ -190,35 +196,39 @@ impl Memberlist {
             joins,
             members: self.table.list(),
             user,
+            ring: self.ring_entries(),
             missing_services: self.missing_services.clone(),
         };
         self.send(peer, PacketTransport::Stream, cause, vec![MemberlistMessage::PushPull(Arc::new(state))]);
     }
 
-    /// Handles a peer that did not answer.
+    /// Handles a peer that did not answer. If exchanges with several of its addresses are open, it is the one with the oldest address.
     pub(super) fn handle_failed_exchange(&mut self, now: Time, peer: NodeId) {
-        if self.exchanges.open.remove(&peer) == Some(PushPullPurpose::Join) {
+        let open = &mut self.exchanges.open;
+        let oldest = open.range((peer, 0)..=(peer, u16::MAX)).next().map(|(endpoint, _)| *endpoint);
+        if oldest.and_then(|endpoint| open.remove(&endpoint)) == Some(PushPullPurpose::Join) {
             self.ask_next_seed(now);
         }
     }
 
     pub(super) fn handle_push_pull(&mut self, now: Time, from: NodeId, state: &PushPull) {
-        let purpose = self.exchanges.open.remove(&from);
+        let renaming = self.table.renaming;
+        let own_records = state.members.iter().filter(|record| renaming.node(record.id()) == from);
+        let sender = own_records.max_by_key(|record| record.id());
+        // This node may not know the new name of the sender yet.
+        let address =
+            sender.filter(|_| renaming.is_on()).map_or(self.table.address(from), |sender| sender.address);
+        let purpose = self.exchanges.open.remove(&renaming.endpoint(address));
         let interval = self.config.push_pull_every(self.table.listed());
         let answered_for = (interval / 2).clamp(ANSWERED_MIN, ANSWERED_MAX);
         let answered = &mut self.exchanges.answered;
         answered.retain(|_, (at, _)| now.since(*at) < answered_for);
         // A table from another generation of the peer is a new request, because the peer has restarted.
-        let generation =
-            state.members.iter().find(|record| record.id() == from).map(|record| record.member.generation());
+        let generation = sender.map(|record| record.member.generation());
         let is_answer = answered.get(&from).is_some_and(|(_, answered)| *answered == generation);
         if purpose.is_none() && !is_answer {
             answered.insert(from, (now, generation));
-            self.push(
-                self.table.address(from),
-                state.joins,
-                if state.joins { Cause::Meet } else { Cause::Members },
-            );
+            self.push(address, state.joins, if state.joins { Cause::Meet } else { Cause::Members });
         }
         if let UserState::Serf(serf) = &state.user {
             self.serf.witness(serf.clock.saturating_sub(1));
@@ -242,7 +252,15 @@ impl Memberlist {
                 }
             }
         }
-        self.learn_networks(now, from, state, state.joins || purpose == Some(PushPullPurpose::Reconnect));
+        for entry in &state.ring {
+            self.merge_entry(*entry);
+        }
+        self.learn_networks(
+            now,
+            address.id(),
+            state,
+            state.joins || purpose == Some(PushPullPurpose::Reconnect),
+        );
         if purpose == Some(PushPullPurpose::Join) {
             self.exchanges.has_joined = true;
             self.ask_next_seed(now);
@@ -261,7 +279,7 @@ impl Memberlist {
             State::Left => self.declare_dead(now, Accusation { incarnation, node, from: node }),
             // The peer can be wrong. So the member is only suspected here, and can refute the suspicion.
             State::Dead | State::Suspect => {
-                self.suspect(now, Accusation { incarnation, node, from: self.start.me });
+                self.suspect(now, Accusation { incarnation, node, from: self.me });
             }
             State::Forgotten | State::Unknown => {}
         }

@@ -112,11 +112,12 @@ impl Queue {
     }
 }
 
-/// The member that a message of memberlist is about.
+/// The member that a message of memberlist or a heartbeat is about.
 const fn message_subject(message: &MemberlistMessage) -> Option<NodeId> {
     match message {
         MemberlistMessage::Alive { node, .. } => Some(node.id()),
         MemberlistMessage::Suspect(verdict) | MemberlistMessage::Dead(verdict) => Some(verdict.node),
+        MemberlistMessage::Heartbeat(entry) => Some(entry.node),
         _ => None,
     }
 }

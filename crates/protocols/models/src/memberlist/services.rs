@@ -61,7 +61,7 @@ impl Memberlist {
         {
             self.missing_services.0.remove(&member);
             if self.member(member).state().is_up() {
-                self.out.emit(Event::Alive(member));
+                self.report(member, Event::Alive);
             }
         }
     }

@@ -7,6 +7,7 @@ use super::{
     address::Address,
     config::MemberChoice,
     member::{Member, State},
+    renaming::Renaming,
     state::ListedMember,
 };
 use crate::roster::MAX_MEMBERS;
@@ -14,8 +15,11 @@ use crate::roster::MAX_MEMBERS;
 /// All members that a node knows, and the order in which it probes them. A member needs 12 bytes.
 #[derive(Debug, Default)]
 pub(super) struct MemberlistTable {
-    /// The members by node number.
+    pub(super) renaming: Renaming,
+    /// The first member of each node, by node number.
     members: Vec<Member>,
+    /// The members that nodes became with new names, by node and member.
+    renamed: BTreeMap<(NodeId, NodeId), Member>,
     /// The members that memberlist lists, including this node, in the order of probes.
     ring: Vec<NodeId>,
     next: usize,
@@ -30,6 +34,10 @@ pub(super) struct MemberlistTable {
 }
 
 impl MemberlistTable {
+    pub(super) fn new(renaming: Renaming) -> Self {
+        Self { renaming, ..Self::default() }
+    }
+
     /// Fills the table as in a running cluster: all members are alive, and joined one after the other.
     pub(super) fn load(&mut self, count: usize, random: &mut Random) {
         let joined = 1..=count.min(MAX_MEMBERS) as u32;
@@ -41,7 +49,34 @@ impl MemberlistTable {
     }
 
     pub(super) fn member(&self, id: NodeId) -> Member {
-        self.members.get(id.index()).copied().unwrap_or_default()
+        let renamed = || self.renamed.get(&(self.renaming.node(id), id));
+        self.members.get(id.index()).or_else(renamed).copied().unwrap_or_default()
+    }
+
+    fn member_mut(&mut self, id: NodeId) -> &mut Member {
+        let node = self.renaming.node(id);
+        if node != id {
+            return self.renamed.entry((node, id)).or_default();
+        }
+        if id.index() >= self.members.len() {
+            self.members.resize(id.index() + 1, Member::default());
+        }
+        &mut self.members[id.index()]
+    }
+
+    /// The latest known member of a node.
+    pub(super) fn latest(&self, node: NodeId) -> NodeId {
+        let mut later = self.renamed.range((node, node)..=(node, NodeId(u32::MAX)));
+        later.next_back().map_or(node, |(&(_, member), _)| member)
+    }
+
+    /// The number of members that are alive or suspected, although their node has a later name.
+    pub(super) fn old_names_up(&self) -> usize {
+        if self.renamed.is_empty() {
+            return 0;
+        }
+        let is_old = |id: NodeId| self.latest(self.renaming.node(id)) != id;
+        self.listed_members().filter(|&id| self.member(id).state().is_up() && is_old(id)).count()
     }
 
     /// Sets the state of a member. A new member gets a random position in the order of probes.
@@ -49,10 +84,7 @@ impl MemberlistTable {
         if id.index() >= MAX_MEMBERS {
             return;
         }
-        if id.index() >= self.members.len() {
-            self.members.resize(id.index() + 1, Member::default());
-        }
-        let before = std::mem::replace(&mut self.members[id.index()], member).state();
+        let before = std::mem::replace(self.member_mut(id), member).state();
         let state = member.state();
         if before == State::Unknown && state != State::Unknown {
             self.known_count += 1;
@@ -152,15 +184,16 @@ impl MemberlistTable {
         if self.gone.is_empty() {
             return;
         }
-        let Self { members, ring, gone, .. } = self;
+        let mut ring = std::mem::take(&mut self.ring);
         ring.retain(|id| {
-            let is_forgotten = gone.get(id).is_some_and(|&since| now.since(since) > remembered);
+            let is_forgotten = self.gone.get(id).is_some_and(|&since| now.since(since) > remembered);
             if is_forgotten {
-                let member = &mut members[id.index()];
+                let member = self.member_mut(*id);
                 *member = member.with_state(State::Forgotten);
             }
             !is_forgotten
         });
+        self.ring = ring;
     }
 
     /// Chooses up to `count` random members that fulfil the condition.

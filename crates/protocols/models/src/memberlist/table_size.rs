@@ -37,13 +37,17 @@ const TYPICAL_MEMBERS_MAX: usize = 2_048;
 pub(super) fn compressed_bytes(state: &PushPull, plain_bytes: usize, encoding: Encoding) -> usize {
     let ratio = ratio(&state.members[..sample_members(encoding.tags)], encoding)
         * gain(state.members.len(), encoding);
-    if !state.has_writes() {
+    if !state.has_data() {
         return (plain_bytes as f64 * ratio) as usize;
     }
-    // Writes can have any content, so they are always compressed.
+    // Writes and tokens can have any content, so they are always compressed.
     let mut plain = Vec::new();
-    PushPull { user: state.user.clone(), ..PushPull::from_members(Vec::new(), encoding.serf) }
-        .put(&mut plain, encoding);
+    PushPull {
+        user: state.user.clone(),
+        ring: state.ring.clone(),
+        ..PushPull::from_members(Vec::new(), encoding.serf)
+    }
+    .put(&mut plain, encoding);
     lzw::compressed_bytes(&plain) + ((plain_bytes - plain.len()) as f64 * ratio) as usize
 }
 

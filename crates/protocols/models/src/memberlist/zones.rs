@@ -44,8 +44,10 @@ impl ZoneRoles {
     /// Whether a zone has listed members, but no live bridge.
     fn is_cut_off(&self, zone: usize, table: &MemberlistTable) -> bool {
         let bridges = &self.bridges[zone];
-        let has_bridge = bridges.iter().any(|&bridge| table.member(bridge).state() == State::Alive);
-        !has_bridge && table.listed_members().any(|id| self.zone(id) == zone && !bridges.contains(&id))
+        let has_bridge =
+            bridges.iter().any(|&bridge| table.member(table.latest(bridge)).state() == State::Alive);
+        let mut nodes = table.listed_members().map(|member| table.renaming.node(member));
+        !has_bridge && nodes.any(|id| self.zone(id) == zone && !bridges.contains(&id))
     }
 }
 
@@ -73,7 +75,7 @@ impl Memberlist {
         count: usize,
         may: impl Fn(&MemberlistTable, NodeId, State) -> bool,
     ) -> Vec<NodeId> {
-        let me = self.start.me;
+        let me = self.me;
         let table = &self.table;
         let may = |id, state| id != me && may(table, id, state);
         let routing = self.config.zone_routing;
@@ -81,15 +83,17 @@ impl Memberlist {
         let Some(zones) = self.zones.as_deref().filter(|zones| routing.applies(zones, table)) else {
             return table.choose(choice, count, &mut self.random, may);
         };
-        let own_zone = zones.zone(me);
-        let is_bridge = zones.is_bridge(me);
+        let own_zone = zones.zone(self.start.me);
+        let is_bridge = zones.is_bridge(self.start.me);
         let mut chosen = Vec::with_capacity(count);
         if is_bridge {
-            let bridges = zones.bridges_outside(own_zone).filter(|&id| may(id, table.member(id).state()));
+            let bridges = zones.bridges_outside(own_zone).map(|node| table.latest(node));
+            let bridges = bridges.filter(|&id| may(id, table.member(id).state()));
             chosen.extend(bridges.collect::<Vec<_>>().choose(&mut self.random));
         }
         let others = table.choose(choice, count - chosen.len(), &mut self.random, |id, state| {
-            let is_near = zones.zone(id) == own_zone || is_bridge && zones.is_bridge(id);
+            let node = table.renaming.node(id);
+            let is_near = zones.zone(node) == own_zone || is_bridge && zones.is_bridge(node);
             is_near && may(id, state) && !chosen.contains(&id)
         });
         chosen.extend(others);

@@ -53,11 +53,18 @@ const KEYS: &[ProductKey] = &[
 
 impl Settings for ValkeySettings {
     const PRODUCTS: &'static [Product] = &[
-        Product { name: "valkey", title: "Valkey", leaves_out: LEAVES_OUT, format: FileFormat::Lines, keys: KEYS, ..Product::FIXED },
+        Product {
+            name: "valkey",
+            title: "Valkey",
+            leaves_out: LEAVES_OUT,
+            format: FileFormat::Lines,
+            keys: KEYS,
+            ..Product::FIXED
+        },
         Product {
             name: "redis",
             title: "Redis Cluster",
- leaves_out: LEAVES_OUT,
+            leaves_out: LEAVES_OUT,
             values: &[("ranks_failovers", SettingValue::Flag(false))],
             format: FileFormat::Lines,
             keys: KEYS,

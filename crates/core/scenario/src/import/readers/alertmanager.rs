@@ -9,7 +9,7 @@ pub(super) const READER: Reader = Reader {
         Alias::in_values("clusterPushpullInterval", "--cluster.pushpull-interval"),
     ],
     sections: &["--cluster."],
-    unsimulated: "advertise-address allow-insecure-public-advertise-address-discovery label listen-address peer peer-name \
+    unsimulated: "advertise-address allow-insecure-public-advertise-address-discovery label listen-address peer \
                   peer-timeout peers-resolve-timeout reconnect-timeout settle-timeout tcp-timeout tls-config",
     ..Reader::PLAIN
 };

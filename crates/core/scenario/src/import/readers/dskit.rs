@@ -11,6 +11,9 @@ pub(super) const READER: Reader = Reader {
         Alias::in_values("extraMemberlistConfig.", "memberlist."),
         Alias::in_values("memberlistConfig.", "memberlist."),
         Alias::in_values("structuredConfig.memberlist.", "memberlist."),
+        Alias::in_values("config.ingester.", "ingester."),
+        Alias::in_values("loki.ingester.", "ingester."),
+        Alias::in_values("structuredConfig.ingester.", "ingester."),
     ],
     sections: &["memberlist.", "-memberlist."],
     unsimulated: "abort_if_cluster_fast_join_fails abort_if_cluster_fast_join_fails_min_nodes abort_if_cluster_join_fails \
@@ -21,7 +24,7 @@ pub(super) const READER: Reader = Reader {
                   min_join_backoff notify_interval obsolete_entries_timeout packet_dial_timeout packet_write_timeout \
                   processed_messages_queue_size propagation_delay_tracker.beacon_interval \
                   propagation_delay_tracker.beacon_lifetime propagation_delay_tracker.enabled \
-                  propagation_delay_tracker.log_beacons_latency_longer_than randomize_node_name \
+                  propagation_delay_tracker.log_beacons_latency_longer_than \
                   received_messages_queue_size rejoin_seed_nodes stream_timeout tls_ca_path tls_cert_path tls_cipher_suites \
                   tls_enabled tls_insecure_skip_verify tls_key_path tls_min_version tls_server_name transport-debug \
                   watch_prefix_buffer_size zone_aware_routing.instance_availability_zone zone_aware_routing.role",

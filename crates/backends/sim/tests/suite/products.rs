@@ -1,0 +1,133 @@
+//! Products as people deploy them, compared with the real software.
+
+use rumormill_metrics::VariantResult;
+
+use crate::known_faults::measure_with;
+
+/// The values of a metric with the seeds from 1 on, in ascending order.
+fn sorted_runs(
+    seeds: u64,
+    protocol: &str,
+    fault: &str,
+    settings: &[&str],
+    metric: fn(&VariantResult) -> u64,
+) -> Vec<f64> {
+    let run = |seed| {
+        let seed = format!("seed={seed}");
+        metric(&measure_with(protocol, fault, &[settings, &[&seed]].concat())) as f64 / 1e6
+    };
+    let mut seconds: Vec<_> = (1..=seeds).map(run).collect();
+    seconds.sort_by(f64::total_cmp);
+    seconds
+}
+
+fn sent_by_cause(variant: &VariantResult, cause: &str) -> f64 {
+    variant.bandwidth.by_cause_bytes_per_node_per_second.get(cause).copied().unwrap_or_default()
+}
+
+/// Real Alertmanager is listed again 1 to 6 s after its start. With the old name, memberlist ignores the new address until it has
+/// forgotten the dead member.
+#[test]
+fn a_replaced_pod_is_listed_again_within_seconds_only_with_a_new_name() {
+    let fault = r#"kind = "restart", nodes = [2], for = "5s", address = "new""#;
+    let healed = |variant: &VariantResult| variant.faults[0].healed_us.expect("the pod returns");
+    for protocol in ["alertmanager", "loki", "mimir", "tempo", "swarm"] {
+        let settings = ["cluster.nodes=3", "phases.cool_down=5m"];
+        let seconds = sorted_runs(3, protocol, fault, &settings, healed);
+        assert!(seconds[2] < 6.0, "{protocol}: {seconds:?}");
+    }
+    let same_name = ["cluster.nodes=3", "phases.cool_down=5m", "node.randomize_name=false"];
+    assert!(sorted_runs(3, "alertmanager", fault, &same_name, healed)[0] > 20.0);
+}
+
+/// Alertmanager keeps trying the address of the old name. Its death is no death of the new pod.
+#[test]
+fn the_old_name_of_a_pod_stays_behind_as_a_dead_member() {
+    for address in ["new", "same"] {
+        let fault = format!(r#"kind = "restart", nodes = [2], for = "1s", address = "{address}""#);
+        let variant = measure_with("alertmanager", &fault, &["phases.measure=2m"]);
+        assert!(sent_by_cause(&variant, "indirect") > 0.0, "probes of the old name fail");
+        assert_eq!(
+            (variant.detection.false_positives, variant.membership.alive_pairs),
+            (0, 144),
+            "{address}"
+        );
+        // Nobody accepts a connection at an address that is gone.
+        assert_eq!(sent_by_cause(&variant, "reconnect") > 0.0, address == "same");
+    }
+}
+
+/// The tag `life` counts only 9 restarts.
+#[test]
+fn a_pod_in_a_crash_loop_is_known_after_each_start() {
+    let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "4s", during = "50s", address = "new""#;
+    let variant = measure_with("alertmanager", fault, &["cluster.nodes=4", "phases.measure=2m"]);
+    assert_eq!((variant.detection.false_positives, variant.membership.alive_pairs), (0, 16));
+}
+
+/// Weaviate joins again every 30 s while it has fewer members than `RAFT_BOOTSTRAP_EXPECT` (weaviate/weaviate#10698).
+#[test]
+fn weaviate_joins_again_only_while_members_are_missing() {
+    let run = |fault, expected| {
+        measure_with(
+            "weaviate",
+            fault,
+            &["cluster.nodes=3", "phases.measure=3m", "phases.cool_down=2m", expected],
+        )
+    };
+    let partition = r#"kind = "partition", nodes = [2], for = "2m""#;
+    let healed_us = run(partition, "node.expected_members=0").faults[0].healed_us;
+    // A push/pull follows the join, and makes the nodes refute their deaths.
+    assert!(healed_us.is_some_and(|healed_us| healed_us < 65_000_000), "{healed_us:?}");
+    assert_eq!(run(partition, "node.expected_members=1").faults[0].healed_us, None);
+    let harmless = r#"kind = "slow", nodes = [2], for = "1s", delay = "1ms""#;
+    assert_eq!(sent_by_cause(&run(harmless, "node.expected_members=0"), "meet"), 0.0);
+}
+
+/// The digests of 40 chitchat nodes have about 1,800 bytes. Their first fragment fills a packet of 1,500 bytes (RFC 791, RFC 8200).
+#[test]
+fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
+    for (ip, longest, is_cut) in [(4, 1_400, true), (6, 1_400, true), (4, 1_472, false)] {
+        let fault = format!(r#"kind = "filter", nodes = "0-19", longest = {longest}, for = "30s""#);
+        let ip = format!("network.ip={ip}");
+        let settings = ["cluster.nodes=40", "phases.warm_up=20s", "phases.measure=36s", &ip];
+        let detection = measure_with("chitchat", &fault, &settings).detection;
+        assert_eq!(
+            detection.false_dead_pairs >= 2 * 20 * 20,
+            is_cut,
+            "{ip}, {longest}: {}",
+            detection.false_dead_pairs
+        );
+    }
+}
+
+/// The medians of 12 runs of Valkey 9.1.0, and of 24 and 12 runs of Redis 7.2.11. `scripts/compare-failovers.py` measures them.
+#[test]
+fn shards_lack_a_primary_for_as_long_as_with_real_servers() {
+    for (protocol, timeout, host, real) in [
+        ("valkey", 15, "down", 17.6),
+        ("valkey", 15, "up", 21.6),
+        ("redis", 2, "down", 3.9),
+        ("redis", 2, "up", 4.0),
+    ] {
+        let fault = format!(r#"kind = "crash", nodes = [0], host = "{host}""#);
+        let timeout = format!("node.node_timeout={timeout}s");
+        let settings = ["cluster.nodes=6", "phases.measure=30s", &timeout];
+        let unserved =
+            |variant: &VariantResult| variant.shards.as_ref().expect("there are shards").unserved_us.max;
+        let median = sorted_runs(21, protocol, &fault, &settings, unserved)[10];
+        assert!((median / real - 1.0).abs() < 0.1, "{protocol}, host {host}: {median}");
+    }
+}
+
+/// The kernel closes the connections of a killed process. A silent host leaves them open until TCP gives up after 15 minutes.
+#[test]
+fn peers_of_gossipsub_notice_a_killed_process_immediately() {
+    let refused = |host| {
+        let fault = format!(r#"kind = "crash", nodes = [3], host = "{host}""#);
+        measure_with("gossipsub", &fault, &["phases.measure=10s", "phases.cool_down=1s"])
+    };
+    let (up, down) = (refused("up"), refused("down"));
+    assert_eq!(up.detection.undetected, 0);
+    assert!(down.detection.undetected > 0);
+}
