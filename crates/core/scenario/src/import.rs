@@ -34,6 +34,7 @@ use decision::{Decider, Decision};
 pub use report::Imported;
 pub(crate) use writing::UserConfig;
 pub use writing::{ChangedSetting, SettingsChange, change, changes, nothing_in, shown};
+pub use yaml::yaml_as_json;
 
 /// The product whose file is expected if neither the builder nor the files show one.
 const DEFAULT_PRODUCT: &str = "consul";

@@ -3,6 +3,7 @@
 use std::str::FromStr;
 
 use anyhow::{Context, bail, ensure};
+use rumormill_scenario::import::yaml_as_json;
 use serde_json::{Map, Value, json};
 
 use super::kubernetes::CONTAINER;
@@ -20,8 +21,8 @@ impl FromStr for PodTemplate {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
-        let mut patch: Map<String, Value> =
-            serde_yaml_ng::from_str(text).context("it is no pod in YAML or JSON")?;
+        let pod = yaml_as_json(text).map_err(anyhow::Error::msg).context("it is no pod in YAML or JSON")?;
+        let Value::Object(mut patch) = pod else { bail!("it is no pod in YAML or JSON") };
         patch.remove("apiVersion");
         ensure!(patch.remove("kind").is_none_or(|kind| kind == "Pod"), "its kind must be Pod");
         for (key, value) in &patch {

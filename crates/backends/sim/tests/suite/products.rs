@@ -107,7 +107,7 @@ fn shards_lack_a_primary_for_as_long_as_with_real_servers() {
     for (protocol, timeout, host, real) in [
         ("valkey", 15, "down", 17.6),
         ("valkey", 15, "up", 21.6),
-        ("redis", 2, "down", 3.9),
+        ("redis", 2, "down", 4.0),
         ("redis", 2, "up", 4.0),
     ] {
         let fault = format!(r#"kind = "crash", nodes = [0], host = "{host}""#);

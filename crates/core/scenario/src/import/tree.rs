@@ -33,6 +33,8 @@ pub(super) struct Text {
     pub(super) lines: Lines,
     /// Whether each line of the content is one line of the file. Folded texts and those with `\n` have other line breaks.
     pub(super) keeps_lines: bool,
+    /// Whether it is a scalar of YAML without quotation marks. Its content then decides whether it is a number, a flag or missing.
+    pub(super) is_plain: bool,
 }
 
 /// The reason why a parser refuses a text.
@@ -56,14 +58,14 @@ impl Lines {
 impl Text {
     /// A text somewhere in these lines.
     pub(super) fn within(lines: Lines, content: impl Into<String>) -> Self {
-        Self { content: content.into(), lines, keeps_lines: false }
+        Self { content: content.into(), lines, keeps_lines: false, is_plain: false }
     }
 
     /// A text whose lines are those of the file, from `first` on.
     pub(super) fn block(first: usize, content: impl Into<String>) -> Self {
         let content = content.into();
         let last = first + content.lines().count().saturating_sub(1);
-        Self { content, lines: Lines { first, last }, keeps_lines: true }
+        Self { content, lines: Lines { first, last }, keeps_lines: true, is_plain: false }
     }
 
     /// The lines of the file that have these lines of the content.
@@ -80,6 +82,7 @@ impl Text {
             content: inner.content.clone(),
             lines: self.locate(inner.lines),
             keeps_lines: self.keeps_lines && inner.keeps_lines,
+            is_plain: inner.is_plain,
         }
     }
 }

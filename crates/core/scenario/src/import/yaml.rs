@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Span, StrInput};
+use serde_json::Value as Json;
 
 use super::tree::{DEPTH_MAX, Entry, Lines, SyntaxError, Text, Tree};
 
@@ -33,6 +34,31 @@ pub(super) fn parse(text: &str) -> Result<Vec<Tree>, SyntaxError> {
         }
     }
     documents(&text)
+}
+
+/// Reads one document of YAML or JSON.
+///
+/// # Errors
+/// If the text is damaged, or has another number of documents. The error is a sentence.
+pub fn yaml_as_json(text: &str) -> Result<Json, String> {
+    let documents = parse(text).map_err(|SyntaxError { line, problem }| format!("line {line}: {problem}"))?;
+    let count = documents.len();
+    let [document] = documents.try_into().map_err(|_| format!("it has {count} documents instead of one"))?;
+    Ok(to_json(document))
+}
+
+fn to_json(tree: Tree) -> Json {
+    match tree {
+        Tree::Text(Text { content, is_plain: false, .. }) => content.into(),
+        Tree::Text(Text { content, .. }) => match content.as_str() {
+            "" => Json::Null,
+            "true" | "True" | "TRUE" => true.into(),
+            "false" | "False" | "FALSE" => false.into(),
+            number => number.parse().map_or_else(|_| number.into(), Json::Number),
+        },
+        Tree::List(items) => items.into_iter().map(to_json).collect(),
+        Tree::Table(entries) => entries.into_iter().map(|entry| (entry.name, to_json(entry.value))).collect(),
+    }
 }
 
 fn documents(text: &str) -> Result<Vec<Tree>, SyntaxError> {
@@ -176,14 +202,15 @@ fn bytes(tree: &Tree, depth: usize) -> Option<usize> {
 fn scalar(content: &str, style: ScalarStyle, span: Span) -> Text {
     let content = content.replace(MASKED_OPEN, "{").replace(MASKED_CLOSE, "}");
     let lines = Lines { first: span.start.line(), last: span.end.line() };
-    match style {
+    let text = match style {
         ScalarStyle::Plain if matches!(content.as_str(), "~" | "null" | "Null" | "NULL") => {
             Text::within(lines, "")
         }
         // The span of a block begins at its `|`.
         ScalarStyle::Literal => Text::block(lines.first + 1, content),
         _ => Text::within(lines, content),
-    }
+    };
+    Text { is_plain: style == ScalarStyle::Plain, ..text }
 }
 
 #[cfg(test)]
@@ -195,6 +222,17 @@ mod tests {
     fn own_keys_win_over_merged_ones_and_earlier_tables_over_later_ones() {
         let text = "- &a {x: 1, y: 1}\n- &b {y: 2, z: 2}\n- <<: [*a, *b]\n  x: 3\n";
         assert_eq!(parse(text).expect("YAML")[0].outline(), "[(x=1 y=1) (y=2 z=2) (x=3 y=1 z=2)]");
+    }
+
+    /// The types are those of YAML 1.2, section 10.3.2.
+    #[test]
+    fn only_scalars_without_quotation_marks_become_numbers_and_flags() {
+        let json = yaml_as_json("a: [1, 0.5, '1', 100m, true, \"true\", ~, '']\nb:\n");
+        assert_eq!(
+            json,
+            Ok(serde_json::json!({"a": [1, 0.5, "1", "100m", true, "true", null, ""], "b": null}))
+        );
+        assert!(yaml_as_json("a: 1\n---\nb: 2").is_err());
     }
 
     #[test]
