@@ -4,6 +4,8 @@ use rumormill_metrics::VariantResult;
 
 use crate::known_faults::measure_with;
 
+const HARMLESS: &str = r#"kind = "slow", nodes = [2], for = "1s", delay = "1ms""#;
+
 /// The values of a metric with the seeds from 1 on, in ascending order.
 fn sorted_runs(
     seeds: u64,
@@ -80,8 +82,7 @@ fn weaviate_joins_again_only_while_members_are_missing() {
     // A push/pull follows the join, and makes the nodes refute their deaths.
     assert!(healed_us.is_some_and(|healed_us| healed_us < 65_000_000), "{healed_us:?}");
     assert_eq!(run(partition, "node.expected_members=1").faults[0].healed_us, None);
-    let harmless = r#"kind = "slow", nodes = [2], for = "1s", delay = "1ms""#;
-    assert_eq!(sent_by_cause(&run(harmless, "node.expected_members=0"), "meet"), 0.0);
+    assert_eq!(sent_by_cause(&run(HARMLESS, "node.expected_members=0"), "meet"), 0.0);
 }
 
 /// The digests of 40 chitchat nodes have about 1,800 bytes. Their first fragment fills a packet of 1,500 bytes (RFC 791, RFC 8200).
@@ -130,4 +131,15 @@ fn peers_of_gossipsub_notice_a_killed_process_immediately() {
     let (up, down) = (refused("up"), refused("down"));
     assert_eq!(up.detection.undetected, 0);
     assert!(down.detection.undetected > 0);
+}
+
+/// The real values are those of dskit's own code, with `--preset idle --library` and `examples/library/go/dskit`.
+#[test]
+fn idle_pods_of_loki_send_as_much_as_those_with_dskit() {
+    for (nodes, real) in [(6, 6_091.0), (12, 20_758.0), (30, 44_659.0)] {
+        let nodes = format!("cluster.nodes={nodes}");
+        let variant = measure_with("loki", HARMLESS, &[&nodes, "phases.measure=30s"]);
+        let sent = variant.bandwidth.wire_bytes_per_node_per_second.mean;
+        assert!((sent / real - 1.0).abs() < 0.3, "{nodes}: {sent}");
+    }
 }
