@@ -33,7 +33,7 @@ fn every_preset_reads_back_unchanged() {
 
 /// One fault of each kind, without the keys that have defaults.
 const ALL_FAULTS: &str = r#"fault = [
-    {at = "1s", kind = "crash", nodes = 1},
+    {at = "1s", kind = "crash", nodes = 1, host = "up"},
     {at = "2s", kind = "leave", nodes = "1%", over = "5s"},
     {at = "3s", kind = "restart", nodes = [7]},
     {at = "4s", kind = "pause", for = "500ms", nodes = 1},

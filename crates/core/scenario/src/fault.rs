@@ -92,7 +92,9 @@ impl Fault {
         let keys = keys_of(self.kind);
         for (setting, value) in FaultSettings::SETTINGS.iter().zip(self.settings.values()) {
             let is_used = self.recurs() || !RECURRENCE.contains(&setting.name);
-            if is_used && keys.iter().any(|(name, _)| *name == setting.name) {
+            // Most scenarios have a crash, and their settings stay short without the default host.
+            let is_implied = setting.name == "host" && self.settings.host == Host::Down;
+            if is_used && !is_implied && keys.iter().any(|(name, _)| *name == setting.name) {
                 table.insert(setting.name.to_owned(), values::to_toml_value(value));
             }
         }

@@ -99,6 +99,22 @@ fn a_result_for_a_product_says_in_one_line_what_it_leaves_out() {
     assert!(sentence.contains("Raft") && text.lines().any(|line| line == sentence), "{text}");
     let page = fs::read_to_string(home.path().join("out/report.html")).expect("the report exists");
     assert!(page.contains(sentence));
+    let repeated = [
+        "run",
+        "--preset",
+        "idle",
+        "--on",
+        "sim",
+        "--nodes",
+        "6",
+        "--protocol",
+        "consul",
+        "--repetitions",
+        "2",
+    ];
+    let output =
+        Command::new(BINARY).current_dir(home.path()).args(repeated).output().expect("the binary runs");
+    assert_eq!(String::from_utf8_lossy(&output.stdout).matches(sentence).count(), 1);
     let (text, variant, _) = run(home.path(), "--preset idle --protocol memberlist");
     assert!(variant["leaves_out"].is_null() && !text.contains("leaves out"), "{text}");
 }

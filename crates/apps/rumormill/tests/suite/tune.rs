@@ -148,12 +148,13 @@ fn an_incident_that_no_setting_prevents_names_limits_that_can_be_kept() {
 #[test]
 fn a_product_without_the_setting_learns_what_its_authors_would_have_to_change() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let mesh = "protocol = \"loki\"\ncluster.nodes = 12\nphases = { measure = \"2m\", cool_down = \"5m\" }\n\
+    let mesh = "protocol = \"loki\"\ncluster.nodes = 12\nnode.ring_heartbeat_period = \"0s\"\nphases = { measure = \"2m\", cool_down = \"5m\" }\n\
                 fault = [{ at = \"10s\", kind = \"partition\", nodes = 2, for = \"60s\" }]\n";
     fs::write(home.path().join("mesh.toml"), mesh).expect("writable");
     let output = rumormill(home.path(), "tune mesh.toml --detect-within 5m --quiet --out tuned");
     let answer = String::from_utf8_lossy(&output.stdout).replace('\n', " ");
     assert_eq!(output.status.code(), Some(1), "{answer}");
+    assert!(answer.contains("The model of Loki leaves out "), "{answer}");
     assert!(answer.contains("No flag of Loki keeps these limits. A suspicion multiplier of "), "{answer}");
     assert!(answer.contains("-memberlist.gossip-nodes=6"), "{answer}");
 }

@@ -102,35 +102,37 @@ fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
     }
 }
 
-/// The medians of 12 runs of Valkey 9.1.0, and of 24 and 12 runs of Redis 7.2.11. `scripts/compare-failovers.py` measures them.
+/// The means of 12 runs of Valkey 9.1.0, and of 24 and 12 runs of Redis 7.2.11. `scripts/compare-failovers.py` makes such runs.
 #[test]
 fn shards_lack_a_primary_for_as_long_as_with_real_servers() {
+    const RUNS: u64 = 20;
     for (protocol, timeout, host, real) in [
-        ("valkey", 15, "down", 17.6),
-        ("valkey", 15, "up", 21.6),
+        ("valkey", 15, "down", 18.3),
+        ("valkey", 15, "up", 21.4),
         ("redis", 2, "down", 4.0),
-        ("redis", 2, "up", 4.0),
+        ("redis", 2, "up", 3.9),
     ] {
         let fault = format!(r#"kind = "crash", nodes = [0], host = "{host}""#);
         let timeout = format!("node.node_timeout={timeout}s");
         let settings = ["cluster.nodes=6", "phases.measure=30s", &timeout];
         let unserved =
             |variant: &VariantResult| variant.shards.as_ref().expect("there are shards").unserved_us.max;
-        let median = sorted_runs(21, protocol, &fault, &settings, unserved)[10];
-        assert!((median / real - 1.0).abs() < 0.1, "{protocol}, host {host}: {median}");
+        let mean = sorted_runs(RUNS, protocol, &fault, &settings, unserved).iter().sum::<f64>() / RUNS as f64;
+        assert!((mean / real - 1.0).abs() < 0.08, "{protocol}, host {host}: {mean}");
     }
 }
 
-/// The kernel closes the connections of a killed process. A silent host leaves them open until TCP gives up after 15 minutes.
+/// The kernel closes the connections of a killed process, and refuses new ones. With a silent host, idle connections stay open.
 #[test]
-fn peers_of_gossipsub_notice_a_killed_process_immediately() {
-    let refused = |host| {
+fn peers_of_gossipsub_lose_their_connections_to_a_killed_process() {
+    let failed_dials = |host| {
         let fault = format!(r#"kind = "crash", nodes = [3], host = "{host}""#);
         measure_with("gossipsub", &fault, &["phases.measure=10s", "phases.cool_down=1s"])
+            .transport
+            .handshakes_failed
     };
-    let (up, down) = (refused("up"), refused("down"));
-    assert_eq!(up.detection.undetected, 0);
-    assert!(down.detection.undetected > 0);
+    assert_eq!(failed_dials("down"), 0);
+    assert!(failed_dials("up") > 0);
 }
 
 /// The real values are those of dskit's own code, with `--preset idle --library` and `examples/library/go/dskit`.
