@@ -2,9 +2,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, ClusterShape, Command, Contact, Counter, Dot, Event, Footprint, LinkConfig, LinkEvent,
-    NodeId, Output, Protocol, ProtocolSpec, Queues, Random, Refusal, Start, Status, Time, Transport,
-    Unsupported, Value, View, WarmBoot, generator,
+    Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
+    Output, Protocol, ProtocolSpec, Random, Refusal, Start, Time, Transport, Unsupported, Value, View,
+    WarmBoot, generator,
 };
 
 use crate::{deadlines::Deadlines, outbox::Outbox, writes::written_before};
@@ -36,6 +36,7 @@ mod suspicion;
 mod table;
 mod table_size;
 mod user_message;
+mod view;
 mod zones;
 
 pub use config::{
@@ -469,39 +470,5 @@ impl Memberlist {
         let me = self.start.me;
         let others = contacts.into_iter().filter(move |contact| contact.id != me);
         others.map(|Contact { id, address }| Address::with_port(id, address.port()))
-    }
-}
-
-impl View for Memberlist {
-    fn status(&self, node: NodeId) -> Status {
-        let member = self.table.latest(node);
-        if self.missing_services.are_missing(member) { Status::Dead } else { self.member(member).status() }
-    }
-
-    fn life(&self, node: NodeId) -> u32 {
-        self.member(self.table.latest(node)).generation()
-    }
-
-    fn alive(&self) -> usize {
-        self.table.up_count() - self.table.old_names_up()
-    }
-
-    /// For other writers, only the writes of the boot count, because later ones have no order.
-    fn version(&self, writer: NodeId) -> u64 {
-        if writer == self.start.me {
-            return self.written;
-        }
-        self.warm.as_ref().map_or(0, |warm| warm.version(writer))
-    }
-
-    fn queues(&self) -> Option<Queues> {
-        Some(self.count_queues())
-    }
-
-    fn counter(&self, counter: Counter) -> u64 {
-        match counter {
-            Counter::WritesReceived => self.writes_received,
-            _ => 0,
-        }
     }
 }

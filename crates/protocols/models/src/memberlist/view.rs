@@ -1,0 +1,39 @@
+//! The state of a node, as the metrics see it.
+
+use rumormill_protocol::{Counter, NodeId, Queues, Status, View};
+
+use super::Memberlist;
+
+impl View for Memberlist {
+    fn status(&self, node: NodeId) -> Status {
+        let member = self.table.latest(node);
+        if self.missing_services.are_missing(member) { Status::Dead } else { self.member(member).status() }
+    }
+
+    fn life(&self, node: NodeId) -> u32 {
+        self.member(self.table.latest(node)).generation()
+    }
+
+    fn alive(&self) -> usize {
+        self.table.up_count() - self.table.old_names_up()
+    }
+
+    /// For other writers, only the writes of the boot count, because later ones have no order.
+    fn version(&self, writer: NodeId) -> u64 {
+        if writer == self.start.me {
+            return self.written;
+        }
+        self.warm.as_ref().map_or(0, |warm| warm.version(writer))
+    }
+
+    fn queues(&self) -> Option<Queues> {
+        Some(self.count_queues())
+    }
+
+    fn counter(&self, counter: Counter) -> u64 {
+        match counter {
+            Counter::WritesReceived => self.writes_received,
+            _ => 0,
+        }
+    }
+}
