@@ -9,8 +9,8 @@
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
 # The script keeps result.json of each run. For compare-10000 it also keeps the data of the report, and draws the chart
-# of the README. All runs except `backends`, `gossipsub` and `chitchat` are simulated, so the same code gives the same values on any machine.
-# Only metrics about the machine itself differ.
+# of the README. All runs except `backends`, `gossipsub`, `chitchat` and `cassandra-real` are simulated, so the same code gives the same
+# values on any machine. Only metrics about the machine itself differ.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -23,6 +23,8 @@ epidemics 2026-11-27-epidemics 1 rounds of push and push-pull on three clocks
 backends 2026-11-27-worlds 4 the same scenario in virtual time and on real nodes
 gossipsub 2026-12-23-gossipsub 17 simulated and real gossipsub nodes (needs the program of --program libp2p-gossipsub)
 chitchat 2026-12-23-chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
+cassandra 2026-12-26-cassandra 1 simulated Cassandra nodes
+cassandra-real 2026-12-26-cassandra 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
 library 2026-12-24-library 3 simulated and real memberlist (needs ./ml, which examples/library/go/README.md builds)
 "
 
@@ -112,6 +114,28 @@ chitchat() {
     for scenario in idle writes crash; do
         run compare "$scenarios/$scenario.toml" --protocols chitchat --programs chitchat --on sim ${quick:+--nodes 10 --duration 10s}
         directory=$scenarios/$scenario
+        [[ -n $quick ]] || mkdir -p "$directory"
+        keep result.json
+    done
+}
+
+# The real nodes have their own results. So a change of the model needs only the simulated ones again, which take a second.
+cassandra() {
+    cassandra_with simulated --protocol cassandra --on sim
+}
+
+cassandra_real() {
+    # Real nodes need too much time and memory for a quick check.
+    [[ -n $quick ]] || cassandra_with real --program cassandra
+}
+
+# cassandra_with NAME OPTION...
+cassandra_with() {
+    local scenarios=$directory name=$1 nodes
+    shift
+    for nodes in 6 12; do
+        run run "$scenarios/scenario.toml" "$@" --nodes "$nodes"
+        directory=$scenarios/$name-$nodes
         [[ -n $quick ]] || mkdir -p "$directory"
         keep result.json
     done

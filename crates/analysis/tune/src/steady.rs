@@ -15,14 +15,8 @@ use crate::{
     formula::Formula,
     options::Limits,
     search::SteadySearch,
-    trial::{TrialRunner, WorkProgress},
+    trial::{TrialRunner, WorkProgress, first_seed},
 };
-
-/// Number of seeds that are reserved for the runs of one search. So two searches have no run in common.
-const SEEDS: u64 = 10_000;
-
-/// Number of searches with different seeds. All their runs have seeds that a scenario accepts.
-const SEARCHES: u64 = 1 << 40;
 
 /// Finds the cheapest settings that keep the limits. `seed` is that of the scenario.
 pub(crate) fn recommend(
@@ -34,7 +28,7 @@ pub(crate) fn recommend(
     let runner = TrialRunner {
         builder: tune.builder.clone(),
         pause: tune.pause,
-        seed: seed.wrapping_sub(1) % SEARCHES * SEEDS + 1,
+        seed: first_seed(seed),
         cool_down: Duration::from_secs_f64(limits.detection_seconds * 2.0 + 60.0),
         registry: tune.registry,
         progress,

@@ -31,6 +31,17 @@ const SECONDS_OF_NEWS: f64 = 10.0;
 /// The work of a whole search, relative to the first test.
 const ALL_WORK: f64 = 5.0;
 
+/// Number of seeds that are reserved for the runs of one search. So two searches have no run in common.
+const SEEDS: u64 = 10_000;
+
+/// Number of searches with different seeds. All their runs have seeds that a scenario accepts.
+const SEARCHES: u64 = 1 << 40;
+
+/// The seed of the first run of a search, for the seed of its scenario.
+pub(crate) const fn first_seed(seed: u64) -> u64 {
+    seed.wrapping_sub(1) % SEARCHES * SEEDS + 1
+}
+
 /// The simulated runs that test some settings.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Effort {
@@ -190,8 +201,28 @@ impl TrialRunner<'_> {
     /// # Errors
     /// If a simulation fails, or the user interrupts the search.
     pub(crate) fn test(&mut self, choice: Choice, harder: u32, effort: Effort) -> Result<TrialResult, Error> {
-        let runs = self.plan_runs(&self.scenario(Some(choice), harder)?, effort)?;
-        info!(?choice, harder, runs = runs.len(), effort.crashes, effort.hours, "testing settings");
+        info!(?choice, harder, effort.crashes, effort.hours, "testing settings");
+        self.test_scenario(&self.scenario(Some(choice), harder)?, effort)
+    }
+
+    /// Tests a scenario whose faults happen all the time.
+    pub(crate) fn test_scenario(
+        &mut self,
+        scenario: &Scenario,
+        effort: Effort,
+    ) -> Result<TrialResult, Error> {
+        let runs = self.plan_runs(scenario, effort)?;
+        self.simulate(&runs)
+    }
+
+    /// Runs a scenario with its own phases and faults, each time with a different seed.
+    pub(crate) fn repeat(&mut self, scenario: &Scenario, times: u32) -> Result<TrialResult, Error> {
+        let runs: Result<Vec<_>, _> =
+            (0..times).map(|_| self.with_next_seed(scenario.clone(), false)).collect();
+        self.simulate(&runs?)
+    }
+
+    fn simulate(&mut self, runs: &[TrialRun]) -> Result<TrialResult, Error> {
         let work = &mut self.work;
         if work.planned == 0.0 {
             work.planned = runs.iter().map(TrialRun::work).sum::<f64>() * ALL_WORK;
@@ -244,12 +275,16 @@ impl TrialRunner<'_> {
         if crashes > 0 {
             scenario.faults.push(Fault { over: length, ..fault(FaultKind::Crash, crashes) });
         }
+        self.with_next_seed(scenario, crashes > 0)
+    }
+
+    fn with_next_seed(&mut self, mut scenario: Scenario, has_added_crashes: bool) -> Result<TrialRun, Error> {
         scenario.run.seed = self.seed;
         self.seed += 1;
         scenario.update_plan()?;
         let protocol = self.registry.named("protocol", &scenario.protocol)?;
         let backend = Arc::new(Sim::from_settings(&scenario.run));
-        Ok(TrialRun { variant: Variant::new(scenario, protocol, backend), has_added_crashes: crashes > 0 })
+        Ok(TrialRun { variant: Variant::new(scenario, protocol, backend), has_added_crashes })
     }
 }
 

@@ -1,11 +1,12 @@
 //! Chooses the search that fits a scenario.
 
 use rumormill_harness::Error;
-use rumormill_models::{MemberlistSettings, ValkeySettings};
+use rumormill_models::{CassandraSettings, MemberlistSettings, ValkeySettings};
+use rumormill_report::Per;
 use rumormill_scenario::Scenario;
 use rumormill_sweep::SweepProgress;
 
-use crate::{Recommendation, Tune, failover, incident, steady};
+use crate::{Recommendation, Tune, failover, incident, steady, threshold};
 
 /// Whether the protocol of a scenario has the probes and suspicions of memberlist, which [`Tune::run`] can change.
 pub fn tunes_suspicions(scenario: &Scenario) -> bool {
@@ -32,19 +33,24 @@ impl Tune<'_> {
         if scenario.node.is::<ValkeySettings>() {
             return failover::recommend(self, progress);
         }
-        if !tunes_suspicions(scenario) {
+        let is_cassandra = scenario.node.is::<CassandraSettings>();
+        if !tunes_suspicions(scenario) && !is_cassandra {
             let protocol = &scenario.protocol;
             return Err(Error::BadInput(format!(
-                "protocol is {protocol}, and tune supports only products that use memberlist, Redis and Valkey: add --protocol consul, swarm, loki or redis"
+                "protocol is {protocol}, and tune supports only products that use memberlist, Cassandra, Redis and Valkey: add --protocol consul, swarm, loki, cassandra or redis"
             )));
         }
         let is_incident = self.false_deaths_per_incident.is_some() || incident::is_incident(scenario);
         let limits = self.limits(is_incident)?;
+        if is_incident && self.pause.is_some() {
+            let problem = "--stress pause: the scenario has a fault that happens once, so give the pause as a [[fault]]";
+            return Err(Error::BadInput(problem.into()));
+        }
+        if is_cassandra {
+            let per = if is_incident { Per::Incident } else { Per::Hour };
+            return threshold::recommend(self, limits, per, progress);
+        }
         if is_incident {
-            if self.pause.is_some() {
-                let problem = "--stress pause: the scenario has a fault that happens once, so give the pause as a [[fault]]";
-                return Err(Error::BadInput(problem.into()));
-            }
             return incident::recommend(self, limits, progress);
         }
         steady::recommend(self, limits, scenario.run.seed, progress)

@@ -16,6 +16,7 @@ const CUT_FOR = "20s";
 /** What people may know the protocols from. */
 const KNOWN = {
   "all-to-all": "each node tells all",
+  cassandra: "Apache Cassandra",
   central: "one node tells all",
   chitchat: "Quickwit",
   foca: "Corrosion",

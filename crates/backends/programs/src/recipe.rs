@@ -24,11 +24,12 @@ use crate::{
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The recipes that come with rumormill.
-const BUILT_IN: [(&str, &str); 6] = [
+const BUILT_IN: [(&str, &str); 7] = [
     ("serf", include_str!("../recipes/serf.toml")),
     ("nomad", include_str!("../recipes/nomad.toml")),
     ("alertmanager", include_str!("../recipes/alertmanager.toml")),
     ("redis-cluster", include_str!("../recipes/redis-cluster.toml")),
+    ("cassandra", include_str!("../recipes/cassandra.toml")),
     ("chitchat", include_str!("../recipes/chitchat.toml")),
     ("libp2p-gossipsub", include_str!("../recipes/libp2p-gossipsub.toml")),
 ];
@@ -367,7 +368,7 @@ mod tests {
         assert!(start.contains("redis-server") && !start.contains("timeout"), "{start}");
     }
 
-    /// Lines of Serf 0.9.4 and Redis 7.0.15.
+    /// Lines of Serf 0.9.4, Redis 7.0.15 and Cassandra 5.0.9.
     #[test]
     fn patterns_match_lines_of_the_real_programs() {
         let (_, serf) = Recipe::load("serf").expect("built in");
@@ -386,5 +387,11 @@ mod tests {
                      ffff456789abcdef0123456789abcdef01234567 10.77.0.2:6379@16379 master - 0 1 2 disconnected 1\n\
                      eeee456789abcdef0123456789abcdef01234567 10.77.0.3:6379@16379 master,fail - 1 1 3 connected 2\n";
         assert_eq!(view.alive.find_all(nodes).collect::<Vec<_>>(), ["10.77.0.1"]);
+        let (_, cassandra) = Recipe::load("cassandra").expect("built in");
+        let line = "INFO InetAddress /10.77.0.12:7000 is now DOWN";
+        assert_eq!(
+            [&cassandra.events.dead, &cassandra.events.alive].map(|event| found(event, line)),
+            [Some("10.77.0.12"), None]
+        );
     }
 }

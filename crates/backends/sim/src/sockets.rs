@@ -329,9 +329,9 @@ impl Simulated for SocketNode {
         ) {
             // The last acknowledgement of an answer also closes the connection.
             self.acknowledge(from, flight.packets.div_ceil(2));
-        } else if matches!(flight.content, FlightContent::Message(..)) {
-            // The next message to the sender acknowledges the rest.
-            self.acknowledge(from, flight.packets / 2);
+        } else if let FlightContent::Message(connection, _) = flight.content {
+            // If answers take the same connection, the next one acknowledges the rest.
+            self.acknowledge(from, (flight.packets + u32::from(connection.is_one_way)) / 2);
         }
         match &mut self.unread {
             Some(unread) if Self::is_for_kernel(&flight) => unread.push((from, flight.content)),
@@ -452,7 +452,8 @@ impl SocketNode {
             return;
         }
         if self.stays_connected {
-            let connection = self.connection(to);
+            let mut connection = self.connection(to);
+            connection.is_one_way = channel == Channel::Connection;
             let sizes = message.sizes();
             self.push_message(now, to, FlightContent::Message(connection, message), Some((cause, sizes)));
             return;

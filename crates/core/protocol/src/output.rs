@@ -42,7 +42,8 @@ pub enum Channel {
     /// Delivered in order and exactly once as long as the connection exists. If the receiver cannot keep up,
     /// the connection is closed instead of losing a message.
     Stream,
-    /// Delivered on a new TCP connection, without an answer. Only with [`Transport::Sockets`].
+    /// Delivered on a new TCP connection, without an answer, with [`Transport::Sockets`]. With [`Transport::Tcp`], the open connection
+    /// carries no answers. The receiver then acknowledges each message with a packet of its own.
     Connection,
 }
 

@@ -35,6 +35,8 @@ pub struct Similar {
     pub software: &'static [&'static str],
     /// The nearest product. `None` means the protocol itself.
     pub product: Option<&'static str>,
+    /// The main difference between the software and this model, as a sentence without a full stop.
+    pub differs: &'static str,
 }
 
 /// The format of a configuration file.

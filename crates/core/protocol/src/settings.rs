@@ -311,6 +311,8 @@ pub struct ProtocolTraits {
     /// Whether nodes find each other with a discovery service, as those of blockchains do. They start one after the other, and find new
     /// members while they run.
     pub has_discovery: bool,
+    /// Whether members contact the seed nodes all the time, and not only when they join.
+    pub gossips_with_seeds: bool,
     /// Whether connected nodes send nothing while nobody writes.
     pub is_silent_without_writes: bool,
     /// Whether nodes subscribe to topics, and get only writes of these.

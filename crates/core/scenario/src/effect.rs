@@ -101,7 +101,7 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
         ("cluster", "seeds") => {
             // Programs get a seed node, even if they do not need it.
             let is_used = !traits.dials_random_members || !scenario.run.on.has_virtual_time();
-            is_used && (has_joins(scenario) || rejoins(scenario))
+            is_used && (has_joins(scenario) || rejoins(scenario) || traits.gossips_with_seeds)
         }
         // The preset sets this key for protocols with data.
         ("cluster", "keys_per_node") if scenario.name == "join" => true,
@@ -124,12 +124,12 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
     }
 }
 
-/// Whether any node joins through seed nodes.
 /// Whether members join again through the seed nodes.
 fn rejoins(scenario: &Scenario) -> bool {
     scenario.node.value("rejoin_interval").is_some_and(|interval| interval.as_str() != Some("0s"))
 }
 
+/// Whether any node joins through seed nodes.
 fn has_joins(scenario: &Scenario) -> bool {
     let joins = |fault: &Fault| fault.restarts() || fault.kind == FaultKind::JoinStorm;
     scenario.cluster.boot == Boot::Join

@@ -46,6 +46,14 @@ pub struct DeclaredProtocol {
     declaration: Declaration,
 }
 
+/// The model for software that has none of its own.
+pub(crate) struct Nearest {
+    /// The name of the protocol or product.
+    pub(crate) name: &'static str,
+    /// See [`Similar::differs`](rumormill_protocol::Similar::differs).
+    pub(crate) differs: &'static str,
+}
+
 impl Protocols {
     /// Adds a protocol. It replaces an earlier one with the same name.
     pub fn add<S: Settings>(&mut self, name: &'static str) {
@@ -99,12 +107,12 @@ impl Protocols {
         found.map(|(_, protocol)| protocol).ok_or_else(|| self.unknown_protocol_error(name))
     }
 
-    /// The name of the protocol or product that is nearest to this software.
-    pub(crate) fn nearest_to(&self, software: &str) -> Option<&'static str> {
+    /// The protocol or product that is nearest to this software.
+    pub(crate) fn nearest_to(&self, software: &str) -> Option<Nearest> {
         self.iter().find_map(|protocol| {
             let similar =
                 protocol.declaration.similar.iter().find(|similar| similar.software.contains(&software))?;
-            Some(similar.product.unwrap_or(protocol.name))
+            Some(Nearest { name: similar.product.unwrap_or(protocol.name), differs: similar.differs })
         })
     }
 
@@ -120,7 +128,7 @@ impl Protocols {
         }
         let mut fixes: Vec<String> = self
             .nearest_to(&software)
-            .map(|near| format!("use the nearest one, \"{near}\""))
+            .map(|Nearest { name, differs }| format!("use the nearest one, \"{name}\" ({differs})"))
             .into_iter()
             .collect();
         // `redis` means `redis-cluster`.
@@ -432,7 +440,7 @@ mod tests {
         protocols.explain("redis-cluster", "use --program redis-cluster".to_owned());
         for (name, fix) in [
             ("redis", "which is no protocol: use --program redis-cluster"),
-            ("Cortex", "which is no protocol: use the nearest one, \"mimir\""),
+            ("Cortex", "which is no protocol: use the nearest one, \"mimir\" (Cortex has its own copy"),
             ("mars", "but must be \"rumormill\" or \"all-to-all\""),
         ] {
             let sentence = protocols.find(name).expect_err("no protocol").to_string();

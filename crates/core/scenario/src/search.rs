@@ -1,6 +1,6 @@
 //! Finds the keys for a word, also if the keys use another word for the same thing.
 
-use crate::{Protocols, ScenarioKey, keys::keys};
+use crate::{Protocols, ScenarioKey, keys::keys, protocols::Nearest};
 
 /// A word must be at least this similar to a known word to count as a misspelling.
 const MISSPELLING_SIMILARITY_MIN: f64 = 0.75;
@@ -150,9 +150,10 @@ pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, NoMatchi
         return Ok(found);
     }
     let shown = word.escape_debug();
-    if let Some(protocol) = protocols.nearest_to(&word) {
+    if let Some(Nearest { name: protocol, differs }) = protocols.nearest_to(&word) {
         found.add(&all, |key| key.path == "protocol" || key.protocols.contains(&protocol));
-        found.note = Some(format!("The protocol nearest to {shown} is {protocol}. These are its keys:"));
+        found.note =
+            Some(format!("The protocol nearest to {shown} is {protocol} ({differs}). These are its keys:"));
     } else if let Some((known, topic)) = nearest(&word) {
         found.add_topic(topic, &all);
         found.note = Some(format!("No key mentions \"{shown}\". These keys are about \"{known}\":"));

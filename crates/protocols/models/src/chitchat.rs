@@ -15,7 +15,6 @@ use crate::{outbox::Outbox, writes::Writes, writes::written_before};
 mod config;
 mod delta;
 mod digest;
-mod heartbeats;
 mod identity;
 mod members;
 mod packet;

@@ -1,5 +1,5 @@
-//! Protocols for comparison: baselines without gossip, memberlist with and without Serf, gossipsub, chitchat, Valkey, and the library foca. They
-//! implement the same trait as rumormill's own node.
+//! Protocols for comparison: baselines without gossip, memberlist with and without Serf, gossipsub, Cassandra, chitchat, Valkey, and the
+//! library foca. They implement the same trait as rumormill's own node.
 //!
 //! [`all`] lists them. Read [`AllToAll`] and [`Central`] first. Their documentation explains how each works, how fast it detects
 //! failures, and what it cannot do. Both are as simple as possible. They compress nothing, because their
@@ -10,6 +10,8 @@ use std::sync::Arc;
 use rumormill_protocol::{AnySpec, spec};
 
 mod all_to_all;
+mod arrivals;
+mod cassandra;
 mod central;
 mod chitchat;
 mod codec;
@@ -28,6 +30,7 @@ mod writer_version;
 mod writes;
 
 pub use all_to_all::{AllToAll, AllToAllMessage};
+pub use cassandra::{Cassandra, CassandraConfig, CassandraMessage, CassandraSettings};
 pub use central::{Central, CentralConfig, CentralMessage};
 pub use chitchat::{Chitchat, ChitchatConfig, ChitchatPacket};
 pub use foca::{AnnounceWhenAlone, BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings};
@@ -45,6 +48,7 @@ pub use valkey::{BusMessage as ValkeyMessage, ShardLayout, Valkey, ValkeyConfig,
 pub fn all() -> Vec<Arc<dyn AnySpec>> {
     vec![
         spec::<AllToAll>(),
+        spec::<Cassandra>(),
         spec::<Central>(),
         spec::<Chitchat>(),
         spec::<Foca>(),

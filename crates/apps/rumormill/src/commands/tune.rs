@@ -36,7 +36,7 @@ Examples:
 
 If the scenario has a fault that happens once, tune finds the shortest suspicion that prevents false deaths. The slowest detection
 then keeps --detect-within. The directories now and proposed have the results with the current and the proposed settings.
-For Redis and Valkey, tune compares three values of cluster-node-timeout.
+For Redis and Valkey, tune compares three values of cluster-node-timeout. For Cassandra, it changes phi_convict_threshold.
 
 Exit codes: 0 settings found, 1 no settings keep the limits, 2 bad input, 3 interrupted.";
 

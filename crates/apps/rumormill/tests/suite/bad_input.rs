@@ -218,7 +218,7 @@ fn the_name_of_a_program_is_no_protocol() {
     );
     refused(
         &["compare", "--protocols", "libp2p,foca"],
-        &["the nearest one, \"gossipsub\"", "--program libp2p-gossipsub"],
+        &["the nearest one, \"gossipsub\"", "lacks peer scoring", "--program libp2p-gossipsub"],
     );
 }
 

@@ -234,6 +234,7 @@ fn each_preset_and_many_faults_fit_each_protocol() {
             "rumormill",
             "all-to-all",
             "central",
+            "cassandra",
             "foca",
             "memberlist",
             "consul",

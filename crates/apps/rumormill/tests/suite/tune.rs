@@ -203,3 +203,23 @@ fn a_product_without_a_setting_names_the_nearest_limit() {
     let limits = "No setting of Nomad keeps both limits. These limits can be kept: --detect-within ";
     assert!(answer.starts_with(limits), "{answer}");
 }
+
+/// Cassandra declares a node dead after 2.3 s for each step of the threshold. So the default of 8 does not survive a pause of 22 s.
+#[test]
+fn cassandra_gets_the_nearest_threshold_that_keeps_both_limits() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let pause = "protocol = 'cassandra'\ncluster.nodes = 6\nphases = { warm_up = '30s', measure = '40s' }\n\
+                 fault = [{ at = '1s', kind = 'pause', nodes = 1, for = '22s' }]\n";
+    fs::write(home.path().join("pause.toml"), pause).expect("writable");
+    let tune = |limit: &str| {
+        let output =
+            rumormill(home.path(), &format!("tune pause.toml --detect-within {limit} --quiet --out {limit}"));
+        (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+    };
+    let (code, answer) = tune("40s");
+    let has_line =
+        (10..=12).any(|threshold| answer.contains(&format!("\nphi_convict_threshold: {threshold}")));
+    assert!(code == Some(0) && has_line, "{answer}");
+    let (code, answer) = tune("15s");
+    assert!(code == Some(1) && answer.starts_with("No whole phi_convict_threshold from 5 to 16"), "{answer}");
+}

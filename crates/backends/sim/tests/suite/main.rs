@@ -1,6 +1,7 @@
 //! All integration tests are in one program, because that builds faster.
 
 mod blobs;
+mod cassandra;
 mod changes;
 mod crypto;
 mod determinism;

@@ -29,6 +29,7 @@ fn the_estimate_matches_measurements() {
         ("gossipsub", 30_000, 2_267.0),
         ("memberlist", 5_000, 402.0),
         ("memberlist", 14_000, 2_611.0),
+        ("cassandra", 800, 89.0),
         ("chitchat", 800, 119.0),
         ("foca", 800, 87.0),
         ("all-to-all", 400, 478.0),

@@ -309,6 +309,42 @@ type Read = fn(&VariantResult) -> f64;
 /// Formats a metric.
 type Show = fn(f64) -> String;
 
+/// Idle bytes differ by at most 25 %, and times by at most 15 %. A pause of 12 s kills no node, and all others notice one of 30 s.
+#[test]
+fn simulated_cassandra_nodes_match_real_ones() {
+    let sizes = [[kept!("2026-12-26-cassandra/real-6"), kept!("2026-12-26-cassandra/simulated-6")]];
+    let metrics: [(&str, Read); 3] = [
+        ("sent per node and second, idle", |v| {
+            v.bandwidth.undisturbed_wire_bytes_per_node_per_second.unwrap_or_default()
+        }),
+        ("a node knows of a crash, mean", |v| v.detection.pairs_us.mean as f64),
+        ("all nodes know of a crash, mean", |v| v.detection.all_dead_us.mean as f64),
+    ];
+    let mut rows = Vec::new();
+    for [real, sim] in sizes.map(|pair| pair.map(variant)) {
+        assert_eq!((real.program_version.as_deref(), real.nodes), (Some("5.0.9"), sim.nodes));
+        let nodes = real.nodes.to_string();
+        for (index, (name, metric)) in metrics.into_iter().enumerate() {
+            let (limit, shown): (f64, Show) =
+                if index == 0 { (0.25, units::bytes) } else { (0.15, |us| units::duration_us(us as u64)) };
+            let [real, sim] = [&real, &sim].map(metric);
+            assert!((sim / real - 1.0).abs() <= limit, "{name}: {sim} simulated, {real} measured");
+            rows.push(row([nodes.clone(), name.to_owned(), shown(real), shown(sim)]));
+        }
+        let [real, sim] = [&real, &sim].map(|v| {
+            let [span] = &v.detection.false_death_spans[..] else { panic!("one false death") };
+            // The long pause begins after 82 s.
+            assert!(
+                span.from_us > 82_000_000 && v.detection.false_dead_pairs + 1 == v.nodes as u64,
+                "{span:?}"
+            );
+            units::duration_us(span.until_us.expect("the node returns") - span.from_us)
+        });
+        rows.push(row([nodes, "a node counts as dead in a pause of 30 s".to_owned(), real, sim]));
+    }
+    is_shown(&table(&["nodes", "metric", "real nodes", "simulated"], rows));
+}
+
 /// Bytes differ by at most 5 %, and times by at most 15 %.
 #[test]
 fn simulated_chitchat_nodes_match_real_ones() {

@@ -461,3 +461,30 @@ fn damaged_deployments_cause_no_panic() {
         }
     }
 }
+
+#[test]
+fn cassandra_has_keys_in_its_file_and_java_properties() {
+    let file =
+        "cluster_name: 'Shop'\nnum_tokens: 256\n# phi_convict_threshold: 8\nphi_convict_threshold: 12\n";
+    let resource = "kind: K8ssandraCluster\nspec:\n  cassandra:\n    config:\n      cassandraYaml:\n        phi_convict_threshold: 9.5\n";
+    assert_taken(&[
+        ("", "cassandra.yaml", file, "phi_convict_threshold=12.0 num_tokens=256", "line 4"),
+        ("cassandra", "cluster.yaml", resource, "phi_convict_threshold=9.5", "line 6"),
+        (
+            "",
+            "jvm-server.options",
+            "-ea\n-Dcassandra.max_local_pause_in_ms=8000\n",
+            "max_local_pause=8s",
+            "line 2",
+        ),
+        (
+            "cassandra",
+            "cassandra-env.sh",
+            "JVM_OPTS=\"$JVM_OPTS -Dcassandra.fd_max_interval_ms=3000\"\n",
+            "fd_max_interval=3s",
+            "line 1",
+        ),
+    ]);
+    // Cassandra does not start with a threshold above 16.
+    assert!(read_all("cassandra", &[("cassandra.yaml", "phi_convict_threshold: 20\n")]).is_err());
+}

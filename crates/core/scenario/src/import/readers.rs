@@ -3,6 +3,7 @@
 //! A new reader is one module in `readers/`, and one line in [`READERS`].
 
 mod alertmanager;
+mod cassandra;
 mod consul;
 mod dskit;
 mod metallb;
@@ -22,6 +23,7 @@ use super::{
 
 const READERS: &[Reader] = &[
     alertmanager::READER,
+    cassandra::READER,
     consul::READER,
     dskit::READER,
     metallb::READER,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_models::{Coordinates, MemberlistSettings, ValkeySettings};
+use rumormill_models::{CassandraSettings, Coordinates, MemberlistSettings, ValkeySettings};
 use serde_json::{Map, Value as Json};
 
 use super::*;
@@ -10,6 +10,7 @@ use crate::testing;
 
 pub(super) fn protocols() -> Protocols {
     let mut protocols = testing::protocols();
+    protocols.add::<CassandraSettings>("cassandra");
     protocols.add::<ValkeySettings>("valkey");
     protocols
 }

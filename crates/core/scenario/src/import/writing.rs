@@ -264,7 +264,11 @@ fn put_json(tables: &mut Map<String, Json>, path: &str, value: Json) {
 fn yaml(tables: &Map<String, Json>) -> String {
     let mut text = String::new();
     for (name, table) in tables {
-        text += &format!("{name}:\n");
+        // Keys at the top of the file have a table without a name.
+        let outer_indent = if name.is_empty() { "" } else { "  " };
+        if !name.is_empty() {
+            text += &format!("{name}:\n");
+        }
         let mut open_table = None;
         for (key, value) in table.as_object().into_iter().flatten() {
             // A dotted key becomes a nested YAML table.
@@ -274,7 +278,7 @@ fn yaml(tables: &Map<String, Json>) -> String {
                 text += &format!("  {inner}:\n");
             }
             open_table = inner;
-            let indent = if inner.is_some() { "    " } else { "  " };
+            let indent = if inner.is_some() { "    " } else { outer_indent };
             text += &format!("{indent}{key}: {}\n", unquoted(value));
         }
     }

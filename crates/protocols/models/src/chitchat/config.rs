@@ -3,6 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::{ProtocolTraits, Range, Settings, Similar, settings};
 
 use super::WRITE_BYTES_MAX;
+use crate::arrivals::{Prior, Sampling};
 
 settings! {
     /// The settings of a chitchat node, with the names and defaults of the library.
@@ -26,9 +27,25 @@ settings! {
 /// After this many rounds of gossip, the assumed first interval changes the mean by less than a tenth.
 const LEARNING_ROUNDS: u32 = 120;
 
+/// The weight of `initial_interval` in the mean.
+const INITIAL_WEIGHT: f64 = 5.0;
+
+impl ChitchatConfig {
+    pub(super) const fn sampling(&self) -> Sampling {
+        Sampling { window_size: self.sampling_window_size, max_interval: self.max_interval }
+    }
+
+    pub(super) const fn prior(&self) -> Prior {
+        Prior { count: INITIAL_WEIGHT, interval: self.initial_interval }
+    }
+}
+
 impl Settings for ChitchatConfig {
-    const SIMILAR: &'static [Similar] =
-        &[Similar { software: &["cassandra", "quickwit", "scylla"], product: None }];
+    const SIMILAR: &'static [Similar] = &[Similar {
+        software: &["quickwit"],
+        product: None,
+        differs: "Quickwit also gossips its indexing tasks, and exchanges large states over gRPC",
+    }];
 
     fn traits(&self) -> ProtocolTraits {
         ProtocolTraits {

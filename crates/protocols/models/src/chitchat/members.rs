@@ -5,9 +5,9 @@ use rumormill_protocol::{NodeId, Time};
 use super::{
     ChitchatConfig,
     digest::{ChitchatDigest, NodeDigest},
-    heartbeats::Heartbeats,
     identity::ChitchatId,
 };
+use crate::arrivals::Arrivals;
 
 /// Maximum number of members, earlier generations included. Further ones are ignored.
 const MEMBERS_MAX: usize = 1 << 16;
@@ -22,7 +22,7 @@ pub(super) struct Member {
     pub(super) heartbeat: u64,
     /// The version up to which its writes are known.
     pub(super) version: u64,
-    heartbeats: Heartbeats,
+    heartbeats: Arrivals,
     state: State,
 }
 
@@ -39,12 +39,18 @@ enum State {
 
 impl Member {
     pub(super) fn new(id: ChitchatId) -> Self {
-        Self { id, heartbeat: 0, version: 0, heartbeats: Heartbeats::default(), state: State::New }
+        Self { id, heartbeat: 0, version: 0, heartbeats: Arrivals::default(), state: State::New }
     }
 
     /// A member of a cluster that is already running.
     pub(super) fn live(id: ChitchatId, version: u64, now: Time, config: &ChitchatConfig) -> Self {
-        Self { id, heartbeat: 1, version, heartbeats: Heartbeats::begin(now, config), state: State::Live }
+        Self {
+            id,
+            heartbeat: 1,
+            version,
+            heartbeats: Arrivals::begin(now, config.gossip_interval),
+            state: State::Live,
+        }
     }
 
     pub(super) fn is_live(&self) -> bool {
@@ -76,13 +82,17 @@ impl Member {
         if heartbeat > self.heartbeat {
             self.heartbeat = heartbeat;
             if !is_first {
-                self.heartbeats.record_arrival(now, config);
+                self.heartbeats.record(now, config.sampling());
             }
         }
     }
 
     fn update_liveness(&mut self, now: Time, config: &ChitchatConfig) {
-        if self.heartbeats.phi(now, config).is_some_and(|phi| phi <= config.phi_threshold) {
+        if self
+            .heartbeats
+            .missed_intervals(now, config.prior())
+            .is_some_and(|phi| phi <= config.phi_threshold)
+        {
             self.state = State::Live;
             return;
         }

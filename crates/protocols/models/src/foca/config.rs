@@ -4,7 +4,9 @@ use std::{
 };
 
 use foca::{Config, PeriodicParams};
-use rumormill_protocol::{Contradiction, ProtocolTraits, Range, Settings, Similar, choices, settings};
+use rumormill_protocol::{
+    Contradiction, Preset, Product, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
+};
 
 use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
 use crate::timing::BaselineTiming;
@@ -26,6 +28,14 @@ settings! {
         gossip_frequency: Duration = Duration::from_millis(200), Range::INTERVAL;
         /// Number of members that one round of gossip goes to (periodic_gossip.num_members).
         gossip_members: usize = 3, Range::whole(1, 64);
+        /// Time between two requests of a node for the members that others know (periodic_announce.frequency).
+        announce_frequency: Duration = Duration::from_secs(30), Range::INTERVAL;
+        /// Number of live members that get such a request (periodic_announce.num_members).
+        announce_members: usize = 1, Range::whole(1, 64);
+        /// Time between two attempts to reach dead members, which heal a split cluster (periodic_announce_to_down_members.frequency).
+        announce_to_down_frequency: Duration = Duration::from_secs(65), Range::INTERVAL;
+        /// Number of dead members that one attempt goes to (periodic_announce_to_down_members.num_members).
+        announce_to_down_members: usize = 2, Range::whole(1, 64);
         /// Each write and each update about a member is sent `retransmit_mult` × log10(nodes + 1) times, rounded down (max_transmissions).
         retransmit_mult: usize = 4, Range::whole(1, 100);
         /// Whether a node without live members announces itself to those that it knew, once per `probe_period`. foca leaves this to applications.
@@ -62,8 +72,43 @@ choices! {
     }
 }
 
+const fn milliseconds(name: &'static str, milliseconds: u64) -> (&'static str, SettingValue) {
+    (name, SettingValue::Duration(Duration::from_millis(milliseconds)))
+}
+
+/// The settings of Corrosion (`make_foca_config`). All but the last are those of `Config::new_wan`.
+const CORROSION: &[(&str, SettingValue)] = &[
+    milliseconds("probe_period", 5_000),
+    milliseconds("probe_rtt", 3_000),
+    ("suspicion_mult", SettingValue::Number(6.0)),
+    milliseconds("gossip_frequency", 500),
+    ("gossip_members", SettingValue::Whole(4)),
+    milliseconds("announce_frequency", 60_000),
+    ("announce_members", SettingValue::Whole(2)),
+    milliseconds("announce_to_down_frequency", 125_000),
+    ("announce_to_down_members", SettingValue::Whole(3)),
+    ("broadcast", SettingValue::Name(BroadcastMethod::Push.name())),
+];
+
 impl Settings for FocaSettings {
-    const SIMILAR: &'static [Similar] = &[Similar { software: &["corrosion"], product: None }];
+    const PRESETS: &'static [Preset] = &[
+        Preset { name: "lan", meaning: "foca's `Config::new_lan`.", values: &[] },
+        Preset {
+            name: "wan",
+            meaning: "foca's `Config::new_wan`.",
+            values: CORROSION.split_at(CORROSION.len() - 1).0,
+        },
+        Preset { name: "corrosion", meaning: "`wan`, with the broadcasts of Corrosion.", values: CORROSION },
+    ];
+
+    const PRODUCTS: &'static [Product] = &[Product {
+        name: "corrosion",
+        title: "Corrosion",
+        leaves_out: "the sync that repairs missed changes, and SQLite",
+        values: &[("preset", SettingValue::Name("corrosion"))],
+        presets: &["corrosion"],
+        ..Product::FIXED
+    }];
 
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_rtt") && self.probe_rtt >= self.probe_period {
@@ -112,6 +157,8 @@ impl FocaConfig {
     pub(super) fn swim(&self) -> Config {
         let settings = &self.settings;
         let one_at_least = |number: usize| NonZeroUsize::new(number).unwrap_or(NonZeroUsize::MIN);
+        let periodic =
+            |frequency, members| Some(PeriodicParams { frequency, num_members: one_at_least(members) });
         let nodes = u32::try_from(self.nodes).ok().and_then(NonZeroU32::new).unwrap_or(NonZeroU32::MIN);
         let transmissions = settings.retransmit_mult as f64 * (f64::from(nodes.get()) + 1.0).log10();
         Config {
@@ -122,10 +169,12 @@ impl FocaConfig {
             max_transmissions: NonZeroU8::new(transmissions as u8).unwrap_or(NonZeroU8::MIN),
             suspect_to_down_after: self.timing().suspicion_timeout(self.nodes),
             max_packet_size: one_at_least(PACKET_BYTES),
-            periodic_gossip: Some(PeriodicParams {
-                frequency: settings.gossip_frequency,
-                num_members: one_at_least(settings.gossip_members),
-            }),
+            periodic_gossip: periodic(settings.gossip_frequency, settings.gossip_members),
+            periodic_announce: periodic(settings.announce_frequency, settings.announce_members),
+            periodic_announce_to_down_members: periodic(
+                settings.announce_to_down_frequency,
+                settings.announce_to_down_members,
+            ),
             ..Config::new_lan(nodes)
         }
     }
@@ -133,6 +182,8 @@ impl FocaConfig {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_protocol::Declared;
+
     use super::*;
 
     #[test]
@@ -141,5 +192,13 @@ mod tests {
         let usual = Config::new_lan(NonZeroU32::new(500).expect("500 nodes"));
         let usual = Config { max_packet_size: config.swim().max_packet_size, ..usual };
         assert_eq!(format!("{:?}", config.swim()), format!("{usual:?}"));
+    }
+
+    #[test]
+    fn corrosion_has_the_settings_of_new_wan() {
+        let config = FocaConfig { settings: FocaSettings::from_values(CORROSION), nodes: 500 };
+        let wan = Config::new_wan(NonZeroU32::new(500).expect("500 nodes"));
+        let wan = Config { max_packet_size: config.swim().max_packet_size, ..wan };
+        assert_eq!(format!("{:?}", config.swim()), format!("{wan:?}"));
     }
 }

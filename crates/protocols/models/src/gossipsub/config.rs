@@ -76,8 +76,11 @@ pub struct GossipsubConfig {
 }
 
 impl Settings for GossipsubSettings {
-    const SIMILAR: &'static [Similar] =
-        &[Similar { software: &["ethereum", "filecoin", "libp2p"], product: None }];
+    const SIMILAR: &'static [Similar] = &[Similar {
+        software: &["ethereum", "filecoin", "libp2p"],
+        product: None,
+        differs: "each network has its own settings, and the model lacks peer scoring and the validation of messages",
+    }];
 
     const PRESETS: &'static [Preset] = &[
         Preset {

@@ -202,8 +202,16 @@ const fn wan(gossip_nodes: u64) -> [(&'static str, SettingValue); 7] {
 
 impl Settings for MemberlistSettings {
     const SIMILAR: &'static [Similar] = &[
-        Similar { software: &["cortex"], product: Some("mimir") },
-        Similar { software: &["docker", "moby"], product: Some("swarm") },
+        Similar {
+            software: &["cortex"],
+            product: Some("mimir"),
+            differs: "Cortex has its own copy of this code, so its keys and defaults can differ",
+        },
+        Similar {
+            software: &["docker", "moby"],
+            product: Some("swarm"),
+            differs: "only the overlay networks of Swarm gossip, and its managers use Raft",
+        },
     ];
 
     const PRODUCTS: &'static [Product] = PRODUCTS;

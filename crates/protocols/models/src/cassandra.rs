@@ -1,0 +1,332 @@
+use std::{collections::BTreeMap, time::Duration};
+
+use rand::{RngExt, seq::IndexedRandom};
+use rumormill_protocol::{
+    ClusterShape, Command, Counter, Event, Footprint, Key, LinkConfig, LinkEvent, NodeId, Output, Protocol,
+    ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported, Value, View, WarmBoot,
+    generator,
+};
+
+use crate::{arrivals::Arrivals, writes::Writes};
+
+mod config;
+mod detector;
+mod exchange;
+mod links;
+mod member;
+mod message;
+
+pub use config::{CassandraConfig, CassandraSettings};
+pub use message::CassandraMessage;
+
+use links::Links;
+use member::{Liveness, Member, Version};
+use message::Verb;
+
+/// Time between the end of a round of gossip and the next one (`Gossiper.intervalInMillis`).
+const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A round takes a random time up to this one. So two rounds take longer than 2 s, and this interval does not count for the mean.
+const ROUND_TIME_MAX: Duration = Duration::from_millis(2);
+
+/// The maximum number of nodes. Each message lists all members, so a run of twice as many nodes takes 4 times as long.
+const NODES_MAX: usize = 4_000;
+
+/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+const BYTES_PER_NODE: f64 = 0.0;
+const BYTES_PER_MEMBER: f64 = 100.0;
+
+/// Simulates the gossip of Apache Cassandra 5.0 (the package `org.apache.cassandra.gms`).
+///
+/// # Protocol
+/// Once per second, a node increases its heartbeat, and sends a SYN with the versions of all members to one random live member. Sometimes it
+/// also sends the SYN to an unreachable member and to a seed node. The ACK has the states that the node lacks, and asks for those that the
+/// receiver lacks. The ACK2 has these states. Each node sends its own state whole, with all its tokens.
+///
+/// A node learns the mean interval between a member's heartbeats. It declares the member dead after 2.3 × `phi_convict_threshold` such
+/// intervals. Each node decides this alone, and there are no suspicions. A new or dead member is up when it has answered an echo.
+///
+/// # Writes
+/// A write sets an application state of its node, such as the version of its schema. A restart replaces all states of a node.
+///
+/// # Differences
+/// A node starts without a shadow round, and streams no data. A leaving node only announces its shutdown, so members are never removed. The
+/// state `LOAD` does not change. A connection ends only if its member is declared dead or restarts, and has no handshake besides that of TCP.
+pub struct Cassandra {
+    start: Start,
+    config: CassandraConfig,
+    random: Random,
+    links: Links,
+    /// The next round of gossip. `None` before the node starts, and after it has left.
+    next_round: Option<Time>,
+    /// The seed nodes, without this one.
+    seeds: Vec<NodeId>,
+    /// All nodes by number, this one included. Empty before the node starts.
+    members: Vec<Member>,
+    /// Number of live nodes, this one included.
+    alive: usize,
+    /// The echoes on their way, with the times at which they expire.
+    echoes: BTreeMap<NodeId, Time>,
+    /// The last check of all members, and the end of the wait after a pause of this node.
+    checked_at: Option<Time>,
+    convicts_from: Time,
+    /// The writes of each member's latest generation.
+    writes: Writes,
+    writes_received: u64,
+}
+
+impl ProtocolSpec for Cassandra {
+    const NAME: &'static str = "cassandra";
+    type Settings = CassandraSettings;
+
+    fn config(settings: &CassandraSettings, cluster: &ClusterShape) -> CassandraConfig {
+        CassandraConfig {
+            settings: settings.clone(),
+            seeds: cluster.seed_nodes.clone(),
+            first_nodes: cluster.nodes,
+            nodes: cluster.nodes_ever,
+        }
+    }
+
+    fn limits(_: &CassandraSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+        if let Err(problem) = cluster.require_virtual_time(Self::NAME) {
+            return Err(Unsupported(format!("{problem}; --program cassandra runs real nodes")));
+        }
+        if cluster.nodes_ever > NODES_MAX {
+            let size = cluster.how_many();
+            return Err(Unsupported(format!(
+                "{size}, but each message of Cassandra lists all nodes, so at most {NODES_MAX} fit"
+            )));
+        }
+        Ok(LinkConfig::default())
+    }
+
+    fn footprint(_: &CassandraSettings, _: &ClusterShape) -> Footprint {
+        Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER)
+    }
+}
+
+impl Protocol for Cassandra {
+    type Config = CassandraConfig;
+    type Message = CassandraMessage;
+
+    const TRANSPORT: Transport = Transport::Tcp;
+
+    fn new(config: &CassandraConfig, start: &Start, _now: Time) -> Self {
+        Self {
+            start: *start,
+            config: config.clone(),
+            random: generator(start.seed),
+            links: Links::new(start.address.is_ipv6()),
+            next_round: None,
+            seeds: Vec::new(),
+            members: Vec::new(),
+            alive: 1,
+            echoes: BTreeMap::new(),
+            checked_at: None,
+            convicts_from: Time::ZERO,
+            writes: Writes::default(),
+            writes_received: 0,
+        }
+    }
+
+    fn handle_message(&mut self, now: Time, from: NodeId, message: CassandraMessage) {
+        if self.next_round.is_none() || from.index() >= self.members.len() {
+            return;
+        }
+        match message.0.verb {
+            Verb::Syn(digests) => self.handle_syn(now, from, &digests),
+            Verb::Ack(wanted, newer) => self.handle_ack(now, from, &wanted, newer),
+            Verb::Ack2(newer) => self.apply_all(now, newer),
+            Verb::EchoRequest => self.links.send(now, from, Verb::EchoResponse),
+            Verb::EchoResponse => self.handle_echo_response(now, from),
+            Verb::Shutdown(state) => {
+                self.apply_all(now, vec![state]);
+                if self.members[from.index()].version.is_shut_down() {
+                    self.mark_down(from);
+                }
+            }
+        }
+    }
+
+    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
+        self.links.handle(now, peer, link);
+    }
+
+    fn handle_timeout(&mut self, now: Time) {
+        // A node that was paused does not make up for the rounds that it missed.
+        if self.next_round.is_some_and(|due| due <= now) {
+            self.next_round = Some(now + ROUND_TIME_MAX.mul_f64(self.random.random()) + GOSSIP_INTERVAL);
+            self.links.redial(now);
+            self.gossip(now);
+            self.check_members(now);
+        }
+    }
+
+    fn handle_command(&mut self, now: Time, command: Command) {
+        let is_running = self.next_round.is_some();
+        match command {
+            Command::Warm(warm) if !is_running => self.begin_warm(now, &warm),
+            Command::Join { seeds } if !is_running => {
+                self.join(now, seeds.iter().map(|seed| seed.id).collect());
+            }
+            Command::Leave if is_running => self.shut_down(now),
+            Command::Put { number, key, value } if is_running => self.put(number, key, value),
+            Command::Delete { number, .. } if is_running => {
+                self.links.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
+            }
+            Command::Warm(_)
+            | Command::Join { .. }
+            | Command::Leave
+            | Command::Put { .. }
+            | Command::Delete { .. }
+            | Command::Propose { .. } => {}
+        }
+    }
+
+    fn poll_output(&mut self) -> Option<Output<CassandraMessage>> {
+        self.links.out.pop()
+    }
+
+    fn poll_timeout(&self) -> Option<Time> {
+        self.next_round
+    }
+
+    fn view(&self) -> &dyn View {
+        self
+    }
+}
+
+impl Cassandra {
+    /// Starts with only the node's own state.
+    fn begin(&mut self, now: Time, mut seeds: Vec<NodeId>) {
+        seeds.retain(|seed| *seed != self.start.me && seed.index() < self.config.nodes);
+        self.seeds = seeds;
+        self.members.resize_with(self.config.nodes, Member::default);
+        self.members[self.start.me.index()] = self.live_member(now, self.start.generation);
+        // Nodes that start together gossip at different times.
+        self.next_round = Some(now + GOSSIP_INTERVAL.mul_f64(self.random.random()));
+    }
+
+    fn live_member(&self, now: Time, restarts: u32) -> Member {
+        Member {
+            version: Version { generation: restarts + 1, ..Version::default() },
+            tokens: self.config.settings.num_tokens as u16,
+            liveness: Liveness::Up,
+            arrivals: Arrivals::begin(now, GOSSIP_INTERVAL),
+        }
+    }
+
+    fn begin_warm(&mut self, now: Time, warm: &WarmBoot) {
+        self.begin(now, self.config.seeds.clone());
+        for contact in &warm.roster {
+            self.members[contact.id.index()] = self.live_member(now, 0);
+            self.links.add_open(contact.id);
+        }
+        self.alive = warm.roster.len();
+    }
+
+    fn join(&mut self, now: Time, seeds: Vec<NodeId>) {
+        self.begin(now, seeds);
+        if self.start.generation > 0 {
+            let saved = self.members.iter_mut().take(self.config.first_nodes);
+            for member in saved.filter(|member| member.liveness == Liveness::Unknown) {
+                member.liveness = Liveness::Saved;
+            }
+        }
+    }
+
+    /// The other members with such a liveness.
+    fn others(&self, fits: impl Fn(Liveness) -> bool) -> Vec<NodeId> {
+        let fitting = (0..).zip(&self.members).filter(|(_, member)| fits(member.liveness));
+        fitting.map(|(node, _)| NodeId(node)).filter(|node| *node != self.start.me).collect()
+    }
+
+    fn own_version(&mut self) -> &mut Version {
+        &mut self.members[self.start.me.index()].version
+    }
+
+    fn gossip(&mut self, now: Time) {
+        self.own_version().heartbeat += 1;
+        let syn = Verb::Syn(self.digests());
+        for target in self.choose_targets() {
+            self.links.send(now, target, syn.clone());
+        }
+    }
+
+    /// Draws one live member, and sometimes also an unreachable member and a seed node (`GossipTask`).
+    fn choose_targets(&mut self) -> Vec<NodeId> {
+        let live = self.others(Liveness::is_live);
+        let unreachable = self.others(Liveness::is_unreachable);
+        let mut targets = Vec::from_iter(live.choose(&mut self.random).copied());
+        let has_seed = targets.iter().any(|target| self.seeds.contains(target));
+        if self.random.random::<f64>() < unreachable.len() as f64 / (live.len() + 1) as f64 {
+            targets.extend(unreachable.choose(&mut self.random));
+        }
+        if !has_seed || live.len() < self.seeds.len() {
+            let share = self.seeds.len() as f64 / (live.len() + unreachable.len()) as f64;
+            if live.is_empty() || self.random.random::<f64>() <= share {
+                targets.extend(self.seeds.choose(&mut self.random));
+            }
+        }
+        targets
+    }
+
+    /// Announces the shutdown to all live members, and stops.
+    fn shut_down(&mut self, now: Time) {
+        self.own_version().heartbeat = Version::SHUT_DOWN;
+        let state = self.state_after(self.start.me, Version::default());
+        for member in self.others(Liveness::is_live) {
+            self.links.send(now, member, Verb::Shutdown(state.clone()));
+        }
+        self.members[self.start.me.index()].liveness = Liveness::ShutDown;
+        self.next_round = None;
+    }
+
+    fn put(&mut self, number: u64, key: Key, value: Value) {
+        let written = match Refusal::check(&key, &value) {
+            Some(refusal) => Err(refusal),
+            None => self
+                .writes
+                .write(self.start.me, self.start.generation, key, value)
+                .ok_or(Refusal::TooManyKeys),
+        };
+        let event = match written {
+            Ok(entry) => {
+                self.own_version().writes += 1;
+                Event::Wrote { number, dot: entry.dot }
+            }
+            Err(refusal) => Event::Refused { number, refusal },
+        };
+        self.links.out.emit(event);
+    }
+}
+
+impl View for Cassandra {
+    fn status(&self, member: NodeId) -> Status {
+        match self.members.get(member.index()) {
+            Some(known) => known.liveness.status(),
+            None if member == self.start.me => Status::Alive,
+            None => Status::Unknown,
+        }
+    }
+
+    fn life(&self, member: NodeId) -> u32 {
+        self.members.get(member.index()).map_or(0, |known| known.version.restarts())
+    }
+
+    fn alive(&self) -> usize {
+        self.alive
+    }
+
+    fn version(&self, writer: NodeId) -> u64 {
+        self.writes.version(writer)
+    }
+
+    fn counter(&self, counter: Counter) -> u64 {
+        match counter {
+            Counter::WritesReceived => self.writes_received,
+            _ => 0,
+        }
+    }
+}

@@ -1,0 +1,87 @@
+use std::time::Duration;
+
+use rumormill_protocol::{
+    NodeId, Notation, Product, ProductKey, ProtocolTraits, Range, Settings, Similar, settings,
+};
+
+use super::GOSSIP_INTERVAL;
+
+settings! {
+    /// The settings of a Cassandra node, with the names and defaults of cassandra.yaml and of the Java properties.
+    pub struct CassandraSettings {
+        /// Highest phi of a live member. Phi is the time since the member's last heartbeat, divided by 2.3 times the mean interval between
+        /// its heartbeats. So each step of 1 adds 2.3 to 3 s to the detection.
+        phi_convict_threshold: f64 = 8.0, Range::number(5.0, 16.0);
+        /// Number of tokens of a node. Most messages have all tokens of their sender. Before Cassandra 4.0, the default was 256.
+        num_tokens: u32 = 16, Range::whole(1, 1_536);
+        /// Interval between heartbeats that a node assumes for a new member. It counts as much as a measured one.
+        fd_initial_value: Duration = Duration::from_secs(2), Range::INTERVAL;
+        /// Longer intervals between heartbeats do not count for the mean. The default is `fd_initial_value`.
+        fd_max_interval: Duration = Duration::from_secs(2), Range::INTERVAL;
+        /// A node that stood still for longer than this time declares no member dead for the same time.
+        max_local_pause: Duration = Duration::from_secs(5), Range::INTERVAL;
+    }
+}
+
+/// After this many rounds of gossip, the assumed first interval changes the mean by less than a tenth.
+const LEARNING_ROUNDS: u32 = 10;
+
+/// A Java property with a number of milliseconds.
+const fn property(setting: &'static str, option: &'static str) -> ProductKey {
+    ProductKey { notation: Notation::Milliseconds, ..ProductKey::same(setting, option) }
+}
+
+impl Settings for CassandraSettings {
+    const PRODUCTS: &'static [Product] = &[Product {
+        name: "cassandra",
+        title: "Cassandra",
+        leaves_out: "queries, hints, streaming, and the pauses that they cause",
+        keys: &[
+            ProductKey::same("phi_convict_threshold", "phi_convict_threshold"),
+            ProductKey::same("num_tokens", "num_tokens"),
+            property("fd_initial_value", "-Dcassandra.fd_initial_value_ms"),
+            property("fd_max_interval", "-Dcassandra.fd_max_interval_ms"),
+            property("max_local_pause", "-Dcassandra.max_local_pause_in_ms"),
+        ],
+        ..Product::FIXED
+    }];
+
+    const SIMILAR: &'static [Similar] = &[Similar {
+        software: &["scylla", "scylladb"],
+        product: None,
+        differs: "ScyllaDB detects failures by pings with a fixed timeout, and not by phi",
+    }];
+
+    fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
+        if !is_set("fd_max_interval") {
+            self.fd_max_interval = self.fd_initial_value;
+        }
+    }
+
+    fn traits(&self) -> ProtocolTraits {
+        ProtocolTraits {
+            period: GOSSIP_INTERVAL,
+            gossip_interval: GOSSIP_INTERVAL,
+            learning: GOSSIP_INTERVAL * LEARNING_ROUNDS,
+            gossips_with_seeds: true,
+            // A node begins with only its built-in states, and a restart replaces all its states.
+            writes_are_events: true,
+            may_lose_writes: true,
+            follows: Some("Cassandra 5.0.9"),
+            ..ProtocolTraits::default()
+        }
+    }
+}
+
+/// The settings of a node, and the facts of its cluster.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CassandraConfig {
+    /// The settings of the scenario.
+    pub settings: CassandraSettings,
+    /// The seed nodes of a node that does not get them with its start.
+    pub seeds: Vec<NodeId>,
+    /// The number of nodes at the start. A restarted node has their addresses on its disk.
+    pub first_nodes: usize,
+    /// The number of nodes, with those that join later.
+    pub nodes: usize,
+}

@@ -1,0 +1,99 @@
+//! Decides who is up. Phi declares a member dead (`FailureDetector`), and only the answer to an echo brings it back.
+
+use std::f64::consts::LOG10_E;
+
+use rumormill_protocol::{Event, NodeId, Time};
+
+use super::{
+    Cassandra,
+    member::Liveness,
+    message::{REQUEST_TIMEOUT, Verb},
+};
+use crate::arrivals::{Arrivals, Prior, Sampling};
+
+/// Number of intervals between heartbeats that count for the mean (`SAMPLE_SIZE`).
+const WINDOW_SIZE: usize = 1_000;
+
+impl Cassandra {
+    pub(super) fn record_heartbeat(&mut self, now: Time, node: NodeId) {
+        let sampling =
+            Sampling { window_size: WINDOW_SIZE, max_interval: self.config.settings.fd_max_interval };
+        self.members[node.index()].arrivals.record(now, sampling);
+    }
+
+    /// A member that restarted before its death was noticed keeps its intervals. All others begin again.
+    pub(super) fn handle_new_generation(&mut self, now: Time, node: NodeId) {
+        self.echoes.remove(&node);
+        let member = &mut self.members[node.index()];
+        if member.liveness == Liveness::Up {
+            member.liveness = Liveness::Restarted;
+            self.record_heartbeat(now, node);
+            self.links.close(node);
+            return;
+        }
+        member.arrivals = Arrivals::begin(now, self.config.settings.fd_initial_value);
+        if member.liveness == Liveness::Unknown {
+            member.liveness = Liveness::New;
+        }
+    }
+
+    /// Sends an echo to a member that is not up, unless one is on its way (`markAlive`). Called for each state that arrives.
+    pub(super) fn verify(&mut self, now: Time, node: NodeId) {
+        let member = &self.members[node.index()];
+        if member.liveness == Liveness::Up {
+            return;
+        }
+        if member.version.is_shut_down() {
+            return self.mark_down(node);
+        }
+        if self.echoes.get(&node).is_none_or(|expires| *expires <= now) {
+            self.echoes.insert(node, now + REQUEST_TIMEOUT);
+            self.links.send(now, node, Verb::EchoRequest);
+        }
+    }
+
+    pub(super) fn handle_echo_response(&mut self, now: Time, from: NodeId) {
+        if self.echoes.remove(&from).is_some_and(|expires| expires > now) {
+            let liveness = &mut self.members[from.index()].liveness;
+            self.alive += usize::from(!liveness.is_live());
+            *liveness = Liveness::Up;
+            self.links.out.emit(Event::Alive(from));
+        }
+    }
+
+    /// Declares the members dead whose phi is too high (`doStatusCheck`). After a pause of this node, all members seem silent. So the
+    /// node first waits for their heartbeats.
+    pub(super) fn check_members(&mut self, now: Time) {
+        let settings = &self.config.settings;
+        if self.checked_at.replace(now).is_some_and(|last| now - last > settings.max_local_pause) {
+            self.convicts_from = now + settings.max_local_pause;
+        }
+        if now < self.convicts_from {
+            return;
+        }
+        let threshold = settings.phi_convict_threshold;
+        for node in self.others(Liveness::is_live) {
+            let missed = self.members[node.index()].arrivals.missed_intervals(now, Prior::default());
+            if missed.is_some_and(|missed| missed * LOG10_E > threshold) {
+                self.mark_down(node);
+            }
+        }
+    }
+
+    /// Moves a member to the unreachable ones (`markDead` and `markAsShutdown`).
+    pub(super) fn mark_down(&mut self, node: NodeId) {
+        let member = &mut self.members[node.index()];
+        let (liveness, event) = match member.version.is_shut_down() {
+            true => (Liveness::ShutDown, Event::Left(node)),
+            false => (Liveness::Down, Event::DeclaredDead(node)),
+        };
+        if member.liveness == liveness {
+            return;
+        }
+        self.alive -= usize::from(member.liveness.is_live());
+        member.liveness = liveness;
+        self.echoes.remove(&node);
+        self.links.close(node);
+        self.links.out.emit(event);
+    }
+}
