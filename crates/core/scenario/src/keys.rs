@@ -251,11 +251,13 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     for protocol in protocols.iter().filter(|protocol| !protocol.products.is_empty()) {
         let products: Vec<_> =
             protocol.products.iter().map(|product| format!("\"{}\"", product.name)).collect();
-        meaning += &format!(
-            " {} stand for \"{}\" with the defaults of these products.",
-            list(&products, "and"),
-            protocol.name
-        );
+        let names = list(&products, "and");
+        let name = protocol.name;
+        meaning += &match protocol.products {
+            [only] if only.name == name => String::new(),
+            [_] => format!(" {names} stands for \"{name}\" with the defaults of this product."),
+            _ => format!(" {names} stand for \"{name}\" with the defaults of these products."),
+        };
         for product in protocol.products.iter().filter(|product| !product.note.is_empty()) {
             meaning += &format!(" {}", product.note);
         }
