@@ -24,7 +24,7 @@ pub(crate) const SIGNIFICANCE_LEVEL: f64 = 0.05;
 const HOPELESS_P_VALUE: f64 = 0.5;
 
 /// An attempt that breaks a smaller share of its runs is hard to repeat and to explain.
-const RARE_SHARE: f64 = 1.0 / 6.0;
+const RARE_SHARE: f64 = 1.0 / 8.0;
 
 /// How many runs a test may take.
 #[derive(Clone, Copy)]
