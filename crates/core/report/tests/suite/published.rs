@@ -312,7 +312,10 @@ type Show = fn(f64) -> String;
 /// Idle bytes differ by at most 25 %, and times by at most 15 %. A pause of 12 s kills no node, and all others notice one of 30 s.
 #[test]
 fn simulated_cassandra_nodes_match_real_ones() {
-    let sizes = [[kept!("2026-12-26-cassandra/real-6"), kept!("2026-12-26-cassandra/simulated-6")]];
+    let sizes = [
+        [kept!("2026-12-26-cassandra/real-6"), kept!("2026-12-26-cassandra/simulated-6")],
+        [kept!("2026-12-26-cassandra/real-12"), kept!("2026-12-26-cassandra/simulated-12")],
+    ];
     let metrics: [(&str, Read); 3] = [
         ("sent per node and second, idle", |v| {
             v.bandwidth.undisturbed_wire_bytes_per_node_per_second.unwrap_or_default()
