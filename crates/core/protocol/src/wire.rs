@@ -83,6 +83,7 @@ pub trait Sink {
 }
 
 impl Sink for Vec<u8> {
+    #[inline]
     fn put(&mut self, bytes: &[u8]) {
         self.extend_from_slice(bytes);
     }
@@ -115,6 +116,7 @@ pub fn put_varint(out: &mut impl Sink, number: u64) {
 }
 
 /// The number of bytes that [`put_varint`] appends.
+#[inline]
 pub const fn varint_len(number: u64) -> usize {
     (64 - (number | 1).leading_zeros() as usize).div_ceil(7)
 }
@@ -161,6 +163,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// If there are no more bytes.
+    #[inline]
     pub fn u8(&mut self) -> Result<u8, DecodeError> {
         let (&byte, rest) = self.rest.split_first().ok_or(DecodeError::Truncated)?;
         self.rest = rest;
@@ -191,6 +194,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// If the bytes end early, or the number has more than 64 bits.
+    #[inline]
     pub fn varint(&mut self) -> Result<u64, DecodeError> {
         let mut number = 0u64;
         for shift in (0..64).step_by(7) {
@@ -211,6 +215,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// If the bytes end early, or the number is larger.
+    #[inline]
     pub fn varint_u32(&mut self) -> Result<u32, DecodeError> {
         u32::try_from(self.varint()?).map_err(|_| DecodeError::Range)
     }

@@ -113,9 +113,7 @@ impl Membership {
     /// A dial failed. While no member is dead, the likely cause is a machine that is busy with handshakes. Otherwise the peer may have
     /// crashed together with all its earlier partners, and only its new ones can find that out.
     pub(crate) fn handle_failed_dial(&mut self, cx: &mut Context, peer: NodeId) {
-        if !cx.reconnect.is_empty() {
-            cx.partners.mark_unreachable(peer);
-        }
+        cx.partners.record_failed_dial(peer, !cx.reconnect.is_empty());
     }
 
     /// Applies the updates that a peer sent.

@@ -1,5 +1,5 @@
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     fmt,
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
 };
@@ -13,6 +13,13 @@ use crate::{
 
 /// The smallest number of logs at which the pool removes those that no node holds.
 const CLEANUP_THRESHOLD: usize = 1024;
+
+/// The number of new logs that the pool holds itself, and the longest such log. Without that, a log would vanish as soon as the first nodes
+/// have the next write, and each slower node would build it again.
+const HELD_LOGS: usize = 2_048;
+const HELD_LOG_ENTRIES_MAX: usize = 128;
+/// The pool holds no log whose last value is longer, because it would keep that value after its replacement.
+const HELD_VALUE_BYTES_MAX: usize = 4_096;
 
 /// Time spans for which the pool keeps ring indexes. The clocks of the nodes differ only a little.
 const MAX_SPANS: usize = 4;
@@ -33,6 +40,8 @@ pub struct Pool {
 struct Logs {
     by_last: BTreeMap<Dot, Weak<WriterLog>>,
     clear_at: usize,
+    /// The newest logs, the oldest first.
+    held: VecDeque<Arc<WriterLog>>,
 }
 
 impl Pool {
@@ -49,7 +58,7 @@ impl Pool {
         };
         let mut logs = lock(&self.logs);
         match logs.by_last.get(&last).and_then(Weak::upgrade) {
-            Some(known) if known[..] == entries[..] => return known,
+            Some(known) if are_equal(&known, &entries) => return known,
             // A node that received only a part of the writes has its own log in memory.
             Some(_) => return Arc::new(WriterLog::new(entries)),
             None => {}
@@ -84,7 +93,27 @@ impl Logs {
             self.clear_at = 2 * self.by_last.len();
         }
         self.by_last.insert(last, Arc::downgrade(log));
+        if log.len() <= HELD_LOG_ENTRIES_MAX
+            && log.last().is_some_and(|entry| entry.value.len() <= HELD_VALUE_BYTES_MAX)
+        {
+            if self.held.len() == HELD_LOGS {
+                self.held.pop_front();
+            }
+            self.held.push_back(Arc::clone(log));
+        }
     }
+}
+
+/// Compares two logs. Most of their values are the same in memory, and `==` would still read them.
+fn are_equal(first: &[Entry], second: &[Entry]) -> bool {
+    let is_copy = |left: &Entry, right: &Entry| {
+        left.dot == right.dot
+            && Arc::ptr_eq(&left.key, &right.key)
+            && Arc::ptr_eq(&left.value, &right.value)
+            && left.tag == right.tag
+    };
+    first.len() == second.len()
+        && first.iter().zip(second).all(|(left, right)| is_copy(left, right) || left == right)
 }
 
 /// Locks a table, even if another thread panicked while it held the lock. No statement leaves a table incomplete.

@@ -183,16 +183,18 @@ impl Replication {
         }
         let mut theirs: Vec<_> = theirs.versions.iter().collect();
         theirs.sort_unstable();
-        let here = mine.logs(first, end).filter_map(|(writer, log)| Some((writer, log.last()?.dot.counter)));
-        let mut versions: Vec<_> = here
-            .map(|(writer, version)| {
-                let lookup = theirs.binary_search_by_key(&writer, |(writer, _)| *writer);
-                (writer, version, lookup.map_or(0, |index| theirs[index].1))
-            })
-            .collect();
-        let unknown = theirs.iter().filter(|(writer, _)| mine.version(*writer) == 0);
-        versions.extend(unknown.map(|(writer, version)| (*writer, 0, *version)));
-        versions.sort_unstable();
+        let mut versions = Vec::with_capacity(theirs.len());
+        let mut theirs = theirs.into_iter().peekable();
+        let only_there = |(writer, version)| (mine.version(writer) == 0).then_some((writer, 0, version));
+        for (writer, version) in mine.versions().filter(|(writer, _)| (first..end).contains(writer)) {
+            while let Some(earlier) = theirs.next_if(|(other, _)| *other < writer) {
+                versions.extend(only_there(earlier));
+            }
+            let their_version =
+                theirs.next_if(|(other, _)| *other == writer).map_or(0, |(_, version)| version);
+            versions.push((writer, version, their_version));
+        }
+        versions.extend(theirs.filter_map(only_there));
         versions
     }
 }

@@ -27,7 +27,7 @@ use crate::{
 const MAX_KEYS: usize = 1 << 16;
 
 /// Up to this number of writes in a run, nodes with a pool apply them one by one. Other nodes probably take the same steps.
-const SHARED_STEPS_MAX: usize = 3;
+const SHARED_STEPS_MAX: usize = 8;
 
 /// The state of a node. All nodes of a process use one copy of the logs of a warm boot. A node has its own copy of a log only after a
 /// change. With a pool, nodes with the same changed log use one copy too.

@@ -3,6 +3,7 @@
 //! A message consists of one header byte `vvkkkkkc` (version, kind, compressed) and the body. A compressed body consists of its length as a
 //! varint and one zstd frame.
 
+mod entropy;
 #[cfg(test)]
 mod page_tests;
 mod quorum;
@@ -14,7 +15,8 @@ mod write;
 use rumormill_protocol::{DecodeError, MAX_MESSAGE_BYTES, Reader, Sizes, Wire};
 
 use self::{
-    squeeze::{compressed, decompressed},
+    entropy::is_incompressible,
+    squeeze::{compressed, compressed_batch, decompressed},
     write::Writer,
 };
 use crate::{
@@ -37,7 +39,7 @@ impl Wire for Message {
         let payload = out.len() - start;
         if self.compression == Compression::Zstd
             && payload > COMPRESS_FROM_BYTES
-            && let Some(shorter) = compressed(&out[start + 1..], payload - 1)
+            && let Some(shorter) = shortened(&self.body, &out[start + 1..])
         {
             out.truncate(start);
             out.push((VERSION << VERSION_SHIFT) | (kind << 1) | 1);
@@ -68,6 +70,20 @@ impl Wire for Message {
             read::body(kind, Reader::new(&plain))?
         };
         Ok(Self { names: Names::Full, compression: Compression::None, body })
+    }
+}
+
+/// The compressed form of a body with the bytes `plain`, if that is shorter.
+fn shortened(body: &Body, plain: &[u8]) -> Option<Vec<u8>> {
+    match body {
+        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => {
+            if is_incompressible(entries, plain.len()) {
+                None
+            } else {
+                compressed_batch(plain)
+            }
+        }
+        _ => compressed(plain, plain.len()),
     }
 }
 

@@ -13,9 +13,9 @@ use crate::{
 /// The time that a node waits for a partner to dial, before it dials itself.
 const DIAL_GRACE: Duration = Duration::from_secs(10);
 
-/// The longest time without a probe for a partner that was never connected. Its connection may still be under way. If partners change
-/// fast, the time is shorter: the time that a member keeps its place on a ring, divided by `SETTLE_DIVISOR`. Otherwise dead partners would
-/// be replaced before anyone probes them.
+/// The longest time without a probe for a new partner whose dial has failed. Without a failure, the dial may still wait for a busy machine.
+/// Then the node waits for the time that a member keeps its place on a ring, divided by `SETTLE_DIVISOR`. Otherwise dead partners would be
+/// replaced before anyone probes them.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
 const SETTLE_DIVISOR: u32 = 8;
 
@@ -60,8 +60,8 @@ struct Partner {
     /// The time to dial, if no connection comes up before. `None` once the node has dialled.
     dial_at: Option<Time>,
     was_up: bool,
-    /// Whether a dial has failed, so that a probe need not wait for the connection.
-    is_unreachable: bool,
+    /// The time after `since` from which probes need no connection.
+    settle: Duration,
     probed_at: Time,
     /// A random number. It orders partners that were silent equally long.
     turn: u16,
@@ -136,7 +136,7 @@ impl Partners {
                 since: now,
                 dial_at,
                 was_up: false,
-                is_unreachable: false,
+                settle: self.rings.stay() / SETTLE_DIVISOR,
                 probed_at: Time::ZERO,
                 turn: random.random(),
             };
@@ -246,9 +246,8 @@ impl Partners {
         if self.hold.is_some() {
             return None;
         }
-        let settle = SETTLE_MAX.min(self.rings.stay() / SETTLE_DIVISOR);
         let ready = self.wanted.iter_mut().filter(|(peer, partner)| {
-            let is_settled = partner.was_up || partner.is_unreachable || now.since(partner.since) >= settle;
+            let is_settled = partner.was_up || now.since(partner.since) >= partner.settle;
             is_settled && members.state(*peer).is_member()
         });
         let (peer, partner) = ready.min_by_key(|(peer, partner)| {
@@ -259,10 +258,10 @@ impl Partners {
         Some(peer)
     }
 
-    /// A dial failed. If the peer is a new partner, the node probes it without waiting for a connection.
-    pub(crate) fn mark_unreachable(&mut self, peer: NodeId) {
+    /// A dial failed. If the peer is a new partner and `is_unreachable`, the node probes it without waiting for a connection.
+    pub(crate) fn record_failed_dial(&mut self, peer: NodeId, is_unreachable: bool) {
         if let Some(partner) = self.wanted.get_mut(peer) {
-            partner.is_unreachable = true;
+            partner.settle = if is_unreachable { Duration::ZERO } else { partner.settle.min(SETTLE_MAX) };
         }
     }
 

@@ -59,8 +59,8 @@ impl Snapshot {
 
     /// All writers with any writes, ascending, and the counters of their last writes.
     pub(crate) fn versions(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
-        let logs = self.logs(NodeId(0), NodeId(u32::MAX));
-        logs.filter_map(|(writer, log)| Some((writer, log.last()?.dot.counter)))
+        let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
+        overlay(boot.iter().copied(), self.changed.iter().map(|(writer, log)| (*writer, log.version())))
     }
 
     /// Replaces the log of a writer. Earlier copies of this state keep the old one.
@@ -81,13 +81,10 @@ impl Snapshot {
 
     /// All writers with any writes from `first` to before `end`, ascending, and their logs.
     pub(crate) fn logs(&self, first: NodeId, end: NodeId) -> impl Iterator<Item = (NodeId, &[Entry])> + '_ {
-        let changed = self.changed_logs(first, end);
+        let changed = self.changed_logs(first, end).iter().map(|(writer, log)| (*writer, &log[..]));
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.warm.logs(first, end));
-        let shared = boot
-            .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)
-            .map(|log| (log[0].dot.writer, log))
-            .filter(|(writer, _)| changed.binary_search_by_key(writer, |(changed, _)| *changed).is_err());
-        merge(shared, changed.iter().map(|(writer, log)| (*writer, &log[..])))
+        let boot_logs = boot.chunk_by(|previous, next| previous.dot.writer == next.dot.writer);
+        overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed)
     }
 
     fn index(&self, writer: NodeId) -> Result<usize, usize> {
@@ -95,16 +92,18 @@ impl Snapshot {
     }
 }
 
-/// Merges two sequences that ascend by writer. No writer is in both.
-fn merge<'a>(
-    first: impl Iterator<Item = (NodeId, &'a [Entry])>,
-    second: impl Iterator<Item = (NodeId, &'a [Entry])>,
-) -> impl Iterator<Item = (NodeId, &'a [Entry])> {
-    let mut first = first.peekable();
-    let mut second = second.peekable();
-    std::iter::from_fn(move || match (first.peek(), second.peek()) {
-        (Some((left, _)), Some((right, _))) if left < right => first.next(),
-        (Some(_), None) => first.next(),
-        (_, _) => second.next(),
+/// Merges two sequences that ascend by writer. A writer that is in both has its value of `changed`.
+fn overlay<T>(
+    boot: impl Iterator<Item = (NodeId, T)>,
+    changed: impl Iterator<Item = (NodeId, T)>,
+) -> impl Iterator<Item = (NodeId, T)> {
+    let mut boot = boot.peekable();
+    let mut changed = changed.peekable();
+    std::iter::from_fn(move || {
+        let Some(&(next_changed, _)) = changed.peek() else { return boot.next() };
+        boot.next_if(|(writer, _)| *writer < next_changed).or_else(|| {
+            boot.next_if(|(writer, _)| *writer == next_changed);
+            changed.next()
+        })
     })
 }

@@ -154,6 +154,11 @@ impl BootVersions {
         Self { in_roster: next <= roster, versions, roster, bytes, compressed_bytes: Mutex::default() }
     }
 
+    /// Ascending by writer.
+    pub(crate) fn versions(&self) -> &[(NodeId, u64)] {
+        &self.versions
+    }
+
     /// The versions after `writes` further writes of `writers` random writers.
     fn with_changes(&self, writers: u64, writes: u64, draw: u64) -> Vec<(NodeId, u64)> {
         let mut drawn: Vec<usize> = (0..self.versions.len()).collect();

@@ -12,6 +12,25 @@ thread_local! {
     // Creating a context takes longer than compressing a message, and one for each node would take too much memory.
     static COMPRESSOR: RefCell<Option<Compressor<'static>>> = const { RefCell::new(None) };
     static DECOMPRESSOR: RefCell<Option<Decompressor<'static>>> = const { RefCell::new(None) };
+    static LAST_BATCH: RefCell<LastBatch> = const { RefCell::new(LastBatch { plain: Vec::new(), shorter: None }) };
+}
+
+/// The last batch of writes that this thread has compressed.
+struct LastBatch {
+    plain: Vec<u8>,
+    shorter: Option<Vec<u8>>,
+}
+
+/// Like [`compressed`] with the length of `plain` as the limit. A node often sends the same batch to all its children, and then
+/// compresses it once.
+pub(super) fn compressed_batch(plain: &[u8]) -> Option<Vec<u8>> {
+    LAST_BATCH.with_borrow_mut(|last| {
+        if last.plain != plain {
+            plain.clone_into(&mut last.plain);
+            last.shorter = compressed(plain, plain.len());
+        }
+        last.shorter.clone()
+    })
 }
 
 /// The length of `plain` as a varint, then its zstd frame. `None` if both together are not shorter than `below`.
